@@ -5,7 +5,9 @@
 
 Two programs take turns, one of them with --torch. Their steps are as small as PyTorch makes them, so
 that microseconds show, and their rounds so short that many are not interrupted: the fastest tenth
-counts. The second table is of a loader that sleeps for 30 ms.
+counts. Each round includes the work on its marks, which is otherwise done four times a second. Two
+processes of the same program differ by microseconds too, so the median of several pairs is the
+result. The second table is of a loader that sleeps for 30 ms.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ import subprocess
 import sys
 import tempfile
 
-ROUNDS, STEPS, SLEEP = 1000, 20, 0.03
+PAIRS, ROUNDS, STEPS, SLEEP = 9, 200, 50, 0.03
 
 SMALL = f"""
 import sys, time, torch
@@ -26,12 +28,15 @@ model = torch.nn.Linear(1, 1)
 optimizer = torch.optim.SGD(model.parameters(), 0.01)
 loader = torch.utils.data.DataLoader(range({STEPS}), batch_size=None)
 x = torch.ones(1, 1)
+marks = sys.modules["parajoule_phases.marks"] if sys.argv[1:] else None
 for _ in sys.stdin:
     begin = time.perf_counter()
     for _ in loader:
         optimizer.zero_grad()
         model(x).sum().backward()
         optimizer.step()
+    if marks:
+        marks._recorder.hand_on()
     print((time.perf_counter() - begin) / {STEPS} * 1e6, flush=True)
 """
 
@@ -50,10 +55,11 @@ for x in torch.utils.data.DataLoader(torch.randn(6400, 256), 64, collate_fn=coll
 """
 
 
-def cost(measure: list[str], python: str) -> None:
+def pair(measure: list[str], python: str) -> tuple[float, float]:
+    """Microseconds per step without --torch, and how many more with it."""
     ways = {"without": [], "with --torch": ["--torch"]}
-    programs = {name: subprocess.Popen([*measure, *options, "--", python, "-c", SMALL], text=True,
-                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    programs = {name: subprocess.Popen([*measure, *options, "--", python, "-c", SMALL, *options],
+                                       text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
                 for name, options in ways.items()}
     times: dict[str, list[float]] = {name: [] for name in ways}
     for _ in range(ROUNDS):
@@ -65,9 +71,14 @@ def cost(measure: list[str], python: str) -> None:
     for name, program in programs.items():
         program.communicate()
     fast = {name: statistics.quantiles(each, n=10)[0] for name, each in times.items()}
-    for name, time in fast.items():
-        print(f"{name:14} {time:8.1f} us a step")
-    print(f"{'difference':14} {fast['with --torch'] - fast['without']:8.1f} us a step")
+    return fast["without"], fast["with --torch"] - fast["without"]
+
+
+def cost(measure: list[str], python: str) -> None:
+    pairs = [pair(measure, python) for _ in range(PAIRS)]
+    for name, times in zip(("without", "--torch adds"), zip(*pairs)):
+        print(f"{name:14} {statistics.median(times):8.1f} us per step "
+              f"({min(times):.1f} to {max(times):.1f})")
 
 
 def sleeping(measure: list[str], python: str) -> None:

@@ -8,7 +8,7 @@ import sys
 import tempfile
 from threading import Lock, get_ident
 from time import monotonic
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterable
 
 from .course import TOGETHER, Course
 from .device import Device
@@ -100,12 +100,13 @@ class Recorder:
             self._lock.release()
 
     def _tell(self, fields: list[Any], last: bool) -> None:
-        marks = list(zip(*[iter(fields)] * (FIELDS + self._has_devices)))
-        if self._device is not None:
-            marks, left = self._device.moments(marks, last)
-            self._marks[:0] = [field for mark in left for field in mark]
         course = self._course
-        for at, call, about in self._of_training(marks):
+        for at, thread, call, about in self._passed(fields, last):
+            # Threads that load data or keep logs tell nothing.
+            if thread != self._thread and thread != ANY_THREAD:
+                if call is not Course.backward or course.trained:
+                    continue
+                self._thread = thread  # the program does not train where it imported PyTorch
             call(course, at, about)
         now = monotonic()
         self.due = now + TOGETHER
@@ -113,14 +114,15 @@ class Recorder:
         if last:
             course.finish(now)
 
-    def _of_training(self, marks: Any) -> Iterator[tuple[float, Any, Any]]:
-        """Threads that load data or keep logs tell nothing."""
-        for at, thread, call, about in marks:
-            if thread != self._thread and thread != ANY_THREAD:
-                if call is not Course.backward or self._course.trained:
-                    continue
-                self._thread = thread  # the program does not train where it imported PyTorch
-            yield at, call, about
+    def _passed(self, fields: list[Any], last: bool) -> Iterable[Any]:
+        """The marks without their events. Those that a GPU has yet to pass wait again."""
+        if self._device is not None and self._cuda.is_initialized():
+            marks, left = self._device.moments(list(zip(*[iter(fields)] * (FIELDS + 1))), last)
+            self._marks[:0] = [field for mark in left for field in mark]
+            return marks
+        if self._has_devices:
+            del fields[FIELDS::FIELDS + 1]
+        return zip(*[iter(fields)] * FIELDS)
 
     def _give_up(self, error: Exception) -> None:
         if self._works:
