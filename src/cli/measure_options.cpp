@@ -59,6 +59,14 @@ void require_files_of_their_own(const MeasureArguments& arguments) {
                                                           option, other, file));
 }
 
+base::Watts power_cap_in(std::string_view text) {
+  const auto amount = amount_in(text);
+  if (!amount || !(amount->unit.empty() || amount->unit == "w") ||
+      !(amount->number > 0 && amount->number < 1e6))
+    throw refused("--power-cap", text, "must be the watts of one GPU, such as 250");
+  return {amount->number};
+}
+
 void set(store::Setting& setting, std::string key, std::string value, bool given) {
   setting = {std::move(key), std::move(value), given ? "command line" : "default"};
 }
@@ -73,6 +81,8 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
   add("--idle", arguments.idle, "TIME",
       "measure idle power for this time before the command starts, such as 10s, and also report "
       "the energy above idle");
+  add("--power-cap", arguments.power_cap, "WATTS",
+      "limit the power of each NVIDIA GPU of the command while it runs; needs root");
   const auto add_file = [&](const char* option, std::string& to, const char* help) {
     app.add_option(option, to, help)->type_name("FILE")->check(text::wrong_name);
   };
@@ -137,6 +147,7 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
   measure::Measurement measurement{.command = arguments.command};
   measurement.idle = duration_in(arguments.idle);
   measurement.phases_of_torch = arguments.torch;
+  if (!arguments.power_cap.empty()) measurement.power_cap = power_cap_in(arguments.power_cap);
   for (const std::string& file :
        {arguments.output, arguments.json, arguments.csv, arguments.prometheus})
     if (const auto given = text::given_open(file)) measurement.kept_files.push_back(*given);
@@ -156,6 +167,9 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
   set(measurement.meter.settings[1], "idle_seconds", fmt::format("{}", measurement.idle.count()),
       measurement.idle > base::Seconds(0));
   if (arguments.torch) measurement.meter.settings.push_back({"torch", "true", "command line"});
+  if (const auto cap = measurement.power_cap)
+    measurement.meter.settings.push_back(
+        {"power_cap_watts", fmt::format("{}", cap->value), "command line"});
   for (store::Setting& setting : show::settings_of(conversions))
     measurement.meter.settings.push_back(std::move(setting));
   return measurement;

@@ -72,7 +72,11 @@ void keep_other_files(const Inherited& inherited) {
       fcntl(file, F_SETFD, FD_CLOEXEC);
 }
 
-void close_files_but(int kept) {
+void detach(int kept) {
+  setsid();
+  const int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
+  for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
+    if (stream != kept) dup2(nothing, stream);
   for (const int file : open_files())
     if (file > STDERR_FILENO && file != kept) close(file);
 }

@@ -162,14 +162,6 @@ class Keeping {
   int status_ = 0;
 };
 
-/// Away from the terminal, the group of processes and the files of whoever started us.
-void detach(int lock) {
-  setsid();
-  const int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
-  for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) dup2(nothing, stream);
-  close_files_but(lock);
-}
-
 }  // namespace
 
 std::string written(const Kept& kept) {

@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 
 #include "base/error.h"
+#include "measure/cap_guard.h"
 #include "measure/gathering.h"
 #include "measure/job.h"
 #include "measure/python_hook.h"
@@ -57,7 +58,7 @@ class Run {
     const Seconds begin = now();
     if (meter_) meter_->begin(command_span, begin);
     Command command(wanted_.command, environment_for(wanted_, regions_.environment(), outcome_),
-                    inherited_, signals_, witness_);
+                    inherited_, signals_, witness_, {wanted_.cap_guard});
     let_go(inherited_, wanted_.kept_files);
     const Ended ended = command.wait();
     return finished({begin, now()}, ended);
@@ -141,22 +142,7 @@ class Run {
   Outcome outcome_;
 };
 
-}  // namespace
-
-std::map<std::string, std::string> environment_for(const Measurement& measurement,
-                                                   std::map<std::string, std::string> regions,
-                                                   Outcome& outcome) {
-  if (!measurement.phases_of_torch) return regions;
-  try {
-    return with_python_hook(regions);
-  } catch (const base::Error& error) {
-    outcome.troubles.push_back(
-        fmt::format("the phases of PyTorch programs are not recorded: {}", error.what()));
-    return regions;
-  }
-}
-
-Outcome run(const Measurement& measurement) {
+Outcome run_alone_or_together(const Measurement& measurement) {
   const auto task = task_in(environment);
   if (!task) return Run(measurement).to_the_end();
   std::string why;
@@ -175,6 +161,29 @@ Outcome run(const Measurement& measurement) {
   Outcome outcome = Run(measurement).to_the_end();
   outcome.troubles.push_back(fmt::format(
       "{}: each task of this node meters the whole node, so do not add up their numbers", why));
+  return outcome;
+}
+
+}  // namespace
+
+std::map<std::string, std::string> environment_for(const Measurement& measurement,
+                                                   std::map<std::string, std::string> regions,
+                                                   Outcome& outcome) {
+  if (!measurement.phases_of_torch) return regions;
+  try {
+    return with_python_hook(regions);
+  } catch (const base::Error& error) {
+    outcome.troubles.push_back(
+        fmt::format("the phases of PyTorch programs are not recorded: {}", error.what()));
+    return regions;
+  }
+}
+
+Outcome run(Measurement measurement) {
+  CapGuard guard(measurement.power_cap, measurement.meter.sources);
+  measurement.cap_guard = guard.process();
+  Outcome outcome = run_alone_or_together(measurement);
+  for (std::string& trouble : guard.end()) outcome.troubles.push_back(std::move(trouble));
   return outcome;
 }
 

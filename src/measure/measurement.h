@@ -20,7 +20,9 @@ struct Measurement {
   NodeMeter::Options meter = {};
   base::Seconds idle{0};         ///< for so long the machine is metered before the command starts
   bool phases_of_torch = false;  ///< PyTorch programs tell the phases of their training
-  std::vector<int> kept_files = {};  ///< of those given to us: open until the end
+  std::vector<int> kept_files = {};           ///< of those given to us: open until the end
+  std::optional<base::Watts> power_cap = {};  ///< of each GPU of the command
+  pid_t cap_guard = -1;                       ///< set by `run`: a child that is not the command's
 };
 
 struct Outcome {
@@ -36,7 +38,8 @@ std::map<std::string, std::string> environment_for(const Measurement& measuremen
                                                    Outcome& outcome);
 
 /// Runs the command and meters it. What goes wrong with the metering changes nothing for the
-/// command. To be called by a process that has no threads and has opened no files.
-Outcome run(const Measurement& measurement);
+/// command. To be called by a process that has no threads and has opened no files. Throws
+/// Error before the command starts if the power cap cannot be set.
+Outcome run(Measurement measurement);
 
 }  // namespace parajoule::measure

@@ -110,7 +110,7 @@ class Together {
           wanted_.command,
           environment_for(wanted_, {{"PARAJOULE_REGIONS", gathering_.regions().string()}},
                           outcome_),
-          inherited_, signals_, witness_, {keeper_});
+          inherited_, signals_, witness_, {keeper_, wanted_.cap_guard});
       let_go(inherited_, wanted_.kept_files);
       tell(command.wait());
     } catch (const NotStarted& error) {

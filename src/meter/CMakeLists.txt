@@ -10,7 +10,7 @@ part(meter
         sweep.cpp
         amd.cpp amd_dies.cpp amd_library.cpp amd_nodes.cpp amd_smi.cpp amd_visible.cpp asked.cpp gpu_timing.cpp
         modules.cpp nvml_field.cpp nvml_sources.cpp outlet.cpp redfish_controller.cpp rocm_smi.cpp
-        shared_file.cpp shared_library.cpp snmp.cpp turns.cpp
+        shared_file.cpp shared_library.cpp snmp.cpp turns.cpp power_cap.cpp
   USES base energy
   LINKS ${CMAKE_DL_LIBS}
   TESTS control_group_test.cpp
@@ -21,7 +21,7 @@ part(meter
         sweep_test.cpp
         amd_test.cpp amd_visible_test.cpp clock_step_test.cpp
         found_periods_test.cpp gpu_files_test.cpp modules_test.cpp nvml_field_test.cpp nvml_run_test.cpp nvml_scope_test.cpp outlet_test.cpp
-        turns_test.cpp)
+        power_cap_test.cpp turns_test.cpp)
 
 fuzz(meter_words FILE words_fuzz.cpp USES meter)
 fuzz(meter_tree FILE tree_fuzz.cpp USES meter)

@@ -72,6 +72,18 @@ void doubt_numbers(const Options& options, const std::vector<Gpu>& gpus, Opened&
 
 }  // namespace
 
+std::set<std::size_t> gpus_of_run(const Options& options, const std::vector<Gpu>& gpus,
+                                  Opened& opened) {
+  std::set<std::size_t> used;
+  if (const auto texts = visible_texts(options))
+    used = visible(*texts, gpus, opened);
+  else
+    for (const Gpu& gpu : gpus)
+      if (!gpu.hidden) used.insert(gpu.index);
+  doubt_numbers(options, gpus, opened);
+  return used;
+}
+
 Opened open_nvml(const Options& options) {
   Opened opened;
   auto library = NvmlLibrary::open(options.nvml);
@@ -84,15 +96,12 @@ Opened open_nvml(const Options& options) {
   }
   const auto nvml = std::make_shared<const NvmlLibrary>(std::get<NvmlLibrary>(std::move(library)));
   const std::vector<Gpu> gpus = all_gpus(*nvml, opened);
-  const auto texts = visible_texts(options);
-  const std::set<std::size_t> seen =
-      texts ? visible(*texts, gpus, opened) : std::set<std::size_t>();
-  doubt_numbers(options, gpus, opened);
+  const std::set<std::size_t> seen = gpus_of_run(options, gpus, opened);
   std::set<std::string> modules;
   base::Seconds counters{0};
   for (const Gpu& gpu : gpus) {
     if (!gpu.device) continue;
-    if (!texts || seen.contains(gpu.index)) {
+    if (seen.contains(gpu.index)) {
       counters += open_gpu(nvml, gpu, modules, opened);
       continue;
     }

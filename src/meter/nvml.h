@@ -2,6 +2,11 @@
 
 // NVIDIA GPUs through NVML.
 
+#include <cstddef>
+#include <set>
+#include <vector>
+
+#include "meter/gpu.h"
 #include "meter/open.h"
 
 namespace parajoule::meter {
@@ -11,5 +16,10 @@ namespace parajoule::meter {
 /// device. A GPU cut up by MIG is there once, whole; one on a module with a processor is part of
 /// `module N`.
 Opened open_nvml(const Options& options);
+
+/// The indices of those GPUs that CUDA_VISIBLE_DEVICES leaves to the run. What is wrong or doubtful
+/// about that variable is added to `opened`.
+std::set<std::size_t> gpus_of_run(const Options& options, const std::vector<Gpu>& gpus,
+                                  Opened& opened);
 
 }  // namespace parajoule::meter

@@ -1,6 +1,7 @@
 #include "meter/nvml_library.h"
 
 #include <array>
+#include <cmath>
 #include <utility>
 
 #include <dlfcn.h>
@@ -116,6 +117,18 @@ std::optional<Watts> NvmlLibrary::power_limit(NvmlDevice device) const {
   unsigned milliwatts = 0;
   if (call("nvmlDeviceGetPowerManagementLimit", device, &milliwatts)) return {};
   return from_milliwatts(milliwatts);
+}
+
+std::optional<Watts> NvmlLibrary::lowest_power_limit(NvmlDevice device) const {
+  unsigned lowest = 0;
+  unsigned highest = 0;
+  if (call("nvmlDeviceGetPowerManagementLimitConstraints", device, &lowest, &highest)) return {};
+  return from_milliwatts(lowest);
+}
+
+std::optional<NvmlFailure> NvmlLibrary::set_power_limit(NvmlDevice device, Watts limit) const {
+  const auto milliwatts = unsigned(std::llround(limit.value * 1e3));
+  return call("nvmlDeviceSetPowerManagementLimit", device, milliwatts);
 }
 
 NvmlAnswer<Joules> NvmlLibrary::energy(NvmlDevice device) const {

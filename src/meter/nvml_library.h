@@ -61,6 +61,8 @@ class NvmlLibrary {
   std::vector<NvmlDevice> parts(NvmlDevice device) const;  ///< its MIG instances
   std::optional<NvmlArchitecture> architecture(NvmlDevice device) const;
   std::optional<base::Watts> power_limit(NvmlDevice device) const;
+  std::optional<base::Watts> lowest_power_limit(NvmlDevice device) const;
+  std::optional<NvmlFailure> set_power_limit(NvmlDevice device, base::Watts limit) const;
 
   NvmlAnswer<base::Joules> energy(NvmlDevice device) const;  ///< since the driver was loaded
   NvmlAnswer<base::Watts> power(NvmlDevice device) const;    ///< nvmlDeviceGetPowerUsage

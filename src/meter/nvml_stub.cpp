@@ -2,7 +2,9 @@
 
 #include <cstdint>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
+#include <fstream>
 #include <utility>
 
 using Gpu = parajoule::meter::NvmlStub::Gpu;
@@ -10,6 +12,8 @@ using Gpu = parajoule::meter::NvmlStub::Gpu;
 parajoule::meter::NvmlStub nvml_stub{};
 
 namespace {
+
+constexpr unsigned lowest_limit = 100'000, highest_limit = 400'000;  // milliwatts
 
 /// A MIG instance's handle is its GPU's with the instance's number, from 1, above.
 std::uintptr_t number(const void* device) { return reinterpret_cast<std::uintptr_t>(device); }
@@ -102,6 +106,23 @@ int nvmlDeviceGetArchitecture(void* device, unsigned* architecture) {
 
 int nvmlDeviceGetPowerManagementLimit(void* device, unsigned* milliwatts) {
   *milliwatts = gpu_of(device).limit_milliwatts;
+  if (const char* file = std::getenv("NVML_STUB_LIMIT")) std::ifstream(file) >> *milliwatts;
+  return 0;
+}
+
+int nvmlDeviceGetPowerManagementLimitConstraints(void*, unsigned* lowest, unsigned* highest) {
+  *lowest = lowest_limit;
+  *highest = highest_limit;
+  return 0;
+}
+
+int nvmlDeviceSetPowerManagementLimit(void* device, unsigned milliwatts) {
+  Gpu& gpu = gpu_of(device);
+  if (gpu.set_limit_result != 0) return gpu.set_limit_result;
+  if (milliwatts < lowest_limit || milliwatts > highest_limit) return 2;
+  gpu.limit_milliwatts = milliwatts;
+  // All limits have six digits, so a reader never finds the file empty or mixed.
+  if (const char* file = std::getenv("NVML_STUB_LIMIT")) std::fstream(file) << milliwatts;
   return 0;
 }
 

@@ -1,7 +1,8 @@
 #pragma once
 
 // For tests: a library that answers like NVIDIA's, as told. Both the library and the test include
-// this; the test finds `nvml_stub` in the library it loads.
+// this; the test finds `nvml_stub` in the library it loads. If NVML_STUB_LIMIT names a file, the
+// power limit is kept there, in milliwatts, for all processes.
 
 namespace parajoule::meter {
 
@@ -29,6 +30,7 @@ struct NvmlStub {
     int module_result = not_supported;
     int memory_result = not_supported;
     int handle_result = 0;
+    int set_limit_result = 0;
     unsigned parts = 0;  ///< MIG instances
 
     int others_result = not_supported;  ///< of all that follows

@@ -10,7 +10,8 @@ set(cases
   window typed statuses dead_task killed_group consumed_energy full_memory nodes apart
   where_the_record_is recomputed wall few_files tmpdir full_disks many_left python_exits
   conversions stopped_while_idle scontrol killed_keeper
-  unreadable_meter one_machine mpiexec)
+  unreadable_meter one_machine mpiexec
+  power_cap refused_cap killed_with_cap killed_guard tasks_with_cap)
 if(PARAJOULE_TRAIN)
   list(APPEND cases mpirun aborted)
 endif()
@@ -25,5 +26,6 @@ endif()
 foreach(case IN LISTS cases)
   add_test(NAME measure.${case}
     COMMAND ${measure} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
-  set_tests_properties(measure.${case} PROPERTIES LABELS measure TIMEOUT 120)
+  set_tests_properties(measure.${case} PROPERTIES LABELS measure TIMEOUT 120
+    ENVIRONMENT NVML_STUB=$<TARGET_FILE:nvml_stub>)
 endforeach()

@@ -20,6 +20,7 @@ import subprocess
 import sys
 import time
 
+import caps
 import narrow
 import terminal
 import together
@@ -594,6 +595,7 @@ CASES = {
     "where_the_record_is": where_the_record_is,
     "recomputed": recomputed,
     "wall": wall,
+    **caps.CASES,
     **narrow.CASES,
     **terminal.CASES,
     **together.CASES,
