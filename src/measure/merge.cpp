@@ -75,6 +75,7 @@ void add_training(const Part& part, int next, Whole& whole) {
   for (const TrainingRank& rank : training_ranks(part.settings)) {
     const std::string process = fmt::format("process.{}", rank.process + next);
     set(whole.settings, process + ".rank", std::to_string(rank.rank));
+    if (rank.ranks > 0) set(whole.settings, process + ".ranks", std::to_string(rank.ranks));
     if (!rank.gpu.empty()) set(whole.settings, process + ".gpu", rank.gpu);
   }
   for (store::Step step : part.steps) {

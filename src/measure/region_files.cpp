@@ -108,6 +108,7 @@ class Lines {
       if (!rank || *rank < 0) return false;
       told_.trains = rank;
       told_.gpu = word(line);
+      told_.ranks = number<int>(word(line)).value_or(0);
       return true;
     }
     const auto first = number<double>(word(line));
@@ -258,6 +259,9 @@ std::vector<store::Phase> RegionFiles::phases(std::chrono::steady_clock::time_po
     if (!told.trains) continue;
     settings_.push_back(
         {fmt::format("process.{}.rank", process), std::to_string(*told.trains), "found"});
+    if (told.ranks > 0)
+      settings_.push_back(
+          {fmt::format("process.{}.ranks", process), std::to_string(told.ranks), "found"});
     if (told.gpu != "-")
       settings_.push_back({fmt::format("process.{}.gpu", process), told.gpu, "found"});
   }

@@ -35,6 +35,7 @@ struct ToldRegions {
   std::vector<store::Step> steps = {};  ///< of a training
   std::optional<int> trains = {};       ///< the rank as which it does
   std::string gpu = {};
+  int ranks = 0;    ///< of that training; 0: not told
   int open = 0;     ///< were not ended
   int misread = 0;  ///< lines that are none of these
 };

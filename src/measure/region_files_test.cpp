@@ -74,7 +74,7 @@ TEST(RegionFiles, ThoseOfRanksComeFirstAndInTheirOrder) {
   RegionFiles files = RegionFiles::make();
   const std::filesystem::path folder = files.environment().at("PARAJOULE_REGIONS");
   std::ofstream(folder / "1") << "B 1 1 a\nE 1 2\n";
-  std::ofstream(folder / "2") << "R 1 aa\nP 1 2 forward\nS 2 8 0\n";
+  std::ofstream(folder / "2") << "R 1 aa 4\nP 1 2 forward\nS 2 8 0\n";
   std::ofstream(folder / "3") << "R 0 -\nP 1 2 backward\nS 2 8 0\nS 3 8 0\n";
   std::filesystem::create_directory(folder / "4");
   const std::vector<store::Phase> phases = files.phases({});
@@ -85,6 +85,7 @@ TEST(RegionFiles, ThoseOfRanksComeFirstAndInTheirOrder) {
   EXPECT_THAT(files.steps(), SizeIs(3));
   EXPECT_THAT(files.settings(), ElementsAre(store::Setting{"process.0.rank", "0", "found"},
                                             store::Setting{"process.1.rank", "1", "found"},
+                                            store::Setting{"process.1.ranks", "4", "found"},
                                             store::Setting{"process.1.gpu", "aa", "found"}));
   EXPECT_THAT(files.troubles(), IsEmpty());
 }

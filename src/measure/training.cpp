@@ -166,6 +166,7 @@ std::vector<TrainingRank> training_ranks(std::span<const store::Setting> setting
   constexpr std::string_view process = "process.";
   std::map<int, TrainingRank> ranks;
   std::map<int, int> nodes;
+  std::map<int, int> sizes;
   std::map<int, std::string> gpus;
   for (const store::Setting& setting : settings) {
     if (!setting.key.starts_with(process)) continue;
@@ -177,11 +178,13 @@ std::vector<TrainingRank> training_ranks(std::span<const store::Setting> setting
     std::from_chars(setting.value.data(), setting.value.data() + setting.value.size(), value);
     if (what == ".rank") ranks[number] = {.process = number, .rank = value, .node = 0};
     if (what == ".node") nodes[number] = value;
+    if (what == ".ranks") sizes[number] = value;
     if (what == ".gpu") gpus[number] = setting.value;
   }
   std::vector<TrainingRank> all;
   for (auto& [number, rank] : ranks) {
     rank.node = nodes[number];
+    rank.ranks = sizes[number];
     rank.gpu = gpus[number];
     all.push_back(std::move(rank));
   }

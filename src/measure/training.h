@@ -27,6 +27,7 @@ struct TrainingRank {
   int process;                                      ///< its number in the record
   int rank;                                         ///< in the program
   int node;                                         ///< on which it ran
+  int ranks = 0;                                    ///< of the program, on all nodes; 0: not known
   std::string gpu = {};                             ///< its UUID; empty if there is none
   std::int64_t steps = 0;                           ///< from one update to the next
   std::int64_t samples = 0;                         ///< 0: not known

@@ -48,7 +48,7 @@ std::string table_text(const Answer& answer, text::Look look) {
                                               {.heading = "nodes", .align = Align::right},
                                               {.heading = "ranks", .align = Align::right},
                                               {.heading = "batch", .align = Align::right}};
-  if (methods) columns.push_back({.heading = "method", .most = 32});
+  if (methods) columns.push_back({.heading = "method", .most = answer.known.programs ? 200U : 32U});
   if (caps) columns.push_back({.heading = "cap", .align = Align::right});
   columns.push_back({.heading = "time"});
   columns.push_back({.heading = "energy"});
@@ -214,6 +214,10 @@ std::vector<std::string> assumptions(const Answer& answer) {
         fmt::format("the speed varies by up to {:.0f} %, as it did in the pilot runs; the "
                     "intervals include that",
                     100 * std::expm1(variation)));
+  if (answer.known.programs)
+    lines.emplace_back(
+        "the program's start, evaluations and checkpoints together take only as long as in a "
+        "pilot run");
   if (answer.known.pretended)
     lines.emplace_back(
         "the nodes are parts of one machine (ranks_per_node), but each is counted with "

@@ -47,6 +47,7 @@ struct Known {
   std::string machine = {};
   std::optional<double> limit = {};       ///< watts that a device may draw without a cap, if known
   bool pretended = false;                 ///< the nodes of some pilot runs are parts of one machine
+  bool programs = false;                  ///< the pilot runs are of `measure --torch`
   std::vector<std::string> sources = {};  ///< pilot runs that were used
   std::vector<std::string> left_out = {};  ///< with the reason
 };

@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "plan/gather.h"
+#include "plan/program_run.h"
 #include "plan/variation.h"
 
 namespace parajoule::plan {
@@ -346,6 +347,7 @@ class Assembly {
       if (!first) first = run;
       sorted.add(*run);
       traffic = std::max(traffic, run->traffic);
+      known_.programs = known_.programs || of_program(*run);
       known_.pretended = known_.pretended || run->settings.contains("ranks_per_node");
     }
     if (!first) return;  // names are those of the runs

@@ -31,6 +31,7 @@ struct MadeUpRun {
   std::int64_t memory_bytes = 16LL << 30;
   store::State state = store::State::done;
   double delay = 0;  ///< seconds that the last step takes longer; at most `end`
+  store::Kind kind = store::Kind::run;
 
   static constexpr double begin = 10, evaluation = 8, end = 3;
   static constexpr int slow = 5;
@@ -41,6 +42,7 @@ struct MadeUpRun {
   std::filesystem::path write(const std::filesystem::path& folder) const {
     store::Record record({.folder = folder,
                           .name = "made_up",
+                          .kind = kind,
                           .version = "1",
                           .command = "none",
                           .file_system = store::local_disk});

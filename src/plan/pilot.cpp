@@ -12,6 +12,7 @@
 #include "energy/account.h"
 #include "measure/account.h"
 #include "measure/series.h"
+#include "plan/program_run.h"
 #include "store/summary.h"
 
 namespace parajoule::plan {
@@ -210,19 +211,18 @@ Power waiting_before(const std::map<std::string, std::string>& settings) {
   return power;
 }
 
-std::variant<Pilot, std::string> idle_node(const store::Reader& record, Pilot pilot) {
-  const measure::Account account = measure::account_of(record);
-  const SeriesOfNodes series = measure::series_of(record);
+/// Of a node, before the command; empty without `--idle`.
+Power idle_power(const measure::Account& account, const SeriesOfNodes& series) {
+  Power idle;
   int nodes = 0;
   for (const measure::NodeEnergy& node : account.nodes) {
     const auto own = series.find(node.node.node);
     if (!node.idle || own == series.end()) continue;
     ++nodes;
-    for (const auto& [label, power] : power_in({*own}, {*node.idle})) pilot.waiting[label] += power;
+    for (const auto& [label, power] : power_in({*own}, {*node.idle})) idle[label] += power;
   }
-  if (nodes == 0) return "is of a command that was measured without --idle";
-  for (auto& [label, power] : pilot.waiting) power = power / nodes;
-  return pilot;
+  for (auto& [label, power] : idle) power = power / nodes;
+  return idle;
 }
 
 /// Nodes and their devices; none if ranks only serve, or are spread unevenly.
@@ -255,6 +255,56 @@ void add_evaluations(const store::Reader& record, const SeriesOfNodes& series,
   pilot.evaluations.power = power_in(series, spans);
 }
 
+std::vector<store::Step> steps_with_samples(const store::Reader& record) {
+  auto steps = record.rows<store::Step>();
+  std::erase_if(steps, [](const store::Step& step) { return step.samples == 0; });
+  return steps;
+}
+
+std::string too_few(const Settled& part) {
+  return fmt::format("has {} steps after the first ones; at least {} are needed", part.steps,
+                     least_steps);
+}
+
+/// Time and power of a step of the pilot run's batch.
+void add_steps(const store::Reader& record, const SeriesOfNodes& series, const Settled& part,
+               Pilot& pilot) {
+  const int rank = *part.ranks.begin();
+  const auto pauses = spans_of(record.rows<store::Phase>(), rank, {"evaluation", "checkpoint"});
+  const auto training = without({part.begin, part.end}, pauses);
+  pilot.quarters = quarters_of(steps_with_samples(record), rank, part.begin, pauses, pilot.batch);
+  const double update = double(pilot.batch) * double(part.ranks.size());
+  pilot.step = length_of(training) * (update / part.samples);
+  pilot.power = power_in(series, training);
+  pilot.limit = limit_of(record, pilot.settings);
+}
+
+/// What is left of `time` beside the steps for so many samples.
+Seconds beside_steps(Seconds time, std::int64_t samples, const Pilot& pilot) {
+  const double update = double(pilot.batch) * pilot.nodes * pilot.devices;
+  return std::max(Seconds(0), time - pilot.step * (double(samples) / update));
+}
+
+/// Of `parajoule measure`: a program that trained, or else an idle node.
+std::variant<Pilot, std::string> command_pilot(const store::Reader& record, Pilot pilot) {
+  const measure::Account account = measure::account_of(record);
+  const SeriesOfNodes series = measure::series_of(record);
+  pilot.waiting = idle_power(account, series);
+  if (!account.training) {
+    if (!pilot.waiting.empty()) return pilot;
+    return account.setting("torch") ? "is of a command in which --torch saw no training"
+                                    : "is of a command that was measured without --torch or --idle";
+  }
+  if (record.standing() != store::Standing::done) return "is of a run that did not come to its end";
+  const auto steps = steps_with_samples(record);
+  if (auto why = describe_program(account, steps, pilot)) return *why;
+  const Settled part = settled_part(steps, 0);
+  if (part.steps < least_steps) return too_few(part);
+  add_steps(record, series, part, pilot);
+  pilot.once = beside_steps(account.wall, account.training->samples(), pilot);
+  return pilot;
+}
+
 }  // namespace
 
 std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
@@ -262,38 +312,26 @@ std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
   const auto settings = record.rows<store::Setting>();
   for (const store::Setting& setting : settings) pilot.settings[setting.key] = setting.value;
   pilot.machine = machine_of(record);
-  if (record.run().kind == store::Kind::measure) return idle_node(record, std::move(pilot));
+  if (record.run().kind == store::Kind::measure) return command_pilot(record, std::move(pilot));
   if (record.run().kind != store::Kind::run) return "is not of a run that was measured";
   if (record.standing() != store::Standing::done) return "is of a run that did not come to its end";
-  auto steps = record.rows<store::Step>();
-  std::erase_if(steps, [](const store::Step& step) { return step.samples == 0; });
+  const auto steps = steps_with_samples(record);
   if (steps.empty()) return "has no steps";
   const Settled part = settled_part(steps, number_of(pilot.settings, "settling_steps").value_or(0));
-  if (part.steps < least_steps)
-    return fmt::format("has {} steps after the first ones; at least {} are needed", part.steps,
-                       least_steps);
+  if (part.steps < least_steps) return too_few(part);
   if (auto why = place_ranks(record, part, pilot)) return *why;
 
   pilot.method = method_of(settings);
   pilot.batch = std::int64_t(number_of(pilot.settings, "local_batch_size").value_or(0));
   if (pilot.batch == 0) return "does not say its local batch size";
-  pilot.limit = limit_of(record, pilot.settings);
-  const auto phases = record.rows<store::Phase>();
-  const int rank = *part.ranks.begin();
-  const auto pauses = spans_of(phases, rank, {"evaluation", "checkpoint"});
-  const auto training = without({part.begin, part.end}, pauses);
-  pilot.quarters = quarters_of(std::move(steps), rank, part.begin, pauses, pilot.batch);
-  const double update = double(pilot.batch) * double(part.ranks.size());
-  pilot.step = length_of(training) * (update / part.samples);
   const SeriesOfNodes series = measure::series_of(record);
-  pilot.power = power_in(series, training);
+  add_steps(record, series, part, pilot);
   pilot.waiting = waiting_before(pilot.settings);
-  const auto evaluating = spans_of(phases, rank, {"evaluation"});
+  const auto evaluating =
+      spans_of(record.rows<store::Phase>(), *part.ranks.begin(), {"evaluation"});
   add_evaluations(record, series, evaluating, pilot);
   const store::Stretch whole = store::summarise(record).whole;
-  const Seconds rest =
-      whole.length() - length_of(evaluating) - pilot.step * (double(whole.samples) / update);
-  pilot.once = std::max(Seconds(0), rest);
+  pilot.once = beside_steps(whole.length() - length_of(evaluating), whole.samples, pilot);
   if (const double ranks = double(part.ranks.size()); ranks > 1)
     pilot.traffic = part.sent_bytes / (part.samples / double(pilot.batch)) / (1 - 1 / ranks);
   return pilot;

@@ -418,7 +418,7 @@ class RecorderTest(unittest.TestCase):
             self.recorder.hand_on()
         self.recorder.finish()
         lines = next(self.folder.iterdir()).read_text().splitlines()
-        self.assertEqual(lines[0], f"R 0 {UUID}")
+        self.assertEqual(lines[0], f"R 0 {UUID} 1")
         self.assertEqual([line.split()[2] for line in lines if line[0] == "S"], ["8"] * 4)
         self.assertEqual({line.split()[3] for line in lines if line[0] == "P"},
                          {"data_wait", "forward", "backward", "update"})

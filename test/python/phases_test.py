@@ -155,6 +155,14 @@ class PhasesTest(unittest.TestCase):
         self.assertGreater(times[1]["data_wait"], 20 * 0.05)
         self.assertGreater(times[0]["exposed_communication"],
                            times[1]["exposed_communication"])
+        self.assert_is_a_pilot_run()
+
+    def assert_is_a_pilot_run(self) -> None:
+        done = subprocess.run([PROGRAM, "plan", "--pilots", self.folder / "records", "--json",
+                               "--samples", "640000"], capture_output=True, text=True, check=True)
+        run, = json.loads(done.stdout)["choices"]
+        self.assertEqual((run["nodes"], run["ranks"], run["local_batch_size"]), (1, 2, 32))
+        self.assertGreater(run["seconds"]["value"], 640000 / 64 * 0.04)  # sleeps 50 ms a step
 
     def test_warnings_of_a_method_name_the_line_of_the_program(self) -> None:
         self.assertEqual(self.run_program(WARNED, path=os.environ["PYTHONPATH"])[0], "<string>\n")

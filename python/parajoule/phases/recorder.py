@@ -140,7 +140,7 @@ class Recorder:
     def _write(self, lines: str) -> None:
         if self._file < 0:
             self._file, _ = tempfile.mkstemp(prefix=f"{os.getpid()}-torch-", dir=self._folder)
-            lines = f"R {self._rank()} {self._gpu()}\n{lines}"
+            lines = f"R {self._rank()} {self._gpu()} {self._ranks()}\n{lines}"
             # A process of multiprocessing ends without what atexit knows.
             if "multiprocessing.util" in sys.modules:
                 sys.modules["multiprocessing.util"].Finalize(None, self.finish, exitpriority=100)
@@ -150,6 +150,11 @@ class Recorder:
         if self.has_peers():
             return int(self._torch.distributed.get_rank())
         return int(os.environ.get("RANK", "0"))
+
+    def _ranks(self) -> int:
+        if self.has_peers():
+            return int(self._torch.distributed.get_world_size())
+        return int(os.environ.get("WORLD_SIZE", "1"))
 
     def _gpu(self) -> str:
         cuda = self._cuda
