@@ -113,79 +113,79 @@ std::unique_ptr<Dataset> open_images(const base::Settings& settings, Split split
 
 std::vector<base::Option> preprocessing_options() {
   using Of = base::Option::Kind;
-  return {{.name = "size",
-           .kind = Of::whole,
-           .fallback = "224",
-           .help = "height and width of a sample, in pixels",
-           .least = 1,
-           .most = 4096},
-          {.name = "resize",
-           .kind = Of::whole,
-           .fallback = "256",
-           .help = "in evaluation: length of the shorter side after resizing, before the centre "
-                   "crop, in pixels",
-           .least = 1,
-           .most = 8192},
-          {.name = "scale",
-           .kind = Of::numbers,
-           .fallback = "[0.08, 1.0]",
-           .help = "in training: minimum and maximum area of the random crop, as a fraction of "
-                   "the image"},
-          {.name = "ratio",
-           .kind = Of::numbers,
-           .fallback = "[0.75, 1.3333333333333333]",
-           .help = "in training: minimum and maximum ratio of width to height of the random crop"},
-          {.name = "flip",
-           .kind = Of::flag,
-           .fallback = "true",
-           .help = "in training: flip half of the images horizontally"},
-          {.name = "mean",
-           .kind = Of::numbers,
-           .fallback = "[0.485, 0.456, 0.406]",
-           .help = "mean of each channel, subtracted in normalisation; pixels are from 0 to 1"},
-          {.name = "deviation",
-           .kind = Of::numbers,
-           .fallback = "[0.229, 0.224, 0.225]",
-           .help = "standard deviation of each channel, divided by in normalisation; pixels are "
-                   "from 0 to 1"},
-          {.name = "orientation",
-           .kind = Of::word,
-           .fallback = "stored",
-           .help = "use photos as they are stored, or turn them upright as their EXIF header says",
-           .choices = {"stored", "exif"}},
-          {.name = "background",
-           .kind = Of::word,
-           .fallback = "none",
-           .help = "colour behind transparent pixels; none: the alpha channel is dropped",
-           .choices = {"none", "white", "black"}}};
+  return {
+      {.name = "size",
+       .kind = Of::whole,
+       .fallback = "224",
+       .help = "height and width of a sample, in pixels",
+       .least = 1,
+       .most = 4096},
+      {.name = "resize",
+       .kind = Of::whole,
+       .fallback = "256",
+       .help = "in evaluation: length of the shorter side after resizing, before the centre "
+               "crop, in pixels",
+       .least = 1,
+       .most = 8192},
+      {.name = "scale",
+       .kind = Of::numbers,
+       .fallback = "[0.08, 1.0]",
+       .help = "in training: minimum and maximum area of the random crop, as a fraction of "
+               "the image"},
+      {.name = "ratio",
+       .kind = Of::numbers,
+       .fallback = "[0.75, 1.3333333333333333]",
+       .help = "in training: minimum and maximum ratio of width to height of the random crop"},
+      {.name = "flip",
+       .kind = Of::flag,
+       .fallback = "true",
+       .help = "in training: flip half of the images horizontally"},
+      {.name = "mean",
+       .kind = Of::numbers,
+       .fallback = "[0.485, 0.456, 0.406]",
+       .help = "mean of each channel, for normalisation; pixel values are from 0 to 1"},
+      {.name = "deviation",
+       .kind = Of::numbers,
+       .fallback = "[0.229, 0.224, 0.225]",
+       .help =
+           "standard deviation of each channel, for normalisation; pixel values are from 0 to 1"},
+      {.name = "orientation",
+       .kind = Of::word,
+       .fallback = "stored",
+       .help = "use photos as they are stored, or turn them upright as their EXIF header says",
+       .choices = {"stored", "exif"}},
+      {.name = "background",
+       .kind = Of::word,
+       .fallback = "none",
+       .help = "colour behind transparent pixels; none: the alpha channel is dropped",
+       .choices = {"none", "white", "black"}}};
 }
 
 }  // namespace
 
 Kind images() {
   using Of = base::Option::Kind;
-  Kind kind{
-      .name = "images",
-      .summary = "JPEG and PNG images in folders or tars: train/CLASS/*, val/CLASS/*",
-      .options =
-          {{.name = "folder",
-            .kind = Of::word,
-            .fallback = "",
-            .help = "folder that contains train and val"},
-           {.name = "training",
-            .kind = Of::word,
-            .fallback = "train",
-            .help = "folder or tar in it with the training images"},
-           {.name = "validation",
-            .kind = Of::word,
-            .fallback = "val",
-            .help = "folder or tar in it with the validation images"},
-           {.name = "ground_truth",
-            .kind = Of::word,
-            .fallback = "",
-            .help = "file in it with the classes of validation images that are not in a folder for "
-                    "each class"}},
-      .open = open_images};
+  Kind kind{.name = "images",
+            .summary = "JPEG and PNG images in folders or tars: train/CLASS/*, val/CLASS/*",
+            .options = {{.name = "folder",
+                         .kind = Of::word,
+                         .fallback = "",
+                         .help = "folder that contains train and val"},
+                        {.name = "training",
+                         .kind = Of::word,
+                         .fallback = "train",
+                         .help = "folder or tar in it with the training images"},
+                        {.name = "validation",
+                         .kind = Of::word,
+                         .fallback = "val",
+                         .help = "folder or tar in it with the validation images"},
+                        {.name = "ground_truth",
+                         .kind = Of::word,
+                         .fallback = "",
+                         .help = "file in this folder with the classes of validation images that "
+                                 "are not in a folder for "
+                                 "each class"}},
+            .open = open_images};
   for (const base::Option& option : preprocessing_options()) kind.options.push_back(option);
   return kind;
 }

@@ -110,12 +110,12 @@ std::vector<base::Option> looks_options(const LooksDefaults& defaults) {
       {.name = "mean",
        .kind = Kind::numbers,
        .fallback = defaults.mean,
-       .help = "mean of each channel, subtracted in normalisation; pixels are from 0 to 1"},
+       .help = "mean of each channel, for normalisation; pixel values are from 0 to 1"},
       {.name = "deviation",
        .kind = Kind::numbers,
        .fallback = defaults.deviation,
-       .help = "standard deviation of each channel, divided by in normalisation; pixels are from 0 "
-               "to 1"},
+       .help =
+           "standard deviation of each channel, for normalisation; pixel values are from 0 to 1"},
       {.name = "random_crop",
        .kind = Kind::whole,
        .fallback = defaults.random_crop,

@@ -250,7 +250,7 @@ std::string page(const Vocabulary& vocabulary) {
       "keys `model`, `data`, `strategy`, `optimizer` and `schedule` choose something by its "
       "name;\nits options are in the table of that name, such as `[resnet50]`. On the command "
       "line\n`--set key=value` and `--set table.key=value` override the file; a key without a "
-      "table is one of\nthe top of the file, or else an option of the chosen strategy. In the file "
+      "table is a\ntop-level key, or else an option of the chosen strategy. In the file "
       "strings need quotes,\nas in any TOML file; after `--set` they don't. Tables of anything "
       "that is not chosen are checked,\nbut have no effect. The record of a run keeps every value "
       "with its origin: default, recipe,\nfile, command line, or the key that it was computed "

@@ -42,8 +42,8 @@ const std::vector<Key> table = {
      resumes | label,
      {"recipe", Kind::word, "none",
       "use the settings of a published method: a recipe sets the keys that docs/experiment.md "
-      "lists, unless the file or the command line sets them, so delete from this file what it "
-      "should set"}},
+      "lists, unless the file or the command line sets them; delete a key from this file to get "
+      "the recipe's value"}},
     {training,
      decides,
      {"seed",

@@ -155,8 +155,8 @@ std::vector<Option> fourcastnet_options() {
       {"modes",
        Kind::word,
        "published",
-       "which frequencies it keeps: as published, where the height also limits the zonal ones, or "
-       "the lowest of each axis",
+       "which frequencies the filter keeps: as in the published code, which limits the zonal ones "
+       "by the grid's height, or the lowest of each axis",
        {"published", "lowest"}},
       {"final_norm",
        Kind::word,

@@ -18,16 +18,16 @@ void add_limits(CLI::App& command, Request& request) {
   add(command, "--nodes", request.nodes, "N..M", "numbers of nodes: 1..64 by doubling, or 1,3,6");
   add(command, "--deadline", request.deadline, "TIME",
       "longest time that the run may take, such as 12h");
-  add(command, "--most-kwh", request.most_kwh, "KWH", "most energy that it may take");
-  add(command, "--most-node-hours", request.most_node_hours, "H",
-      "most node hours that it may take");
+  add(command, "--most-kwh", request.most_kwh, "KWH", "energy budget");
+  add(command, "--most-node-hours", request.most_node_hours, "H", "budget of node hours");
   add(command, "--largest-global-batch", request.largest_global_batch, "N",
-      "most samples of an update with which training still learns");
+      "largest global batch size at which training still converges");
   add(command, "--batches", request.batches, "N,N",
-      "local batch sizes; default: by the pilot runs");
-  add(command, "--caps", request.caps, "W,W", "power caps of a device; default: by the pilot runs");
+      "local batch sizes; default: from the pilot runs");
+  add(command, "--caps", request.caps, "W,W",
+      "power caps of a device; default: from the pilot runs");
   add(command, "--samples", request.samples, "N",
-      "samples to train on; default: by the experiment");
+      "samples to train on; default: from the experiment");
   add(command, "--network", request.network, "GB/S",
       "speed of a node's network, if no pilot run had several nodes");
 }
@@ -42,14 +42,14 @@ void add_options(CLI::App& command, Options& options) {
   add_limits(command, options.request);
   add(command, "--price", options.price, "MONEY|FILE",
       "price per kWh, or a table of them by the hour: also say when to start");
-  add(command, "--carbon", options.carbon, "G|FILE", "the same of grams of CO2 per kWh");
+  add(command, "--carbon", options.carbon, "G|FILE", "like --price, for grams of CO2 per kWh");
   add(command, "--start", options.start, "TIME", "when the run could start; default: now");
-  command.add_flag("--run-pilots", options.run_pilots, "make the small runs first");
+  command.add_flag("--run-pilots", options.run_pilots, "start the pilot runs first");
   add(command, "--pilot-time", options.pilot_time, "TIME",
-      "that each of them takes (default: 2min)");
+      "duration of each pilot run (default: 2min)");
   constexpr int most_repeats = 100;
   add(command, "--pilot-repeats", options.pilot_repeats, "N",
-      "make each of them N times, for a machine whose speed varies")
+      "repeat each pilot run N times, for a machine whose speed varies")
       ->check(CLI::Range(1, most_repeats).description(""));
   add(command, "--method", options.methods, "NAME", "plan for this method; repeatable")
       ->allow_extra_args(false);

@@ -217,8 +217,8 @@ const std::vector<Method> without_server{
                  {.name = "first_decay",
                   .kind = Option::Kind::flag,
                   .fallback = "true",
-                  .help = "begin the local steps with the first decay of the learning rate; a rate "
-                          "that falls gradually has decayed when it is half its highest"}},
+                  .help = "begin the local steps with the first decay of the learning rate; with a "
+                          "gradual schedule, when the rate has fallen to half of its peak"}},
      .part = part_of_post_local_sgd,
      .drift = [](const Settings& settings) { return settings.whole("period"); },
      .make = [](comm::Communicator& group, const Settings& settings) -> Made {
@@ -311,8 +311,8 @@ const std::vector<Method> without_server{
      .paper = "arXiv:2104.05588",
      .options =
          {whole("global_skip", "4",
-                "initial number of batches between two exchanges of the nodes; 0: exchange in each "
-                "and wait for it",
+                "initial number of batches between two exchanges of the nodes; 0: a blocking "
+                "exchange in every batch",
                 0),
           whole("local_skip", "1", "initial number of batches between two averages within a node",
                 1),
@@ -321,14 +321,13 @@ const std::vector<Method> without_server{
                 "most global_skip, because the next exchange merges the previous one",
                 1),
           whole("warmup_epochs", "4",
-                "epochs at the beginning in which the nodes exchange in each batch and wait for it",
+                "epochs at the beginning with a blocking exchange in every batch", 0),
+          whole("cooldown_epochs", "4", "epochs at the end with a blocking exchange in every batch",
                 0),
-          whole("cooldown_epochs", "4",
-                "epochs at the end in which the nodes exchange in each batch and wait for it", 0),
           {.name = "downcast",
            .kind = Option::Kind::word,
            .fallback = "bfloat16",
-           .help = "number format of the weights sent between nodes that wait for the exchange",
+           .help = "number format of the weights in blocking exchanges between nodes",
            .choices = {"bfloat16", "none"}}},
      .part = part_of_daso,
      .drift =

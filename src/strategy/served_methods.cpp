@@ -68,9 +68,8 @@ Method asp() {
                   {.name = "staleness",
                    .kind = Option::Kind::word,
                    .fallback = "none",
-                   .help = "what is done about gradients of older weights: nothing, a lower "
-                           "learning rate (scaled), or an estimate of how they have changed "
-                           "(compensated)",
+                   .help = "correction for stale gradients: none, a lower learning rate (scaled), "
+                           "or delay compensation (compensated)",
                    .choices = {"none", "scaled", "compensated"}},
                   {.name = "compensation",
                    .kind = Option::Kind::number,
@@ -137,27 +136,27 @@ Method ssp() {
 Method dssp() {
   return {
       .name = "dssp",
-      .summary = "like ssp, but the fastest rank gets further ahead if it then waits less",
+      .summary = "like ssp, but adapts the staleness limit to reduce waiting",
       .paper = "arXiv:1908.11848",
-      .options = {{.name = "lower",
-                   .kind = Option::Kind::whole,
-                   .fallback = "3",
-                   .help = "steps that any rank may be ahead of the slowest without waiting "
-                           "(s_L)",
-                   .least = 0},
-                  {.name = "range",
-                   .kind = Option::Kind::whole,
-                   .fallback = "12",
-                   .help = "steps that the fastest rank may take beyond that (r_max)",
-                   .least = 0,
-                   .most = 1000},
-                  {.name = "mode",
-                   .kind = Option::Kind::word,
-                   .fallback = "clamped",
-                   .help = "clamped: the fastest rank is never more than lower + range steps "
-                           "ahead without waiting; literal: as the paper's algorithm is "
-                           "printed, without this limit",
-                   .choices = {"clamped", "literal"}}},
+      .options =
+          {{.name = "lower",
+            .kind = Option::Kind::whole,
+            .fallback = "3",
+            .help = "steps that any rank may be ahead of the slowest without waiting "
+                    "(s_L)",
+            .least = 0},
+           {.name = "range",
+            .kind = Option::Kind::whole,
+            .fallback = "12",
+            .help = "steps that the fastest rank may take beyond that (r_max)",
+            .least = 0,
+            .most = 1000},
+           {.name = "mode",
+            .kind = Option::Kind::word,
+            .fallback = "clamped",
+            .help = "clamped: the fastest rank is never more than lower + range steps "
+                    "ahead without waiting; literal: no such limit, as in the paper's pseudocode",
+            .choices = {"clamped", "literal"}}},
       .part = part_with_one_server,
       .drift =
           [](const Settings& settings) {
@@ -195,8 +194,8 @@ Method easgd() {
                   {.name = "pull",
                    .kind = Option::Kind::number,
                    .fallback = "0",
-                   .help = "part of their difference by which a rank and the centre move "
-                           "towards each other (beta); 0: 0.9 divided by the number of ranks "
+                   .help = "moving rate (beta): a rank and the centre move towards each other by "
+                           "this fraction of their distance; 0: 0.9 divided by the number of ranks "
                            "that train",
                    .least = 0,
                    .most = 1}},

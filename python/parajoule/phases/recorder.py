@@ -27,7 +27,7 @@ class Recorder:
 
     The file begins with
 
-        R <rank> <GPU>       its UUID; -: none
+        R <rank> <GPU> <ranks>       GPU: its UUID; -: none
 
     and goes on with the lines of `Course`.
     """
