@@ -295,7 +295,7 @@ std::variant<Pilot, std::string> command_pilot(const store::Reader& record, Pilo
     return account.setting("torch") ? "is of a command in which --torch saw no training"
                                     : "is of a command that was measured without --torch or --idle";
   }
-  if (record.standing() != store::Standing::done) return "is of a run that did not come to its end";
+  if (!account.status) return "is of a run that did not come to its end";
   const auto steps = steps_with_samples(record);
   if (auto why = describe_program(account, steps, pilot)) return *why;
   const Settled part = settled_part(steps, 0);
