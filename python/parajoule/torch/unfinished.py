@@ -29,7 +29,8 @@ class Unfinished:
         self._name, self._running, self._ranks = name, running, ranks
         self._process, self._told = os.getpid(), False
         self._place = place_of_caller()
-        self._hook = module._register_state_dict_hook(_Hook(self))
+        # Through the class: a TorchScript module hides this method, but runs the hook.
+        self._hook = torch.nn.Module._register_state_dict_hook(module, _Hook(self))
         self._end = weakref.finalize(method, _at_the_end, self)
 
     def finish(self) -> None:
