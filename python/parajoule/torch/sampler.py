@@ -14,6 +14,7 @@ from parajoule.torch.ranks import place
 from parajoule.torch.store import asked
 
 _VERSION = 1
+_FIELDS = ("samples", "seed", "shuffle", "epoch", "taken", "order")
 _numbers = itertools.count()  # of the samplers of this process, equal on all ranks
 
 
@@ -34,8 +35,8 @@ class Sampler(torch.utils.data.Sampler):
 
     def __init__(self, data: Any, batch_size: int, *, seed: int = 0, shuffle: bool = True,
                  rank: int | None = None, ranks: int | None = None) -> None:
-        if batch_size < 1:
-            raise ValueError(f"batch_size is {batch_size}; it must be at least 1")
+        if not hasattr(batch_size, "__index__") or batch_size < 1:
+            raise ValueError(f"batch_size is {batch_size!r}; it must be a whole number from 1 on")
         if len(data) == 0:
             raise ValueError("the data set has no samples")
         if (rank is None) != (ranks is None):
@@ -119,12 +120,20 @@ class Sampler(torch.utils.data.Sampler):
                 "order": _mark(self._order())}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
+        if not isinstance(state, dict) or not any(name in state for name in _FIELDS):
+            raise ValueError("the state is not from sampler.state_dict()")
         if state.get("version") != _VERSION:
             raise ValueError(f"a state of version {state.get('version')}; this release reads "
                              f"version {_VERSION}")
+        for name in _FIELDS:
+            if name not in state:
+                raise ValueError(f"the state is damaged: {name!r} is missing")
         if state["samples"] != self._count:
             raise ValueError(f"the state is of a data set of {state['samples']} samples, but this "
                              f"one has {self._count}")
+        if state["taken"] not in range(self._count + 1):
+            raise ValueError(f"the state is damaged: {state['taken']!r} of {self._count} samples "
+                             "are taken")
         self._seed, self._shuffle = state["seed"], state["shuffle"]
         self.epoch, self._taken, self._loaded = state["epoch"], state["taken"], True
         self._step = [0, 0]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 import ctypes
+import math
 from typing import Any, NamedTuple
 
 import torch
@@ -12,11 +13,14 @@ from parajoule.torch import library
 from parajoule.torch.epochs import Epochs
 from parajoule.torch.library import Entry
 from parajoule.torch.meetings import Meetings
+from parajoule.torch.memory import BYTES
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.start import throw_first
 from parajoule.torch.training import Training
 
 _VERSION = 1
+_FIELDS = {"method": str, "rank": int, "ranks": int, "steps": int, "epochs": dict, "entries": dict,
+           "tensors": list, "others": dict}
 
 
 class Parts(NamedTuple):
@@ -40,6 +44,7 @@ def saved(parts: Parts) -> dict[str, Any]:
                for name, entry in training.running.saved().items()}
     return {"version": _VERSION, "method": parts.name, "rank": parts.ranks.rank,
             "ranks": parts.ranks.count, "steps": parts.meetings.steps,
+            "optimizer": type(parts.others["optimizer"]).__name__,
             "epochs": parts.epochs.state(), "entries": entries,
             "tensors": [tensor.detach().clone() for tensor in _tensors(training)],
             "others": {name: _copied(other.state_dict())
@@ -50,18 +55,36 @@ def load(parts: Parts, state: dict[str, Any]) -> None:
     """All ranks call it together."""
     training = parts.training
     training.settle()
-    throw_first(parts.ranks.told(_refusal(parts, state)))
+    throw_first(parts.ranks.told(_damage(state) or _refusal(parts, state)))
+    steps = parts.ranks.told(state["steps"])
+    for rank, each in enumerate(steps):
+        if each != steps[0]:
+            raise ValueError(f"rank 0 loads a state of step {steps[0]}, but rank {rank} one of "
+                             f"step {each}; load states that the ranks have saved together")
+    training.barred = "a state was loaded only in part; make a new Method on all ranks"
+    throw_first(parts.ranks.told(_load_others(parts, state)))
     with torch.no_grad():
         for tensor, value in zip(_tensors(training), state["tensors"]):
             tensor.copy_(value)
-    for name, other in parts.others.items():
-        other.load_state_dict(_copied(state["others"][name]))
-    parts.epochs.load(state["epochs"])
     parts.meetings.steps = state["steps"]
     training.running.put({name: Entry(entry["element"], tuple(entry["shape"]),
                                       _bytes_of(entry["bytes"]))
                           for name, entry in state["entries"].items()})
+    training.barred = ""
     training.run(library.LOAD)
+
+
+def _load_others(parts: Parts, state: dict[str, Any]) -> str | None:
+    """Why one of them does not take its state, in one line; None if all do."""
+    loads = [(name, other.load_state_dict, state["others"][name])
+             for name, other in parts.others.items()]
+    for name, take, value in [*loads, ("epochs", parts.epochs.load, state["epochs"])]:
+        try:
+            take(_copied(value))
+        except (AttributeError, LookupError, RuntimeError, TypeError, ValueError) as error:
+            why = f"{error} is missing" if isinstance(error, KeyError) else str(error)
+            return f"the state of the {name} cannot be loaded: {' '.join(why.split())}"
+    return None
 
 
 def _copied(state: Any) -> Any:
@@ -81,16 +104,39 @@ def _tensor_of(data: bytes) -> torch.Tensor:
 
 
 def _bytes_of(tensor: torch.Tensor) -> bytes:
-    here = tensor.cpu()  # torch.load may have put all of the state on a device
+    here = tensor.cpu().contiguous()  # torch.load may have put all of the state on a device
     return ctypes.string_at(here.data_ptr(), here.numel()) if here.numel() else b""
+
+
+def _damage(state: Any) -> str | None:
+    """Why this is not what `saved` returns, in one line; None if it is."""
+    if not isinstance(state, dict):
+        return f"the state is a {type(state).__name__}, not the dict from method.state_dict()"
+    if "version" not in state:
+        return ("the state is not from method.state_dict(); load that of a model or an optimizer "
+                "with their own load_state_dict")
+    if state["version"] != _VERSION:
+        return f"a state of version {state['version']}; this release reads version {_VERSION}"
+    wrong = [name for name, kind in _FIELDS.items() if not isinstance(state.get(name), kind)]
+    if not wrong:
+        wrong = [name for name, entry in state["entries"].items() if not _is_whole(entry)]
+        wrong += ["tensors" for each in state["tensors"] if not isinstance(each, torch.Tensor)]
+    return f"the state is damaged: {wrong[0]!r} is missing or malformed" if wrong else None
+
+
+def _is_whole(entry: Any) -> bool:
+    try:
+        size = math.prod(entry["shape"]) * dict(enumerate(BYTES))[entry["element"]]
+        return bool(entry["bytes"].dtype == torch.uint8 and entry["bytes"].shape == (size,))
+    except (AttributeError, LookupError, TypeError):
+        return False
 
 
 def _refusal(parts: Parts, state: dict[str, Any]) -> str | None:
     """Why this rank cannot go on from there, in one line; None if it can."""
-    if state.get("version") != _VERSION:
-        return f"a state of version {state.get('version')}; this release reads version {_VERSION}"
-    for what, value in (("method", parts.name), ("ranks", parts.ranks.count)):
-        if state.get(what) != value:
+    for what, value in (("method", parts.name), ("ranks", parts.ranks.count),
+                        ("optimizer", type(parts.others["optimizer"]).__name__)):
+        if state.get(what, value) != value:  # early states do not name their optimizer
             return f"the state has {what} = {state.get(what)}, but this run has {value}"
     if state["rank"] != parts.ranks.rank:
         return (f"the state of rank {state['rank']} on rank {parts.ranks.rank}; each rank saves "
