@@ -11,6 +11,7 @@ from typing import Any, Callable, Iterator
 import torch
 
 from parajoule.torch import ddp, library, state
+from parajoule.torch.bypass import Bypass
 from parajoule.torch.epochs import Epochs
 from parajoule.torch.meetings import Meetings
 from parajoule.torch.model import without_wrapper
@@ -18,6 +19,7 @@ from parajoule.torch.ranks import Ranks
 from parajoule.torch.sampler import Sampler
 from parajoule.torch.samples import Samples
 from parajoule.torch.start import Wanted, agreed, begin_alike
+from parajoule.torch.telling import warn
 from parajoule.torch.training import Training
 from parajoule.torch.unfinished import Unfinished
 
@@ -32,6 +34,15 @@ def _tell_transport(shares: bool) -> None:
         how = (", but /dev/shm has too little room to add up there, so they use torch.distributed, "
                "which is slower; enlarge it (docker run --shm-size)")
     print(f"parajoule: all ranks are on this machine{how}", file=sys.stderr)
+
+
+def _tell_lost_decay(optimizer: Any) -> None:
+    """Before the first step of post_local_sgd, which knows only the rates that it has seen."""
+    group = optimizer.param_groups[0]
+    if getattr(optimizer, "state", None) and group["lr"] < group.get("initial_lr", 0):
+        warn("the optimizer is resumed without the method: post_local_sgd does not know of an "
+             "earlier decay of the learning rate, and is synchronous until the next; resume with "
+             "method.load_state_dict(), or give from_epoch=0 for local steps at once")
 
 
 class Method:
@@ -69,6 +80,8 @@ class Method:
         if self._ranks.rank == 0 and start.setup.shared is not None:
             _tell_transport(self._training.running.shares())
         self._optimizer = optimizer
+        self._bypass = Bypass(start.model, optimizer, self._training.updates)
+        self._awaits_decay = name == "post_local_sgd" and "from_epoch" not in options
         others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler}
         self._parts = state.Parts(name, self._ranks, self._meetings, self._epochs, self._training,
                                   {what: each for what, each in others.items() if each is not None})
@@ -82,7 +95,13 @@ class Method:
         The gradients are there; or `closure` computes them and returns the loss, and sums overlap
         its backward pass. `samples`: of this rank's batch, where batches differ; 0 if it has none.
         """
+        if closure is not None and not callable(closure):
+            raise TypeError(f"closure is a {type(closure).__name__}, not a function; give a loss "
+                            "or a count by name: method.step(loss=loss, samples=len(x))")
         self._training.settle()
+        self._bypass.look()
+        if self._awaits_decay and self._meetings.steps == 0 and self._ranks.rank == 0:
+            _tell_lost_decay(self._optimizer)
         if self._training.replica.model.device.type != "cpu":
             self._ranks.look()
         progress = library.Progress(step=self._meetings.steps,
@@ -106,6 +125,7 @@ class Method:
         self._meetings.meet("finish()")
         self._training.finish()
         self._unfinished.finish()
+        self._bypass.stop()
         ddp.switch_on(self._model)
 
     @contextlib.contextmanager
@@ -124,12 +144,18 @@ class Method:
             training.barred = ""
             self._unfinished.evaluates = False
 
-    def clip(self, norm: float) -> None:
-        """From now on what is applied is scaled down to this norm, as by clip_grad_norm_."""
+    def clip(self, norm: float | None) -> None:
+        """From now on what is applied is scaled down to this norm, as by clip_grad_norm_. None
+        ends that."""
+        if norm is not None and not float(norm) > 0:
+            raise ValueError(f"norm is {norm!r}; it must be above 0")
         self._training.updates.longest = norm
 
     def before_update(self, function: Callable[[], Any]) -> None:
         """`function` is called before each update, when `grad` is what will be applied."""
+        if not callable(function):
+            raise TypeError(f"function is a {type(function).__name__}; give the function itself, "
+                            "not its result")
         self._training.updates.before.append(function)
 
     def state_dict(self) -> dict[str, Any]:

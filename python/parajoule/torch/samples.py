@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import operator
+from typing import Any
+
 import torch
 
 from parajoule.torch.library import Progress
@@ -36,10 +39,20 @@ class Samples:
                              "step or in none")
         if samples is None:
             progress.samples, progress.samples_of_all = 1, self._ranks.count
-        elif samples < 0:
-            raise ValueError(f"samples is {samples}; it must be 0 or more")
         else:
+            samples = _count(samples)
             of_all = torch.tensor([samples])
             self._ranks.sum(of_all)
             progress.samples, progress.samples_of_all = samples, int(of_all)
         progress.batch = progress.samples
+
+
+def _count(samples: Any) -> int:
+    """The ranks add these up, so all need the same type."""
+    try:
+        count = operator.index(samples)
+    except TypeError:
+        raise ValueError(f"samples is {samples!r}; it must be a whole number") from None
+    if count < 0:
+        raise ValueError(f"samples is {count}; it must be 0 or more")
+    return count

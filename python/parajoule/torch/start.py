@@ -20,7 +20,7 @@ from parajoule.torch.sampler import Sampler
 class Wanted(NamedTuple):
     """What the program asks for."""
 
-    method: str
+    method: Any
     options: dict[str, Any]
     epochs: Epochs
     sampler: Any
@@ -30,6 +30,9 @@ class Wanted(NamedTuple):
     ranks_per_node: int | None
 
     def refusal(self) -> str | None:
+        if not isinstance(self.method, str):
+            return (f"name is a {type(self.method).__name__}, not that of a method; write "
+                    'Method("local_sgd", model, optimizer)')
         given: dict[str, Any] = {**self.epochs.given, "passes": self.passes,
                                  "ranks_per_node": self.ranks_per_node}
         for name, value in given.items():

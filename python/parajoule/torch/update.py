@@ -39,6 +39,7 @@ class Updates:
     def __init__(self, replica: Replica, optimizer: Any, scaler: Any) -> None:
         self.before: list[Callable[[], Any]] = []
         self.longest: float | None = None  # norm of what is applied
+        self.applies = False  # the optimizer is stepped by the method
         self._replica, self._model, self._optimizer = replica, replica.model, optimizer
         self._scaler = scaler if scaler is not None and scaler.is_enabled() else None
         self._own_step: Callable[..., Any] | None = None  # of the optimizer, if it is taken over
@@ -75,9 +76,11 @@ class Updates:
         taken = self._optimizer.step
         if self._own_step is not None:
             self._optimizer.step = self._own_step
+        self.applies = True
         try:
             yield
         finally:
+            self.applies = False
             if self._own_step is not None:
                 self._optimizer.step = taken
 

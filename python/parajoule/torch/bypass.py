@@ -1,0 +1,75 @@
+"""Finds out where a program trains past its method, so that the ranks drift apart unnoticed."""
+
+from __future__ import annotations
+
+import itertools
+import weakref
+from typing import Any
+
+from parajoule.torch.model import Model
+from parajoule.torch.telling import warn
+from parajoule.torch.update import Updates
+
+_HOOK = "_parajoule_hook"  # of an optimizer that is watched
+_ADVICE = "change the model first and make the Method then, or finish it and make a new one"
+
+
+class Bypass:
+    """Looks for parameters that the method does not know, and for steps that are not its own."""
+
+    def __init__(self, model: Model, optimizer: Any, updates: Updates) -> None:
+        self._model, self._optimizer = model, optimizer
+        self._known = {id(p) for p in [*model.parameters, *model.frozen.values()]}
+        self._held = 0  # parameters of the optimizer
+        self._note_layers()
+        self.stop()  # an earlier method may not have finished
+        # From PyTorch 2 on, unless the optimizer's class skips Optimizer.__init__.
+        if hasattr(optimizer, "_optimizer_step_pre_hooks"):
+            setattr(optimizer, _HOOK, optimizer.register_step_pre_hook(_watcher(updates)))
+
+    def stop(self) -> None:
+        if _HOOK in vars(self._optimizer):
+            vars(self._optimizer).pop(_HOOK).remove()
+
+    def look(self) -> None:
+        """Before each step. Walking through the model is slow, so it waits for a sign of change."""
+        if list(map(id, itertools.chain.from_iterable(self._views))) != self._identities:
+            self._compare_model()
+            self._note_layers()
+        groups = self._optimizer.param_groups
+        held = sum(len(group["params"]) for group in groups)
+        if held != self._held:
+            if any(id(p) not in self._known for group in groups for p in group["params"]):
+                raise RuntimeError("the optimizer has parameters that it did not have when the "
+                                   f"method was made, and each rank would train its own; {_ADVICE}")
+            self._held = held
+
+    def _note_layers(self) -> None:
+        self._views = [members.values() for layer in self._model.module.modules()
+                       for members in (layer._parameters, layer._modules)
+                       if isinstance(members, dict)]  # those of TorchScript are not, and stay
+        self._members = list(itertools.chain.from_iterable(self._views))  # keeps their ids in use
+        self._identities = list(map(id, self._members))
+
+    def _compare_model(self) -> None:
+        """A layer may go, or come without being trained; but none may take another's place."""
+        now = list(self._model.module.parameters())
+        if all(id(p) in self._known or not p.requires_grad for p in now):
+            return
+        there = set(map(id, now))
+        for name, p in zip(self._model.names, self._model.parameters):
+            if id(p) not in there:
+                raise RuntimeError(f"{name} was replaced after the method was made, and the new "
+                                   f"parameter would not be trained; {_ADVICE}")
+
+
+def _watcher(updates: Updates) -> Any:
+    own = weakref.ref(updates)
+
+    def before_step(*_: Any) -> None:
+        alive = own()
+        if alive is not None and not alive.applies:
+            warn("optimizer.step() moves the weights of this rank alone, by its own gradient; call "
+                 "method.step() in its place, or method.take_over() once")
+
+    return before_step
