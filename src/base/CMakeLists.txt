@@ -2,9 +2,9 @@ if(PARAJOULE_PROGRAM)  # the libraries for other programs read no such files
   set(toml toml.cpp toml_table.cpp)
 endif()
 part(base FAST SEQUENTIAL
-  FILES archive.cpp disguise.cpp environment.cpp error.cpp host_cast.cpp host_elements.cpp host_operations.cpp loops.cpp
-    nearest.cpp option_text.cpp plain_file.cpp seed.cpp settings.cpp shell.cpp text.cpp ${toml} vector.cpp
-  TESTS archive_test.cpp disguise_test.cpp error_test.cpp host_operations_test.cpp narrow_test.cpp nearest_test.cpp
-    plain_file_test.cpp quantity_test.cpp seed_test.cpp settings_test.cpp shell_test.cpp text_test.cpp toml_test.cpp
-    vector_test.cpp)
+  FILES archive.cpp disguise.cpp encoding.cpp environment.cpp error.cpp host_cast.cpp host_elements.cpp host_operations.cpp
+    loops.cpp nearest.cpp option_text.cpp plain_file.cpp seed.cpp settings.cpp shell.cpp text.cpp ${toml} vector.cpp
+  TESTS archive_test.cpp disguise_test.cpp encoding_test.cpp error_test.cpp host_operations_test.cpp narrow_test.cpp
+    nearest_test.cpp plain_file_test.cpp quantity_test.cpp seed_test.cpp settings_test.cpp shell_test.cpp text_test.cpp
+    toml_test.cpp vector_test.cpp)
 fuzz(settings FILE settings_fuzz.cpp USES base)

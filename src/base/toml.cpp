@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "base/encoding.h"
 #include "base/text.h"
 
 namespace parajoule::base {
@@ -68,6 +69,8 @@ std::optional<std::string> remedy(std::string_view text, unsigned line) {
 }  // namespace
 
 toml::table toml_in(std::string_view text, const std::string& path, Fault fault) {
+  std::string converted;
+  text = as_utf8(text, converted);  // PowerShell's `>` writes UTF-16
   try {
     return toml::parse(text, path);
   } catch (const toml::parse_error& error) {

@@ -32,6 +32,15 @@ TEST(Toml, IsRead) {
   EXPECT_EQ(read["b"]["c"][1].value<int>(), 3);
 }
 
+TEST(Toml, IsReadAsWindowsAndOldMacsSaveIt) {
+  using namespace std::string_view_literals;
+  for (const std::string_view text :
+       {"\xEF\xBB\xBFn = 'Büro'\r\n"sv, "n = 'B\xFCro'\r\n"sv, "# a\rn = 'Büro'\r"sv,
+        "\xFF\xFEn\0=\0'\0B\0\xFC\0r\0o\0'\0\r\0\n\0"sv})
+    EXPECT_EQ(toml_in(text, "m.toml", Fault::input)["n"].value<std::string>(), "Büro");
+  EXPECT_EQ(refused("\xFF\xFE\n\0n\0=\0N\0o\0"sv), "m.toml:2: n = No: write n = false");
+}
+
 TEST(Toml, ThatBreaksTheParsersAssertionsIsRefused) {
   for (const char* text : {"[{", "a = [{", "a = {{", "[{\"kind\": 1}]", "{\"a\": [1]}", "a = [[{"})
     EXPECT_THAT(refused(text), AllOf(StartsWith("m.toml:"), Not(HasSubstr("\n")))) << text;

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "base/disguise.h"
+#include "base/encoding.h"
 #include "base/error.h"
 #include "base/text.h"
-#include "tables/encoding.h"
 #include "tables/workbook.h"
 
 namespace parajoule::tables {
@@ -18,7 +18,7 @@ Text::Text(std::string_view bytes, const std::string& file,
   }
   if (const std::string_view disguise = base::disguise_of(bytes); !disguise.empty())
     throw base::Error(base::Fault::input, fmt::format("'{}' {}", file, disguise));
-  view_ = as_utf8(bytes, own_);
+  view_ = base::as_utf8(bytes, own_);
 }
 
 void Text::take_sheet(std::string_view bytes, const std::string& file,

@@ -1,9 +1,9 @@
-#include "tables/encoding.h"
+#include "base/encoding.h"
 
 #include <algorithm>
 #include <cstdint>
 
-namespace parajoule::tables {
+namespace parajoule::base {
 namespace {
 
 using namespace std::string_view_literals;
@@ -130,4 +130,4 @@ std::string_view as_utf8(std::string_view bytes, std::string& own) {
   return text;
 }
 
-}  // namespace parajoule::tables
+}  // namespace parajoule::base

@@ -1,8 +1,8 @@
-#include "tables/encoding.h"
+#include "base/encoding.h"
 
 #include <gtest/gtest.h>
 
-namespace parajoule::tables {
+namespace parajoule::base {
 namespace encoding_test {
 
 using namespace std::string_view_literals;
@@ -40,4 +40,4 @@ TEST(Encoding, Utf8IsNotCopiedAndKeepsABrokenByte) {
 TEST(Encoding, LinesOfAnOldMacEnd) { EXPECT_EQ(read("a,b\r1,2\r"), "a,b\n1,2\n"); }
 
 }  // namespace encoding_test
-}  // namespace parajoule::tables
+}  // namespace parajoule::base

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace parajoule::tables {
+namespace parajoule::base {
 
 /// `bytes` without a byte order mark if they are UTF-8. Otherwise the text is written to `own`,
 /// which the result then points into: UTF-16 in both orders, Windows-1252 for what is neither, and
@@ -14,4 +14,4 @@ namespace parajoule::tables {
 /// broken bytes stays as it is.
 std::string_view as_utf8(std::string_view bytes, std::string& own);
 
-}  // namespace parajoule::tables
+}  // namespace parajoule::base
