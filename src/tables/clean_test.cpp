@@ -113,6 +113,13 @@ TEST(Clean, TimesOfALogHaveSeconds) {
   EXPECT_THAT(read("start,name\n30.11.2025 10:11,a\n").text, HasSubstr("2025-11-30T10:11:00"));
 }
 
+TEST(Clean, DaysOfASpreadsheetHaveFewDigitsAtSomeHours) {
+  EXPECT_EQ(read("start,name\n45991.0833333333,a\n45991.125,b\n45991.5,c\n").text,
+            "start,name\n2025-11-30T02:00:00,a\n2025-11-30T03:00:00,b\n2025-11-30T12:00:00,c\n");
+  EXPECT_THAT(refusal("moment,name\n45991.25,a\n45991.25,b\n"),
+              HasSubstr("x.csv, line 2: '45991.25' has no seconds"));
+}
+
 TEST(Clean, LinesKeepTheirNumbers) {
   EXPECT_EQ(read("My runs;;\n;;\n\nNAME;Watts;\n\"a\nb\";1,5;\n;;\n# end\nc;2;\n").text,
             "\n\n\nname,watts,\na b,1.5,\n\n\n# end\nc,2,\n");

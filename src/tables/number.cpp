@@ -51,16 +51,29 @@ std::size_t gap_at(std::string_view text) {
   return 0;
 }
 
+/// Takes the sign of a currency, and the blanks behind it, from the front.
+void skip_currency(std::string_view& text) {
+  for (const std::string_view sign : {"€", "$", "£", "¥"})
+    if (text.starts_with(sign)) {
+      text.remove_prefix(sign.size());
+      while (gap_at(text) > 0) text.remove_prefix(gap_at(text));
+      return;
+    }
+}
+
 /// The number at the front of `text`, plain; what is not taken stays.
 class NumberReader {
  public:
-  NumberReader(std::string_view text, DecimalMark mark)
+  NumberReader(std::string_view text, DecimalMark mark, bool may_be_money)
       : rest_(text),
+        may_be_money_(may_be_money),
         point_(mark == DecimalMark::comma ? ',' : '.'),
         thousands_(mark == DecimalMark::comma ? '.' : ',') {}
 
   std::optional<std::string> read() {
+    currency();
     sign();
+    currency();
     if (!groups()) return {};
     // A program's `1.012e3` has a point: nobody writes thousands before an exponent.
     if (grouped_ && (rest_.starts_with('e') || rest_.starts_with('E'))) return {};
@@ -72,11 +85,17 @@ class NumberReader {
     }
     if (!any_) return {};
     exponent();
+    while (gap_at(rest_) > 0) rest_.remove_prefix(gap_at(rest_));
+    currency();
     return plain_;
   }
   std::string_view rest() const { return rest_; }
 
  private:
+  void currency() {
+    if (may_be_money_) skip_currency(rest_);
+  }
+
   void sign() {
     for (const std::string_view sign : {"+", "-", "\xE2\x88\x92"})
       if (rest_.starts_with(sign)) {
@@ -128,6 +147,7 @@ class NumberReader {
   }
 
   std::string_view rest_;
+  const bool may_be_money_;
   const char point_, thousands_;
   std::string plain_;
   bool any_ = false, grouped_ = false;
@@ -160,11 +180,10 @@ bool is_plain(std::string_view text) {
 
 std::optional<std::string> written_number(std::string_view text, DecimalMark mark,
                                           std::string_view unit) {
-  NumberReader reader(base::trimmed(text), mark);
+  NumberReader reader(base::trimmed(text), mark, unit.empty());
   auto plain = reader.read();
   if (!plain) return {};
-  std::string_view behind = base::trimmed(reader.rest());
-  while (gap_at(behind) > 0) behind.remove_prefix(gap_at(behind));
+  const std::string_view behind = base::trimmed(reader.rest());
   if (behind.empty()) return plain;
   const Sizes size = sizes(behind, unit);
   const auto number = number_of(*plain);

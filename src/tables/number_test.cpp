@@ -45,6 +45,16 @@ TEST(WrittenNumber, IsNoneWhereTheMarksDoNotFit) {
     EXPECT_EQ(written(text, comma), "none") << text;
 }
 
+// As Excel saves cells that are formatted as money, in Germany, the USA, Britain and Holland.
+TEST(WrittenNumber, MayBeMoneyWhereTheColumnHasNoUnit) {
+  EXPECT_EQ(written("1.100,50 €", comma), "1100.50");
+  EXPECT_EQ(written("$0.31", point), "0.31");
+  EXPECT_EQ(written("-£40.50", point), "-40.50");
+  EXPECT_EQ(written("€ -40,50", comma), "-40.50");
+  for (const char* text : {"€", "31 ct", "0.31 €/MWh"}) EXPECT_EQ(written(text, point), "none");
+  EXPECT_EQ(written("5 €", point, "kWh"), "none");
+}
+
 TEST(WrittenNumber, IsInTheUnitOfItsColumn) {
   EXPECT_EQ(written("62 W", point, "W"), "62");
   EXPECT_EQ(written("1.5 kW", point, "W"), "1.5e3");

@@ -190,14 +190,17 @@ std::string utc_text(std::int64_t seconds, std::string_view fraction, std::strin
                      fraction, zone);
 }
 
-/// Five digits of a day are 0.9 s; fewer would be minutes.
+/// Five digits of a day are 0.9 s; fewer would be minutes. Multiples of 90 minutes need no more
+/// than four, as noon is `.5`: such a number is taken as a time without seconds.
 std::optional<WrittenTime> spreadsheet_day(std::string_view whole, std::string_view fraction) {
   constexpr std::size_t fewest_digits = 5;
-  if (!fraction.empty() && fraction.size() < fewest_digits) return {};
+  constexpr double parts_of_a_day = 16;
   const std::string text = fmt::format("{}.{}", whole, fraction);
   double days = 0;
   std::from_chars(text.data(), text.data() + text.size(), days);
-  return WrittenTime{.text = spreadsheet_time(days)};
+  const bool seconds = fraction.empty() || fraction.size() >= fewest_digits;
+  if (!seconds && std::fmod(days * parts_of_a_day, 1) != 0) return {};
+  return WrittenTime{.text = spreadsheet_time(days), .seconds = seconds};
 }
 
 /// Since 1970, or of a spreadsheet, told by how large it is.
