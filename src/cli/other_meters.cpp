@@ -52,7 +52,9 @@ struct MeterTable {
     if (value == 0) table.refuse(key, "must be above 0");
     return value;
   }
-  fs::path path(std::string_view key) const { return file.parent_path() / text(key); }
+  fs::path path(std::string_view key) const {
+    return file.parent_path() / base::from_home(text(key));
+  }
 };
 
 meter::Options::Outlet outlet_of(const MeterTable& table) {
@@ -81,6 +83,11 @@ constexpr std::pair<std::string_view, Take> kinds[] = {
     {"wall", [](const MeterTable& table, NamedMeters& meters) {
        meters.wall.push_back(table.path("file"));
      }}};
+
+std::string file_of(const OtherMeters& meters) {
+  if (!meters.file.empty()) return meters.file;
+  return base::from_home(base::environment("PARAJOULE_METERS").value_or(""));
+}
 
 std::string text_of(const fs::path& file) {
   constexpr std::size_t most = 1 << 20;
@@ -115,8 +122,7 @@ void add_words(const OtherMeters& meters, std::vector<std::string>& words) {
   const auto add = [&](std::string_view option, const std::string& value) {
     if (!value.empty()) words.push_back(fmt::format("--{}={}", option, value));
   };
-  add("meters",
-      meters.file.empty() ? base::environment("PARAJOULE_METERS").value_or("") : meters.file);
+  add("meters", file_of(meters));
   add("redfish", meters.redfish);
   add("credentials", meters.credentials);
   for (const std::string& file : meters.wall) add("wall", file);
@@ -141,8 +147,7 @@ NamedMeters meters_in(std::string_view text, const fs::path& file, std::string_v
 
 NamedMeters named_meters(const OtherMeters& meters) {
   const std::string host = own_host();
-  const std::string file =
-      meters.file.empty() ? base::environment("PARAJOULE_METERS").value_or("") : meters.file;
+  const std::string file = file_of(meters);
   NamedMeters named;
   if (!file.empty()) named = meters_in(text_of(file), file, host);
   if (meters.redfish.empty() != meters.credentials.empty())
