@@ -54,6 +54,9 @@ bool heads_classes(std::string_view heading) {
   return std::ranges::count(names, letters) > 0;
 }
 
+/// U+0300 to U+033F, as in the decomposed file names of macOS.
+bool has_combining_accent(std::string_view name) { return name.find('\xCC') != name.npos; }
+
 struct LabelRow {
   std::size_t line = 0;
   std::vector<std::string_view> cells;
@@ -222,8 +225,15 @@ class Reader {
       if (const auto known = place(found->second)) return *known;
       name = found->second;
     }
-    refuse(fmt::format("'{}' is not one of the {} classes of the training set", name,
-                       class_names_.size()));
+    const bool unlike_accents =
+        std::ranges::any_of(name, [](unsigned char c) { return c >= 0x80; }) &&
+        has_combining_accent(name) != std::ranges::any_of(class_names_, has_combining_accent);
+    refuse(fmt::format("'{}' is not one of the {} classes of the training set{}", name,
+                       class_names_.size(),
+                       unlike_accents ? "; names may look equal and differ in their Unicode form, "
+                                        "as macOS stores accents apart: convert the folders with "
+                                        "`convmv --nfc` and this file with `uconv -x nfc`"
+                                      : ""));
   }
 
   std::optional<std::int64_t> place(std::string_view class_name) const {

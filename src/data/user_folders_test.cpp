@@ -100,6 +100,13 @@ TEST_F(UserFolder, LabelsMayHaveBlanksAndAnyColumns) {
   EXPECT_THAT(labelled("0.png,apple\ntrain/1.png,apple\n"), HasSubstr("no image train/1.png"));
 }
 
+TEST_F(UserFolder, AClassThatOnlyLooksEqualIsExplained) {
+  add({"train/cafe\u0301/1.png", "train/tea/1.png", "val/0.png"});
+  EXPECT_EQ(labelled("0.png,cafe\u0301\n"), "cafe\u0301|");
+  EXPECT_THAT(labelled("0.png,caf\u00E9\n"), HasSubstr("differ in their Unicode form"));
+  EXPECT_THAT(labelled("0.png,milk\n"), testing::Not(HasSubstr("Unicode")));
+}
+
 TEST_F(UserFolder, OtherNumbersAreNotTakenForClasses) {
   add({"train/0/1.png", "train/1/1.png", "val/a (1).png", "val/b.png"});
   EXPECT_EQ(labelled("image,fold,Label\na (1),0,1\nb,0,0\n"), "1|0|");
