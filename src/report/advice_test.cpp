@@ -154,6 +154,8 @@ TEST(Advice, OfASingleRunRestsOnItsEpochs) {
     wasteful[planted] = 0.2;
     found += worth_changing(study(chance, wasteful, 1, 1)).contains(wastes[planted]);
   }
+  RecordProperty("false_alarms", false_alarms);
+  RecordProperty("found", found);
   EXPECT_LE(false_alarms, studies / 20);
   EXPECT_GE(found, studies * 9 / 10);
 }
