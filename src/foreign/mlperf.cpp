@@ -189,7 +189,17 @@ class Training {
 bool split_sample(std::string_view line, std::vector<std::string_view>& cells) {
   const std::size_t first = line.find_first_of(",;\t");
   split(line, first == line.npos ? ',' : line[first], cells);
-  return column(cells, "Time") == 0 && column(cells, "Watts") && moment_of(cells[1]);
+  return column(cells, "Time") == 0 && column(cells, "Watts") && cells[1].find(':') != line.npos;
+}
+
+/// `950,5` and `1,000.5` too. A spreadsheet that takes the point of `22.950000` for a thousands
+/// separator writes `22.950.000`, which is refused, as is the ambiguous `1,000`.
+std::optional<double> watts_in(std::string_view cell) {
+  if (cell.find(',') == cell.npos) return number_of(cell);
+  const auto comma = tables::written_number(cell, tables::DecimalMark::comma, "W");
+  const auto point = tables::written_number(cell, tables::DecimalMark::point, "W");
+  if (comma) return point ? std::nullopt : number_of(*comma);
+  return point && cell.find('.') != cell.npos ? number_of(*point) : std::nullopt;
 }
 
 /// Lines of PTDaemon: names and values in turn. Each mark is a run.
@@ -224,7 +234,7 @@ class Inference {
     };
     const auto moment = moment_of(value("Time"));
     if (!moment) return bad(fmt::format("'{}' is not a time", base::shown(value("Time"))));
-    auto watts = number_of(value("Watts"));
+    auto watts = watts_in(value("Watts"));
     if (!watts || *watts < 0 || *watts > 1e12) {
       bad(fmt::format("'{}' is not a power in watts", base::shown(value("Watts"))));
       watts.reset();

@@ -93,6 +93,8 @@ struct Shown {
     if (dash == text.npos) return;
     std::string_view other;
     const auto end = moment(text.substr(dash + to.size()), other);
+    // An end may be a time of day alone; with a date, it has to exist.
+    if (!end && text.find_first_of("/.-", dash + to.size()) != text.npos) begin.reset();
     if (begin && end) length = std::max(0.0, seconds_of(*end) - seconds_of(*begin));
   }
 
