@@ -15,6 +15,7 @@
 #include "base/error.h"
 #include "base/plain_file.h"
 #include "data/devkit.h"
+#include "data/file_names.h"
 #include "tables/lines.h"
 #include "tables/text.h"
 
@@ -107,13 +108,29 @@ class Reader {
       const auto first = std::ranges::find_if(all, [&](const LabelRow& row) {
         return std::ranges::any_of(row.cells, [&](auto cell) { return find(cell).has_value(); });
       });
-      if (first == all.end()) continue;
+      if (first == all.end()) {
+        refuse_other_folder(all);
+        continue;
+      }
       // Only one row may be the head: others name images that are missing.
       const bool headed = first != all.begin();
       take_rows(headed ? all.front() : LabelRow(), std::span(all).subspan(headed ? 1 : 0));
       return true;
     }
     return false;
+  }
+
+  /// A table whose paths all lead elsewhere would be read as lines of text, with a useless message.
+  void refuse_other_folder(const std::vector<LabelRow>& rows) {
+    for (const LabelRow& row : rows)
+      for (const std::string_view cell : row.cells) {
+        const std::size_t slash = cell.find_last_of("/\\");
+        if (slash == cell.npos || !has_image_ending(cell) || !find(cell.substr(slash + 1)))
+          continue;
+        if (cell.find_first_of(",;\t|") != cell.npos) continue;  // another separator may fit
+        line_ = row.line;
+        refuse(fmt::format("names {}, but the images are in {}", cell, pictures_.path().string()));
+      }
   }
 
   void take_rows(const LabelRow& head, std::span<const LabelRow> rows) {

@@ -78,10 +78,27 @@ struct State {
   }
 };
 
+/// Tiny ImageNet has CLASS/images/FILE, and a text file beside that folder.
+constexpr std::string_view inner_folder = "images";
+
+bool has_inner_folder(const std::vector<std::filesystem::directory_entry>& all) {
+  bool found = false;
+  for (const auto& entry : all) {
+    const std::string name = entry.path().filename().string();
+    if (is_folder(entry) ? name != inner_folder : has_image_ending(name)) return false;
+    found = found || is_folder(entry);
+  }
+  return found;
+}
+
 State state_of(const std::filesystem::path& path, const std::vector<std::string>& classes) {
   State state;
   if (classes.empty()) state.add(path);
-  for (const std::string& name : classes) state.add(path / name);
+  for (const std::string& name : classes) {
+    state.add(path / name);
+    if (std::error_code none; std::filesystem::is_directory(path / name / inner_folder, none))
+      state.add(path / name / inner_folder);
+  }
   return state;
 }
 
@@ -98,10 +115,14 @@ PictureList list_folder(const std::filesystem::path& folder, std::vector<std::st
     const std::int64_t before = list.size();
     list.begin_class(name);
     const std::filesystem::path here = name.empty() ? folder : folder / name;
-    for (const auto& entry : entries(here)) {
+    auto files = entries(here);
+    const std::filesystem::path within = has_inner_folder(files) ? inner_folder : "";
+    if (!within.empty()) files = entries(here / within);
+    for (const auto& entry : files) {
       if (is_folder(entry))
         refuse(entry.path(), "a folder within the folder of a class, which may contain only files");
-      list.add(entry.path().filename().native());
+      const std::filesystem::path file = entry.path().filename();
+      list.add(within.empty() ? file.native() : (within / file).native());
     }
     if (list.size() == before)
       refuse(here, name.empty() ? "has no folders; it should contain one for each class"

@@ -1,7 +1,9 @@
 // ImageNet (O. Russakovsky et al., "ImageNet Large Scale Visual Recognition Challenge", IJCV 2015)
 // as it comes or as usually unpacked, or any pictures sorted into folders by class.
 
+#include <algorithm>
 #include <filesystem>
+#include <initializer_list>
 #include <utility>
 
 #include <fmt/format.h>
@@ -70,6 +72,31 @@ auto naming(std::string_view key, Read&& read) {
   }
 }
 
+/// If the folder that `key` names is missing, suggests one beside it that has a usual name.
+void suggest_folder(const base::Settings& settings, std::string_view key,
+                    std::initializer_list<std::string_view> usual) {
+  const std::filesystem::path folder = settings.word("folder");
+  std::error_code none;
+  if (std::filesystem::exists(folder / settings.word(key), none)) return;
+  for (const std::string_view name : usual)
+    if (std::filesystem::is_directory(folder / name, none))
+      throw base::Error(
+          base::Fault::input,
+          fmt::format("{}: no such folder; to use {}, set images.{} = \"{}\"",
+                      (folder / settings.word(key)).string(), (folder / name).string(), key, name));
+}
+
+/// Tiny ImageNet has its validation images in val/images, which is no class.
+ImageIndex validation_index(const std::filesystem::path& path,
+                            const std::vector<std::string>& classes) {
+  ImageIndex index(path);
+  std::error_code none;
+  if (index.class_names() == std::vector<std::string>{"images"} &&
+      !std::ranges::binary_search(classes, "images") && std::filesystem::is_directory(path, none))
+    return ImageIndex(path / "images");
+  return index;
+}
+
 /// `classes`: of training.
 std::unique_ptr<Dataset> open_validation(const base::Settings& settings, ImageIndex index,
                                          std::vector<std::string> classes,
@@ -100,14 +127,18 @@ std::unique_ptr<Dataset> open_images(const base::Settings& settings, Split split
   const ImageFolder::Looks looks = ImageFolder::Looks::of(settings);
   const std::filesystem::path folder = settings.word("folder");
   const std::filesystem::path training = folder / settings.word("training");
+  suggest_folder(settings, "training", {"train", "Train", "training", "Training"});
   auto classes = naming("training", [&] { return classes_in(training); });
   if (split == Split::training)
     return naming("training", [&] {
       return std::make_unique<ImageFolder>(ImageIndex(training), std::move(classes), looks);
     });
+  suggest_folder(settings, "validation",
+                 {"val", "Val", "valid", "Valid", "validation", "Validation", "test", "Test",
+                  "testing", "Testing"});
   return naming("validation", [&] {
-    return open_validation(settings, ImageIndex(folder / settings.word("validation")),
-                           std::move(classes), looks);
+    ImageIndex index = validation_index(folder / settings.word("validation"), classes);
+    return open_validation(settings, std::move(index), std::move(classes), looks);
   });
 }
 

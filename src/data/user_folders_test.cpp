@@ -107,6 +107,24 @@ TEST_F(UserFolder, OtherNumbersAreNotTakenForClasses) {
               HasSubstr("both 'fold' and 'grade' may be the column of the classes"));
 }
 
+TEST_F(UserFolder, ImagesMayLieInAFolderOfThatName) {
+  add({"train/ant/images/1.png", "train/ant/boxes.txt", "train/bee/images/1.png",
+       "train/bee/images/2.png", "val/images/v_0.png", "val/images/v_1.png"});
+  EXPECT_EQ(classes(), "ant|bee|bee|");
+  EXPECT_EQ(open()->picture(2).width, 8);
+  EXPECT_EQ(labelled("v_0.png\tbee\t0\t3\t7\t7\nv_1.png\tant\t1\t0\t7\t7\n"), "bee|ant|");
+  add({"train/ant/beside.png"});
+  EXPECT_THAT(classes(), HasSubstr("a folder within the folder of a class"));
+}
+
+TEST_F(UserFolder, AFolderOfAnotherNameIsNamed) {
+  add({"train/cat/1.png", "valid/cat/1.png", "test/cat/1.png"});
+  EXPECT_THAT(classes({}, Split::validation), HasSubstr("set images.validation = \"valid\""));
+  add({"val/1.png"});
+  EXPECT_THAT(labelled("Width,Class,Path\n40,cat,Test/1.png\n"),
+              HasSubstr("labels:2: names Test/1.png, but the images are in"));
+}
+
 TEST_F(UserFolder, WhatAViewerShowsOtherwiseIsReported) {
   const Picture photo = made::photograph(16, 8);
   const auto write = [&](const std::string& name, const auto& bytes) {
