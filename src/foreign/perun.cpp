@@ -148,6 +148,8 @@ class PerunReader {
   void add_run(const Hdf5Item& place, const Names& names, const Extras& extras,
                const std::optional<std::int64_t>& begin) {
     OldRun run{.name = store::valid_utf8(names.application)};
+    if (names.number == "failed") run.state = store::State::failed;  // perun's name for that round
+    if (run.state == store::State::failed) run.why = "perun says that the script failed";
     run.id_key = "perun.run";
     set(run, run.id_key, store::valid_utf8(names.runs + "/" + names.number));
     if (begin) run.started_utc = utc_of(*begin);

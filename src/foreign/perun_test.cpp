@@ -163,6 +163,13 @@ TEST(PerunExtras, TheTimeStandsWithTheRunsWhateverTheyAreCalled) {
   EXPECT_EQ(file.runs.at(1).started_utc, "2025-12-22T18:51:06.344Z");
 }
 
+TEST(PerunRounds, InWhichTheScriptFailedAreFailedRuns) {
+  std::string tree = with_extras;
+  const OldFile file = read_tree(tree.replace(tree.find("1 type=#3"), 1, "failed"));
+  EXPECT_EQ(file.runs.at(0).state, store::State::done);
+  EXPECT_EQ(file.runs.at(1).state, store::State::failed);
+}
+
 TEST(PerunSensors, HaveAnErrorEach) {
   const OldFile file = read_tree(with_extras);
   for (const OldRun& run : file.runs)
