@@ -1,5 +1,6 @@
 #include "foreign/old_run.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <utility>
 
@@ -47,7 +48,11 @@ void add_total(OldRun& run, store::Source source, base::Seconds length, base::Jo
 void add_doubt(OldRun& run, const std::string& text) {
   run.notes.push_back(
       {.seconds = base::Seconds(0), .severity = store::Severity::warning, .text = text});
-  set(run, "import.doubt", text);
+  const auto other = std::ranges::find(run.settings, "import.doubt", &store::Setting::key);
+  if (other == run.settings.end())
+    set(run, "import.doubt", text);
+  else
+    other->value += "; " + text;
 }
 
 void set(OldRun& run, const std::string& key, const std::string& value) {

@@ -79,6 +79,18 @@ TEST(Zeus, KnowsNothingBetweenWindowsThatCountedNothing) {
   EXPECT_THAT(gaps_of(file.runs[0], 0), ElementsAre(HasSubstr("reset: between two windows")));
 }
 
+TEST(Zeus, WarnsOfTimeBetweenWindows) {
+  const auto doubt = [](const std::string& second_start) {
+    return setting_of(read_text("start_time,window_name,elapsed_time,gpu0_energy\n"
+                                "1764497401.0,step,1.0,90\n1764497400.0,epoch,10.0,1000\n" +
+                                second_start + ",epoch,10.0,1000\n")
+                          .runs.at(0),
+                      "import.doubt");
+  };
+  EXPECT_THAT(doubt("1764497415.0"), HasSubstr("cover only 20.0 s of its 25.0 s"));
+  EXPECT_EQ(doubt("1764497410.1"), "");
+}
+
 TEST(MlPerf, CountsTrainingAsItsSummarizerDoes) {
   const OldFile file = read_text(
       ":::MLLOG {\"time_ms\": 1764497472000, \"key\": \"power_reading\", \"value\": 9}\n"

@@ -261,6 +261,7 @@ class ZeusReader {
                            .text = fmt::format("{} of {} windows begin within another one, which "
                                                "includes their energy; it is not added again",
                                                within, windows.size())});
+    doubt_pauses(windows, run);
     if (one_of_several)
       run.notes.push_back(
           {.seconds = Seconds(0),
@@ -268,6 +269,22 @@ class ZeusReader {
            .text = "windows of this log overlap, and what they took together is not known: those "
                    "that overlap are runs of their own; do not add them"});
     file_.runs.push_back(std::move(run));
+  }
+
+  /// The run lasts from its first window to its last, but has the energy of the windows alone.
+  static void doubt_pauses(const std::vector<Window>& windows, OldRun& run) {
+    constexpr double negligible = 0.01;
+    Seconds covered{0}, span{0};
+    for (const Window& window : windows) {
+      if (window.depth > 0) continue;
+      covered += window.length;
+      span = window.end - windows.front().begin;
+    }
+    if (span - covered <= negligible * span) return;
+    add_doubt(run,
+              fmt::format("the windows cover only {:.1f} s of its {:.1f} s; the energy between "
+                          "them is missing, so mean power and energy per hour are too low",
+                          covered.count(), span.count()));
   }
 
   static void count(const Window& window, Seconds before, std::vector<double>& counters,
