@@ -309,6 +309,17 @@ TEST(Rounds, ShowHowManyProgramsWroteALog) {
   }
 }
 
+TEST(Rounds, WholeSecondsDoNotMakeSeveralProgramsOfOne) {
+  const auto writers = [](double period) {
+    std::vector<std::int64_t> moments(600);
+    for (std::size_t i = 0; i < moments.size(); ++i)
+      moments[i] = std::int64_t(double(i) * period) * 1'000'000'000;
+    return writers_of(moments);
+  };
+  for (const double period : {1.0, 1.03, 1.25, 1.5, 5.1}) EXPECT_EQ(writers(period), 1u) << period;
+  EXPECT_EQ(writers(0.5), 2u);
+}
+
 TEST(NvidiaSmi, AGpuWithoutPowerDoesNotLengthenTheRun) {
   std::string text = "timestamp, index, power.draw [W]\n";
   for (int at = 10; at <= 40; ++at)

@@ -36,17 +36,30 @@ double usual_offset(const std::vector<std::int64_t>& moments, std::size_t step, 
   return *middle;
 }
 
+/// By how much the distances between one program's readings may differ, because of its clock alone.
+double tick_of(const std::vector<std::int64_t>& moments) {
+  constexpr double timer_tick = 16e6;  // of Windows, which makes patterns of its own
+  constexpr std::int64_t second = 1'000'000'000;
+  std::size_t repeated = 0;
+  for (std::size_t i = 1; i < moments.size(); ++i) {
+    if ((moments[i] - moments[i - 1]) % second != 0) return timer_tick;
+    if (moments[i] == moments[i - 1]) ++repeated;
+  }
+  // Times in whole seconds make patterns too, but rarely give one program the same time twice.
+  return 4 * repeated < moments.size() ? double(second) : timer_tick;
+}
+
 }  // namespace
 
 std::size_t writers_of(const std::vector<std::int64_t>& moments) {
   constexpr std::size_t most_writers = 64, fewest_rounds = 8;
-  constexpr double timer_tick = 16e6;  // of Windows, which makes patterns of its own
   constexpr double clearly = 5;
+  const double tick = tick_of(moments);
   for (std::size_t writers = 2; writers <= std::min(most_writers, moments.size() / fewest_rounds);
        ++writers) {
     const double period = usual_offset(moments, writers, 0);
     const double uneven = usual_offset(moments, 1, period / double(writers));
-    if (uneven > clearly * usual_offset(moments, writers, period) + timer_tick) return writers;
+    if (uneven > clearly * usual_offset(moments, writers, period) + tick) return writers;
   }
   return 1;
 }
