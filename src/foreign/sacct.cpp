@@ -9,6 +9,8 @@
 
 #include "base/error.h"
 #include "base/text.h"
+#include "foreign/sacct_cells.h"
+#include "foreign/sacct_components.h"
 #include "foreign/sacct_energy.h"
 #include "foreign/sacct_sharing.h"
 #include "foreign/sensors.h"
@@ -20,45 +22,6 @@ namespace {
 
 using base::Joules;
 using base::Seconds;
-
-/// `[DD-]HH:MM:SS`, `MM:SS.mmm`.
-std::optional<Seconds> elapsed_in(std::string_view text) {
-  double days = 0;
-  if (const std::size_t dash = text.find('-'); dash != text.npos) {
-    const auto number = number_of(text.substr(0, dash));
-    if (!number || *number < 0) return {};
-    days = *number;
-    text.remove_prefix(dash + 1);
-  }
-  double seconds = 0;
-  for (int parts = 0;; ++parts) {
-    const std::size_t colon = std::min(text.find(':'), text.size());
-    const auto number = number_of(text.substr(0, colon));
-    if (!number || *number < 0 || parts > 2) return {};
-    seconds = 60 * seconds + *number;
-    if (colon == text.size()) break;
-    text.remove_prefix(colon + 1);
-  }
-  return Seconds(86'400 * days + seconds);
-}
-
-/// The GPUs of `billing=8,gres/gpu=4,gres/gpu:a100=4,node=1`. Where Slurm keeps count of types
-/// alone, there is no sum.
-std::optional<int> gpus_in(std::string_view tres) {
-  double all = 0, typed = 0;
-  while (!tres.empty()) {
-    const std::string_view entry = tres.substr(0, tres.find(','));
-    tres.remove_prefix(std::min(entry.size() + 1, tres.size()));
-    const std::size_t equals = entry.find('=');
-    const std::string_view key = entry.substr(0, std::min(equals, entry.size()));
-    if (equals == entry.npos || (key != "gres/gpu" && !key.starts_with("gres/gpu:"))) continue;
-    const double number = number_of(entry.substr(equals + 1)).value_or(0);
-    (key == "gres/gpu" ? all : typed) += number;
-  }
-  const double number = all > 0 ? all : typed;
-  if (number < 1 || number > 1e7) return {};
-  return int(number);
-}
 
 /// As sacct(1) lists them under "JOB STATE CODES".
 bool goes_on(std::string_view state) {
@@ -120,6 +83,9 @@ class SacctReader {
         set(run, "slurm.shared_with", ids_[other]);
         add_doubt(run, "it shared a node with another job, whose energy Slurm includes in its own");
       }
+    file_.runs = with_components_joined(std::move(file_.runs));
+    if (std::ranges::count(head_, "Elapsed") + std::ranges::count(head_, "ElapsedRaw") == 0)
+      file_.bad.push_back({0, "has no Elapsed: End - Start is used, even if the clock changed"});
     if (has_energy_ && !has_steps_)
       file_.bad.push_back(
           {0,
@@ -174,11 +140,16 @@ class SacctReader {
 
   std::optional<Seconds> elapsed() const {
     const auto raw = number_of(text("ElapsedRaw"));
-    return raw && *raw >= 0 ? std::optional(Seconds(*raw)) : elapsed_in(text("Elapsed"));
+    if (raw && *raw >= 0) return Seconds(*raw);
+    if (const std::string written = text("Elapsed"); !written.empty()) return elapsed_in(written);
+    const auto start = moment_of(text("Start")), end = moment_of(text("End"));
+    if (!start || !end) return {};
+    return Seconds(double(end->nanoseconds - start->nanoseconds) / 1e9);
   }
 
   std::string nodes() const {
-    return text("AllocNodes").empty() ? text("NNodes") : text("AllocNodes");
+    return nodes_in(text("AllocNodes").empty() ? text("NNodes") : text("AllocNodes"),
+                    text("AllocTRES"), text("NodeList"));
   }
 
   /// Spreadsheets make the number 17 of the step `17.0`. Its line is told from that of another try,
@@ -198,8 +169,24 @@ class SacctReader {
     return found == job.tries.end() ? nullptr : &*found;
   }
 
+  /// `sacct -T` cuts the times of a job to those of the query, but not its energy. If this line
+  /// goes on where the last try ends, returns the time from the start of that try to this line's.
+  std::optional<Seconds> continued(const Job& job,
+                                   const std::optional<WrittenEnergy>& energy) const {
+    if (job.tries.empty() || !energy) return {};
+    const Try& last = job.tries.back();
+    const auto begin = moment_of(text("Start")), its = moment_of(last.start);
+    if (!begin || !its || !last.elapsed || !elapsed()) return {};
+    const Seconds later(double(begin->nanoseconds - its->nanoseconds) / 1e9);
+    const bool same =
+        last.state == "RUNNING" || (last.energy.own && last.energy.own->energy == energy->energy);
+    if (!same || later < *last.elapsed || later > *last.elapsed + Seconds(1)) return {};
+    return later;
+  }
+
   void add_try(Job& job, const std::optional<WrittenEnergy>& energy) {
-    const std::string start = text("Start");
+    const auto before = continued(job, energy);
+    const std::string start = before ? job.tries.back().start : text("Start");
     const std::string key = start.empty() ? text("ElapsedRaw") + text("Elapsed") : start;
     const auto same = std::ranges::find(job.tries, key, &Try::key);
     const bool again = same != job.tries.end();
@@ -208,13 +195,14 @@ class SacctReader {
     attempt.key = key;
     const std::string state = text("State");  // `CANCELLED by 1000`
     attempt.start = start;
-    attempt.elapsed = elapsed();
+    attempt.elapsed = before ? *before + *elapsed() : elapsed();
     attempt.state = state.substr(0, state.find(' '));
     attempt.energy.own = energy;
     if (!attempt.elapsed) bad(fmt::format("job {} has no time in ElapsedRaw or Elapsed", job.id));
     job.name = text("JobName");
     job.nodes = nodes();
     attempt.energy.nodes = std::max(number_of(job.nodes).value_or(1), 1.0);
+    attempt.energy.nodes_known = !job.nodes.empty();
     job.node_list = attempt.node_list = text("NodeList");
     job.tres = text("AllocTRES");
     job.restarts = text("Restarts");
@@ -329,10 +317,12 @@ class SacctReader {
         0};
     Seconds at{0};
     Joules sum, theirs;
+    Seconds unmetered{0};
     for (const Try* each : tries) {
       const JobEnergy found = energy_of(each->energy);
       if (!found.remark.empty()) warn(run, found.remark);
       if (!found.energy) {
+        unmetered += *each->elapsed;
         const char* cause = tries.size() > 1 ? "reset" : "failed";
         for (const Seconds end : {at, at + *each->elapsed})
           add_gap(run, 0, end, fmt::format("{}: Slurm has 0 or nothing: not metered", cause));
@@ -347,6 +337,9 @@ class SacctReader {
     }
     run.sources.push_back(std::move(source));
     if (sum > Joules{0}) run.theirs = {{.source = 0, .energy = theirs}, {.energy = theirs}};
+    if (sum > Joules{0} && unmetered > Seconds(0))
+      add_doubt(run, fmt::format("Slurm has no energy for tries that took {:.0f} s of its {:.0f} s",
+                                 unmetered.count(), at.count()));
     if (tries.size() > 1)
       run.notes.push_back({.seconds = Seconds(0),
                            .severity = store::Severity::note,

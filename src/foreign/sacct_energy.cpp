@@ -34,6 +34,14 @@ Joules between(std::vector<const SlurmStep*>& running, double nodes, Seconds len
   return sum;
 }
 
+/// The same without numbers of nodes: the step with the highest power is taken to have all.
+Joules of_strongest(const std::vector<const SlurmStep*>& running, Seconds length) {
+  Joules most_energy;
+  for (const SlurmStep* step : running)
+    most_energy = std::max(most_energy, step->energy.energy * (length / step->length));
+  return most_energy;
+}
+
 Joules counted_once(const SlurmJob& job) {
   std::vector<const SlurmStep*> steps, running;
   std::set<Seconds> moments;
@@ -48,7 +56,8 @@ Joules counted_once(const SlurmJob& job) {
     std::erase_if(running,
                   [&](const SlurmStep* step) { return step->begin + step->length <= *begin; });
     while (next != steps.end() && (*next)->begin <= *begin) running.push_back(*next++);
-    sum += between(running, job.nodes, *std::next(begin) - *begin);
+    const Seconds length = *std::next(begin) - *begin;
+    sum += job.nodes_known ? between(running, job.nodes, length) : of_strongest(running, length);
   }
   return sum;
 }
@@ -101,8 +110,11 @@ JobEnergy energy_of(const SlurmJob& job) {
   if (!is_sum || once >= sum.energy * (1 - 1e-9)) return {job.own, ""};
   return {WrittenEnergy{once, sum.step},
           fmt::format("Slurm's {:.0f} J add up steps that ran on the same nodes at the same time; "
-                      "here each node counts once (PrologFlags=Contain makes Slurm do so)",
-                      job.own->energy.value)};
+                      "here each node counts once (PrologFlags=Contain makes Slurm do so){}",
+                      job.own->energy.value,
+                      job.nodes_known ? ""
+                                      : "; without AllocNodes, the step with the highest power is "
+                                        "taken to have all nodes")};
 }
 
 }  // namespace parajoule::foreign

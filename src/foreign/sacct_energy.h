@@ -41,6 +41,7 @@ struct SlurmJob {
   std::optional<WrittenEnergy> own;  ///< of the job's own line
   std::vector<SlurmStep> steps;      ///< those with an energy
   double nodes = 1;
+  bool nodes_known = true;
 };
 
 /// Each step has the energy of its whole nodes. A job has that of its step `extern`, which only

@@ -56,6 +56,11 @@ std::vector<std::string> hosts_in(std::string_view list) {
 
 }  // namespace
 
+std::optional<std::size_t> count_hosts(std::string_view node_list) {
+  const std::size_t count = hosts_in(node_list).size();
+  return count > 0 && count < most_hosts ? std::optional(count) : std::nullopt;
+}
+
 std::map<std::size_t, std::size_t> sharing_jobs(std::vector<Allocation> allocations) {
   constexpr base::Seconds rounding{1};
   std::ranges::stable_sort(allocations, {}, &Allocation::begin);

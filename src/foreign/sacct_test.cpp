@@ -224,6 +224,74 @@ TEST(Sacct, NamesJobsThatSharedANode) {
   EXPECT_THAT(others, ElementsAre("2", "1", "1", "", ""));
 }
 
+TEST(Sacct, HasOneRunForTheComponentsOfAHeterogeneousJob) {
+  const std::string names = "JobID|State|ElapsedRaw|NNodes|AllocTRES|ConsumedEnergyRaw\n";
+  const std::string first = "8+0|COMPLETED|100|2|cpu=8|3000\n";
+  const std::string second = "8+1|FAILED|90|1|gres/gpu=4|7000\n";
+  const OldFile file = read_text(names + second + "9|COMPLETED|10|1||5\n" + first);
+  ASSERT_THAT(file.runs, SizeIs(2));
+  const OldRun& run = file.runs[0];
+  EXPECT_EQ(theirs_of(run), 10'000);
+  EXPECT_THAT(values_of(run, 0).back(), Pair(100, 3000));
+  EXPECT_THAT(values_of(run, 1).back(), Pair(90, 7000));
+  EXPECT_EQ(run.state, store::State::failed);
+  EXPECT_EQ(setting_of(run, "slurm.job_id"), "8+0");
+  EXPECT_EQ(setting_of(run, "slurm.nodes"), "3");
+  EXPECT_EQ(setting_of(run, "devices"), "4");
+  EXPECT_EQ(setting_of(run, "import.doubt"), "");
+  for (const std::string& part : {first, second, first + "8+1|COMPLETED|90|1||0\n"})
+    EXPECT_THAT(setting_of(read_text(names + part).runs.at(0), "import.doubt"),
+                HasSubstr("part of a heterogeneous job"));
+}
+
+TEST(Sacct, TakesTheTimeFromStartToEndWithoutElapsed) {
+  const OldFile file =
+      read_text("JobID|Start|End|ConsumedEnergy|\n5|2025-11-30T23:50:00|2025-12-01T00:20:00|2M|\n");
+  EXPECT_THAT(values_of(file.runs.at(0), 0).back(), Pair(1800, 2e6));
+  EXPECT_THAT(file.bad.at(0).what, HasSubstr("End - Start is used"));
+}
+
+/// Nodes of 1 kW for 100 s; two steps have half of them each.
+TEST(Sacct, FindsTheNumberOfNodesInAnyColumn) {
+  const auto ours = [](const std::string& name, const std::vector<std::string>& cells, int nodes) {
+    const auto line = [](const std::string& id, const std::string& cell, int metered) {
+      return id + "|2025-11-30T10:00:00|100|" + cell + "|" + std::to_string(metered) + "00000\n";
+    };
+    const OldFile file =
+        read_text("JobID|Start|ElapsedRaw|" + name + "|ConsumedEnergyRaw\n" +
+                  line("7", cells[0], nodes + 1) + line("7.batch", "", 1) +
+                  line("7.0", cells[1], nodes / 2) + line("7.1", cells[2], nodes / 2));
+    return values_of(file.runs.at(0), 0).back().second;
+  };
+  EXPECT_DOUBLE_EQ(ours("AllocTRES", {"cpu=4,node=4", "cpu=2,node=2", "cpu=2,node=2"}, 4), 4e5);
+  EXPECT_DOUBLE_EQ(ours("NodeList", {"n[1-3],m", "n[1-2]", "n3,m"}, 4), 4e5);
+  EXPECT_DOUBLE_EQ(ours("NNodes", {"2K", "1K", "1K"}, 2048), 2048e5);
+}
+
+/// Four nodes of 1 kW: a step on all for 90 s, and the script for 100 s.
+TEST(Sacct, TakesTheStrongestStepWithoutNumbersOfNodes) {
+  const OldFile file = read_text(
+      "JobID|ElapsedRaw|ConsumedEnergyRaw\n7|100|460000\n7.batch|100|100000\n7.0|90|360000\n");
+  EXPECT_NEAR(values_of(file.runs.at(0), 0).back().second, 370'000, 1e-6);
+  EXPECT_THAT(file.runs.at(0).notes.at(0).text, HasSubstr("without AllocNodes"));
+}
+
+/// Lists of two months from `sacct -T`: the first made after the job's end, or before it.
+TEST(Sacct, CountsAJobOnceThatListsHaveCutInTwo) {
+  for (const char* first : {"3600|1|COMPLETED|7200000\n", "3599|1|RUNNING|0\n"}) {
+    const OldFile file = read_text(std::string(head) + "7|a|2025-10-31T23:00:00|" + first + head +
+                                   "7|a|2025-11-01T00:00:00|3600|1|COMPLETED|7200000\n");
+    EXPECT_THAT(values_of(file.runs.at(0), 0), ElementsAre(Pair(0, 0), Pair(7200, 7.2e6)));
+  }
+}
+
+TEST(Sacct, WarnsOfATryThatWasNotMetered) {
+  const OldFile file = read_text(std::string(head) +
+                                 "7|a|2025-11-30T10:00:00|600|1|NODE_FAIL|0\n"
+                                 "7|a|2025-11-30T12:00:00|60|1|COMPLETED|60000\n");
+  EXPECT_THAT(setting_of(file.runs.at(0), "import.doubt"), HasSubstr("600 s of its 660 s"));
+}
+
 TEST(Sacct, SaysWhatItCannotRead) {
   const std::string names = "JobID|Start|ElapsedRaw|ConsumedEnergyRaw\n";
   EXPECT_EQ(read_text(names + "1|2025-02-30T10:00:00|60|900\n").bad.at(0).what,
