@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "base/text.h"
+#include "foreign/numbered_text.h"
 #include "foreign/text.h"
 
 namespace parajoule::foreign {
@@ -31,19 +32,6 @@ Words words_in(std::string_view line) {
   }
   return words;
 }
-
-class NumberedText {
- public:
-  void put(std::size_t number, std::string_view line) {
-    text_.append(number - number_, '\n').append(line);
-    number_ = number;
-  }
-  const std::string& text() const { return text_; }
-
- private:
-  std::string text_;
-  std::size_t number_ = 1;
-};
 
 bool is_rule(std::string_view line) {
   return line.starts_with("--") && line.find_first_not_of("- ") == line.npos;

@@ -59,6 +59,8 @@ TEST(NearMiss, NamesTheRemedy) {
   EXPECT_THAT(refusal_of("5|00:10:00|9000\n"), HasSubstr("with --noheader"));
   EXPECT_THAT(refusal_of("JobID|Elapsed\n5|00:10:00\n"), HasSubstr("without a column of energy"));
   EXPECT_THAT(refusal_of("hostname,device_group,sensor,value\n"), HasSubstr("import the HDF5"));
+  EXPECT_THAT(refusal_of(R"({"metadata": {"creation_dt": ""}})"), HasSubstr("import the HDF5"));
+  EXPECT_THAT(refusal_of(R"({"meta": {"slurm": {}}, "jobs": []})"), HasSubstr("run sacct -DP"));
 }
 
 }  // namespace aligned_test

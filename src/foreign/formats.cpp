@@ -16,9 +16,11 @@
 #include "foreign/mlperf.h"
 #include "foreign/near_miss.h"
 #include "foreign/nvidia_smi.h"
+#include "foreign/nvidia_smi_forms.h"
 #include "foreign/perun.h"
 #include "foreign/sacct.h"
 #include "foreign/study.h"
+#include "foreign/untangle.h"
 #include "foreign/zeus.h"
 #include "report/study_csv.h"
 #include "tables/text.h"
@@ -74,11 +76,16 @@ Imported read(std::string_view bytes, const std::string& path, double zone,
   Content content{.bytes = text ? text->view() : bytes, .path = path, .zone = zone};
   const Format* format = format_in(content.bytes);
   const std::string_view head = content.bytes.substr(0, head_bytes);
-  const std::optional<Separated> columns = format ? std::nullopt : separated(content.bytes);
+  std::optional<Separated> columns =
+      format ? untangled(content.bytes, format->name) : separated(content.bytes);
+  if (!format && !columns) columns = from_nvidia_smi_reports(content.bytes);
   if (columns) {
     content.bytes = columns->text;
     format = format_in(content.bytes);
   }
+  if (auto file = format ? std::nullopt : read_without_header(content))
+    return {std::ranges::find(all, "nvidia-smi", &Format::name), std::move(*file),
+            fingerprint_of(bytes), content.zone_used};
   if (const std::string why = format ? "" : near_miss(head); !why.empty())
     throw base::Error(base::Fault::input, fmt::format("'{}' {}", path, why));
   if (!format)

@@ -17,8 +17,15 @@ std::string near_miss(std::string_view head) {
     return "looks like a list of sacct without a column of energy" + sacct;
   if (is_aligned_sacct(head))
     return "is from sacct without -P, which cuts job numbers and GPU counts short" + sacct;
+  if (head.starts_with('{') && has("\"jobs\"") && (has("slurm") || has("\"job_id\"")))
+    return "is from sacct --json" + sacct;
+  if (head.starts_with('{') && has("\"creation_dt\""))
+    return "is a JSON export of perun; import the HDF5 file in perun_results instead";
   if (head.starts_with('#') && has(" gpu ") && has(" pwr "))
-    return "is from nvidia-smi dmon without dates and times; run nvidia-smi dmon -o DT";
+    return "is from nvidia-smi dmon without dates or times; run nvidia-smi dmon -o DT";
+  if (has("NVIDIA-SMI") || has("NVSMI LOG"))
+    return "has fewer than ten reports of nvidia-smi with a time and a power; run nvidia-smi "
+           "--query-gpu=timestamp,uuid,name,power.draw --format=csv -l 1";
   std::string_view line;
   std::vector<std::string_view> cells;
   if (!Lines(head).next(line)) return "";

@@ -48,10 +48,13 @@ class NvidiaSmiReader {
         "than 5 s and ten usual intervals apart"};
   }
 
-  OldFile read() {
-    head();
+  /// `line`: the head; empty if the file has it.
+  OldFile read(std::string_view line) {
+    if (line.empty())
+      while (lines_.next(line) && !is_nvidia_smi(line)) {
+      }
+    head(line);
     find_rounds();
-    std::string_view line;
     while (lines_.next(line)) row(line);
     if (gpus_.empty()) throw nothing_in(content_, "line", file_.bad);
     finish();
@@ -64,10 +67,7 @@ class NvidiaSmiReader {
     const Role* role;
   };
 
-  void head() {
-    std::string_view line;
-    while (lines_.next(line) && !is_nvidia_smi(line)) {
-    }
+  void head(std::string_view line) {
     head_line_ = line;
     split(line, ',', head_);
     for (std::string_view& cell : head_) cell = without_unit(cell);
@@ -375,6 +375,7 @@ bool is_nvidia_smi(std::string_view head) {
   std::string_view line;
   std::vector<std::string_view> cells;
   while (lines.next(line)) {
+    if (line.find("--query-gpu") != line.npos) continue;  // the command, as a shell shows it
     split(line, ',', cells);
     if (renamed_power(cells)) return true;
     for (std::string_view cell : cells)
@@ -383,6 +384,10 @@ bool is_nvidia_smi(std::string_view head) {
   return false;
 }
 
-OldFile read_nvidia_smi(const Content& content) { return NvidiaSmiReader(content).read(); }
+OldFile read_nvidia_smi(const Content& content) { return NvidiaSmiReader(content).read(""); }
+
+OldFile read_nvidia_smi_as(const Content& content, std::string_view head) {
+  return NvidiaSmiReader(content).read(head);
+}
 
 }  // namespace parajoule::foreign

@@ -10,4 +10,7 @@ namespace parajoule::foreign {
 bool is_nvidia_smi(std::string_view head);
 OldFile read_nvidia_smi(const Content& content);
 
+/// The same of rows alone, whose columns `head` names.
+OldFile read_nvidia_smi_as(const Content& content, std::string_view head);
+
 }  // namespace parajoule::foreign
