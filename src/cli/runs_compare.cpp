@@ -36,7 +36,14 @@ std::vector<Point> side_of(const std::string& records, const std::string& side) 
   if (input.rows.empty())
     throw base::Error(base::Fault::input, fmt::format("'{}' contains no runs", side));
   account::complete(input);
-  return report::distinct(report::grouped(input.rows));
+  std::vector<Point> points = report::distinct(report::grouped(input.rows));
+  for (const Point& point : points)
+    if (!point.partial.empty())
+      std::cerr << fmt::format(
+          "parajoule: {}: its energy is not compared, because it was metered for only a part of "
+          "the time ({})\n",
+          text::shown(point.series), text::shown(point.partial.front()));
+  return points;
 }
 
 /// What a limit comes to.

@@ -71,9 +71,25 @@ void add_time(const Way& dearer, const Way& cheaper, Sentences& said) {
                              change_text(time, "time")));
 }
 
+/// Whether the error is higher on average over the configurations that both have.
+void add_mean_error(const Way& dearer, const Way& cheaper, Sentences& said) {
+  const std::string& name = cheaper.series.points.front().error_name;
+  if (name != dearer.series.points.front().error_name) return;
+  const Comparison found = compared(dearer.series, cheaper.series, "error");
+  if (!is_beyond_chance(found) || found.low < 0) return;
+  const std::string amount = found.change_points
+                                 ? to_digits(*found.change_points, 2) + " percentage points"
+                                 : amount_text(found);
+  said.push_back(fmt::format("But {} ends with a higher {} than {}, by {} on average.",
+                             cheaper.name, name.substr(0, name.find(',')), dearer.name, amount));
+}
+
 /// Whether what is saved is paid for in quality.
 void add_error(const Way& dearer, const Way& cheaper, Sentences& said) {
-  if (dearer.series.points.size() != 1 || cheaper.series.points.size() != 1) return;
+  if (dearer.series.points.size() != 1 || cheaper.series.points.size() != 1) {
+    add_mean_error(dearer, cheaper, said);
+    return;
+  }
   const Point &a = dearer.series.points[0], &b = cheaper.series.points[0];
   if (!a.error || !b.error || a.error_name != b.error_name) return;
   const auto found = difference({a.error->mean, a.error->deviation, a.repeats},
@@ -136,9 +152,8 @@ Sentences of_several(std::vector<Way> ways, const Asked& asked) {
                     "between the two.",
                     best.name, next.name, asked.what, ways.size())};
   else
-    said = {fmt::format("{} {} the least {} of the {}, {} less than {}.", best.name,
-                        by.half_width ? "takes" : "took", asked.what, ways.size(), amount_text(by),
-                        next.name),
+    said = {fmt::format("Of the {}, {} {} the least {}: {} less than {}.", ways.size(), best.name,
+                        by.half_width ? "takes" : "took", asked.what, amount_text(by), next.name),
             sureness(by, best.series.points[0].label == "simulated")};
   if (!most.half_width || is_beyond_chance(most))
     said.push_back(fmt::format("{} {} the most: {} needs {} less.", last.name,
@@ -192,9 +207,11 @@ Sentences of_strangers(const std::vector<Point>& once, const std::string& device
   const auto energy = [](const Point& point) { return point.energy_kwh->mean; };
   const Point &least = *std::ranges::min_element(metered, {}, energy),
               &most = *std::ranges::max_element(metered, {}, energy);
-  const std::string extremes =
-      fmt::format("{} took the most energy, {}, and {} the least, {}.", most.series,
-                  energy_text(energy(most)), least.series, energy_text(energy(least)));
+  const auto told = [&](const Point& point) {
+    return energy_text(energy(point)) + (point.partial.empty() ? "" : " or more");
+  };
+  const std::string extremes = fmt::format("{} took the most energy, {}, and {} the least, {}.",
+                                           most.series, told(most), least.series, told(least));
   if (of_different_parts(most, least))
     return {extremes, fmt::format("But the first is the energy of {}, and the second of {}.",
                                   metered_parts(most), metered_parts(least))};
@@ -246,6 +263,14 @@ Sentences of_study(const std::vector<Point>& once, const Request& request) {
       took};
 }
 
+Sentences of_all(const std::vector<Point>& once, const Relation& relation, const Request& request) {
+  Sentences said;
+  if (relation.comparable) said = of_ways(once);
+  if (relation.scaled)
+    for (std::string& sentence : of_study(once, request)) said.push_back(std::move(sentence));
+  return said.empty() ? of_strangers(once, request.device) : said;
+}
+
 }  // namespace
 
 void add_answer(const Request& request, Page& page) {
@@ -255,11 +280,28 @@ void add_answer(const Request& request, Page& page) {
     page.answer = of_one(once[0], request.device);
     return;
   }
+  std::vector<Point> whole = once;
+  const std::size_t partial =
+      std::erase_if(whole, [](const Point& point) { return !point.partial.empty(); });
   const Relation& relation = request.relation;
-  if (relation.comparable) page.answer = of_ways(once);
-  if (relation.scaled)
-    for (std::string& said : of_study(once, request)) page.answer.push_back(std::move(said));
-  if (page.answer.empty()) page.answer = of_strangers(once, request.device);
+  if (partial == 0 || !(relation.comparable || relation.scaled)) {
+    page.answer = of_all(once, relation, request);
+    return;
+  }
+  const std::string why =
+      fmt::format("{} of the {} configurations {} metered for only a part of the time", partial,
+                  once.size(), partial == 1 ? "was" : "were");
+  if (whole.size() < 2) {
+    page.answer = {fmt::format("These runs cannot tell which takes less energy: {}.", why)};
+    return;
+  }
+  const Relation rest = relation_of(whole);  // leaving runs out relates no others
+  page.answer = of_all(whole,
+                       {.comparable = relation.comparable && rest.comparable,
+                        .scaled = relation.scaled && rest.scaled},
+                       request);
+  page.answer.push_back(
+      fmt::format("{}, and {} not counted here.", why, partial == 1 ? "is" : "are"));
 }
 
 }  // namespace parajoule::report

@@ -71,7 +71,7 @@ TEST(Answer, OfMethodsNamesTheBestAgainstTheNextAndTheLast) {
   const Page page = page_of(rows);
   EXPECT_THAT(
       page.answer.at(0),
-      testing::MatchesRegex("y takes the least energy of the 3, (49|50).* % less than z\\."));
+      testing::MatchesRegex("Of the 3, y takes the least energy: (49|50).* % less than z\\."));
   EXPECT_THAT(page.answer.back(), StartsWith("x takes the most: y needs "));
 }
 

@@ -24,13 +24,16 @@ std::optional<Derived> error_of(const Point& point) {
   return Derived{point.error->mean, point.error->half_unit, {}, point.error->deviation};
 }
 
+/// An energy that lacks a device for a part of the time would pass for a saving.
+std::optional<Derived> joules_per(const Point& point, double count) {
+  if (!point.partial.empty()) return {};
+  return derived(point, 3.6e6 / count, {1, 0});
+}
+
 using Number = std::optional<Derived> (*)(const Point&);
 const std::map<std::string_view, Number>& numbers() {
   static const std::map<std::string_view, Number> all = {
-      {"energy_joules",
-       [](const Point& p) {
-         return derived(p, 3.6e6, {1, 0});
-       }},
+      {"energy_joules", [](const Point& p) { return joules_per(p, 1); }},
       {"wall_seconds",
        [](const Point& p) {
          auto wall = wall_minutes(p);
@@ -41,7 +44,7 @@ const std::map<std::string_view, Number>& numbers() {
       {"device_hours", device_hours},
       {"joules_per_sample",
        [](const Point& p) {
-         return p.samples ? derived(p, 3.6e6 / *p.samples, {1, 0}) : std::optional<Derived>();
+         return p.samples ? joules_per(p, *p.samples) : std::optional<Derived>();
        }},
       {"error", error_of}};
   return all;

@@ -17,11 +17,15 @@ std::string percent_text(double percent) {
 }
 
 std::string percent_text(double percent, double half_width) {
-  const int decimals = half_width >= 2 ? 0 : half_width >= 0.2 ? 1 : 2;
-  const double unit = std::pow(10.0, -decimals);
-  // An interval is never told smaller than it is.
-  const double up = std::max(unit, std::ceil(half_width / unit - 1e-9) * unit);
-  return fmt::format("{:.{}f} ± {:.{}f} %", percent, decimals, up, decimals);
+  constexpr int most_decimals = 3;
+  for (int decimals = half_width >= 2 ? 0 : half_width >= 0.2 ? 1 : 2;; ++decimals) {
+    const double unit = std::pow(10.0, -decimals);
+    // An interval is never told smaller than it is, nor rounded until it reaches zero.
+    const double units = std::max(1.0, std::ceil(half_width / unit - 1e-9));
+    const bool reaches_zero = percent > half_width && std::nearbyint(percent / unit) <= units;
+    if (!reaches_zero || decimals == most_decimals)
+      return fmt::format("{:.{}f} ± {:.{}f} %", percent, decimals, units * unit, decimals);
+  }
 }
 
 std::string energy_text(double kilowatt_hours) {
