@@ -42,6 +42,38 @@ std::string in_quotes(std::string_view text) {
   return safe + "'";
 }
 
+/// Where each character of a text in UTF-8 begins.
+std::vector<std::size_t> characters_of(std::string_view text) {
+  std::vector<std::size_t> places;
+  for (std::size_t at = 0; at < text.size(); ++at)
+    if ((static_cast<unsigned char>(text[at]) & 0xC0U) != 0x80U) places.push_back(at);
+  return places;
+}
+
+/// A name that fits into the key, where gnuplot would cut off its end. A long one loses the words
+/// that all long ones have, and then its middle.
+std::string key_name(const std::string& name, const Figure& figure) {
+  constexpr std::size_t room = 44;
+  if (characters_of(name).size() <= room) return name;
+  std::set<std::string> lengthy;
+  for (const Curve& curve : figure.curves)
+    if (characters_of(curve.name).size() > room) lengthy.insert(' ' + curve.name + ' ');
+  std::string own;
+  std::istringstream words(name);
+  for (std::string word; words >> word;) {
+    const auto has = [&](const std::string& other) {
+      return other.find(' ' + word + ' ') != std::string::npos;
+    };
+    // An option stays, as its value alone says little.
+    const bool shared =
+        lengthy.size() > 1 && !word.starts_with('-') && std::ranges::all_of(lengthy, has);
+    if (!shared || !own.ends_with("…")) own += (own.empty() ? "" : " ") + (shared ? "…" : word);
+  }
+  const std::vector<std::size_t> places = characters_of(own);
+  if (places.size() <= room) return own;
+  return own.substr(0, places[room / 2 - 1]) + "…" + own.substr(places[places.size() - room / 2]);
+}
+
 bool drawn(const Figure& figure, const Mark& mark) {
   return std::isfinite(mark.x) && std::isfinite(mark.y) && (!figure.log_x || mark.x > 0) &&
          (!figure.log_y || mark.y > 0);
@@ -192,6 +224,18 @@ void require_whole(const Figure& figure, const std::filesystem::path& folder) {
                     picture.string()));
 }
 
+/// The text of an SVG file, which is mended first: gnuplot leaves "]]>" in a name as it is, and XML
+/// forbids that.
+std::string well_formed(const std::filesystem::path& file) {
+  std::string svg = base::text_if_any(file);
+  constexpr std::string_view forbidden = "]]>";
+  if (svg.find(forbidden) == std::string::npos) return svg;
+  for (std::size_t at = svg.find(forbidden); at != std::string::npos; at = svg.find(forbidden, at))
+    svg.replace(at, forbidden.size(), "]]&gt;");
+  written(file, svg);
+  return svg;
+}
+
 /// The picture alone, without what only a file of its own begins with.
 std::string inside_html(const std::string& svg) {
   const std::size_t at = svg.find("<svg");
@@ -223,13 +267,16 @@ std::string script_of(const Figure& figure, const std::string& terminal, const s
         rows += '\n';  // an empty line interrupts a curve
     if (rows.empty()) continue;
     text += fmt::format("$c{} << EOD\n{}EOD\n", i, rows);
-    const char* colour = colours[i % std::size(colours)];
-    const bool named = std::ranges::any_of(
-        std::span(figure.curves).first(i),
-        [&](const Curve& other) { return other.line && other.name == curve.name; });
+    // Lines of one name have one entry in the key, and so one colour.
+    std::size_t first = 0;
+    while (first < i && !(figure.curves[first].line && figure.curves[first].name == curve.name))
+      ++first;
+    const bool named = first < i;
+    const char* colour = colours[first % std::size(colours)];
     plots +=
         fmt::format("{} $c{} using 1:2{} {} with {} lc rgb '{}'", plots.empty() ? "plot" : ",", i,
-                    curve.line ? "" : ":3", named ? "notitle" : "title " + in_quotes(curve.name),
+                    curve.line ? "" : ":3",
+                    named ? "notitle" : "title " + in_quotes(key_name(curve.name, figure)),
                     !curve.line   ? "yerrorbars lw 1.3"
                     : curve.solid ? (i < std::size(colours) ? "lines lw 1.3" : "lines lw 1.3 dt 3")
                                   : "lines lw 1.5 dt 2",
@@ -275,7 +322,7 @@ std::string draw(std::span<Figure* const> figures, const std::filesystem::path& 
   if (status == 0) {
     for (Figure* figure : figures) {
       if (!can_be_drawn(*figure)) continue;  // a former report may have left one of its name
-      figure->svg = inside_html(base::text_if_any(folder / (figure->id + ".svg")));
+      figure->svg = inside_html(well_formed(folder / (figure->id + ".svg")));
       require_whole(*figure, folder);
     }
     return {};

@@ -13,7 +13,8 @@ namespace parajoule::report {
 namespace {
 
 // Works from 320 pixels up: figures and tables stand side by side where there is room, wide tables
-// scroll inside themselves, and paper gets neither scrolling nor the list of contents.
+// scroll inside themselves with a shadow where there is more, and paper gets neither scrolling nor
+// the list of contents.
 constexpr std::string_view style = R"(
 :root{--ink:#1b1f24;--soft:#57606a;--rule:#d8dee4;--wash:#f6f8fa;--mark:#0b62a8}
 *{box-sizing:border-box}
@@ -32,7 +33,9 @@ nav a{display:block;text-decoration:none;padding:.1rem 0;break-inside:avoid}
 .verdict>div.not{border-color:#bf8700}
 .verdict h3{margin:.1rem 0 .3rem}
 .verdict ul{margin:.3rem 0;padding-left:1.1rem}
-.wide{overflow-x:auto;margin:.4rem 0}
+.wide{overflow-x:auto;margin:.4rem 0;background:
+ linear-gradient(to left,#fff 50%,#fff0) right/2rem 100% no-repeat local,
+ linear-gradient(to left,#0004,#0000) right/.8rem 100% no-repeat}
 table{border-collapse:collapse;font-size:.86rem;font-variant-numeric:tabular-nums}
 th,td{padding:.28rem .45rem;text-align:right;white-space:nowrap;
  border-bottom:1px solid var(--rule)}
@@ -51,7 +54,8 @@ figure svg{display:block;width:100%;height:auto}
 :target{background:#fff8c5}
 wbr{display:none}
 @media (max-width:40rem){wbr{display:inline}nav{columns:1}body{padding:.7rem}
- td:first-child{white-space:normal;overflow-wrap:anywhere;min-width:7rem;max-width:9rem}}
+ td:first-child{white-space:normal;overflow-wrap:anywhere;min-width:7rem;max-width:9rem}
+ td:only-child{max-width:none}}
 @media print{nav{display:none}body{max-width:none;font-size:10pt}.wide{overflow:visible}
  table{font-size:7pt}th,td{padding:.15rem .3rem}h2,h3{break-after:avoid}tr{break-inside:avoid}}
 )";
@@ -143,9 +147,21 @@ void write_list(std::string_view title, const std::vector<std::string>& lines, s
 std::string in_markdown(std::string_view text) {
   std::string safe;
   for (const char letter : base::without_controls(text)) {
-    if (std::string_view("\\|<>&[]*_`").find(letter) != std::string_view::npos) safe += '\\';
+    if (std::string_view("\\|<>&[]*_`#~$").find(letter) != std::string_view::npos) safe += '\\';
     safe += letter;
   }
+  return safe;
+}
+
+/// At the start of a line, where "- a" and "1. a" would begin a list, and blanks a block of code.
+std::string as_line(std::string_view text) {
+  std::string safe = in_markdown(text);
+  safe.erase(0, safe.find_first_not_of(' '));
+  const std::size_t at = safe.find_first_not_of("0123456789");
+  if (at == std::string::npos) return safe;
+  const std::string_view mark = std::string_view(safe).substr(at, 2);
+  if (at == 0 ? mark == "- " || mark == "+ " : mark == ". " || mark == ") ")
+    safe.insert(at, 1, '\\');
   return safe;
 }
 
@@ -163,12 +179,13 @@ void write_markdown(const Table& table, std::ostream& out) {
     out << '\n';
   }
   out << '\n';
-  for (const std::string& note : table.notes) fmt::print(out, "{}\n\n", in_markdown(note));
+  for (const std::string& note : table.notes) fmt::print(out, "{}\n\n", as_line(note));
 }
 
 std::string in_csv(std::string text) {
   if (text == "-") return "";
-  if (const std::size_t at = text.find(" †"); at != std::string::npos) text.erase(at);
+  const std::size_t digits = text.find_first_not_of("0123456789");
+  if (digits != std::string::npos && digits > 0 && text.substr(digits) == " †") text.erase(digits);
   return store::csv_text(text);
 }
 
@@ -222,10 +239,10 @@ void write_html(const Page& page, std::ostream& out) {
 void write_markdown(const Page& page, std::ostream& out) {
   fmt::print(out, "# {}\n", in_markdown(page.title));
   if (!page.answer.empty())
-    fmt::print(out, "\n{}\n", in_markdown(fmt::format("{}", fmt::join(page.answer, " "))));
+    fmt::print(out, "\n{}\n", as_line(fmt::format("{}", fmt::join(page.answer, " "))));
   const auto list = [&](std::string_view title, const std::vector<std::string>& lines) {
     if (!lines.empty()) fmt::print(out, "\n{}:\n\n", title);
-    for (const std::string& line : lines) fmt::print(out, "- {}\n", in_markdown(line));
+    for (const std::string& line : lines) fmt::print(out, "- {}\n", as_line(line));
   };
   list("What these runs show", page.supported);
   list("What to keep in mind", page.not_supported);
@@ -234,7 +251,7 @@ void write_markdown(const Page& page, std::ostream& out) {
     fmt::print(out, "\n## {}\n\n", in_markdown(section.title));
     for (const auto& part : section.parts) {
       if (const auto* said = std::get_if<Paragraph>(&part))
-        fmt::print(out, "{}\n\n", in_markdown(said->text));
+        fmt::print(out, "{}\n\n", as_line(said->text));
       else if (const auto* table = std::get_if<Table>(&part); table && !table->aside)
         write_markdown(*table, out);
       else if (const auto* figure = std::get_if<Figure>(&part);
