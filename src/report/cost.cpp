@@ -85,9 +85,10 @@ Figure front_of(const std::vector<Point>& once, const Unit& unit) {
     Curve front = front_through(std::move(all));
     if (front.marks.size() > 1) figure.curves.push_back(std::move(front));
   }
-  figure.note =
-      "Only data sets on which several configurations were trained. On the dashed line are the "
-      "runs that no other run beats in both time and energy.";
+  figure.note = "Only data sets on which several configurations were trained.";
+  if (std::ranges::any_of(figure.curves, &Curve::line))
+    figure.note +=
+        " On the dashed line are the runs that no other run beats in both time and energy.";
   return figure;
 }
 
@@ -131,14 +132,14 @@ void add_target(const Request& request, const std::vector<Point>& once, Section&
   const auto common = common_target(once);
   if (!common) return;
   const double target = request.target_error.value_or(*common);
-  const Unit& energy = request.units.energy;
+  const Unit &energy = request.units.energy, &time = request.units.time;
   Table table{.id = "target",
               .title = fmt::format("Time and energy until the error is {} or less",
                                    supported(target, target / 2000)),
               .columns = {{"series", "series"}}};
   for (const Column& column : configuration_columns()) table.columns.push_back(column);
   for (const Column& column : std::vector<Column>{{"repeats that reached it", "reached"},
-                                                  {"wall time, min", "wall_minutes", true},
+                                                  {"wall time, " + time.name, "wall_minutes", true},
                                                   {"energy, " + energy.name, "energy_kwh", true}})
     table.columns.push_back(column);
   for (const Point& point : once) {
@@ -147,14 +148,14 @@ void add_target(const Request& request, const std::vector<Point>& once, Section&
     for (Cell& cell : configuration_cells(point)) cells.push_back(std::move(cell));
     const Reached found = reached(point, target);
     cells.push_back({std::to_string(found.minutes.size())});
-    cells.push_back(cell_of(mean_of(found.minutes)));
+    cells.push_back(cell_of(in(time, mean_of(found.minutes))));
     cells.push_back(cell_of(in(energy, mean_of(found.energies))));
     table.rows.push_back(std::move(cells));
   }
   table.notes = {fmt::format(
-      "{}: time and energy up to the end of the first epoch that reached the target. {} Means are "
+      "Counted up to the end of the first epoch that reached the target ({}). {} Means are "
       "over the runs that reached it.",
-      once.front().error_name.empty() ? "Error" : once.front().error_name,
+      once.front().error_name.empty() ? "error" : once.front().error_name,
       request.target_error
           ? "The target was set with --target-error."
           : "The target is the lowest error that all runs reached; --target-error sets another.")};

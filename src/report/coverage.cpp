@@ -144,7 +144,6 @@ void say_what_is_missing(const Request& request, Band factors, Section& section)
             "losses in power supplies and cooling are not."
           : "Only what has a sensor is included: processors, memory, devices. Network, mainboards, "
             "disks, fans, losses in power supplies and cooling are not.");
-  if (nodes > 0) section.say("Where Slurm or MLPerf counted, only cooling is missing.");
   section.say(fmt::format(
       "With them{}, the total would be {:.1f} to {:.1f} times as much, assuming {:.0f} to {:.0f} W "
       "per node for network, mainboard, disks and fans (--node-watts), {:.0f} to {:.0f} % losses "
@@ -152,6 +151,7 @@ void say_what_is_missing(const Request& request, Band factors, Section& section)
       gpus ? ", but without processors and memory" : "", factors.low, factors.high,
       assumed.node_watts.low, assumed.node_watts.high, 100 * assumed.supply_loss.low,
       100 * assumed.supply_loss.high, cooling));
+  if (nodes > 0) section.say("Where Slurm or MLPerf counted, only cooling is missing.");
 }
 
 }  // namespace

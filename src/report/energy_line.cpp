@@ -241,7 +241,9 @@ Figure figure_of(const std::vector<Series>& all, const Lines& pooled,
     }
     figure.curves.push_back(std::move(line));
   }
-  figure.note = "Both axes are logarithmic, so a straight line with a constant looks curved.";
+  figure.note = found
+                    ? "Both axes are logarithmic, so a straight line with a constant looks curved."
+                    : "Both axes are logarithmic.";
   return figure;
 }
 
@@ -259,9 +261,7 @@ Figure power_figure(const std::vector<Series>& all, const Unit& unit) {
             {point.device_hours->mean, power->value, power->half_width.value_or(0)});
     figure.curves.push_back(std::move(curve));
   }
-  figure.note =
-      "The same points, with energy divided by device hours. Bars are 95 % intervals over the "
-      "repeats.";
+  figure.note = "Means; bars are 95 % intervals over the repeats, where there are any.";
   return figure;
 }
 

@@ -32,10 +32,16 @@ Table behind(const Request& request) {
     cells.push_back({joined(point.behind)});
     table.rows.push_back(std::move(cells));
   }
-  table.notes = {
-      "† means a single run, whose numbers are preliminary. Repeats with the same seed show how "
-      "much the hardware varies; repeats with different seeds also show how much the training "
-      "varies."};
+  // A column that is the same in all rows is not shown, nor are its daggers.
+  const auto single = std::ranges::count_if(request.points, &Point::preliminary);
+  if (single > 0 && (single < std::ssize(request.points) || single == 1))
+    table.notes.emplace_back("† means a single run, whose numbers are preliminary.");
+  if (std::ranges::any_of(request.points, [](const Point& point) {
+        return !point.preliminary() && !point.seeds.empty();
+      }))
+    table.notes.emplace_back(
+        "Repeats with the same seed show how much the hardware varies; repeats with different "
+        "seeds also show how much the training varies.");
   return table;
 }
 

@@ -41,7 +41,7 @@ std::optional<Fit> add_row(Table& table, const std::string& name, const Shares& 
       cells.push_back(cell_of(in(unit, Derived{c.estimate, 0, c.half_width})));
   else
     cells.insert(cells.end(), {{"-"}, {"-"}});
-  cells.push_back({found ? supported(in(unit, found->residual_deviation), 0) : "-"});
+  cells.push_back(found ? cell_of(in(unit, found->residual_deviation)) : Cell{"-"});
   cells.push_back({found ? fmt::format("{:.4f}", found->r_squared) : "-"});
   table.rows.push_back(std::move(cells));
   return found;
@@ -94,7 +94,10 @@ void add_node_model(const Request& request, Page& page) {
                           {"R²", "r_squared"}}};
   const auto all = series_of(request.points);
   const bool study = request.relation.scaled;
-  for (const Series& series : all) add_row(table, series.name, shares_of(series.points), unit);
+  bool each_holds = true;
+  for (const Series& series : all)
+    if (const auto own = add_row(table, series.name, shares_of(series.points), unit))
+      each_holds = each_holds && holds(*own);
   // A model of runs that have nothing in common would be nobody's.
   const auto found = add_row(table, "all, each run once",
                              study ? shares_of(distinct(request.points)) : Shares(), unit);
@@ -110,7 +113,7 @@ void add_node_model(const Request& request, Page& page) {
                     supported(in(unit, host.estimate), 0, in(unit, host.half_width)), unit.name);
     page.supported.push_back(told + ", by a model of all configurations.");
     section.say(told +
-                " (95 % intervals from the scatter about the model). `Rest` is everything else "
+                " (95 % intervals from the scatter about the model). The rest is everything else "
                 "that is metered on a node, including idle devices if the run has the node to "
                 "itself. If batch size or data set change together with the nodes per device, "
                 "their effect is in these numbers too.");
@@ -121,7 +124,8 @@ void add_node_model(const Request& request, Page& page) {
                       request.assumed.devices_per_node));
   }
   Figure figure = figure_of(all, supported_by ? found : std::nullopt, unit);
-  figure.aside = table.aside = !supported_by;
+  figure.aside = !supported_by;
+  table.aside = !supported_by || !each_holds;
   section.parts.emplace_back(std::move(figure));
   section.parts.emplace_back(std::move(table));
   page.sections.push_back(std::move(section));

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -81,7 +82,7 @@ std::vector<Shown> numbers_of(const Request& request) {
          return same ? final_error(point) : std::nullopt;
        }},
       {{"sent, GB", "sent_gigabytes"}, plain(&Point::sent_bytes, 1 / giga, 0)},
-      {{"waiting, %", "waiting_percent"}, plain(&Point::waiting, 100, 0.05)},
+      {{"waiting for other ranks, %", "waiting_percent"}, plain(&Point::waiting, 100, 0.05)},
       {{.heading = request.device + " hours", .csv = "device_hours", .spread = true, .aside = true},
        device_hours},
       {{"efficiency", "efficiency", true}, efficiency_in(request.points)},
@@ -92,6 +93,43 @@ std::vector<Shown> numbers_of(const Request& request) {
        [&energy](const Point& point) { return in(energy, energy_of_gpus(point)); }},
       {{"modelled, not measured, " + energy.name, "modelled_kwh"},
        [&energy](const Point& point) { return in(energy, modelled_energy(point)); }}};
+}
+
+/// What its energy covers.
+std::string coverage_of(const Point& point) {
+  if (!point.energy_kwh) return "";
+  std::string parts(metered_parts(point));
+  if (point.partial.empty()) return parts;
+  return parts + (parts.empty() ? "" : ", ") + "part of the time";
+}
+
+/// Whether the energies of a column cover different things.
+bool is_mixed(const std::vector<Point>& points) {
+  std::set<std::string> kinds;
+  for (const Point& point : points) kinds.insert(coverage_of(point));
+  kinds.erase("");
+  return kinds.size() > 1;
+}
+
+/// How each series was laid out, and what its efficiency refers to.
+void explain_series(const Request& request, const std::vector<Series>& all, Table& table) {
+  const std::vector<std::string> names = short_names(all);
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (all[i].points.size() < 2) continue;
+    const auto elsewhere =
+        std::ranges::count(request.points, all[i].name, &Point::series) - std::ssize(all[i].points);
+    table.notes.push_back(fmt::format(
+        "{}: {}{}.", names[i], regime_of(all[i].points),
+        elsewhere > 0 ? fmt::format("; {} of its configurations {} listed under another series",
+                                    elsewhere, elsewhere == 1 ? "is" : "are")
+                      : ""));
+  }
+  const auto efficiency = efficiency_in(request.points);
+  if (std::ranges::any_of(request.points,
+                          [&](const Point& point) { return efficiency(point).has_value(); }))
+    table.notes.push_back(fmt::format(
+        "Efficiency is the speed per {0}, relative to the series' run on the fewest {0}s.",
+        request.device));
 }
 
 }  // namespace
@@ -128,6 +166,7 @@ void add_runs(const Request& request, Page& page) {
       for (const Column& column : configuration_columns()) table.columns.push_back(column);
     table.columns.push_back(numbers[i].column);
   }
+  table.columns.push_back({.heading = "energy of", .csv = "energy_of", .aside = !is_mixed(once)});
   for (std::size_t i = 0; i < all.size(); ++i)
     for (const Point& point : all[i].points) {
       std::vector<Cell> cells = {{.text = names[i], .link = anchor_of(point)}};
@@ -139,15 +178,14 @@ void add_runs(const Request& request, Page& page) {
           }
         cells.push_back(cell_of(numbers[k].of(point)));
       }
+      const std::string covered = coverage_of(point);
+      cells.push_back({covered.empty() ? "-" : covered});
       table.rows.push_back(std::move(cells));
     }
   const bool repeated =
       std::ranges::any_of(once, [](const Point& point) { return !point.preliminary(); });
   if (repeated) table.notes = {"± is half of the 95 % interval of the mean over the repeats."};
-  if (request.relation.scaled)
-    for (std::size_t i = 0; i < all.size(); ++i)
-      if (all[i].points.size() > 1)
-        table.notes.push_back(fmt::format("{}: {}.", names[i], regime_of(all[i].points)));
+  if (request.relation.scaled) explain_series(request, all, table);
   Section section{.id = "runs", .title = "What did each run take?"};
   section.parts.emplace_back(std::move(table));
   page.sections.push_back(std::move(section));

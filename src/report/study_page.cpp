@@ -20,10 +20,23 @@ void call_devices(std::string& text, const std::string& device) {
   }
 }
 
+/// Where rows have one name, their number of devices tells them apart: a phone must show it.
+void put_devices_first(Table& table) {
+  const auto name = [](const std::vector<Cell>& row) { return row[0].text; };
+  const auto devices = std::ranges::find(table.columns, "devices", &Column::csv);
+  if (devices == table.columns.end() ||
+      std::ranges::adjacent_find(table.rows, {}, name) == table.rows.end())
+    return;
+  const auto at = devices - table.columns.begin();
+  std::rotate(table.columns.begin() + 1, devices, devices + 1);
+  for (auto& row : table.rows) std::rotate(row.begin() + 1, row.begin() + at, row.begin() + at + 1);
+}
+
 void make_readable(Table& table, const std::string& device) {
   for (Column& column : table.columns)
     if (column.heading == "devices") column.heading = device + "s";
   tidy(table);
+  if (table.id == "runs") put_devices_first(table);
   if (table.id.starts_with("uses")) leave_out_zeros(table);
   if (table.id == "runs" || table.id == "predictions") stand_up(table);
   call_devices(table.title, device);
