@@ -12,3 +12,13 @@ foreach(case IN LISTS cases)
     COMMAND ${report} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
   set_tests_properties(report.${case} PROPERTIES LABELS report TIMEOUT 120)
 endforeach()
+
+# What a person reads on the page.
+set(cases partly_metered sweep_of_methods published_study names_stay_text long_names)
+set(reading ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/reading.py)
+add_test(NAME report.all_readings_are_registered COMMAND ${reading} --registered ${cases})
+foreach(case IN LISTS cases)
+  add_test(NAME report.${case}
+    COMMAND ${reading} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
+  set_tests_properties(report.${case} PROPERTIES LABELS report TIMEOUT 120)
+endforeach()
