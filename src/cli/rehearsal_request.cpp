@@ -293,6 +293,11 @@ experiment::Collected collected_of(const RehearsalRequest& request, Sorted& sort
   return collected;
 }
 
+void use_measured_times(const RehearsalRequest& request, rehearse::Plan& plan) {
+  if (request.pass_seconds) rehearse::stretch(plan.layers, base::Seconds(*request.pass_seconds));
+  plan.load = base::Seconds(request.load_seconds.value_or(0));
+}
+
 }  // namespace
 
 rehearse::Experiment rehearsal_of(const RehearsalRequest& request) {
@@ -347,7 +352,7 @@ rehearse::Experiment rehearsal_of(const RehearsalRequest& request) {
   result.course = course_of(collected, words, top, batches.global);
   r.plan.steps =
       experiment::whole_if_given(top, "steps").value_or(rehearse::usual_steps(r, result.course));
-  if (request.pass_seconds) rehearse::stretch(r.plan.layers, base::Seconds(*request.pass_seconds));
+  use_measured_times(request, r.plan);
   if (request.profile)
     result.settings.push_back({"rehearsal.profile", *request.profile, "rehearsal"});
   add_settings(result.settings, "", top);

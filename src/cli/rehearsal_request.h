@@ -20,6 +20,7 @@ struct RehearsalRequest {
   std::optional<std::int64_t> steps = {};   ///< none: those of the experiment, or a few
   std::int64_t samples = 0;                 ///< in the whole training set; 0: not said
   std::optional<double> pass_seconds = {};  ///< measured: of one batch, forward and backward
+  std::optional<double> load_seconds = {};  ///< measured: of one batch, by a rank's loader
   bool expand = false;                      ///< sums run their messages
 };
 

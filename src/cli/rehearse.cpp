@@ -33,6 +33,14 @@ struct RehearseArguments {
   bool why = false;
 };
 
+/// The measured times that are given, each with its option.
+std::vector<std::pair<std::string, double>> times_of(const RehearsalRequest& request) {
+  std::vector<std::pair<std::string, double>> times;
+  if (request.pass_seconds) times.emplace_back("--pass-seconds", *request.pass_seconds);
+  if (request.load_seconds) times.emplace_back("--load-seconds", *request.load_seconds);
+  return times;
+}
+
 std::string typed(const RehearseArguments& arguments) {
   std::vector<std::string> words{"parajoule", "rehearse", arguments.request.experiment, "--machine",
                                  arguments.request.machine};
@@ -42,6 +50,8 @@ std::string typed(const RehearseArguments& arguments) {
     words.insert(words.end(), {"--steps", fmt::format("{}", *arguments.request.steps)});
   if (arguments.request.samples > 0)
     words.insert(words.end(), {"--samples", fmt::format("{}", arguments.request.samples)});
+  for (const auto& [option, seconds] : times_of(arguments.request))
+    words.insert(words.end(), {option, fmt::format("{}", seconds)});
   for (const std::string& set : arguments.request.set) words.insert(words.end(), {"--set", set});
   return base::shell_command(words);
 }
@@ -51,9 +61,9 @@ void check(const RehearsalRequest& request) {
   if (request.machine.empty())
     refuse("rehearse needs --machine FILE, such as machines/a100-hdr.toml");
   constexpr double most_seconds = 1e6;
-  if (request.pass_seconds && !(*request.pass_seconds > 0 && *request.pass_seconds <= most_seconds))
-    refuse(fmt::format("--pass-seconds {}: must be above 0 and at most {}", *request.pass_seconds,
-                       most_seconds));
+  for (const auto& [option, seconds] : times_of(request))
+    if (!(seconds > 0 && seconds <= most_seconds))
+      refuse(fmt::format("{} {}: must be above 0 and at most {}", option, seconds, most_seconds));
 }
 
 /// Messages that run one by one take their time, which the formulas tell at once.
@@ -126,6 +136,18 @@ int rehearse(const RehearseArguments& arguments) {
   return launch::done;
 }
 
+void add_times(CLI::App& command, RehearsalRequest& request) {
+  command
+      .add_option("--pass-seconds", request.pass_seconds,
+                  "measured time of the forward and backward pass of one batch, instead of the "
+                  "data sheet's")
+      ->type_name("SECONDS");
+  command
+      .add_option("--load-seconds", request.load_seconds,
+                  "time that a rank's loader takes for one batch (default: loading takes no time)")
+      ->type_name("SECONDS");
+}
+
 }  // namespace
 
 void add_rehearse(CLI::App& app, Chosen& chosen) {
@@ -152,7 +174,7 @@ void add_rehearse(CLI::App& app, Chosen& chosen) {
       ->type_name("KEY=VALUE")
       ->allow_extra_args(false);
   command->add_flag("--why", arguments->why,
-                    "explain what bounds a step: computing or communication, and of which layers");
+                    "explain what bounds a step: computing, communication or loading");
   command->add_flag(
       "--expand", request.expand,
       "simulate each message of an all-reduce instead of using its formula; for few ranks");
@@ -160,11 +182,7 @@ void add_rehearse(CLI::App& app, Chosen& chosen) {
       ->add_option("--profile", request.profile,
                    "file with the cost of the model's layers (default: models/MODEL.toml)")
       ->type_name("FILE");
-  command
-      ->add_option("--pass-seconds", request.pass_seconds,
-                   "measured time of the forward and backward pass of one batch, instead of the "
-                   "data sheet's")
-      ->type_name("SECONDS");
+  add_times(*command, request);
   command
       ->add_option("--samples", request.samples,
                    "size of the training set: for the time of the whole run, and for methods that "

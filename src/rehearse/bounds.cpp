@@ -99,7 +99,7 @@ std::variant<Bounds, NoModel> bounds_of(const Rehearsal& rehearsal) {
   const auto ranges = cut.ranges(plan.layout, plan.element);
   if (!ranges) return NoModel{"sums that are merged by measured times"};
   const std::size_t bytes = plan.layout.parameter_count() * base::bytes_of(plan.element);
-  Bounds bounds{.update = plan.update(bytes), .sums = {}};
+  Bounds bounds{.loading = plan.load, .update = plan.update(bytes), .sums = {}};
   for (const LayerTime& layer : plan.layers) bounds.forward += layer.forward;
   bounds.backward = ready(plan, {0, 0});
   const Sums sums(rehearsal);

@@ -2,9 +2,9 @@
 
 // What bounds a step of synchronous SGD: the graph of its tasks in S. Shi, Q. Wang, X. Chu, B. Li,
 // "A DAG Model of Synchronous Stochastic Gradient Descent in Distributed Deep Learning", ICPADS
-// 2018, arXiv:1805.03812, without its loading, with the times that a rehearsal gives to the tasks.
+// 2018, arXiv:1805.03812, with the times that a rehearsal gives to the tasks.
 //
-//   step          = forward + max(backward, end of the last sum) + update
+//   step          = max(loading, forward + max(backward, end of the last sum) + update)
 //   end of a sum    by the recurrence in schedule/wait_free.h, on the clock of the backward pass
 
 #include <algorithm>
@@ -24,6 +24,7 @@ struct LayersOfSum {
 };
 
 struct Bounds {
+  base::Seconds loading{0};  ///< of a batch, beside all else
   base::Seconds forward{0};
   base::Seconds backward{0};
   base::Seconds update{0};
@@ -32,9 +33,11 @@ struct Bounds {
   std::vector<LayersOfSum> sums;   ///< in the order in which they begin; their parts add up
 
   base::Seconds computing() const { return forward + backward + update; }
-  base::Seconds step() const { return computing() + exposed; }
+  /// The step if its batch is there in time.
+  base::Seconds busy() const { return computing() + exposed; }
+  base::Seconds step() const { return std::max(loading, busy()); }
   /// The step if all communication ran beside computing: nothing can be faster.
-  base::Seconds overlapped() const { return std::max(computing(), communication); }
+  base::Seconds overlapped() const { return std::max({loading, computing(), communication}); }
 };
 
 /// What the model is not for.

@@ -3,6 +3,7 @@
 #include "rehearse/bounds.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <string>
 #include <vector>
@@ -199,6 +200,48 @@ TEST(ARehearsedStep, OverlapsTheLatenciesOfSimultaneousSums) {
     expect_step(rehearsal_of(layers, {{"overlap", std::string("layer")}}, latency),
                 forward(layers) + backward(layers) + not_hidden + update(layers), not_hidden);
   }
+}
+
+TEST(ARehearsedStep, TakesAsLongAsItsLoadingIfThatIsLonger) {
+  base::Stream stream{25};
+  for (int turn = 0; turn < 100; ++turn) {
+    const auto layers = random_layers(stream, 1 + stream.below(12));
+    const double end = sums(layers, std::vector<std::size_t>(layers.size(), 1)).back().second;
+    const double busy = forward(layers) + end + update(layers);
+    Rehearsal rehearsal = rehearsal_of(layers, {{"overlap", std::string("layer")}});
+    rehearsal.plan.steps = 6;
+    rehearsal.plan.load = Seconds(2 * busy * stream.uniform());
+    expect_step(rehearsal, std::max(rehearsal.plan.load.count(), busy), end - backward(layers));
+  }
+}
+
+TEST(ARehearsedStep, WaitsForItsBatchAtIdlePower) {
+  Rehearsal rehearsal = rehearsal_of({{1, 2, 1}}, {});
+  rehearsal.machine.device.idle = rehearsal.machine.device.communicate = base::Watts{10};
+  rehearsal.machine.device.compute = base::Watts{100};
+  rehearsal.plan.load = Seconds(5);
+  EXPECT_NEAR(run(rehearsal).device_per_step.value, 3 * 100 + 2 * 10, 1e-5);
+}
+
+// Passes of 1 s, loading of 2 s, and after every eighth step an average that takes a minute. The
+// loader is then two batches ahead: the passes begin after 0, 1, 2, 4, 6, 8, 10 and 12 s.
+TEST(ARehearsedStep, FindsAtMostTwoBatchesReady) {
+  Rehearsal rehearsal = rehearsal_of({{1, 0, 10'000'000}}, {});
+  rehearsal.strategy = "local_sgd";
+  rehearsal.options = base::Settings("local_sgd", strategy::method("local_sgd").options,
+                                     {{"period", std::int64_t(8)}});
+  rehearsal.plan.memory_bytes_per_second = 1e30;
+  rehearsal.plan.load = Seconds(2);
+  rehearsal.plan.steps = 16;
+  std::vector<double> begins;
+  rehearsal.on_span = [&](const simulate::Span& span) {
+    if (span.rank == 0 && span.what == "forward") begins.push_back(span.begin.count());
+  };
+  run(rehearsal);
+  ASSERT_EQ(begins.size(), 16U);
+  const std::array expected = {0, 1, 2, 4, 6, 8, 10, 12};
+  for (std::size_t i = 0; i < expected.size(); ++i)
+    EXPECT_NEAR(begins[8 + i] - begins[8], expected[i], exact) << i;
 }
 
 /// The sum of p parameters takes 6 p / 10^6 s.

@@ -105,6 +105,8 @@ void add_numbers(store::Record& record, const Experiment& experiment, const Outc
   say("rehearsal.ranks_per_node", fmt::format("{}", r.ranks_per_node));
   say("rehearsal.steps", fmt::format("{}", r.plan.steps));
   say("rehearsal.slow_devices", r.plan.slow.rank || r.plan.slow.random ? "true" : "false");
+  if (r.plan.load > base::Seconds(0))
+    say("rehearsal.load_seconds", fmt::format("{}", r.plan.load.count()));
   say("rehearsal.checked_ranks", fmt::format("{}", checked_ranks));
   say("rehearsal.seconds_per_step", fmt::format("{}", outcome.per_step.count()));
   say("rehearsal.exposed_seconds_per_step", fmt::format("{}", outcome.exposed.count()));
@@ -123,13 +125,14 @@ void add_numbers(store::Record& record, const Experiment& experiment, const Outc
   if (run->hosts) say("rehearsal.whole_run_host_joules", fmt::format("{}", run->hosts->value));
 }
 
-void add_whole_run(Lines& lines, const std::optional<WholeRun>& run) {
+void add_whole_run(Lines& lines, const std::optional<WholeRun>& run, const Plan& plan) {
   constexpr std::string_view time = "time of the whole run";
   if (!run)
     return lines.add(time, "not known", "give the size of the training set with --samples N");
-  lines.add(time, run_time(run->time),
-            fmt::format("simulated: {} step{}, without loading, evaluation and checkpoints",
-                        run->steps, run->steps == 1 ? "" : "s"));
+  lines.add(
+      time, run_time(run->time),
+      fmt::format("simulated: {} step{}, without {}evaluation and checkpoints", run->steps,
+                  run->steps == 1 ? "" : "s", plan.load > base::Seconds(0) ? "" : "loading, "));
   lines.add("energy of the whole run",
             watt_hours(run->devices + run->hosts.value_or(base::Joules{0})),
             fmt::format("simulated: devices {}, hosts {}", watt_hours(run->devices),
@@ -165,6 +168,8 @@ std::string outcome_text(const Experiment& experiment, const Outcome& outcome) {
                         r.plan.local_batch_size, r.plan.local_batch_size == 1 ? "" : "s"));
   lines.add("exposed communication", step_time(outcome.exposed),
             "simulated: per step, mean over the ranks");
+  if (r.plan.load > base::Seconds(0))
+    lines.add("loading one batch", step_time(r.plan.load), "as given: beside the steps");
   lines.add("samples per second", text::rounded(samples),
             fmt::format("simulated: by {} training rank{}", outcome.ranks_that_train,
                         outcome.ranks_that_train == 1 ? "" : "s"));
@@ -184,7 +189,7 @@ std::string outcome_text(const Experiment& experiment, const Outcome& outcome) {
             hosts ? amount((*hosts * outcome.per_step).value, "J") : "not known",
             hosts ? "simulated: per step, all nodes without their devices"
                   : "the machine's file has no host_watts");
-  add_whole_run(lines, whole_run(r, experiment.length, outcome));
+  add_whole_run(lines, whole_run(r, experiment.length, outcome), r.plan);
   lines.text += "\n" + trust_in(r.ranks) + "\n";
   return lines.text;
 }

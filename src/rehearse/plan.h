@@ -54,6 +54,7 @@ struct Plan {
   std::int64_t samples = 0;  ///< in the training set; 0: nobody said
   std::uint64_t seed = 0;
   Slow slow = {};
+  base::Seconds load{0};  ///< that a rank's loader takes for a batch; 0: loading is not simulated
 
   /// Of a rank that trains, when it takes its batch of this step.
   strategy::Progress progress(std::int64_t step) const;

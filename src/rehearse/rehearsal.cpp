@@ -117,6 +117,7 @@ class Run {
         notes_.firsts[std::size_t(rank)] = world_.now();
         counted_from = before;
       }
+      worker.await_batch();
       worker.begin_step(step);
       strategy.step(worker);
       if (step + 1 == end) {

@@ -33,29 +33,43 @@ std::string most_exposed(std::vector<LayersOfSum> sums) {
   return fmt::format("{}", fmt::join(texts, ", "));
 }
 
+std::string_view bound(const Bounds& bounds) {
+  if (bounds.loading > bounds.busy()) return "Loading";
+  return bounds.communication > bounds.computing() ? "Communication" : "Computing";
+}
+
+std::string loading_text(const Bounds& bounds) {
+  if (bounds.loading == base::Seconds(0))
+    return "Loading is not simulated; --load-seconds adds it.\n";
+  if (bounds.loading <= bounds.busy())
+    return fmt::format("Loading takes {}, all of it beside the step.\n", step_time(bounds.loading));
+  const base::Seconds waiting = bounds.loading - bounds.busy();
+  return fmt::format("Loading takes {}; the device waits {} for it, {} of the step.\n",
+                     step_time(bounds.loading), step_time(waiting), share(waiting, bounds.step()));
+}
+
 std::string text_of(const Bounds& bounds, const Outcome& outcome) {
   const base::Seconds step = bounds.step();
-  const bool communicates = bounds.communication > bounds.computing();
   std::string text = fmt::format(
       "{} bounds the step of {} (simulated, by the model of {}).\n"
       "Computing takes {}, {} of the step: forward pass {}, backward pass {}, update {}.\n"
       "Communication takes {}, {} of the step; {} are exposed, {} of the step.\n",
-      communicates ? "Communication" : "Computing", step_time(step), paper,
-      step_time(bounds.computing()), share(bounds.computing(), step), step_time(bounds.forward),
-      step_time(bounds.backward), step_time(bounds.update), step_time(bounds.communication),
-      share(bounds.communication, step), step_time(bounds.exposed), share(bounds.exposed, step));
+      bound(bounds), step_time(step), paper, step_time(bounds.computing()),
+      share(bounds.computing(), step), step_time(bounds.forward), step_time(bounds.backward),
+      step_time(bounds.update), step_time(bounds.communication), share(bounds.communication, step),
+      step_time(bounds.exposed), share(bounds.exposed, step));
   if (bounds.exposed > base::Seconds(0))
     text += fmt::format("The layers that expose most: {}.\n", most_exposed(bounds.sums));
   text += fmt::format(
       "Without communication, the step would take {}; if all of it ran beside computing, {}.\n",
-      step_time(bounds.computing()), step_time(bounds.overlapped()));
+      step_time(std::max(bounds.loading, bounds.computing())), step_time(bounds.overlapped()));
   constexpr double visible = 5e-4;
   if (std::abs(step / outcome.per_step - 1) > visible)
     text += fmt::format(
         "The rehearsed step takes {}; the model assumes that all ranks are through with a sum at "
         "the same time.\n",
         step_time(outcome.per_step));
-  return text + "Loading is not simulated.\n";
+  return text + loading_text(bounds);
 }
 
 std::string text_of(const NoModel& none, const Outcome& outcome) {

@@ -1,5 +1,7 @@
 #include "rehearse/worker.h"
 
+#include <algorithm>
+
 #include "base/error.h"
 
 namespace parajoule::rehearse {
@@ -28,6 +30,13 @@ base::Vector Worker::losses() {
   if (losses_.empty())
     losses_ = group_.allocate(base::Element::float64, std::size_t(plan_.samples));
   return losses_;
+}
+
+void Worker::await_batch() {
+  if (plan_.load == base::Seconds(0)) return;
+  loaded_ = std::max(loaded_, taken_.front()) + plan_.load;
+  world_.idle_until(loaded_, "data");
+  taken_ = {taken_.back(), world_.now()};
 }
 
 void Worker::begin_step(std::int64_t step) { progress_ = plan_.progress(step); }

@@ -2,6 +2,7 @@
 
 // A rank of a rehearsal: the methods run as they are, on vectors without elements.
 
+#include <array>
 #include <cstdint>
 #include <span>
 
@@ -33,9 +34,12 @@ class Worker final : public strategy::Worker {
   base::Seconds now() const override { return world_.now(); }
   /// Throws Error{usage} if the plan has no number of samples.
   base::Vector losses() override;
-  /// Loading takes no time here.
+  /// Which samples a batch has does not matter here.
   void draw(std::span<const std::int64_t>) override {}
 
+  /// Of the loop: waits until the loader has the next batch. As in training, it works beside the
+  /// device and at most two batches ahead.
+  void await_batch();
   /// Of the loop: the rank takes its next batch.
   void begin_step(std::int64_t step);
 
@@ -49,6 +53,8 @@ class Worker final : public strategy::Worker {
   double bytes_held_ = 0;
   base::Vector weights_, gradients_, buffers_, losses_;
   strategy::Progress progress_;
+  base::Seconds loaded_{0};                  ///< when the loader had the last batch that was taken
+  std::array<base::Seconds, 2> taken_ = {};  ///< when the last batches were, the earliest first
 };
 
 }  // namespace parajoule::rehearse

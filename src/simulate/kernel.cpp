@@ -113,6 +113,18 @@ void Kernel::spend(double seconds, std::string_view what) {
   runner.account.computing += base::Seconds(seconds);
 }
 
+void Kernel::idle_until(double moment, std::string_view what) {
+  Runner& runner = running();
+  if (moment <= runner.clock) return;
+  if (options_.on_span)
+    options_.on_span({.rank = runner.rank,
+                      .lane = Span::Lane::device,
+                      .what = what,
+                      .begin = base::Seconds(runner.clock),
+                      .end = base::Seconds(moment)});
+  runner.clock = moment;
+}
+
 void Kernel::settle() {
   Runner& runner = running();
   while (true) {

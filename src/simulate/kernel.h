@@ -81,6 +81,8 @@ class Kernel {
 
   /// Its clock moves on by `seconds` in which it computes.
   void spend(double seconds, std::string_view what);
+  /// Its clock moves on to `moment`, if that is later; the time counts as nothing.
+  void idle_until(double moment, std::string_view what);
   /// Returns when all that happens before its clock has happened.
   void settle();
   /// Returns when another rank or an event has called `wake`; its clock is then the world's. What

@@ -112,6 +112,9 @@ base::Seconds World::now() const { return base::Seconds(parts_->kernel.running()
 void World::spend(base::Seconds duration, std::string_view what) {
   parts_->kernel.spend(duration.count(), what);
 }
+void World::idle_until(base::Seconds moment, std::string_view what) {
+  parts_->kernel.idle_until(moment.count(), what);
+}
 const Account& World::so_far() const { return parts_->kernel.running().account; }
 
 std::vector<Account> World::accounts() const {

@@ -14,7 +14,7 @@
 namespace parajoule::simulate {
 
 /// Ranks are fibers of the calling thread, one runs at a time, and runs are equal to the last bit.
-/// Time passes only in `spend`, in vector operations and in waiting.
+/// Time passes only in `spend`, in `idle_until`, in vector operations and in waiting.
 ///
 ///   simulate::World world(1024, options);
 ///   world.run([&](comm::Communicator& group) { world.spend(base::Seconds(1)); group.barrier(); });
@@ -38,6 +38,8 @@ class World {
   base::Seconds now() const;
   /// The rank computes so long. `what` is for the picture and lives for ever.
   void spend(base::Seconds duration, std::string_view what = "compute");
+  /// The rank neither computes nor waits for others until `moment`, if that is later.
+  void idle_until(base::Seconds moment, std::string_view what);
   const Account& so_far() const;
 
   /// Of each rank, after `run`.
