@@ -56,8 +56,10 @@ plan::Wanted run_wanted(const plan::Options& options, const plan::Planned& plann
   plan::Wanted wanted = plan::wanted_of(options.request, planned);
   wanted.methods = options.methods;
   wanted.with_servers = {"parameter_server"};
-  for (const strategy::Method& method : strategy::methods())
+  for (const strategy::Method& method : strategy::methods()) {
+    wanted.strategies.emplace_back(method.name);
     if (method.has_servers) wanted.with_servers.emplace_back(method.name);
+  }
   return wanted;
 }
 
@@ -65,8 +67,8 @@ plan::Wanted run_wanted(const plan::Options& options, const plan::Planned& plann
 void write(const study::Study& study, const plan::Planned& planned, const plan::Answer& answer,
            std::size_t row) {
   if (row > answer.table.size())
-    throw base::Error(base::Fault::usage,
-                      fmt::format("--write {}: the table has {} runs", row, answer.table.size()));
+    throw base::Error(base::Fault::usage, fmt::format("--write {}: the table ends with run {}", row,
+                                                      answer.table.size()));
   const fs::path folder = pilots_folder(study).parent_path() / fmt::format("run-{}", row);
   std::error_code failed;
   fs::create_directories(folder, failed);
@@ -90,6 +92,8 @@ void write(const study::Study& study, const plan::Planned& planned, const plan::
     start = base::shell_command({"sbatch", job.string()});
   }
   std::cerr << fmt::format("run {} is written; to start it: {}\n", row, start);
+  for (const std::string& line : plan::left_to_do(answer, row - 1))
+    std::cerr << fmt::format("its prediction is for {}\n", line);
 }
 
 int say_why(const std::string& why, launch::Status status) {

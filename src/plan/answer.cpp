@@ -6,6 +6,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "plan/interval.h"
 
@@ -24,19 +25,6 @@ double most_joules(const std::vector<Choice>& choices) {
   double most = 0;
   for (const Choice& choice : choices) most = std::max(most, choice.joules.value);
   return most;
-}
-
-/// "within 12 h, 30 kWh and 100 node hours"
-std::string limits_text(const Limits& limits) {
-  std::vector<std::string> all;
-  if (limits.deadline) all.push_back(time_text(limits.deadline->count()));
-  if (limits.energy)
-    all.push_back(energy_text(limits.energy->value, unit_of(limits.energy->value)));
-  if (limits.node_hours) all.push_back(fmt::format("{:.6g} node hours", *limits.node_hours));
-  std::string text;
-  for (std::size_t i = 0; i < all.size(); ++i)
-    text += (i == 0 ? " within " : i + 1 == all.size() ? " and " : ", ") + all[i];
-  return text;
 }
 
 std::string table_text(const Answer& answer, text::Look look) {
@@ -98,21 +86,35 @@ std::string next_doubling(const Answer& answer) {
 std::string verdict(const Answer& answer) {
   const Limits& limits = answer.question.limits;
   if (!answer.best)
-    return fmt::format("No run is sure to stay{}; the ones above are only likely to.",
+    return fmt::format("No run is sure to stay {}; the ones above are only likely to.",
                        limits_text(limits));
   const std::size_t row = *answer.best + 1;
   if (!limits.any()) return fmt::format("* Run {} takes the least energy.", row);
-  return fmt::format("* Run {} is the {} that is sure to stay{}.", row,
+  return fmt::format("* Run {} is the {} that is sure to stay {}.", row,
                      limits.deadline ? "cheapest" : "fastest", limits_text(limits));
+}
+
+/// Why a run that is not sure is of interest.
+std::string attraction(const Answer& answer, std::size_t row) {
+  const Limits& limits = answer.question.limits;
+  const Choice& choice = answer.table[row];
+  if (!answer.best)
+    return fmt::format("Run {} is the safest: its interval exceeds the limit by {} %.", row + 1,
+                       three_digits(100 * (share_of_limits(limits, choice, &Value::high) - 1)));
+  const Choice& best = answer.table[*answer.best];
+  if (limits.fastest_is_best())
+    return fmt::format("Run {} would take {} instead of {}, but may exceed the limits.", row + 1,
+                       time_text(choice.seconds.value), time_text(best.seconds.value));
+  const bool only_time = !limits.energy && !limits.node_hours;
+  return fmt::format("Run {} would take {} than run {}, but may {}.", row + 1,
+                     compared(choice.joules.value, best.joules.value), *answer.best + 1,
+                     only_time ? "be late" : "exceed the limits");
 }
 
 std::string undecided_text(const Answer& answer) {
   const auto other = undecided(answer);
   if (!other) return {};
-  const Choice &choice = answer.table[other->row], &best = answer.table[other->best];
-  std::string text = fmt::format("Run {} would take {} than run {}, but may {}.", other->row + 1,
-                                 compared(choice.joules.value, best.joules.value), other->best + 1,
-                                 answer.question.limits.deadline ? "be late" : "exceed the limits");
+  const std::string text = attraction(answer, other->row);
   return other->pilot.empty()
              ? text
              : text + fmt::format(" To decide it, make a pilot run on {}.", other->pilot);
@@ -134,7 +136,22 @@ void add_lines(std::string& text, const std::string& heading,
 
 }  // namespace
 
+std::string limits_text(const Limits& limits) {
+  std::vector<std::string> all;
+  if (limits.deadline) all.push_back(exact_time_text(limits.deadline->count()));
+  if (limits.energy) {
+    const EnergyUnitOfTable unit = unit_of(limits.energy->value);
+    all.push_back(fmt::format("{:.10g} {}", limits.energy->value / unit.joules, unit.name));
+  }
+  if (limits.node_hours) all.push_back(fmt::format("{:.10g} node hours", *limits.node_hours));
+  std::string text;
+  for (std::size_t i = 0; i < all.size(); ++i)
+    text += (i == 0 ? "within " : i + 1 == all.size() ? " and " : ", ") + all[i];
+  return text;
+}
+
 Answer answer_to(std::string name, Question question, Known known) {
+  if (known.limit) std::erase(question.caps, known.limit);  // it is the run without a cap
   Answer answer{
       .name = std::move(name), .question = std::move(question), .known = std::move(known)};
   answer.explored = explore(answer.known.methods, answer.question);
@@ -147,37 +164,31 @@ Answer answer_to(std::string name, Question question, Known known) {
 std::optional<Unknown> untold(const Answer& answer) {
   if (!answer.table.empty()) return {};
   const bool all_unknown = answer.explored.too_much == 0;
-  for (const Unpredicted& each : answer.explored.unpredicted)
-    if (all_unknown || !each.capped || answer.question.limits.energy)  // a cap saves no time
-      return each.unknown;
+  for (const Unpredicted& each : answer.explored.unpredicted) {
+    // A cap saves no time, and more nodes save neither energy nor node hours.
+    const bool in_vain = (each.capped && !answer.question.limits.energy) ||
+                         (each.more_nodes && !answer.explored.affordable);
+    if (all_unknown || !in_vain) return each.unknown;
+  }
   return {};
 }
 
 std::optional<Undecided> undecided(const Answer& answer) {
-  if (!answer.best) return {};
-  std::optional<std::size_t> cheapest;
-  for (std::size_t row = 0; row < answer.table.size(); ++row) {
-    const double joules = answer.table[row].joules.value;
-    if (!answer.table[row].sure &&
-        joules < answer.table[cheapest.value_or(*answer.best)].joules.value)
-      cheapest = row;
-  }
-  if (!cheapest) return {};
-  const Choice& choice = answer.table[*cheapest];
-  const Setup& setup = choice.setup;
-  const Pilots& pilots = answer.known.methods[choice.method].model.pilots();
-  const auto capped = setup.cap ? pilots.caps.find(*setup.cap) : pilots.caps.end();
-  const bool measured =
-      pilots.full.contains(setup.batch) && (!setup.cap || capped->second.contains(setup.batch));
-  const bool as_it_is =
-      measured && (setup.nodes == 1 || (!setup.cap && setup.nodes == pilots.nodes &&
-                                        pilots.wide.contains(setup.batch)));
-  if (as_it_is) return Undecided{.row = *cheapest, .best = *answer.best, .pilot = {}};
-  std::string pilot =
-      measured && setup.nodes > 1 ? fmt::format("{} nodes", setup.nodes) : "one full node";
-  pilot += fmt::format(" with a local batch of {}", setup.batch);
-  if (setup.cap) pilot += fmt::format(", with and without a cap of {}", cap_text(setup.cap));
-  return Undecided{.row = *cheapest, .best = *answer.best, .pilot = pilot};
+  if (answer.table.empty()) return {};
+  const Limits& limits = answer.question.limits;
+  const auto cost = [&](std::size_t row) {
+    const Choice& choice = answer.table[row];
+    if (!answer.best) return share_of_limits(limits, choice, &Value::high);
+    return limits.fastest_is_best() ? choice.seconds.value : choice.joules.value;
+  };
+  std::size_t least = answer.best.value_or(0);
+  for (std::size_t row = 0; row < answer.table.size(); ++row)
+    if (!answer.table[row].sure && cost(row) < cost(least)) least = row;
+  if (least == answer.best) return {};
+  const Choice& choice = answer.table[least];
+  return Undecided{
+      .row = least,
+      .pilot = answer.known.methods[choice.method].model.narrowing_pilot(choice.setup)};
 }
 
 std::vector<std::string> assumptions(const Answer& answer) {
@@ -195,6 +206,10 @@ std::vector<std::string> assumptions(const Answer& answer) {
         fmt::format("all nodes are like those of the pilot runs ({}), and nobody else "
                     "uses them",
                     answer.known.machine));
+  if (!answer.known.unread_columns.empty())
+    lines.push_back(
+        fmt::format("the unknown columns of the pilot runs do not matter; they are ignored: {}",
+                    fmt::join(answer.known.unread_columns, ", ")));
   if (answer.known.limit)
     lines.push_back(fmt::format("without a cap, devices may draw {} W each, as in the pilot runs",
                                 *answer.known.limit));
@@ -230,15 +245,17 @@ std::vector<std::string> unpredicted(const Answer& answer) {
   for (const Unpredicted& each : answer.explored.unpredicted) {
     const std::string method =
         answer.known.methods.size() > 1 ? fmt::format("{}: ", each.method) : "";
-    lines.push_back(fmt::format("{}{} run{}: {}; a pilot run on {} would tell", method, each.runs,
-                                each.runs == 1 ? "" : "s", each.unknown.why, each.unknown.pilot));
+    lines.push_back(
+        fmt::format("{}{} run{}: {}; a pilot run on {} would tell{}", method, each.runs,
+                    each.runs == 1 ? "" : "s", each.unknown.why, each.unknown.pilot,
+                    each.told < each.runs ? fmt::format(" of {} of them", each.told) : ""));
   }
   return lines;
 }
 
 std::string answer_text(const Answer& answer, text::Look look) {
   std::string text =
-      fmt::format("{}: {:.0f} samples; simulated, from {} pilot run{}\n\n",
+      fmt::format("{}: {:.0f} samples; simulated from {} pilot run{}, with 95 % intervals\n\n",
                   text::shown(answer.name), answer.question.samples, answer.known.sources.size(),
                   answer.known.sources.size() == 1 ? "" : "s");
   text += table_text(answer, look) + "\n";

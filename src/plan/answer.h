@@ -28,20 +28,22 @@ Answer answer_to(std::string name, Question question, Known known);
 /// The rows, numbered from 1 for `--write`, and what a person should know about them.
 std::string answer_text(const Answer& answer, text::Look look);
 
-/// Every combination, with all digits.
+/// "within 12 h, 30 kWh and 100 node hours"
+std::string limits_text(const Limits& limits);
+
 /// The best start by "price" and by "carbon".
 using Starts = std::map<std::string, std::optional<Start>>;
+/// Every combination, with all digits.
 std::string answer_json(const Answer& answer, const Starts& starts = {});
 
 /// If no run is left: why another one may be within the limits all the same. None if none is.
 std::optional<Unknown> untold(const Answer& answer);
 
-/// The cheapest run that is only likely to be within the limits, if it would save energy, with the
-/// pilot run that decides it.
+/// The best of the runs that are only likely to be within the limits, if it is better than the one
+/// to take; without one to take, the one that is nearest to being sure.
 struct Undecided {
   std::size_t row;    ///< of the table
-  std::size_t best;   ///< the one that is sure
-  std::string pilot;  ///< empty: it was made already, and repeats of a run differ by more
+  std::string pilot;  ///< that decides it. Empty: it was made, and repeats of a run differ by more
 };
 std::optional<Undecided> undecided(const Answer& answer);
 

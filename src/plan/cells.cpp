@@ -1,5 +1,7 @@
 #include "plan/cells.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "base/error.h"
@@ -11,6 +13,9 @@
 namespace parajoule::plan {
 
 const std::string* Cells::text(const std::string& column) const {
+  if (std::ranges::count(columns, column) > 1)
+    throw base::Error(base::Fault::input,
+                      fmt::format("{}: has several columns '{}'; keep one", place, column));
   const auto found = texts.find(column);
   return found == texts.end() ? nullptr : &found->second;
 }

@@ -19,6 +19,7 @@ struct Cells {
   const std::vector<std::string>& columns;        ///< of the table
   std::map<std::string, std::string> texts = {};  ///< by column; those that are not empty
 
+  /// Null of an empty cell. Throws Error{input} if several columns have this name.
   const std::string* text(const std::string& column) const;
   /// None of an empty cell. Throws Error{input} for what is no number.
   std::optional<double> number(const std::string& column) const;

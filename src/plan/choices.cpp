@@ -29,19 +29,9 @@ std::vector<std::optional<double>> usual_caps(const Pilots& pilots) {
   return caps;
 }
 
-double node_hours(const Choice& choice, double seconds) {
-  return choice.setup.nodes * seconds / 3600;
-}
-
 bool within(const Limits& limits, const Choice& choice, double Value::*bound) {
-  const double seconds = choice.seconds.*bound;
-  return (!limits.deadline || seconds <= limits.deadline->count()) &&
-         (!limits.energy || choice.joules.*bound <= limits.energy->value) &&
-         (!limits.node_hours || node_hours(choice, seconds) <= *limits.node_hours);
+  return share_of_limits(limits, choice, bound) <= 1;
 }
-
-/// With a budget alone.
-bool fastest_is_best(const Limits& limits) { return limits.any() && !limits.deadline; }
 
 class Explorer {
  public:
@@ -57,6 +47,7 @@ class Explorer {
         for (const std::int64_t batch : batches)
           for (const std::optional<double>& cap : caps)
             see(method, {.nodes = nodes, .batch = batch, .cap = cap});
+      if (question_.batches.empty()) see_smaller_batch(method, pilots);
     }
     std::ranges::sort(found_.choices, {}, by_time);
     std::ranges::stable_partition(found_.unpredicted, std::not_fn(&Unpredicted::capped));
@@ -69,8 +60,17 @@ class Explorer {
   }
 
   bool nearer(const Choice& a, const Choice& b) const {
-    return question_.limits.energy_decides() ? a.joules.value < b.joules.value
-                                             : by_time(a) < by_time(b);
+    return share_of_limits(question_.limits, a, &Value::value) <
+           share_of_limits(question_.limits, b, &Value::value);
+  }
+
+  /// The fewest nodes that only an unmeasured batch keeps within the largest global batch.
+  void see_smaller_batch(std::size_t method, const Pilots& pilots) {
+    for (const int nodes : question_.nodes) {
+      const std::int64_t batch = question_.limits.global_batch / nodes / pilots.devices;
+      if (batch > 0 && batch < pilots.full.begin()->first)
+        return see(method, {.nodes = nodes, .batch = batch});
+    }
   }
 
   void see(std::size_t method, const Setup& setup) {
@@ -78,9 +78,15 @@ class Explorer {
     if (devices * double(setup.batch) > double(question_.limits.global_batch)) return;
     auto answer = run(methods_[method], setup, question_.samples);
     if (const Unknown* unknown = std::get_if<Unknown>(&answer))
-      return add(methods_[method].name, *unknown, setup.cap.has_value());
+      return add({.unknown = *unknown,
+                  .method = methods_[method].name,
+                  .capped = setup.cap.has_value(),
+                  .more_nodes = setup.nodes > question_.nodes.front()});
     Choice choice = std::get<Choice>(answer);
     choice.method = method;
+    Limits budget = question_.limits;
+    budget.deadline.reset();
+    found_.affordable = found_.affordable || within(budget, choice, &Value::value);
     if (!within(question_.limits, choice, &Value::value)) {
       ++found_.too_much;
       if (!found_.nearest || nearer(choice, *found_.nearest)) found_.nearest = choice;
@@ -90,17 +96,19 @@ class Explorer {
     found_.choices.push_back(choice);
   }
 
-  void add(const std::string& method, const Unknown& unknown, bool capped) {
+  void add(const Unpredicted& one) {
+    const Unknown& unknown = one.unknown;
     const auto same = std::ranges::find_if(found_.unpredicted, [&](const Unpredicted& each) {
-      return each.method == method && (unknown.kind.empty() ? each.unknown.why == unknown.why
-                                                            : each.unknown.kind == unknown.kind);
+      return each.method == one.method &&
+             (unknown.kind.empty() ? each.unknown.why == unknown.why
+                                   : each.unknown.kind == unknown.kind);
     });
-    if (same == found_.unpredicted.end()) {
-      found_.unpredicted.push_back({.unknown = unknown, .method = method, .capped = capped});
-      return;
-    }
+    if (same == found_.unpredicted.end()) return found_.unpredicted.push_back(one);
     ++same->runs;
-    same->capped = same->capped && capped;
+    if (unknown.distance > 0 || unknown.pilot == same->unknown.pilot) ++same->told;
+    if (unknown.distance > same->unknown.distance) same->unknown = unknown;
+    same->capped = same->capped && one.capped;
+    same->more_nodes = same->more_nodes && one.more_nodes;
   }
 
   const std::vector<Method>& methods_;
@@ -109,6 +117,14 @@ class Explorer {
 };
 
 }  // namespace
+
+double share_of_limits(const Limits& limits, const Choice& choice, double Value::*bound) {
+  const double seconds = choice.seconds.*bound;
+  return std::max(
+      {limits.deadline ? seconds / limits.deadline->count() : 0,
+       limits.energy ? choice.joules.*bound / limits.energy->value : 0,
+       limits.node_hours ? choice.setup.nodes * seconds / 3600 / *limits.node_hours : 0});
+}
 
 std::variant<Choice, Unknown> run(const Method& method, const Setup& setup, double samples) {
   auto answer = method.model.step(setup);
@@ -144,7 +160,7 @@ std::vector<Choice> worth_it(const std::vector<Choice>& choices, const Limits& l
   if (!take) return front;
   const Choice& wanted = choices[*take];
   const auto as_good = [&](const Choice& choice) {
-    return fastest_is_best(limits)
+    return limits.fastest_is_best()
                ? choice.seconds.value <= wanted.seconds.value
                : (1 - least_saving) * choice.joules.value <= wanted.joules.value;
   };
@@ -176,7 +192,7 @@ std::optional<std::size_t> best(const std::vector<Choice>& choices, const Limits
   for (std::size_t i = 0; i < choices.size(); ++i) {
     if (!choices[i].sure) continue;
     if (!best ||
-        (!fastest_is_best(limits) && choices[i].joules.value < choices[*best].joules.value))
+        (!limits.fastest_is_best() && choices[i].joules.value < choices[*best].joules.value))
       best = i;
   }
   return best;

@@ -35,13 +35,14 @@ struct Limits {
   std::optional<double> node_hours = {};
   std::int64_t global_batch = std::numeric_limits<std::int64_t>::max();
 
-  bool energy_decides() const { return energy && !deadline; }
   bool any() const { return deadline || energy || node_hours; }
+  /// With a budget alone.
+  bool fastest_is_best() const { return any() && !deadline; }
 };
 
 struct Question {
-  double samples = 0;  ///< to train on, over all epochs
-  std::vector<int> nodes = {};
+  double samples = 0;                            ///< to train on, over all epochs
+  std::vector<int> nodes = {};                   ///< the fewest first
   std::vector<std::int64_t> batches = {};        ///< empty: those measured, and half way between
   std::vector<std::optional<double>> caps = {};  ///< empty: those measured, and none
   Limits limits = {};
@@ -67,15 +68,21 @@ struct Unpredicted {
   Unknown unknown;
   std::string method;
   int runs = 1;
-  bool capped = false;  ///< all of them have a power cap
+  int told = 1;             ///< of these, by the pilot run that `unknown` names
+  bool capped = false;      ///< all of them have a power cap
+  bool more_nodes = false;  ///< all of them have more than the fewest in question
 };
 
 struct Explored {
   std::vector<Choice> choices = {};  ///< likely within the limits; faster ones first
   std::vector<Unpredicted> unpredicted = {};
   int too_much = 0;                    ///< runs that are likely beyond a limit
-  std::optional<Choice> nearest = {};  ///< of those the fastest
+  std::optional<Choice> nearest = {};  ///< of those the one that exceeds the limits least
+  bool affordable = false;             ///< some run is likely within all limits but the deadline
 };
+
+/// The largest share of a limit that a run takes, by this end of its intervals; 1 is the limit.
+double share_of_limits(const Limits& limits, const Choice& choice, double Value::*bound);
 
 /// The whole run `setup` of a method, or why it cannot be told.
 std::variant<Choice, Unknown> run(const Method& method, const Setup& setup, double samples);

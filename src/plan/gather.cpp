@@ -23,12 +23,12 @@ bool is_record(const fs::path& file) {
 }
 
 void add_record(const fs::path& file, Gathered& gathered) {
-  auto answer = pilot_of(store::Reader(file));
-  if (Pilot* pilot = std::get_if<Pilot>(&answer))
-    gathered.pilots.push_back(std::move(*pilot));
-  else
-    gathered.left_out.push_back(
-        fmt::format("{}: {}", file.filename().string(), std::get<std::string>(answer)));
+  const store::Reader record(file);
+  auto answer = pilot_of(record);
+  if (const auto* why = std::get_if<std::string>(&answer))
+    gathered.left_out.push_back(fmt::format("{}: {}", file.filename().string(), *why));
+  else if (gathered.seen.insert(record.run().id).second)
+    gathered.pilots.push_back(std::get<Pilot>(std::move(answer)));
 }
 
 /// Of a folder a damaged record must not hold up the others.
@@ -55,6 +55,8 @@ void gather(const fs::path& path, Gathered& gathered, const tables::Notation& no
                                   "records and tables of pilot runs",
                                   path.string()));
   if (is_record(path)) return add_record(path, gathered);
+  const fs::path real = fs::canonical(path, failed);
+  if (!failed && !gathered.seen.insert(real.string()).second) return;
   constexpr std::size_t most_bytes = 1 << 26;
   for (Pilot& pilot :
        pilots_in(base::plain_text(path, most_bytes), path.filename().string(), notation))

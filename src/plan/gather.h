@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <variant>
 #include <vector>
@@ -18,6 +19,7 @@ namespace parajoule::plan {
 struct Gathered {
   std::vector<Pilot> pilots = {};
   std::vector<std::string> left_out = {};  ///< "FILE: why"
+  std::set<std::string> seen = {};  ///< ids of records and paths of tables: a copy is no repeat
 };
 
 /// A record, a table of pilot runs, or a folder of records or of a study. Throws Error{input} for a
@@ -39,6 +41,7 @@ struct Wanted {
   /// To compare. Empty: all that have pilot runs, which that of the experiment must have.
   std::vector<std::string> methods = {};
   std::vector<std::string> with_servers = {};  ///< names of methods that cannot be predicted
+  std::vector<std::string> strategies = {};    ///< names of all methods that an experiment may have
 };
 
 struct Known {
@@ -48,7 +51,8 @@ struct Known {
   std::optional<double> limit = {};       ///< watts that a device may draw without a cap, if known
   bool pretended = false;                 ///< the nodes of some pilot runs are parts of one machine
   std::vector<std::string> sources = {};  ///< pilot runs that were used
-  std::vector<std::string> left_out = {};  ///< with the reason
+  std::vector<std::string> left_out = {};     ///< with the reason
+  std::set<std::string> unread_columns = {};  ///< of tables of pilot runs
 };
 
 std::variant<Known, Unknown> known_by(const Gathered& gathered, const Wanted& wanted);

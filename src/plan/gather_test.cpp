@@ -226,5 +226,45 @@ TEST(Gathered, PathsThatAreNotThereAreRefused) {
   EXPECT_THROW(plan::gather("/no/such/folder", gathered), base::Error);
 }
 
+TEST(Gathered, CopiesAreNoRepeats) {
+  const store::TemporaryFolder folder;
+  const auto record = MadeUpRun{}.write(folder.path());
+  const auto copy = folder.path() / "copy.db", file = folder.path() / "pilots.csv";
+  std::filesystem::copy_file(record, copy);
+  std::ofstream(file) << "local_batch_size,step_seconds,node_watts\n64,1,100\n";
+  Gathered gathered;
+  for (const auto& path : {record, copy, folder.path(), file, folder.path() / "." / "pilots.csv"})
+    plan::gather(path, gathered);
+  EXPECT_EQ(gathered.pilots.size(), 2);
+}
+
+TEST(PilotTable, NamesColumnsThatAreNotReadAndRefusesDoubleOnes) {
+  const std::string head = "local_batch_size,step_seconds,node_watts,";
+  EXPECT_THAT(
+      known({.pilots = plan::pilots_in(head + "gpus,nodes\n64,1,100,4,1\n", "x")}).unread_columns,
+      ElementsAre("gpus"));
+  EXPECT_THROW(plan::pilots_in(head + "step_seconds\n64,1,100,4\n", "x"), base::Error);
+}
+
+TEST(PilotTable, NeedsNoPowerOfSeveralNodes) {
+  EXPECT_NEAR(step_in("1,64,,0.2,200\n2,64,,0.21,\n", {.nodes = 2, .batch = 64}).value, 0.21,
+              1e-12);
+}
+
+TEST(PilotTable, KnowsOurMethodsByTheirNames) {
+  const auto with = [](const std::string& method) {
+    return Gathered{
+        .pilots = plan::pilots_in(
+            "method,local_batch_size,step_seconds,node_watts\n" + method + ",64,1,100\n", "x")};
+  };
+  Wanted wanted{.settings = {{"strategy", "synchronous"}},
+                .strategies = {"synchronous", "local_sgd"}};
+  EXPECT_THAT(known(with("ddp"), wanted).methods.at(0).settings, IsEmpty());
+  EXPECT_THAT(unknown(with("Local SGD"), wanted).why, HasSubstr("the method synchronous"));
+  wanted.methods = {"local_sgd"};
+  EXPECT_THAT(known(with("Local SGD"), wanted).methods.at(0).settings,
+              ElementsAre(testing::Pair("strategy", "local_sgd")));
+}
+
 }  // namespace gather_test
 }  // namespace

@@ -40,6 +40,16 @@ std::string time_text(double seconds) {
   return fmt::format("{} {}", in_unit(seconds, unit), unit.name);
 }
 
+std::string exact_time_text(double seconds) {
+  constexpr double noise = 1e-6;  // of a product such as 2.7 h
+  const TimeUnit unit = time_unit(seconds);
+  const double tenths = std::round(10 * seconds / unit.seconds);
+  if (unit.seconds == 1 || std::abs(tenths * unit.seconds / 10 - seconds) < noise)
+    return fmt::format("{:.10g} {}", seconds / unit.seconds, unit.name);
+  const double whole = std::floor(seconds / unit.seconds);
+  return fmt::format("{} {} {}", whole, unit.name, exact_time_text(seconds - whole * unit.seconds));
+}
+
 std::string time_text(const Value& seconds) {
   const TimeUnit unit = time_unit(seconds.value), low = time_unit(seconds.low),
                  high = time_unit(seconds.high);

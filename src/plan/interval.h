@@ -12,6 +12,8 @@ namespace parajoule::plan {
 std::string time_text(const Value& seconds);
 /// 1.5 h
 std::string time_text(double seconds);
+/// A time that somebody set, not rounded: 72 min, 2.7 h, 2 h 44 min.
+std::string exact_time_text(double seconds);
 
 struct EnergyUnitOfTable {
   double joules;

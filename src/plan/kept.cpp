@@ -48,19 +48,33 @@ void set(toml::table& table, const std::string& key, const std::string& value) {
   if (place) place->insert_or_assign(last, *one.get("value"));
 }
 
-std::string heading(const Choice& choice) {
+std::string heading(const Answer& answer, std::size_t row) {
+  const Choice& choice = answer.table.at(row);
   std::string text = fmt::format(
       "# Written by `parajoule plan`: {} node{} with {} ranks in all. Its learning rate is that "
       "of\n"
       "# the experiment it was made from: see `reference_batch_size`.\n",
       choice.setup.nodes, choice.setup.nodes == 1 ? "" : "s", choice.devices);
-  if (choice.setup.cap)
-    text += fmt::format("# The prediction is for devices limited to {0} W: nvidia-smi -pl {0}\n",
-                        *choice.setup.cap);
+  for (const std::string& line : left_to_do(answer, row))
+    text += fmt::format("# The prediction is for {}\n", line);
   return text;
 }
 
 }  // namespace
+
+std::vector<std::string> left_to_do(const Answer& answer, std::size_t row) {
+  const Choice& choice = answer.table.at(row);
+  const Method& method = answer.known.methods[choice.method];
+  std::vector<std::string> lines;
+  if (choice.setup.cap)
+    lines.push_back(fmt::format("devices limited to {0} W: nvidia-smi -pl {0}", *choice.setup.cap));
+  // A table has only the name of a method, and options only as a part of that.
+  const bool options = method.name.find(',') != std::string::npos;
+  if (!method.name.empty() && method.settings.size() < (options ? 2 : 1))
+    lines.push_back(fmt::format("the method '{}' of the table: set it in the experiment",
+                                base::shown(method.name)));
+  return lines;
+}
 
 std::string written(const Prediction& prediction) {
   const Value &time = prediction.seconds, &energy = prediction.joules;
@@ -85,9 +99,13 @@ std::string planned_experiment(const Experiment& experiment, const Answer& answe
                                std::size_t row) {
   const Choice& choice = answer.table.at(row);
   toml::table table = base::toml_in(experiment.text, experiment.path, base::Fault::usage);
-  for (const auto& [key, value] : answer.known.methods[choice.method].settings) {
+  const auto& settings = answer.known.methods[choice.method].settings;
+  for (const auto& [key, value] : settings) {
     const auto now = experiment.settings.find(key);
-    if (now == experiment.settings.end() || now->second != value) set(table, key, value);
+    if (now != experiment.settings.end() && now->second == value) continue;
+    set(table, key, value);
+    // Methods that sum no gradients during the backward pass refuse it.
+    if (key == "strategy" && !settings.contains("overlap")) table.erase("overlap");
   }
   table.erase("global_batch_size");
   const auto& epochs = answer.question.epochs;
@@ -99,7 +117,7 @@ std::string planned_experiment(const Experiment& experiment, const Answer& answe
       "prediction",
       written({.seconds = choice.seconds, .joules = choice.joules, .label = answer.known.label}));
   std::ostringstream out;
-  out << heading(choice) << table << '\n';
+  out << heading(answer, row) << table << '\n';
   return out.str();
 }
 

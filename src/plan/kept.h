@@ -35,6 +35,10 @@ struct Experiment {
 /// Comments are lost.
 std::string planned_experiment(const Experiment& experiment, const Answer& answer, std::size_t row);
 
+/// What the prediction of this row assumes and its experiment does not set: a power cap, or a
+/// method of which only a name is known. Each continues "the prediction is for".
+std::vector<std::string> left_to_do(const Answer& answer, std::size_t row);
+
 /// A run that was predicted, and what it took.
 struct Validated {
   std::string name;

@@ -104,5 +104,14 @@ TEST(PlannedExperiment, TrainsOnTheSamplesThatWerePlanned) {
               testing::AllOf(HasSubstr("epochs = 7"), HasSubstr("steps = 50")));
 }
 
+TEST(PlannedExperiment, HasNoOverlapOfAnotherMethod) {
+  const auto from = [](const std::string& strategy) {
+    return plan::planned_experiment(
+        {.text = "overlap = 'layer'\n", .settings = {{"strategy", strategy}}}, answer(), 0);
+  };
+  EXPECT_THAT(from("synchronous"), Not(HasSubstr("overlap")));
+  EXPECT_THAT(from("local_sgd"), HasSubstr("overlap = 'layer'")) << "its own method is left alone";
+}
+
 }  // namespace kept_test
 }  // namespace

@@ -155,7 +155,9 @@ class Sorted {
 };
 
 /// The settings that make a method, of a run that had them.
-std::map<std::string, std::string> settings_of_method(const Pilot& pilot) {
+std::map<std::string, std::string> settings_of_method(const Pilot& pilot, const Wanted& wanted) {
+  if (pilot.settings.empty() && among(wanted.strategies, pilot))
+    return {{"strategy", method_name(pilot.method)}};
   std::map<std::string, std::string> own;
   for (const char* choice : {"strategy", "overlap", "sum"}) {
     const auto name = pilot.settings.find(choice);
@@ -186,6 +188,7 @@ class Assembly {
 
  private:
   void take(const Pilot& pilot) {
+    known_.unread_columns.insert(pilot.unread_columns.begin(), pilot.unread_columns.end());
     if (auto why = unlike(pilot, wanted_.settings, "the experiment"))
       leave_out(pilot, *why);
     else if (pilot.batch == 0)
@@ -225,9 +228,10 @@ class Assembly {
     if (!named && own != wanted_.settings.end()) methods = {own->second};
     for (const std::string& method : methods) {
       if (among(wanted_.with_servers, {.method = method})) return of_servers(method);
-      // A table may call its methods anything.
+      // A table may call its methods anything, but ours are known by their names.
       const auto fits = [&](const Pilot* run) {
-        return among({method}, *run) || (!named && run->settings.empty());
+        return among({method}, *run) ||
+               (!named && run->settings.empty() && !among(wanted_.strategies, *run));
       };
       if ((named || !runs_.empty()) && std::ranges::none_of(runs_, fits))
         return Unknown{.why = "no pilot run used the method " + method,
@@ -358,7 +362,7 @@ class Assembly {
     known_.methods.push_back({.name = name,
                               .model = Model(std::move(pilots)),
                               .beside = sorted.beside(wanted_.evaluations),
-                              .settings = settings_of_method(*first)});
+                              .settings = settings_of_method(*first, wanted_)});
   }
 
   const Wanted& wanted_;

@@ -87,7 +87,8 @@ std::optional<Unknown> Model::unknown(const Setup& setup) const {
         .why = fmt::format("a local batch of {} is outside of the measured ones, {} to {}",
                            setup.batch, pilots_.full.begin()->first, pilots_.full.rbegin()->first),
         .pilot = fmt::format("one full node with a local batch of {}", setup.batch),
-        .kind = setup.batch < pilots_.full.begin()->first ? "smaller batch" : "larger batch"};
+        .kind = setup.batch < pilots_.full.begin()->first ? "smaller batch" : "larger batch",
+        .distance = std::abs(doublings(double(pilots_.full.begin()->first), double(setup.batch)))};
   if (setup.cap && !pilots_.caps.contains(*setup.cap))
     return Unknown{
         .why = fmt::format("no pilot run had a power cap of {} W", *setup.cap),
@@ -105,7 +106,8 @@ std::optional<Unknown> Model::unknown_network(const Setup& setup) const {
                            "run",
                            setup.nodes, 1 << farthest, pilots_.nodes),
         .pilot = fmt::format("{} nodes", (setup.nodes + (1 << farthest) - 1) >> farthest),
-        .kind = "nodes"};
+        .kind = "nodes",
+        .distance = doublings(pilots_.nodes, setup.nodes)};
   if (setup.nodes == 1) return {};
   for (const auto& [size, time] : pilots_.wide)
     if (time.count() < least_of_one_node * seconds_.at(double(size)))
@@ -185,9 +187,37 @@ Value Model::exposed(std::int64_t batch) const {
 
 Value Model::on_many_nodes(const Setup& setup, double seconds) const {
   Value step{seconds, seconds, seconds};
-  if (setup.nodes > 1 && pilots_.nodes > 1)
-    step = exposed(setup.batch).times(ring(setup.nodes) / ring(pilots_.nodes)).plus(seconds);
+  if (setup.nodes > 1 && pilots_.nodes > 1) {
+    Value added = exposed(setup.batch);
+    double share = ring(setup.nodes) / ring(pilots_.nodes);
+    // Communication makes no step faster. A large gain is chance: it neither grows nor is certain.
+    if (added.value < -most_of_step * seconds_.at(double(setup.batch)) && !ran_on_several(setup)) {
+      share = std::min(share, 1.0);
+      added.high = std::max(added.high, 0.0);
+    }
+    step = added.times(share).plus(seconds);
+  }
   return step.times(std::pow(growth, std::max(0.0, doublings(pilots_.nodes, setup.nodes))));
+}
+
+bool Model::ran_on_several(const Setup& setup) const {
+  const auto ran = [&](const Model& model) {
+    return model.pilots_.nodes == setup.nodes && model.pilots_.wide.contains(setup.batch);
+  };
+  return ran(*this) || std::ranges::any_of(narrower_, ran);
+}
+
+std::string Model::narrowing_pilot(const Setup& setup) const {
+  const std::string batch = fmt::format("a local batch of {}", setup.batch);
+  if (!pilots_.full.contains(setup.batch))
+    return setup.cap ? fmt::format("one full node with {}, with and without a cap of {} W", batch,
+                                   *setup.cap)
+                     : "one full node with " + batch;
+  if (setup.cap && !pilots_.caps.at(*setup.cap).contains(setup.batch))
+    return fmt::format("one full node with {} and a cap of {} W", batch, *setup.cap);
+  if (setup.nodes == 1 || ran_on_several(setup)) return {};
+  // Caps are measured on one node.
+  return fmt::format("{} nodes with {}{}", setup.nodes, batch, setup.cap ? ", without a cap" : "");
 }
 
 bool Model::unsteady() const { return pilots_.variation > repeat; }

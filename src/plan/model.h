@@ -51,7 +51,8 @@ struct Setup {
 struct Unknown {
   std::string why;
   std::string pilot;
-  std::string kind = {};  ///< if not empty, the first of this kind stands for all in a list
+  std::string kind = {};  ///< if not empty, the farthest of this kind stands for all in a list
+  double distance = 0;    ///< from what was measured: its pilot run also tells of nearer runs
 };
 
 struct PredictedStep {
@@ -72,6 +73,9 @@ class Model {
 
   std::variant<PredictedStep, Unknown> step(const Setup& setup) const;
 
+  /// The pilot run that would narrow the intervals of a predicted run. Empty: it was made already.
+  std::string narrowing_pilot(const Setup& setup) const;
+
   /// Of a node whose steps take `time`, as is known, without a cap; also for batches smaller than
   /// all measured ones.
   std::variant<Value, Unknown> watts(std::int64_t batch, base::Seconds time) const;
@@ -89,6 +93,7 @@ class Model {
   Value exposed(std::int64_t batch) const;
   Value on_many_nodes(const Setup& setup, double seconds) const;
   double ring(int nodes) const;
+  bool ran_on_several(const Setup& setup) const;
 
   Pilots pilots_;
   Curve seconds_;

@@ -140,5 +140,31 @@ TEST(Model, IsLessSureOfEnergyWhereIdlePowerIsAGuess) {
   EXPECT_LT(guessed.low, measured.low);
 }
 
+TEST(Model, AsksForPilotRunsThatItCanUse) {
+  Pilots pilots = a100();
+  pilots.full[64] = {base::Seconds(400), {1200}};
+  pilots.caps[300][64] = {base::Seconds(410), {1000}};
+  pilots.nodes = 4;
+  pilots.narrower[2][64] = base::Seconds(420);
+  const Model model(pilots);
+  EXPECT_EQ(model.narrowing_pilot({.batch = 128, .cap = 300}),
+            "one full node with a local batch of 128, with and without a cap of 300 W");
+  EXPECT_EQ(model.narrowing_pilot({.nodes = 8, .batch = 256, .cap = 300}),
+            "one full node with a local batch of 256 and a cap of 300 W");
+  EXPECT_EQ(model.narrowing_pilot({.nodes = 8, .batch = 64, .cap = 300}),
+            "8 nodes with a local batch of 64, without a cap");
+  EXPECT_EQ(model.narrowing_pilot({.nodes = 2, .batch = 64, .cap = 300}), "");
+  EXPECT_EQ(model.narrowing_pilot({.nodes = 4, .batch = 256}), "");
+}
+
+TEST(Model, DoesNotMultiplyWhatTwoNodesGainedByChance) {
+  const Model model(
+      {.full = {{64, {base::Seconds(1), {200}}}}, .nodes = 2, .wide = {{64, base::Seconds(0.7)}}});
+  EXPECT_DOUBLE_EQ(told(model, {.nodes = 2, .batch = 64}).seconds.value, 0.7);
+  const Value four = told(model, {.nodes = 4, .batch = 64}).seconds;
+  EXPECT_DOUBLE_EQ(four.value, 0.7 * 1.015);
+  EXPECT_TRUE(four.covers(1.015)) << "as long as on one node";
+}
+
 }  // namespace model_test
 }  // namespace

@@ -41,6 +41,7 @@ struct Pilot {
   base::Seconds once{0};                     ///< all that was neither a step nor an evaluation
   Evaluations evaluations = {};
   double traffic = 0;  ///< bytes that a ring over very many devices moves in a step
+  std::vector<std::string> unread_columns = {};  ///< of its table, in which it has a value
 };
 
 /// What a record tells, or why it tells nothing. Its first steps are left out: `settling_steps`, or

@@ -74,9 +74,11 @@ Pilot pilot_in(const Cells& row) {
   Pilot pilot{.source = row.place};
   if (const std::string* method = row.text("method")) pilot.method = *method;
   if (const std::string* machine = row.text("machine")) pilot.machine = *machine;
-  const base::Watts power{row.positive("node_watts")};
+  for (const auto& [name, text] : row.texts)
+    if (!name.empty() && std::ranges::count(pilot_columns::all, name, &tables::Column::name) == 0)
+      pilot.unread_columns.push_back(name);
   if (!row.text("step_seconds") && row.number("local_batch_size").value_or(0) == 0) {
-    pilot.waiting[energy::Label::measured] = power;
+    pilot.waiting[energy::Label::measured] = base::Watts{row.positive("node_watts")};
     return pilot;
   }
   pilot.nodes = int(count(row, "nodes", 1));
@@ -86,7 +88,8 @@ Pilot pilot_in(const Cells& row) {
     throw base::Error(base::Fault::input, row.place + ": local_batch_size is missing");
   if (row.text("power_cap_watts")) pilot.limit = row.positive("power_cap_watts");
   pilot.step = base::Seconds(row.positive("step_seconds"));
-  pilot.power[energy::Label::measured] = power;
+  if (pilot.nodes == 1 || row.text("node_watts"))  // of several nodes the time is enough
+    pilot.power[energy::Label::measured] = base::Watts{row.positive("node_watts")};
   if (row.number("start_seconds").value_or(0) != 0)
     pilot.once = base::Seconds(row.positive("start_seconds"));
   return pilot;

@@ -56,6 +56,9 @@ Moment latest_end(const Answer& answer, const Tariff& tariff, Moment earliest) {
 
 Question question_of(const Request& request, const Planned& planned) {
   require_positive("--samples", request.samples);
+  if (request.samples && *request.samples < 1)
+    throw base::Error(base::Fault::usage,
+                      fmt::format("--samples {}: must be at least 1", *request.samples));
   require_positive("--most-kwh", request.most_kwh);
   require_positive("--most-node-hours", request.most_node_hours);
   require_positive("--largest-global-batch", std::optional<double>(request.largest_global_batch));
@@ -101,11 +104,22 @@ std::string cannot_tell(const Unknown& unknown) {
 std::string nothing_left(const Answer& answer) {
   const auto& nearest = answer.explored.nearest;
   if (!nearest) return "no run has a global batch as small as --largest-global-batch";
-  return fmt::format(
-      "no run is likely to stay within the limits; the {} takes {} and {} on {} node{}",
-      answer.question.limits.energy_decides() ? "cheapest" : "fastest", time_text(nearest->seconds),
-      energy_text(nearest->joules, unit_of(nearest->joules.value)), nearest->setup.nodes,
-      nearest->setup.nodes == 1 ? "" : "s");
+  const Limits& limits = answer.question.limits;
+  const bool only_time = !limits.energy && !limits.node_hours;
+  const bool only_energy = !limits.deadline && !limits.node_hours;
+  const int nodes = nearest->setup.nodes;
+  std::string text = fmt::format(
+      "no run is likely to stay {}; the {} takes {} and {} on {} node{}", limits_text(limits),
+      only_time     ? "fastest"
+      : only_energy ? "cheapest"
+                    : "nearest",
+      time_text(nearest->seconds), energy_text(nearest->joules, unit_of(nearest->joules.value)),
+      nodes, nodes == 1 ? "" : "s");
+  if (limits.node_hours)
+    text += fmt::format(", {} node hours", three_digits(nodes * nearest->seconds.value / 3600));
+  if (answer.explored.affordable && answer.question.nodes.back() == 1)
+    text += "; --nodes 1..64 tries more nodes";
+  return text;
 }
 
 std::optional<Start> best_start(const Answer& answer, const Tariff& tariff, Moment earliest) {

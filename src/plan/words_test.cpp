@@ -56,5 +56,11 @@ TEST(Intervals, HaveOneUnitWhereTheyCan) {
   EXPECT_EQ(plan::three_digits(-0.0512), "-0.0512");
 }
 
+TEST(Limits, AreNotRounded) {
+  for (const char* time : {"12 h", "72 min", "2.7 h", "2 h 44 min", "1 h 40 min", "45 s", "48 h"})
+    EXPECT_EQ(plan::exact_time_text(time_in("--deadline", time).count()), time);
+  EXPECT_EQ(plan::exact_time_text(93784), "26 h 3 min 4 s");
+}
+
 }  // namespace words_test
 }  // namespace
