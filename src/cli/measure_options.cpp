@@ -81,8 +81,10 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
   add("--idle", arguments.idle, "TIME",
       "measure idle power for this time before the command starts, such as 10s, and also report "
       "the energy above idle");
-  add("--power-cap", arguments.power_cap, "WATTS",
-      "limit the power of each NVIDIA GPU of the command while it runs; needs root");
+  app.add_option_function<std::string>(
+         "--power-cap", [&arguments](const std::string& watts) { arguments.power_cap = watts; },
+         "limit the power of each NVIDIA GPU of the command while it runs; needs root")
+      ->type_name("WATTS");
   const auto add_file = [&](const char* option, std::string& to, const char* help) {
     app.add_option(option, to, help)->type_name("FILE")->check(text::wrong_name);
   };
@@ -147,7 +149,7 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
   measure::Measurement measurement{.command = arguments.command};
   measurement.idle = duration_in(arguments.idle);
   measurement.phases_of_torch = arguments.torch;
-  if (!arguments.power_cap.empty()) measurement.power_cap = power_cap_in(arguments.power_cap);
+  if (arguments.power_cap) measurement.power_cap = power_cap_in(*arguments.power_cap);
   for (const std::string& file :
        {arguments.output, arguments.json, arguments.csv, arguments.prometheus})
     if (const auto given = text::given_open(file)) measurement.kept_files.push_back(*given);

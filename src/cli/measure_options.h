@@ -21,7 +21,7 @@ struct MeasureArguments {
   std::vector<std::string> command;
   std::string rate = "10hz";
   std::string idle = "0s";
-  std::string power_cap;
+  std::optional<std::string> power_cap = {};
   std::string records;
   std::string name;
   std::string output;

@@ -31,10 +31,21 @@ std::string message_from(int line) {
   return {bytes.data(), std::size_t(std::max<ssize_t>(count, 0))};
 }
 
+void send_message(int line, std::string_view text) {
+  send(line, text.data(), text.size(), MSG_NOSIGNAL);
+}
+
+constexpr std::string_view check = "check", holds = "holds", leave = "leave";
+
 /// Until the parent says so, or is gone. Its end of the line also closes if it becomes the command.
-void wait_for_parent(int line, pid_t parent) {
+void serve_parent(const meter::PowerCap& cap, int line, pid_t parent) {
   constexpr int look_again_milliseconds = 50;
-  if (!message_from(line).empty()) return;
+  std::string message;
+  while ((message = message_from(line)) == check) {
+    const std::string change = cap.change();
+    send_message(line, change.empty() ? holds : change);
+  }
+  if (message == leave) return;
   while (getppid() == parent) poll(nullptr, 0, look_again_milliseconds);
 }
 
@@ -49,9 +60,8 @@ void hold_cap(std::optional<base::Watts> cap, const meter::Options& options, int
     answer["error"] = error.what();
     answer["fault"] = int(error.fault);
   }
-  const std::string text = answer.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
-  send(line, text.data(), text.size(), MSG_NOSIGNAL);
-  if (held) wait_for_parent(line, parent);
+  send_message(line, answer.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  if (held) serve_parent(*held, line, parent);
 }
 
 }  // namespace
@@ -104,10 +114,18 @@ void CapGuard::start(std::optional<base::Watts> cap) {
 
 void CapGuard::stop() {
   if (line_ < 0) return;
-  send(line_, "end", 3, MSG_NOSIGNAL);
+  send_message(line_, leave);
   message_from(line_);  // until it has exited
   close(std::exchange(line_, -1));
   if (process_ > 0) waitpid(std::exchange(process_, -1), nullptr, 0);
+}
+
+std::optional<std::string> CapGuard::doubt() const {
+  if (line_ < 0) return {};
+  send_message(line_, check);
+  const std::string answer = message_from(line_);
+  if (answer == holds) return {};
+  return std::string(cap_lost) + (answer.empty() ? "the process that held it was killed" : answer);
 }
 
 std::vector<std::string> CapGuard::end() {

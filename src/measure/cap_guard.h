@@ -5,6 +5,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <sys/types.h>
@@ -13,6 +14,9 @@
 #include "meter/open.h"
 
 namespace parajoule::measure {
+
+/// In the note of a record whose command did not have its cap to the end.
+inline constexpr std::string_view cap_lost = "the power cap may not have held: ";
 
 /// The guard is outside of our group of processes and ignores all signals that it can. It also
 /// keeps NVML out of this process, which may still have to fork.
@@ -28,6 +32,9 @@ class CapGuard {
 
   /// -1 if there is none.
   pid_t process() const { return process_; }
+
+  /// A line with `cap_lost` unless the GPUs still have the cap, or were to have none.
+  std::optional<std::string> doubt() const;
 
   /// Returns when the cap is lifted. Gives what a person must be told, a line each.
   std::vector<std::string> end();

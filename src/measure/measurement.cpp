@@ -38,7 +38,8 @@ using base::Seconds;
 
 class Run {
  public:
-  explicit Run(const Measurement& measurement) : wanted_(measurement), inherited_(inherited()) {}
+  Run(const Measurement& measurement, const CapGuard& guard)
+      : wanted_(measurement), guard_(guard), inherited_(inherited()) {}
 
   Outcome to_the_end() {
     start_meter();
@@ -58,7 +59,7 @@ class Run {
     const Seconds begin = now();
     if (meter_) meter_->begin(command_span, begin);
     Command command(wanted_.command, environment_for(wanted_, regions_.environment(), outcome_),
-                    inherited_, signals_, witness_, {wanted_.cap_guard});
+                    inherited_, signals_, witness_, {guard_.process()});
     let_go(inherited_, wanted_.kept_files);
     const Ended ended = command.wait();
     return finished({begin, now()}, ended);
@@ -131,9 +132,11 @@ class Run {
     if (ended.signal) found("signal", std::to_string(*ended.signal));
     found("command.0.cpu_seconds", fmt::format("{}", ended.cpu.count()));
     if (!ended.left.empty()) meter_->note(store::Severity::warning, told(ended.left));
+    if (const auto doubt = guard_.doubt()) meter_->note(store::Severity::warning, *doubt);
   }
 
   const Measurement& wanted_;
+  const CapGuard& guard_;
   const Inherited inherited_;  // before anything is held back or opened
   Signals signals_;
   Witness witness_;  // a process should be made before threads are
@@ -142,9 +145,9 @@ class Run {
   Outcome outcome_;
 };
 
-Outcome run_alone_or_together(const Measurement& measurement) {
+Outcome run_alone_or_together(const Measurement& measurement, const CapGuard& guard) {
   const auto task = task_in(environment);
-  if (!task) return Run(measurement).to_the_end();
+  if (!task) return Run(measurement, guard).to_the_end();
   std::string why;
   std::optional<Gathering> gathering;
   try {
@@ -154,11 +157,11 @@ Outcome run_alone_or_together(const Measurement& measurement) {
   }
   // A command of a task may measure a part of itself.
   if (gathering && environment("PARAJOULE_REGIONS") == gathering->regions().string())
-    return Run(measurement).to_the_end();
+    return Run(measurement, guard).to_the_end();
   if (gathering)
-    if (auto outcome = run_together(measurement, *task, *std::move(gathering), why))
+    if (auto outcome = run_together({measurement, guard}, *task, *std::move(gathering), why))
       return *std::move(outcome);
-  Outcome outcome = Run(measurement).to_the_end();
+  Outcome outcome = Run(measurement, guard).to_the_end();
   outcome.troubles.push_back(fmt::format(
       "{}: each task of this node meters the whole node, so do not add up their numbers", why));
   return outcome;
@@ -179,10 +182,9 @@ std::map<std::string, std::string> environment_for(const Measurement& measuremen
   }
 }
 
-Outcome run(Measurement measurement) {
+Outcome run(const Measurement& measurement) {
   CapGuard guard(measurement.power_cap, measurement.meter.sources);
-  measurement.cap_guard = guard.process();
-  Outcome outcome = run_alone_or_together(measurement);
+  Outcome outcome = run_alone_or_together(measurement, guard);
   for (std::string& trouble : guard.end()) outcome.troubles.push_back(std::move(trouble));
   return outcome;
 }

@@ -22,7 +22,6 @@ struct Measurement {
   bool phases_of_torch = false;  ///< PyTorch programs tell the phases of their training
   std::vector<int> kept_files = {};           ///< of those given to us: open until the end
   std::optional<base::Watts> power_cap = {};  ///< of each GPU of the command
-  pid_t cap_guard = -1;                       ///< set by `run`: a child that is not the command's
 };
 
 struct Outcome {
@@ -40,6 +39,6 @@ std::map<std::string, std::string> environment_for(const Measurement& measuremen
 /// Runs the command and meters it. What goes wrong with the metering changes nothing for the
 /// command. To be called by a process that has no threads and has opened no files. Throws
 /// Error before the command starts if the power cap cannot be set.
-Outcome run(Measurement measurement);
+Outcome run(const Measurement& measurement);
 
 }  // namespace parajoule::measure

@@ -45,8 +45,9 @@ Measurement for_this_node(Measurement measurement, const Task& task) {
 
 class Together {
  public:
-  Together(const Measurement& measurement, const Task& task, Gathering gathering)
-      : wanted_(for_this_node(measurement, task)),
+  Together(const Guarded& wanted, const Task& task, Gathering gathering)
+      : wanted_(for_this_node(wanted.measurement, task)),
+        guard_(wanted.guard),
         task_(task),
         gathering_(std::move(gathering)),
         inherited_(inherited()),
@@ -110,7 +111,7 @@ class Together {
           wanted_.command,
           environment_for(wanted_, {{"PARAJOULE_REGIONS", gathering_.regions().string()}},
                           outcome_),
-          inherited_, signals_, witness_, {keeper_, wanted_.cap_guard});
+          inherited_, signals_, witness_, {keeper_, guard_.process()});
       let_go(inherited_, wanted_.kept_files);
       tell(command.wait());
     } catch (const NotStarted& error) {
@@ -126,6 +127,7 @@ class Together {
     told_to_end_ = ended.told_to_end;
     if (ended.signal) page_.remarks.push_back(fmt::format("killed by signal {}", *ended.signal));
     if (!ended.left.empty()) page_.remarks.push_back(told(ended.left));
+    if (const auto doubt = guard_.doubt()) page_.remarks.push_back(*doubt);
   }
 
   /// Two that leave at once may both find nobody left, but none finds another who has left after
@@ -188,6 +190,7 @@ class Together {
   }
 
   const Measurement wanted_;
+  const CapGuard& guard_;
   const Task& task_;
   const Gathering gathering_;
   const Inherited inherited_;
@@ -202,11 +205,11 @@ class Together {
 
 }  // namespace
 
-std::optional<Outcome> run_together(const Measurement& measurement, const Task& task,
-                                    Gathering gathering, std::string& why) {
+std::optional<Outcome> run_together(const Guarded& wanted, const Task& task, Gathering gathering,
+                                    std::string& why) {
   std::optional<Together> together;
   try {
-    together.emplace(measurement, task, std::move(gathering));
+    together.emplace(wanted, task, std::move(gathering));
   } catch (const base::Error& error) {
     why = error.what();
     return {};

@@ -36,7 +36,8 @@ bool same(Watts one, Watts other) { return std::abs(one.value - other.value) < 0
 /// A file or folder with flock(2), which ends with the process.
 class Locked {
  public:
-  Locked(const path& file, int operation) : file_(open(file.c_str(), O_RDONLY | O_CLOEXEC)) {
+  Locked(const path& file, int operation)
+      : file_(open(file.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC)) {
     if (file_ < 0) return;
     do {
       locked_ = flock(file_, operation) == 0;
@@ -62,9 +63,14 @@ struct Change {
 };
 
 std::optional<Change> change_in(const path& file) {
+  std::error_code failed;
+  if (!std::filesystem::is_regular_file(file, failed)) return {};
   Change change{};
-  std::istringstream text(base::text_if_any(file));
-  if (text >> change.earlier.value >> change.cap.value) return change;
+  const std::string line = base::text_if_any(file);
+  std::istringstream text(line);
+  const bool whole = line.ends_with('\n') && text >> change.earlier.value >> change.cap.value;
+  if (whole && Watts{0} < change.cap && change.cap.value < change.earlier.value + 1e-3)
+    return change;
   return {};
 }
 
@@ -82,6 +88,11 @@ std::vector<std::string> restore(const NvmlLibrary& library, const path& folder)
     const Locked abandoned(file, LOCK_EX | LOCK_NB);
     if (!gpu.device || !abandoned) continue;
     const auto change = change_in(file);
+    if (!change)
+      lines.push_back(
+          fmt::format("{} may still have a power cap, because '{}' was damaged; check "
+                      "it with nvidia-smi -q -d POWER",
+                      gpu.title(), file.string()));
     if (change && (!gpu.limit || same(*gpu.limit, change->cap))) {
       if (const auto failed = library.set_power_limit(gpu.device, change->earlier)) {
         lines.push_back(fmt::format(
@@ -148,6 +159,10 @@ class PowerCap::Capped {
   ~Capped() {
     const power_cap::Locked folder(folder_, LOCK_EX);
     files_.clear();
+    for (const auto& [gpu, change] : changes_) {
+      const bool forgotten = !power_cap::change_in(power_cap::file_of(gpu, folder_));
+      if (forgotten && has(gpu, change.cap)) library_.set_power_limit(gpu.device, change.earlier);
+    }
     if (folder) power_cap::restore(library_, folder_);
   }
   Capped(const Capped&) = delete;
@@ -161,7 +176,19 @@ class PowerCap::Capped {
     for (const Gpu& gpu : power_cap::gpus_to_cap(library_, options)) set(cap, gpu);
   }
 
+  std::string change() const {
+    for (const auto& [gpu, change] : changes_)
+      if (const auto now = library_.power_limit(gpu.device); now && !has(gpu, change.cap))
+        return fmt::format("{} has a limit of {:g} W now", gpu.title(), now->value);
+    return {};
+  }
+
  private:
+  bool has(const Gpu& gpu, base::Watts limit) const {
+    const auto now = library_.power_limit(gpu.device);
+    return now && power_cap::same(*now, limit);
+  }
+
   [[noreturn]] void refuse_folder() const {
     const int code = errno;
     throw power_cap::cannot_cap(
@@ -181,7 +208,9 @@ class PowerCap::Capped {
                       gpu.title(), other->cap.value));
     const base::Watts limit = power_cap::require_supported(library_, gpu, cap);
     // The file comes first: a crash in between must not leave a cap that nobody knows of.
-    if (!other) base::write_text(file, fmt::format("{} {}\n", limit.value, cap.value));
+    const base::Watts earlier = other && power_cap::same(limit, cap) ? other->earlier : limit;
+    base::write_text(file, fmt::format("{} {}\n", earlier.value, cap.value));
+    changes_.emplace_back(gpu, power_cap::Change{.earlier = earlier, .cap = cap});
     if (!files_.emplace_back(file, LOCK_SH)) refuse_folder();
     const auto failed = library_.set_power_limit(gpu.device, cap);
     if (!failed) return;
@@ -193,6 +222,7 @@ class PowerCap::Capped {
   const NvmlLibrary library_;  // keeps the driver loaded, and with it the cap
   const std::filesystem::path folder_;
   std::list<power_cap::Locked> files_;
+  std::vector<std::pair<Gpu, power_cap::Change>> changes_;  // in case the files are lost
 };
 
 PowerCap::PowerCap(base::Watts cap, const Options& options, const std::filesystem::path& folder)
@@ -201,6 +231,8 @@ PowerCap::PowerCap(base::Watts cap, const Options& options, const std::filesyste
 }
 
 PowerCap::~PowerCap() = default;
+
+std::string PowerCap::change() const { return capped_->change(); }
 
 std::vector<std::string> restore_power_limits(const Options& options,
                                               const std::filesystem::path& folder) {

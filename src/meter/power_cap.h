@@ -25,6 +25,9 @@ class PowerCap {
   PowerCap(const PowerCap&) = delete;
   PowerCap& operator=(const PowerCap&) = delete;
 
+  /// "GPU 0 has a limit of 400 W now", if somebody has changed one; else empty.
+  std::string change() const;
+
  private:
   class Capped;
   std::unique_ptr<Capped> capped_;

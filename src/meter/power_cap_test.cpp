@@ -4,6 +4,7 @@
 #include <optional>
 
 #include <gmock/gmock.h>
+#include <sys/stat.h>
 
 #include "base/error.h"
 #include "base/plain_file.h"
@@ -128,6 +129,36 @@ TEST_F(Caps, LeaveALimitThatSomebodySetSince) {
   EXPECT_THAT(restore_power_limits(options({}), folder), IsEmpty());
   EXPECT_EQ(gpu().limit_milliwatts, 300'000);
   EXPECT_FALSE(any_power_cap(folder));
+}
+
+TEST_F(Caps, KeepALimitThatSomebodySetMeanwhile) {
+  {
+    const PowerCap first(Watts{250}, options({"0"}), folder);
+    EXPECT_EQ(first.change(), "");
+    gpu().limit_milliwatts = 300'000;
+    EXPECT_EQ(first.change(), "GPU 0 has a limit of 300 W now");
+    const PowerCap second(Watts{250}, options({"0"}), folder);
+  }
+  EXPECT_EQ(gpu().limit_milliwatts, 300'000);
+}
+
+TEST_F(Caps, AreLiftedThoughTheirFilesAreGone) {
+  {
+    const PowerCap cap(Watts{250}, options({}), folder);
+    std::filesystem::remove_all(folder);
+  }
+  EXPECT_THAT(limits(), ElementsAre(400'000, 350'500, 400'000));
+}
+
+TEST_F(Caps, WhoseFileIsDamagedAreTold) {
+  for (const char* text : {"", "junk\n", "400\n", "400 25", "-5 250\n"}) {
+    abandon(250'000);
+    base::write_text(folder / gpu().uuid, text);
+    EXPECT_THAT(restore_power_limits(options({}), folder), ElementsAre(HasSubstr("was damaged")));
+    EXPECT_EQ(gpu().limit_milliwatts, 250'000);
+  }
+  ASSERT_EQ(mkfifo((folder / gpu().uuid).c_str(), 0600), 0);
+  EXPECT_THAT(restore_power_limits(options({}), folder), ElementsAre(HasSubstr("was damaged")));
 }
 
 TEST_F(Caps, ThatCannotBeLiftedAreToldAndTriedAgain) {

@@ -74,6 +74,8 @@ std::string head(const measure::Account& account, std::size_t columns) {
   add_set_in(text, "command", command_text(account.run.command), columns);
   add_set_in(text, "time", time_line(account), columns);
   if (account.expected_nodes > 1) add_set_in(text, "nodes", nodes_line(account), columns);
+  if (const auto cap = account.setting("power_cap_watts"))
+    add_set_in(text, "power cap", *cap + " W for each GPU", columns);
   return text;
 }
 

@@ -11,7 +11,7 @@ set(cases
   where_the_record_is recomputed wall few_files tmpdir full_disks many_left python_exits
   conversions stopped_while_idle scontrol killed_keeper
   unreadable_meter one_machine mpiexec
-  power_cap refused_cap killed_with_cap killed_guard tasks_with_cap)
+  power_cap lost_cap refused_cap killed_with_cap killed_guard tasks_with_cap)
 if(PARAJOULE_TRAIN)
   list(APPEND cases mpirun aborted)
 endif()

@@ -3,6 +3,7 @@
 import os
 import pathlib
 import signal
+import sys
 
 from bench import Record, own_group, wait_for
 from together import ended, started
@@ -55,8 +56,22 @@ def power_cap(bench):
     assert 250 in limits and 400 not in limits, record.settings
     assert record.number("power_cap_watts") == 250
     assert not any("parajoule" in note for note in record.notes), record.notes
+    assert b"power cap    250 W" in bench.run(["true"], CAP, environment=gpu.environment)[2]
     assert bench.run(["no-such-command"], CAP, environment=gpu.environment)[0] == 127
     assert gpu.limit() == FULL
+
+
+def lost_cap(bench):
+    """A training whose cap somebody lifted is no pilot run with this cap."""
+    gpu = Gpu(bench)
+    trains = ("import os, time; open('limit', 'w').write('300000'); now = time.monotonic\n"
+              "with open(os.environ['PARAJOULE_REGIONS'] + '/0', 'w') as f:\n"
+              "    f.write('R 0 - 1\\n')\n"
+              "    for _ in range(30): time.sleep(0.01); f.write(f'S {now():.6f} 8 0\\n')")
+    errors = bench.run([sys.executable, "-c", trains], CAP, environment=gpu.environment)[2]
+    assert b"GPU 0 has a limit of 300 W now" in errors and gpu.limit() == b"300000", errors
+    status, _, errors = bench.run([], words=[bench.program, "plan", "--samples", "1000"])
+    assert status == 7 and b"the power cap may not have held" in errors, errors
 
 
 def refused_cap(bench):
@@ -64,6 +79,7 @@ def refused_cap(bench):
     gpu = Gpu(bench)
     for watts, more, wanted, words in [
             ("50", {}, 2, b"from 100 W"), ("450 W", {}, 2, b"limit of 400 W"),
+            ("", {}, 2, b"watts of one GPU"),
             ("1kW", {}, 2, b"watts of one GPU"), ("nan", {}, 2, b"watts of one GPU"),
             ("250", {"CUDA_VISIBLE_DEVICES": ""}, 3, b"no NVIDIA GPU"),
             ("250", {"PARAJOULE_RUNTIME_DIR": "/proc/none/caps"}, 3, b"PARAJOULE_RUNTIME_DIR")]:
@@ -119,4 +135,5 @@ def tasks_with_cap(bench):
 
 
 CASES = {case.__name__: case
-         for case in (power_cap, refused_cap, killed_with_cap, killed_guard, tasks_with_cap)}
+         for case in (power_cap, lost_cap, refused_cap, killed_with_cap, killed_guard,
+                      tasks_with_cap)}
