@@ -120,6 +120,15 @@ std::string undecided_text(const Answer& answer) {
              : text + fmt::format(" To decide it, make a pilot run on {}.", other->pilot);
 }
 
+/// Else it would seem that they were not compared.
+std::string unlisted_text(const Answer& answer) {
+  std::string names;
+  for (std::size_t method = 0; method < answer.known.methods.size(); ++method)
+    if (std::ranges::count(answer.table, method, &Choice::method) == 0)
+      names += (names.empty() ? "" : "; ") + text::shown(answer.known.methods[method].name);
+  return names.empty() ? names : "Also compared, but not in the table: " + names + ".";
+}
+
 void add_lines(std::string& text, const std::string& heading,
                const std::vector<std::string>& lines) {
   if (lines.empty()) return;
@@ -219,7 +228,7 @@ std::vector<std::string> assumptions(const Answer& answer) {
         return method.model.pilots().waiting_guessed;
       }))
     lines.emplace_back(
-        "a node that waits draws 0.3 of its power at work: a guess, because no idle node was "
+        "an idle node draws 30 % of its power under load: a guess, because no idle node was "
         "metered; `parajoule measure --idle 60s -- true` does it");
   double variation = 0;
   for (const Method& method : answer.known.methods)
@@ -231,8 +240,8 @@ std::vector<std::string> assumptions(const Answer& answer) {
                     100 * std::expm1(variation)));
   if (answer.known.programs)
     lines.emplace_back(
-        "the program's start, evaluations and checkpoints together take only as long as in a "
-        "pilot run");
+        "the program evaluates and saves checkpoints as often as between the steps of the pilot "
+        "runs, and never if they did not");
   if (answer.known.pretended)
     lines.emplace_back(
         "the nodes are parts of one machine (ranks_per_node), but each is counted with "
@@ -263,7 +272,8 @@ std::string answer_text(const Answer& answer, text::Look look) {
                   text::shown(answer.name), answer.question.samples, answer.known.sources.size(),
                   answer.known.sources.size() == 1 ? "" : "s");
   text += table_text(answer, look) + "\n";
-  for (const std::string& line : {verdict(answer), next_doubling(answer), undecided_text(answer)})
+  for (const std::string& line :
+       {verdict(answer), next_doubling(answer), undecided_text(answer), unlisted_text(answer)})
     for (const std::string& part : text::wrapped(line, 100))
       if (!part.empty()) text += part + "\n";
   add_lines(text, "assumed", assumptions(answer));

@@ -219,7 +219,11 @@ class Assembly {
   Unknown none_left() const {
     std::string why = "there is no pilot run of this experiment";
     if (!known_.left_out.empty()) why += fmt::format(" ({})", known_.left_out.back());
-    return {.why = why, .pilot = "one full node, as `parajoule plan --run-pilots` makes it"};
+    return {.why = why,
+            .pilot = wanted_.settings.empty()
+                         ? "one full node, with `parajoule measure --torch` or `parajoule plan "
+                           "FILE --run-pilots`"
+                         : "one full node, as `parajoule plan --run-pilots` makes it"};
   }
 
   std::optional<Unknown> missing_method() const {

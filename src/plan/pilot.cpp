@@ -270,7 +270,10 @@ std::string too_few(const Settled& part) {
 void add_steps(const store::Reader& record, const SeriesOfNodes& series, const Settled& part,
                Pilot& pilot) {
   const int rank = *part.ranks.begin();
-  const auto pauses = spans_of(record.rows<store::Phase>(), rank, {"evaluation", "checkpoint"});
+  // Nobody tells how often a program evaluates and saves, so that counts towards its steps.
+  const auto pauses =
+      of_program(pilot) ? std::vector<Span>()
+                        : spans_of(record.rows<store::Phase>(), rank, {"evaluation", "checkpoint"});
   const auto training = without({part.begin, part.end}, pauses);
   pilot.quarters = quarters_of(steps_with_samples(record), rank, part.begin, pauses, pilot.batch);
   const double update = double(pilot.batch) * double(part.ranks.size());
@@ -292,8 +295,8 @@ std::variant<Pilot, std::string> command_pilot(const store::Reader& record, Pilo
   pilot.waiting = idle_power(account, series);
   if (!account.training) {
     if (!pilot.waiting.empty()) return pilot;
-    return account.setting("torch") ? "is of a command in which --torch saw no training"
-                                    : "is of a command that was measured without --torch or --idle";
+    return account.setting("torch") ? "--torch saw no training"
+                                    : "was measured without --torch or --idle";
   }
   if (!account.status) return "is of a run that did not come to its end";
   const auto steps = steps_with_samples(record);
@@ -301,7 +304,10 @@ std::variant<Pilot, std::string> command_pilot(const store::Reader& record, Pilo
   const Settled part = settled_part(steps, 0);
   if (part.steps < least_steps) return too_few(part);
   add_steps(record, series, part, pilot);
-  pilot.once = beside_steps(account.wall, account.training->samples(), pilot);
+  // A command that was ended from outside may have hung after its last step.
+  const Seconds time =
+      account.status == 0 ? account.wall : part.end - account.nodes.front().command.span.begin;
+  pilot.once = beside_steps(time, account.training->samples(), pilot);
   return pilot;
 }
 

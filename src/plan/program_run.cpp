@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/shell.h"
+#include "measure/cap_guard.h"
 
 namespace parajoule::plan {
 namespace program_run {
@@ -21,8 +22,13 @@ bool is_count(std::string_view word) {
   return !word.empty() && word.find_first_not_of("0123456789") == word.npos;
 }
 
-bool is_batch_option(std::string_view option) {
-  return option.find("batch") != option.npos || option == "-b" || option == "--bs";
+/// `--batch-size`, `data.batch_size`, `-b`; not `--batch-norm` or `--eval-batch-size`.
+bool is_batch_option(std::string option) {
+  std::erase_if(option, [](char sign) { return sign == '-' || sign == '_'; });
+  for (const char* other : {"val", "test"})
+    if (option.find(other) != option.npos) return false;
+  return option.ends_with("batchsize") || option.ends_with("batch") || option == "b" ||
+         option == "bs";
 }
 
 /// From the script or module on; all if there is none.
@@ -104,7 +110,9 @@ std::optional<std::string> describe_program(const measure::Account& account,
                                             std::span<const store::Step> steps, Pilot& pilot) {
   if (!account.training) return "has no steps";
   if (account.status && !program_run::ended_on_purpose(*account.status))
-    return fmt::format("is of a command that failed with status {}", *account.status);
+    return fmt::format("its command failed with status {}", *account.status);
+  for (const store::Note& note : account.notes)
+    if (note.text.find(measure::cap_lost) != note.text.npos) return note.text;
   if (steps.empty() || account.training->samples() == 0)
     return "does not tell the samples of its steps, for which --torch needs a DataLoader";
   if (auto why = program_run::place(account.training->ranks, pilot)) return why;

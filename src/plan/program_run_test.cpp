@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "plan/answer.h"
 #include "plan/gather.h"
 #include "plan/made_up_run.h"
 
@@ -41,15 +42,21 @@ std::string name_of(const std::string& name, const std::string& command) {
   return plan::program_name(run, 64);
 }
 
-TEST(ProgramRun, HasTimeAndPowerOfSettledSteps) {
+TEST(ProgramRun, CountsEvaluationsTowardsItsSteps) {
   const Pilot pilot = std::get<Pilot>(told({.nodes = 2, .ranks = 8, .batch = 48}));
   EXPECT_EQ(pilot.nodes, 2);
   EXPECT_EQ(pilot.devices, 4);
   EXPECT_EQ(pilot.batch, 48);
-  EXPECT_NEAR(pilot.step.count(), 2, 1e-9);
-  EXPECT_NEAR(pilot.power.at(energy::Label::measured).value, 100, 1e-6);
-  EXPECT_NEAR(pilot.once.count(),
-              MadeUpRun::begin + MadeUpRun::slow + MadeUpRun::evaluation + MadeUpRun::end, 1e-6);
+  // Steps end at 13 ... 73 s; those after the first one beyond a third of that, at 33 s, count.
+  // Between them lies an evaluation of 8 s at 50 W.
+  EXPECT_NEAR(pilot.step.count(), 40. / 16, 1e-9);
+  EXPECT_NEAR(pilot.power.at(energy::Label::measured).value, (32 * 100 + 8 * 50) / 40., 1e-6);
+  EXPECT_NEAR(pilot.once.count(), 76 - 25 * 2.5, 1e-6);
+}
+
+TEST(ProgramRun, ThatWasCutShortEndsWithItsLastStep) {
+  const Pilot pilot = std::get<Pilot>(told({.settings = {{"status", "124"}}}));
+  EXPECT_NEAR(pilot.once.count(), 73 - 25 * 2.5, 1e-6);
 }
 
 TEST(ProgramRun, KnowsThePowerCapOfItsGpus) {
@@ -77,6 +84,16 @@ TEST(ProgramRun, IsNoPilotOfAnExperiment) {
   EXPECT_TRUE(std::get<plan::Known>(plan::known_by(gathered, {})).programs);
 }
 
+TEST(ProgramRun, IsNamedThoughAnotherIsBetter) {
+  Pilot fast = std::get<Pilot>(told({})), slow = fast;
+  slow.method = "slow.py";
+  slow.source += "-slow";
+  slow.step *= 2;
+  const auto known = std::get<plan::Known>(plan::known_by({.pilots = {fast, slow}}, {}));
+  const auto answer = plan::answer_to("", {.samples = 1e6, .nodes = {1}}, known);
+  EXPECT_THAT(plan::answer_text(answer, {}), HasSubstr("not in the table: slow.py."));
+}
+
 TEST(ProgramName, IsTheScriptWithoutLauncherAndBatchSize) {
   EXPECT_EQ(name_of("torchrun", "torchrun --nnodes 2 train.py --batch-size 256 --depth 64"),
             "train.py --batch-size N --depth 64");
@@ -84,6 +101,8 @@ TEST(ProgramName, IsTheScriptWithoutLauncherAndBatchSize) {
             "my.train batch=N");
   EXPECT_EQ(name_of("timeout", "timeout 120 python train.py 64 50 --batch-norm ghost"),
             "train.py N 50 --batch-norm ghost");
+  EXPECT_EQ(name_of("job.sh", "./job.sh --batch-norm 1 --eval_batch_size=64 --num-batches 64"),
+            "./job.sh --batch-norm 1 --eval_batch_size=64 --num-batches 64");
   EXPECT_EQ(name_of("job.sh", "./job.sh -b 32"), "./job.sh -b N");
 }
 
