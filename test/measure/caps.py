@@ -5,8 +5,9 @@ import pathlib
 import signal
 import sys
 
-from bench import Record, own_group, wait_for
 from together import ended, started
+
+from bench import Record, own_group, wait_for
 
 CAP = ["--power-cap", "250"]
 FULL, CAPPED = b"400000", b"250000"
