@@ -15,7 +15,7 @@ set(fiber fiber.cpp)
 if(NOT TARGET boost_context)
   set(fiber fiber_ucontext.cpp)
 endif()
-part(simulate FAST
+part(simulate FAST SEQUENTIAL
   FILES ${announce} circle.cpp combining.cpp costs.cpp ${fiber} gathering.cpp group.cpp halving.cpp
     kernel.cpp links.cpp messages.cpp operations.cpp overlap.cpp rounds.cpp seal.cpp stacks.cpp sum_cost.cpp
     trees.cpp world.cpp

@@ -10,6 +10,8 @@ set(methods $<TARGET_OBJECTS:methods_bodies>)
 
 joined_test(methods_test FILES ${methods} timing_test.cpp waiting_test.cpp worlds.cpp
   USES exact strategy optimize comm)
+# Under a sanitizer it takes minutes: if it started last, the other cores would wait for it.
+set_tests_properties(methods_test PROPERTIES COST 100)
 
 mpi_test(methods_mpi_test
   RANKS 9
