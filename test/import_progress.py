@@ -1,0 +1,41 @@
+"""Imports more and more Slurm jobs in a terminal, until an import shows its progress."""
+
+import contextlib
+import os
+import pathlib
+import pty
+import re
+import subprocess
+
+
+def shown_in_terminal(jobs: int) -> str:
+    """What `parajoule import` writes to its standard error."""
+    rows = (f"{job + 1}|2025-03-01T10:00:00|60|1|1|6000\n" for job in range(jobs))
+    pathlib.Path("many.txt").write_text(
+        "JobID|Start|ElapsedRaw|NNodes|AllocNodes|ConsumedEnergyRaw\n" + "".join(rows))
+    ours, theirs = pty.openpty()
+    shown = b""
+    with subprocess.Popen(["parajoule", "import", "--records", f"many{jobs}", "many.txt"],
+                          stdout=subprocess.DEVNULL, stderr=theirs) as process:
+        os.close(theirs)
+        with contextlib.suppress(OSError):  # how Linux says that the other end is closed
+            while more := os.read(ours, 4096):
+                shown += more
+    os.close(ours)
+    assert process.returncode == 0, shown
+    return shown.decode()
+
+
+def main() -> None:
+    """Prints what holds of the progress line."""
+    for jobs in (200, 2000, 20000):
+        shown = shown_in_terminal(jobs)
+        if counts := [int(n) for n in re.findall(rf"many\.txt: (\d+) of {jobs} runs", shown)]:
+            print("counts up:", counts == sorted(set(counts)) and counts[-1] <= jobs)
+            print("erased at the end:", " runs\r\033[K" in shown[shown.rindex(f"of {jobs} runs"):])
+            return
+    print("no progress line")
+
+
+if __name__ == "__main__":
+    main()
