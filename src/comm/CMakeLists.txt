@@ -5,7 +5,7 @@ set(bodies $<TARGET_OBJECTS:comm_bodies>)
 
 part(comm FAST
   FILES call.cpp codecs.cpp combine.cpp communicator.cpp desk.cpp failing.cpp group.cpp memory.cpp messages.cpp
-    node.cpp note.cpp options.cpp script.cpp segment.cpp solo.cpp sum_binary_blocks.cpp sum_halving_doubling.cpp
+    node.cpp note.cpp options.cpp script.cpp segment.cpp service_thread.cpp solo.cpp sum_binary_blocks.cpp sum_halving_doubling.cpp
     sum_hierarchical.cpp sum_ring.cpp sum_tree.cpp summands.cpp summing.cpp sums.cpp switchboard.cpp threads.cpp
     topology.cpp
   USES base

@@ -55,6 +55,12 @@ std::string_view name_of(Collective::Kind kind) {
 
 int Nodes::count() const { return node.empty() ? 0 : 1 + *std::ranges::max_element(node); }
 
+std::unique_ptr<Service> Communicator::beside() {
+  throw base::Error(base::Fault::usage,
+                    "this transport cannot answer other ranks while a rank computes; choose "
+                    "another method");
+}
+
 void Communicator::minimum(base::Vector values) {
   start({.kind = Collective::Kind::minimum, .values = values}).wait();
 }

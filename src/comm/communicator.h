@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/vector.h"
+#include "comm/service.h"
 
 namespace parajoule::comm {
 
@@ -102,7 +103,8 @@ struct Nodes {
 /// than the root, after `reduce_scatter` those of other ranks' parts, are left in no particular
 /// state.
 ///
-/// A communicator and the groups made from it belong to one thread at a time.
+/// A communicator and the groups made from it belong to one thread at a time; a service has its
+/// own.
 ///
 /// Throws Error{peer} from any call once another rank is known to have died, failed or stalled, and
 /// Error{bug} that names both sides where the ranks do not make the same call.
@@ -137,6 +139,10 @@ class Communicator {
   /// The ranks of `ranks` (numbers in this communicator, in this order) as a communicator of their
   /// own. Not collective: each member calls it with the same list, others do not call it.
   virtual std::unique_ptr<Communicator> group(std::span<const int> ranks) = 0;
+
+  /// A service of this rank (service.h). Not collective. Throws Error{usage} with a transport that
+  /// cannot answer while its rank computes.
+  virtual std::unique_ptr<Service> beside();
 
   /// Bytes this rank has sent to others, or read from and written to their memory, and in how many
   /// messages, since the start: counted where they move, by no formula.

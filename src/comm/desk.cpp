@@ -29,9 +29,9 @@ void Bell::sleep(std::uint32_t since, base::Seconds at_most) {
   const double whole = std::floor(at_most.count());
   const timespec limit = {time_t(whole), long((at_most.count() - whole) * 1e9)};
   // Whoever rings either sees that this rank sleeps, or is seen by the comparison in the kernel.
-  asleep_.store(1, std::memory_order_seq_cst);
+  asleep_.fetch_add(1, std::memory_order_seq_cst);
   if (rung() == since) futex(rung_, FUTEX_WAIT, since, &limit);
-  asleep_.store(0, std::memory_order_relaxed);
+  asleep_.fetch_sub(1, std::memory_order_relaxed);
 }
 
 }  // namespace parajoule::comm

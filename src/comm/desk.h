@@ -27,7 +27,7 @@ class Bell {
  private:
   static_assert(std::atomic<std::uint32_t>::is_always_lock_free);
   std::atomic<std::uint32_t> rung_{0};
-  std::atomic<std::uint32_t> asleep_{0};
+  std::atomic<std::uint32_t> asleep_{0};  ///< threads: the rank and its services
 };
 
 /// Lies in shared memory, one a rank; the rings of the ranks of its node follow it.

@@ -32,6 +32,7 @@ class Failing final : public Communicator {
   std::optional<Arrived> arrived(int from, int tag) override;
   Arrived await(int from, int tag) override;
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override;
+  std::unique_ptr<Service> beside() override { return inner_.beside(); }
   Traffic traffic() const override;
 
  private:

@@ -29,12 +29,15 @@ class Group final : public Communicator {
   std::optional<Arrived> arrived(int from, int tag) override;
   Arrived await(int from, int tag) override;
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override;
-  Traffic traffic() const override { return board_.seat().traffic.total(); }
+  std::unique_ptr<Service> beside() override;
+  Traffic traffic() const override;
 
  private:
   class Arrival;
+  struct OfService {};
 
-  Group(Switchboard& board, std::vector<int> ranks);
+  Group(Switchboard& board, std::vector<int> ranks, std::uint64_t family);
+  Group(const Group& other, OfService);
   std::vector<int> senders(int from) const;
   void check_member(int member, std::string_view what) const;
   std::optional<Arrived> look(const Messages::Key& key, std::span<const int> from) const;
@@ -43,6 +46,9 @@ class Group final : public Communicator {
   std::shared_ptr<const Topology> topology_;
   int own_;
   std::uint64_t context_;
+  /// Services make groups in an order of their own: theirs are counted apart. 0: of the rank.
+  std::uint64_t family_;
+  bool of_service_ = false;
   std::uint64_t collectives_ = 0;
   std::vector<std::uint64_t> allocated_;
 };

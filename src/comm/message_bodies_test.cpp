@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "comm/bodies_test.h"
+#include "comm/everyone.h"
 
 namespace parajoule::comm::bodies {
 namespace {
@@ -96,12 +97,73 @@ void started_receive_from_anyone(Communicator& world) {
   world.send(Vector(std::span(&in, 1)), 0, 33);
 }
 
+/// Every rank waits for an answer, so only services can give one.
+void services_answer_under_a_lock(Communicator& world) {
+  constexpr int question = 41, answer = 42;
+  constexpr std::int64_t rounds = 20;
+  const int right = (world.rank() + 1) % world.size();
+  const auto service = world.beside();
+  const auto lock = service->make_lock();
+  const Vector out = world.allocate(Element::float64, 500), in = world.allocate(out.element(), 500);
+  std::int64_t count = 0;  // under the lock
+  service->start([&] {
+    for (std::int64_t round = 0; round < rounds; ++round) {
+      const int from = service->group().await(Communicator::anyone, question).from;
+      service->group().receive(out[{0, 0}], from, question);
+      const Hold hold(*lock);
+      const std::int64_t before = count;
+      out.fill(double(100 * world.rank() + round));
+      service->group().send(out, from, answer);
+      count = before + 1;
+    }
+  });
+  for (std::int64_t round = 0; round < rounds; ++round) {
+    world.send(in[{0, 0}], right, question);
+    world.receive(in, right, answer);
+    EXPECT_EQ(in.as<double>()[499], 100 * right + round);
+    const Hold hold(*lock);
+    ++count;
+  }
+  service->join();
+  EXPECT_EQ(count, 2 * rounds);
+}
+
+/// Of the same ranks as a group of the ranks themselves, which is made in another order on each.
+void services_have_groups_of_their_own(Communicator& world) {
+  const auto service = world.beside();
+  double of_services = 0;
+  const auto add_up = [&] { of_services = service->group().group(everyone(world))->sum(1.0); };
+  if (world.rank() % 2 == 0) service->start(add_up);
+  const double of_ranks = world.group(everyone(world))->sum(10.0);
+  if (world.rank() % 2 == 1) service->start(add_up);
+  service->join();
+  EXPECT_EQ(of_services, world.size());
+  EXPECT_EQ(of_ranks, 10 * world.size());
+}
+
+void a_service_that_waits_can_be_ended(Communicator& world) {
+  bool answered = false;
+  {
+    const auto service = world.beside();
+    service->start([&answered, &group = service->group()] {
+      group.await(Communicator::anyone, 43);
+      answered = true;
+    });
+    world.barrier();
+  }
+  EXPECT_FALSE(answered);
+  EXPECT_EQ(world.sum(1.0), world.size());
+}
+
 constexpr Body message_bodies[] = {
     {"messages_keep_their_order", messages_keep_their_order},
     {"messages_by_tag_and_size", messages_by_tag_and_size},
     {"exchanges", exchanges},
     {"receives_from_anyone", receives_from_anyone},
     {"started_receive_from_anyone", started_receive_from_anyone},
+    {"services_answer_under_a_lock", services_answer_under_a_lock},
+    {"services_have_groups_of_their_own", services_have_groups_of_their_own},
+    {"a_service_that_waits_can_be_ended", a_service_that_waits_can_be_ended},
 };
 
 }  // namespace

@@ -23,11 +23,11 @@ void initialize() {
   mpi(MPI_Initialized(&before), "MPI_Initialized");
   base::ensure(before == 0, "a process has one MPI world");
   int provided = 0;
-  mpi(MPI_Init_thread(nullptr, nullptr, MPI_THREAD_FUNNELED, &provided), "MPI_Init_thread");
+  mpi(MPI_Init_thread(nullptr, nullptr, MPI_THREAD_SERIALIZED, &provided), "MPI_Init_thread");
   mpi(MPI_Comm_set_errhandler(MPI_COMM_WORLD, MPI_ERRORS_RETURN), "MPI_Comm_set_errhandler");
-  if (provided < MPI_THREAD_FUNNELED)
+  if (provided < MPI_THREAD_SERIALIZED)
     throw base::Error(base::Fault::environment,
-                      "this MPI does not allow a process to have threads");
+                      "this MPI does not allow calls from several threads of a process");
 }
 
 /// srun without a way to MPI starts each rank as a world of its own, and each would train alone.

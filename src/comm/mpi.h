@@ -14,7 +14,7 @@ namespace parajoule::comm {
 
 /// The world of all ranks that were started together. Within a node they meet in shared memory,
 /// between nodes by MPI messages. One per process and only once; all calls come from the thread
-/// that made it.
+/// that made it, or from its services.
 ///
 ///   comm::Mpi mpi(options);
 ///   mpi.run([](comm::Communicator& world) { ... });

@@ -44,6 +44,7 @@ class Node {
   void collect(std::vector<Note>& into);
 
   std::uint32_t bell() const { return desk(own_).bell.rung(); }
+  void ring_own_bell() { desk(own_).bell.ring(); }
   /// Sleeps until the bell has been rung since `since`, at most so long; a little while awake
   /// first, if every rank of the node has a core of its own.
   void sleep(std::uint32_t since, base::Seconds at_most);

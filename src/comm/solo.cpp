@@ -46,6 +46,7 @@ Communicator::Arrived Solo::await(int from, int tag) { return parts_->world.awai
 std::unique_ptr<Communicator> Solo::group(std::span<const int> ranks) {
   return parts_->world.group(ranks);
 }
+std::unique_ptr<Service> Solo::beside() { return parts_->world.beside(); }
 Communicator::Traffic Solo::traffic() const { return parts_->world.traffic(); }
 
 }  // namespace parajoule::comm

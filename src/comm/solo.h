@@ -25,6 +25,7 @@ class Solo final : public Communicator {
   std::optional<Arrived> arrived(int from, int tag) override;
   Arrived await(int from, int tag) override;
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override;
+  std::unique_ptr<Service> beside() override;
   Traffic traffic() const override;
 
  private:

@@ -63,6 +63,8 @@ class Summing final : public Communicator {
   std::optional<Arrived> arrived(int from, int tag) override;
   Arrived await(int from, int tag) override;
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override;
+  /// Sums of its groups run the way of the world itself.
+  std::unique_ptr<Service> beside() override { return inner_->beside(); }
   Traffic traffic() const override { return inner_->traffic(); }
 
  private:

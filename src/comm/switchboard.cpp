@@ -21,6 +21,8 @@ constexpr Seconds shortest_sleep{20e-6};
 constexpr Seconds longest_sleep{1e-3};
 constexpr Seconds longest_sleep_while_carrying{50e-6};
 
+thread_local const std::atomic<bool>* dismissed = nullptr;
+
 std::string ranks_in_words(const std::vector<int>& ranks) {
   return fmt::format("{} {}", ranks.size() == 1 ? "rank" : "ranks", fmt::join(ranks, ", "));
 }
@@ -34,9 +36,14 @@ class Switchboard::Underway final : public Pending::Transfer {
       : board_(board), moving_(std::move(moving)) {
     board_.under_way_.push_back(moving_.get());
   }
-  ~Underway() override { std::erase(board_.under_way_, moving_.get()); }
+  ~Underway() override {
+    const Held held = board_.hold();
+    std::erase(board_.under_way_, moving_.get());
+    moving_.reset();
+  }
 
   bool done() override {
+    const Held held = board_.hold();
     if (!moving_->finished()) board_.progress();
     return moving_->finished();
   }
@@ -54,9 +61,13 @@ class Switchboard::Patience {
   Patience(Switchboard& board, Moving& moving) : board_(board), moving_(moving) {}
 
   /// Sleeps until there may be something to do.
-  void sleep(std::uint32_t bell) {
+  void sleep(std::uint32_t bell, Held& held) {
     Node& node = board_.seat_.node;
-    node.sleep(bell, at_most());
+    const Seconds limit = at_most();
+    held.unlock();
+    node.sleep(bell, limit);
+    held.lock();
+    if (moving_.finished()) return;  // by another thread of this rank
     pause_ = node.bell() == bell ? 2 * pause_ : shortest_sleep;
     const Seconds waited = Clock::now() - since_;
     if (waited < next_round_) return;
@@ -99,6 +110,8 @@ class Switchboard::Patience {
 
 Switchboard::Switchboard(Seat seat) : seat_(std::move(seat)), messages_(seat_) {}
 
+void Switchboard::give_up_when(const std::atomic<bool>& flag) { dismissed = &flag; }
+
 Memory& Switchboard::scratch() {
   if (!scratch_) scratch_.emplace(Segment::in_process(seat_.node.segment()->bytes()), 0);
   return *scratch_;
@@ -132,6 +145,8 @@ void Switchboard::take(const Note& note) {
 }
 
 void Switchboard::progress() {
+  const Held held = hold();
+  if (dismissed && *dismissed) throw base::Error(base::Fault::peer, "the service was ended");
   throw_if_out();
   seat_.node.flush();
   notes_.clear();
@@ -143,13 +158,17 @@ void Switchboard::progress() {
 }
 
 void Switchboard::wait(Moving& moving, const std::function<bool()>& enough) {
+  Held held = hold();
   Patience patience(*this, moving);
   while (!moving.finished()) {
     // Read before looking: what comes while `enough` looks around rings it again.
     const std::uint32_t bell = seat_.node.bell();
     progress();
-    if (moving.finished() || enough()) return;
-    if (!moving.finished()) patience.sleep(bell);
+    if (moving.finished()) return;
+    held.unlock();  // `enough` may take long, or never return
+    if (enough()) return;
+    held.lock();
+    if (!moving.finished()) patience.sleep(bell, held);
   }
 }
 
@@ -197,12 +216,14 @@ void Switchboard::give_up(const Absence& absence) {
 }
 
 void Switchboard::fail(const Failure& own) noexcept {
+  const Held held = hold();
   const Failure first = failure().value_or(own);
   seat_.node.fail(first);
   if (seat_.wire) seat_.wire->fail(first);
 }
 
 void Switchboard::leave() {
+  const Held held = hold();
   while (!seat_.node.flush()) {
     const std::uint32_t bell = seat_.node.bell();
     progress();

@@ -2,10 +2,12 @@
 
 // The one place of a rank where notes come in, transfers go on, and the rank waits.
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -24,9 +26,18 @@ struct Rendezvous {
   std::vector<int> waiting;
 };
 
+/// A rank and its services share it. `progress`, `wait`, `fail`, `leave` and what `begin` returns
+/// take its mutex themselves; for all else the caller holds it.
 class Switchboard {
  public:
   explicit Switchboard(Seat seat);
+
+  using Held = std::unique_lock<std::recursive_mutex>;
+  [[nodiscard]] Held hold() { return Held(mutex_); }
+  /// All threads that wait here look again. Needs no mutex.
+  void wake() { seat_.node.ring_own_bell(); }
+  /// Once `flag` is set, waits of the calling thread throw. `wake` after setting it.
+  static void give_up_when(const std::atomic<bool>& flag);
 
   Seat& seat() { return seat_; }
   Messages& messages() { return messages_; }
@@ -48,7 +59,7 @@ class Switchboard {
   void progress();
 
   /// Returns when `moving` has finished, or `enough` says so. Sleeps; reports and gives up as the
-  /// options say.
+  /// options say. The caller does not hold the mutex.
   void wait(
       Moving& moving, const std::function<bool()>& enough = [] { return false; });
 
@@ -71,6 +82,7 @@ class Switchboard {
   std::optional<int> missed(const Absence& absence) const;
   void give_up(const Absence& absence);
 
+  std::recursive_mutex mutex_;
   Seat seat_;
   Messages messages_;
   std::optional<Memory> scratch_;

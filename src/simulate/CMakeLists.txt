@@ -17,7 +17,7 @@ if(NOT TARGET boost_context)
 endif()
 part(simulate FAST SEQUENTIAL
   FILES ${announce} circle.cpp combining.cpp costs.cpp ${fiber} gathering.cpp group.cpp halving.cpp
-    kernel.cpp links.cpp messages.cpp operations.cpp overlap.cpp rounds.cpp seal.cpp stacks.cpp sum_cost.cpp
+    kernel.cpp links.cpp messages.cpp operations.cpp overlap.cpp rounds.cpp seal.cpp service.cpp stacks.cpp sum_cost.cpp
     trees.cpp world.cpp
   USES base schedule comm
   LINKS $<TARGET_NAME_IF_EXISTS:boost_context>

@@ -64,8 +64,8 @@ std::unique_ptr<comm::Pending::Transfer> Circle::start(const comm::Collective& c
   return part;
 }
 
-std::shared_ptr<Circle> Circles::join(const std::vector<int>& ranks, int rank) {
-  List& list = lists_[ranks];
+std::shared_ptr<Circle> Circles::join(const std::vector<int>& ranks, int rank, Maker maker) {
+  List& list = lists_[{maker, ranks}];
   if (!list.members)
     list.members = std::make_shared<const Members>(ranks, places_, kernel_.options().sum);
   const std::size_t number = list.made[rank]++;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "comm/communicator.h"
@@ -50,9 +51,12 @@ class Circles {
  public:
   Circles(Kernel& kernel, const Places& places) : kernel_(kernel), places_(places) {}
 
+  /// Services make groups in an order of their own: theirs are counted apart.
+  enum class Maker : std::uint8_t { rank, service };
+
   /// The group of these ranks of the world that `rank` makes now: that of the same number among
   /// the groups which the other members make of this list.
-  std::shared_ptr<Circle> join(const std::vector<int>& ranks, int rank);
+  std::shared_ptr<Circle> join(const std::vector<int>& ranks, int rank, Maker maker);
 
  private:
   struct List {
@@ -68,7 +72,7 @@ class Circles {
 
   Kernel& kernel_;
   const Places& places_;
-  std::map<std::vector<int>, List> lists_;
+  std::map<std::pair<Maker, std::vector<int>>, List> lists_;
   std::uint64_t circles_ = 0;
 };
 

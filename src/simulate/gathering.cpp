@@ -36,12 +36,12 @@ Gathering::Gathering(Kernel& kernel, std::shared_ptr<const Members> members,
 
 void Gathering::come(int member, const comm::Collective& call, const comm::Note& note) {
   comm::agree(note_, note);
-  Runner& own = runner(member);
+  Runner& own = kernel_.running();
   clocks_[std::size_t(member)] = own.clock;
   last_ = std::max(last_, own.clock);
   const auto sent = members_->costs.sent(call, member);
-  own.account.traffic.bytes += sent.bytes;
-  own.account.traffic.messages += sent.messages;
+  own.owner.account.traffic.bytes += sent.bytes;
+  own.owner.account.traffic.messages += sent.messages;
   if (call.values.data() && !call.values.empty()) {
     if (!real()) {
       contributions_.resize(clocks_.size());
@@ -97,10 +97,10 @@ void Gathering::check_seals() const {
 }
 
 bool Gathering::done(int member) {
-  Runner& own = runner(member);
+  Runner& own = kernel_.running();
   // Not before the formula allows, however early the others came: then it need not look.
   const double came = clocks_[std::size_t(member)];
-  const double begins = clocks_.size() > 1 ? std::max(came, way_free(own)) : came;
+  const double begins = clocks_.size() > 1 ? std::max(came, way_free(own.owner)) : came;
   const bool may_be_through = stage_ != Stage::gathering || own.clock >= begins + least_;
   if (may_be_through && stage_ == Stage::gathering) kernel_.settle();
   if (may_be_through && stage_ != Stage::gathering && own.clock >= clocks_[std::size_t(member)]) {
@@ -112,7 +112,7 @@ bool Gathering::done(int member) {
 }
 
 void Gathering::wait_or(int member, const std::function<bool()>& enough) {
-  Runner& own = runner(member);
+  Runner& own = kernel_.running();
   const Absent absent(*this);
   while (stage_ == Stage::gathering) {
     if (enough()) return;

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "simulate/service.h"
 
 namespace parajoule::simulate {
 namespace {
@@ -17,11 +18,12 @@ void give_back(std::byte* memory) { ::operator delete[](memory, line); }
 
 }  // namespace
 
-Group::Group(Exchange& exchange, Runner& own, std::shared_ptr<Circle> circle)
+Group::Group(Exchange& exchange, Runner& own, std::shared_ptr<Circle> circle, Circles::Maker maker)
     : exchange_(exchange),
       own_(own),
       circle_(std::move(circle)),
-      member_(topology().member_of(own.rank)) {}
+      member_(topology().member_of(own.rank)),
+      maker_(maker) {}
 
 base::Vector Group::allocate(base::Element element, std::size_t count) {
   if (exchange_.kernel.options().numbers == Options::Numbers::none)
@@ -64,7 +66,13 @@ std::unique_ptr<comm::Communicator> Group::group(std::span<const int> ranks) {
   }
   if (std::ranges::find(ranks, member_) == ranks.end())
     base::ensure(false, fmt::format("rank {} makes only groups that it belongs to", member_));
-  return std::make_unique<Group>(exchange_, own_, exchange_.circles.join(world, own_.rank));
+  return std::make_unique<Group>(exchange_, own_, exchange_.circles.join(world, own_.rank, maker_),
+                                 maker_);
+}
+
+std::unique_ptr<comm::Service> Group::beside() {
+  return service_fiber(own_,
+                       std::make_unique<Group>(exchange_, own_, circle_, Circles::Maker::service));
 }
 
 void Group::check_member(int member, std::string_view what) const {
@@ -72,10 +80,10 @@ void Group::check_member(int member, std::string_view what) const {
   base::ensure(false, fmt::format("{} one of {} ranks, not {}", what, size(), member));
 }
 
-std::vector<int> Group::senders(int from) const {
-  if (from == anyone) return topology().ranks();
+Messages::Senders Group::senders(int from) const {
+  if (from == anyone) return {.rank = anyone, .all = &topology().ranks()};
   check_member(from, "a message comes from");
-  return {topology().rank_of(from)};
+  return {.rank = topology().rank_of(from)};
 }
 
 }  // namespace parajoule::simulate

@@ -25,7 +25,8 @@ struct Exchange {
 
 class Group final : public comm::Communicator {
  public:
-  Group(Exchange& exchange, Runner& own, std::shared_ptr<Circle> circle);
+  Group(Exchange& exchange, Runner& own, std::shared_ptr<Circle> circle,
+        Circles::Maker maker = Circles::Maker::rank);
 
   int rank() const override { return member_; }
   int size() const override { return topology().size(); }
@@ -38,12 +39,13 @@ class Group final : public comm::Communicator {
   std::optional<Arrived> arrived(int from, int tag) override;
   Arrived await(int from, int tag) override;
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override;
+  std::unique_ptr<comm::Service> beside() override;
   Traffic traffic() const override { return own_.account.traffic; }
 
  private:
   const comm::Topology& topology() const { return circle_->members->topology; }
   void check_member(int member, std::string_view what) const;
-  std::vector<int> senders(int from) const;
+  Messages::Senders senders(int from) const;
   Messages::Key key(int tag) const { return {circle_->context, tag}; }
   Arrived told(Messages::Arrived message) const {
     return {topology().member_of(message.from), message.bytes};
@@ -53,6 +55,7 @@ class Group final : public comm::Communicator {
   Runner& own_;
   std::shared_ptr<Circle> circle_;
   int member_;
+  Circles::Maker maker_;
   std::vector<std::unique_ptr<std::byte[], void (*)(std::byte*)>> memory_;
 };
 

@@ -36,9 +36,23 @@ const Ahead ahead;
 Runner::Runner(Kernel& kernel, int rank, const Stacks& stacks)
     : kernel(kernel),
       rank(rank),
-      fiber_(stacks.bottom(std::size_t(rank)), stacks.bytes(), &Runner::run, this) {}
+      owner(*this),
+      stacks_(stacks),
+      stack_(std::size_t(rank)),
+      fiber_(stacks.bottom(stack_), stacks.bytes(), &Runner::run, this) {}
 
-void Runner::happen() { kernel.resume(*this); }
+Runner::Runner(Runner& owner, const Stacks& stacks, std::size_t stack)
+    : kernel(owner.kernel),
+      rank(owner.rank),
+      owner(owner),
+      clock(owner.clock),
+      stacks_(stacks),
+      stack_(stack),
+      fiber_(stacks.bottom(stack), stacks.bytes(), &Runner::run, this) {}
+
+void Runner::happen() {
+  if (!dismissed_) kernel.resume(*this);
+}
 
 void Runner::run(void* self) {
   auto& runner = *static_cast<Runner*>(self);
@@ -48,7 +62,7 @@ void Runner::run(void* self) {
   } catch (...) {
     runner.kernel.fail(std::current_exception());
   }
-  ++runner.kernel.ended_;
+  if (&runner.owner == &runner) ++runner.kernel.ended_;
 }
 
 Kernel::Kernel(int ranks, const Options& options)
@@ -82,6 +96,31 @@ void Kernel::run(const std::function<void(Runner&)>& body) {
   if (failure_) std::rethrow_exception(failure_);
 }
 
+Runner& Kernel::start_beside(Runner& owner, const std::function<void(Runner&)>& body) {
+  const std::size_t stack = services_.size() % runners_.size();
+  if (stack == 0) service_stacks_.emplace_back(runners_.size(), stack_bytes());
+  Runner& service =
+      *services_.emplace_back(std::make_unique<Runner>(owner, service_stacks_.back(), stack));
+  service.body_ = &body;
+  owner.services_.push_back(&service);
+  at(owner.clock, service);
+  return service;
+}
+
+void Kernel::dismiss(Runner& service) {
+  service.dismissed_ = true;
+  std::erase(service.owner.services_, &service);
+}
+
+void Kernel::show(const Runner& runner, std::string_view what, double begin, double end) const {
+  if (!options_.on_span || &runner.owner != &runner) return;
+  options_.on_span({.rank = runner.rank,
+                    .lane = Span::Lane::device,
+                    .what = what,
+                    .begin = base::Seconds(begin),
+                    .end = base::Seconds(end)});
+}
+
 void Kernel::resume(Runner& runner) {
   // Whatever else was to wake it is void: it looks again at what it waits for.
   runner.put_off();
@@ -90,7 +129,7 @@ void Kernel::resume(Runner& runner) {
   running_ = &runner;
   runner.fiber_.resume();
   running_ = nullptr;
-  if (!stacks_.overflown(std::size_t(runner.rank))) return;
+  if (!runner.stacks_.overflown(runner.stack_)) return;
   // Whatever lies below has been overwritten: nothing can be trusted any more.
   throw base::Error(base::Fault::bug,
                     fmt::format("rank {} needs more than the {} KB of its stack in virtual time",
@@ -101,12 +140,7 @@ void Kernel::spend(double seconds, std::string_view what) {
   Runner& runner = running();
   base::ensure(seconds >= 0, "time passes forwards");
   if (seconds == 0) return;
-  if (options_.on_span)
-    options_.on_span({.rank = runner.rank,
-                      .lane = Span::Lane::device,
-                      .what = what,
-                      .begin = base::Seconds(runner.clock),
-                      .end = base::Seconds(runner.clock + seconds)});
+  show(runner, what, runner.clock, runner.clock + seconds);
   runner.account.both +=
       base::Seconds(runner.overlap_.computes(runner.clock, runner.clock + seconds));
   runner.clock += seconds;
@@ -116,12 +150,7 @@ void Kernel::spend(double seconds, std::string_view what) {
 void Kernel::idle_until(double moment, std::string_view what) {
   Runner& runner = running();
   if (moment <= runner.clock) return;
-  if (options_.on_span)
-    options_.on_span({.rank = runner.rank,
-                      .lane = Span::Lane::device,
-                      .what = what,
-                      .begin = base::Seconds(runner.clock),
-                      .end = base::Seconds(moment)});
+  show(runner, what, runner.clock, moment);
   runner.clock = moment;
 }
 
@@ -164,12 +193,7 @@ void Kernel::wait_until(double moment) {
 void Kernel::count_waited(Runner& runner, double since) {
   if (runner.clock == since) return;
   runner.account.waited += base::Seconds(runner.clock - since);
-  if (options_.on_span)
-    options_.on_span({.rank = runner.rank,
-                      .lane = Span::Lane::device,
-                      .what = "exposed communication",
-                      .begin = base::Seconds(since),
-                      .end = base::Seconds(runner.clock)});
+  show(runner, "exposed communication", since, runner.clock);
 }
 
 void Kernel::not_yet(const Awaited& awaited) {

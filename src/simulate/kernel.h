@@ -3,6 +3,7 @@
 // The clock of a virtual world and who runs.
 
 #include <array>
+#include <deque>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -32,13 +33,17 @@ class Awaited {
 
 /// A rank: a fiber with a clock. Its clock may be ahead of the world's: computing concerns nobody
 /// else. It waits until the world has caught up (Kernel::settle) before it looks at what others do.
+/// A service of a rank is a runner too.
 class Runner final : public Event {
  public:
   Runner(Kernel& kernel, int rank, const Stacks& stacks);
+  /// A service of `owner`.
+  Runner(Runner& owner, const Stacks& stacks, std::size_t stack);
   void happen() override;
 
   Kernel& kernel;
   const int rank;
+  Runner& owner;     ///< the rank itself
   double clock = 0;  ///< seconds
   Account account = {};
   /// Collectives of a rank follow each other on its way within the node, and on that to others:
@@ -51,7 +56,11 @@ class Runner final : public Event {
   static void run(void* self);
 
   const std::function<void(Runner&)>* body_ = nullptr;
+  const Stacks& stacks_;
+  std::size_t stack_;
   Fiber fiber_;
+  std::vector<Runner*> services_;     ///< of a rank: those that have not been dismissed
+  bool dismissed_ = false;            ///< of a service
   const Awaited* awaited_ = nullptr;  ///< while it waits
   bool listening_ = false;
   int polls_ = 0;       ///< answered "not yet" since its clock last moved
@@ -74,6 +83,11 @@ class Kernel {
   /// Runs `body` on every rank. Rethrows what was thrown first; the other ranks are then left where
   /// they are.
   void run(const std::function<void(Runner&)>& body);
+
+  /// A service of the rank that runs, which begins at that rank's clock. `body` outlives it.
+  Runner& start_beside(Runner& owner, const std::function<void(Runner&)>& body);
+  /// It never runs again.
+  void dismiss(Runner& service);
 
   void at(double moment, Event& event) { events_.at(moment, event); }
 
@@ -98,9 +112,10 @@ class Kernel {
 
   /// A rank in `wait` goes on at `moment`.
   void wake(Runner& runner, double moment) { at(moment, runner); }
-  /// A message from or to this rank has arrived: it goes on, if it listens.
+  /// A message from or to this rank has arrived: it and its services go on, if they listen.
   void tell(Runner& runner) {
     if (runner.listening_) wake(runner, now_);
+    for (Runner* service : runner.services_) tell(*service);
   }
   /// A collective of this rank moves values from `begin` to `end`.
   void transferred(Runner& runner, std::string_view what, double begin, double end);
@@ -112,6 +127,8 @@ class Kernel {
   friend class Runner;
   static constexpr int patience = 1000;
 
+  /// For the picture, which shows no services.
+  void show(const Runner& runner, std::string_view what, double begin, double end) const;
   void count_waited(Runner& runner, double since);
   void resume(Runner& runner);
   void fail(std::exception_ptr why) { failure_ = std::move(why); }
@@ -122,6 +139,8 @@ class Kernel {
   Events events_;
   double now_ = 0;
   std::vector<std::unique_ptr<Runner>> runners_;
+  std::deque<Stacks> service_stacks_;  ///< each as many as there are ranks
+  std::vector<std::unique_ptr<Runner>> services_;
   Runner* running_ = nullptr;
   std::size_t ended_ = 0;
   std::exception_ptr failure_;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "comm/note.h"
+
 namespace parajoule::simulate {
 
 Places::Places(int ranks, const Options& options)
@@ -42,6 +44,9 @@ class Links::Parcel final : public Event {
     half_duplex_ = way.half_duplex;
     eager_ = bytes <= way.eager_bytes;
     since_ = links_.kernel_.now();
+    if (Port& port = links_.port(from, within);
+        bytes <= comm::Note::room && port.out.size() >= crowd)
+      return queue_at(port);
     from_ = &links_.port(from, within);
     to_ = &links_.port(to, within);
     from_->out.push_back(this);
@@ -75,6 +80,14 @@ class Links::Parcel final : public Event {
   /// Messages among which the port is shared out, from this one's point of view.
   std::size_t beside(const Way& same, const Way& opposite) const {
     return same.size() + (half_duplex_ && !eager_ ? opposite.size() : 0);
+  }
+
+  /// Sharing a port out anew for each of n messages would take n^2 steps. So beyond a crowd, the
+  /// shortest ones go one after the other.
+  static constexpr std::size_t crowd = 64;
+  void queue_at(Port& port) {
+    port.queued_until = std::max(port.queued_until, since_) + left_ / bandwidth_;
+    links_.kernel_.at(port.queued_until + latency_, *this);
   }
 
   void change_paces() {

@@ -72,6 +72,7 @@ class Links {
   struct Port {  ///< those that go through it
     Way out;
     Way in;
+    double queued_until = 0;  ///< when those that queue are through
   };
 
   Port& port(int rank, bool within) { return ports_[places_.port(rank, within)]; }

@@ -12,10 +12,6 @@
 namespace parajoule::simulate {
 namespace {
 
-bool contains(const std::vector<int>& ranks, int rank) {
-  return std::ranges::find(ranks, rank) != ranks.end();
-}
-
 std::string name_of(Messages::Key key) { return fmt::format("a message with tag {}", key.tag); }
 
 }  // namespace
@@ -36,7 +32,7 @@ struct Messages::Message {
 
 struct Messages::Receive {
   Key key;
-  std::vector<int> from;
+  Senders from;
   base::Vector values;
   bool done = false;
 };
@@ -88,8 +84,9 @@ class Messages::ReceiveTransfer final : public comm::Pending::Transfer, public A
     while (!receive_->done && !enough()) kernel_.listen(*this);
   }
   comm::Absence absence() const override {
-    return {
-        .what = name_of(receive_->key), .ranks = receive_->from, .need = comm::Absence::Need::one};
+    return {.what = name_of(receive_->key),
+            .ranks = receive_->from.listed(),
+            .need = comm::Absence::Need::one};
   }
 
  private:
@@ -100,14 +97,14 @@ class Messages::ReceiveTransfer final : public comm::Pending::Transfer, public A
 /// Waits for any message, without receiving it.
 class Messages::Arrival final : public Awaited {
  public:
-  Arrival(Key key, const std::vector<int>& from) : key_(key), from_(from) {}
+  Arrival(Key key, Senders from) : key_(key), from_(from) {}
   comm::Absence absence() const override {
-    return {.what = name_of(key_), .ranks = from_, .need = comm::Absence::Need::one};
+    return {.what = name_of(key_), .ranks = from_.listed(), .need = comm::Absence::Need::one};
   }
 
  private:
   Key key_;
-  const std::vector<int>& from_;
+  Senders from_;
 };
 
 Messages::Messages(Kernel& kernel, Links& links)
@@ -122,7 +119,7 @@ Messages::Box& Messages::box(int rank, Key key) {
 
 std::unique_ptr<comm::Pending::Transfer> Messages::send(Key key, int to, base::Vector values) {
   kernel_.settle();
-  Runner& sender = kernel_.running();
+  Runner& sender = kernel_.running().owner;
   if (values.bytes() > 0) {
     sender.account.traffic.bytes += values.bytes();
     ++sender.account.traffic.messages;
@@ -135,7 +132,7 @@ std::unique_ptr<comm::Pending::Transfer> Messages::send(Key key, int to, base::V
   else
     message->seal = Seal(values);
   Box& box = this->box(to, key);
-  const auto fits = [&](const auto& receive) { return contains(receive->from, sender.rank); };
+  const auto fits = [&](const auto& receive) { return receive->from.contain(sender.rank); };
   const auto posted = std::ranges::find_if(box.posted, fits);
   if (brief) move(message);
   if (posted != box.posted.end()) {
@@ -205,13 +202,12 @@ void Messages::landed(Message& message) {
     std::memset(to.data(), 0, to.bytes());
 }
 
-std::unique_ptr<comm::Pending::Transfer> Messages::receive(Key key, std::vector<int> from,
+std::unique_ptr<comm::Pending::Transfer> Messages::receive(Key key, Senders from,
                                                            base::Vector values) {
   kernel_.settle();
   Box& box = this->box(kernel_.running().rank, key);
-  auto receive =
-      std::make_shared<Receive>(Receive{.key = key, .from = std::move(from), .values = values});
-  const auto fits = [&](const auto& message) { return contains(receive->from, message->from); };
+  auto receive = std::make_shared<Receive>(Receive{.key = key, .from = from, .values = values});
+  const auto fits = [&](const auto& message) { return receive->from.contain(message->from); };
   const auto sent = std::ranges::find_if(box.unmatched, fits);
   if (sent == box.unmatched.end()) {
     box.posted.push_back(receive);
@@ -223,21 +219,27 @@ std::unique_ptr<comm::Pending::Transfer> Messages::receive(Key key, std::vector<
   return std::make_unique<ReceiveTransfer>(kernel_, std::move(receive));
 }
 
-std::optional<Messages::Arrived> Messages::look(Key key, const std::vector<int>& from) {
-  for (const auto& message : box(kernel_.running().rank, key).unmatched)
-    if (message->visible && contains(from, message->from))
-      return Arrived{message->from, message->values.bytes()};
+std::optional<Messages::Arrived> Messages::look(Key key, Senders from) {
+  const auto& unmatched = box(kernel_.running().rank, key).unmatched;
+  for (auto at = unmatched.begin(); at != unmatched.end(); ++at) {
+    const Message& message = **at;
+    if (!message.visible || !from.contain(message.from)) continue;
+    // A short one may have overtaken a longer one, which is received first.
+    const auto same_sender = [&](const auto& earlier) { return earlier->from == message.from; };
+    if (std::none_of(unmatched.begin(), at, same_sender))
+      return Arrived{message.from, message.values.bytes()};
+  }
   return {};
 }
 
-std::optional<Messages::Arrived> Messages::arrived(Key key, const std::vector<int>& from) {
+std::optional<Messages::Arrived> Messages::arrived(Key key, Senders from) {
   kernel_.settle();
   const auto found = look(key, from);
   if (!found) kernel_.not_yet(Arrival(key, from));
   return found;
 }
 
-Messages::Arrived Messages::await(Key key, const std::vector<int>& from) {
+Messages::Arrived Messages::await(Key key, Senders from) {
   kernel_.settle();
   const Arrival arrival(key, from);
   while (true) {

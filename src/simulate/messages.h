@@ -32,17 +32,23 @@ class Messages {
     std::size_t bytes;
   };
 
+  /// One rank, or all of the group, of which any will do.
+  struct Senders {
+    int rank;
+    const std::vector<int>* all = nullptr;
+    bool contain(int sender) const { return all || sender == rank; }
+    std::vector<int> listed() const { return all ? *all : std::vector{rank}; }
+  };
+
   Messages(Kernel& kernel, Links& links);
   ~Messages();
 
   /// Ranks are those of the world; the caller is the rank that runs.
   std::unique_ptr<comm::Pending::Transfer> send(Key key, int to, base::Vector values);
-  /// `from` is one rank, or several of which any will do.
-  std::unique_ptr<comm::Pending::Transfer> receive(Key key, std::vector<int> from,
-                                                   base::Vector values);
+  std::unique_ptr<comm::Pending::Transfer> receive(Key key, Senders from, base::Vector values);
   /// The first message that has arrived and not been received.
-  std::optional<Arrived> arrived(Key key, const std::vector<int>& from);
-  Arrived await(Key key, const std::vector<int>& from);
+  std::optional<Arrived> arrived(Key key, Senders from);
+  Arrived await(Key key, Senders from);
 
  private:
   struct Message;
@@ -53,7 +59,7 @@ class Messages {
   class Arrival;
 
   Box& box(int rank, Key key);
-  std::optional<Arrived> look(Key key, const std::vector<int>& from);
+  std::optional<Arrived> look(Key key, Senders from);
   void announce(const std::shared_ptr<Message>& message);
   void match(const std::shared_ptr<Message>& message, const std::shared_ptr<Receive>& receive);
   void move(const std::shared_ptr<Message>& message);

@@ -32,6 +32,8 @@ class Timed final : public comm::Communicator {
   std::optional<Arrived> arrived(int from, int tag) override { return inner_->arrived(from, tag); }
   Arrived await(int from, int tag) override;
   std::unique_ptr<comm::Communicator> group(std::span<const int> ranks) override;
+  /// What a service waits for is no time of its rank.
+  std::unique_ptr<comm::Service> beside() override { return inner_->beside(); }
   Traffic traffic() const override { return inner_->traffic(); }
 
  private:

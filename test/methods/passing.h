@@ -35,6 +35,7 @@ class Passing : public comm::Communicator {
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override {
     return inner_->group(ranks);
   }
+  std::unique_ptr<comm::Service> beside() override { return inner_->beside(); }
   Traffic traffic() const override { return inner_->traffic(); }
 
  private:
