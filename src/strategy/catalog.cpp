@@ -83,7 +83,8 @@ const std::vector<Method> without_server{
      .drift = [](const Settings& settings) { return settings.whole("period"); },
      .make = [](comm::Communicator& group, const Settings& settings) -> Made {
        return std::make_unique<LocalSgd>(group, LocalSgd::Options{settings.whole("period")});
-     }},
+     },
+     .elastic = true},
     {.name = "lsgd",
      .summary =
          "synchronous; one rank per group only sums gradients, while the others load their batches",

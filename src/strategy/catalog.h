@@ -48,6 +48,12 @@ struct Method {
   bool has_servers = false;
   /// Whether ranks that serve update the weights: they know nothing of a pass and its loss scale.
   bool servers_update = false;
+  /// Whether ranks answer each other while they compute (comm/service.h). Null: never.
+  bool (*has_services)(const base::Settings&) = nullptr;
+  /// Whether weights that are not finite stay out of all averages, so that other ranks can go on.
+  bool fences = false;
+  /// Whether it can go on from each rank's weights with other ranks, if some leave or join.
+  bool elastic = false;
 
   /// Whether it sums gradients in the pass: then its last options are `overlap_options`, which
   /// experiments choose beside the method.

@@ -2,8 +2,11 @@
 
 // A published way to train on many ranks.
 
+#include <vector>
+
 #include "base/archive.h"
 #include "base/vector.h"
+#include "strategy/staleness.h"
 #include "strategy/worker.h"
 
 namespace parajoule::strategy {
@@ -20,9 +23,12 @@ class Strategy {
   /// Of a rank that takes no batches: answers those it serves, and returns when each of them has
   /// left. Called again after each meeting.
   virtual void serve(Worker&) {}
-  /// Of a rank that trains, between two steps, before all ranks meet (an evaluation, a checkpoint,
-  /// the end): tells the ranks that serve it. Nothing is applied, and training goes on after the
-  /// meeting as if this had not been called.
+  /// Of a rank that trains: from now on it answers others, also before its next step. Does nothing
+  /// if it does so already; `step` calls it too.
+  virtual void enter(Worker&) {}
+  /// Of every rank that trains, between two steps, before all ranks meet (an evaluation, a
+  /// checkpoint, the end): tells the ranks that serve it, and answers others until all have come.
+  /// Nothing is applied, and training goes on after the meeting as if this had not been called.
   virtual void leave(Worker&) {}
 
   /// Fills copies of what this method would evaluate; all ranks call it together; nothing else is
@@ -41,6 +47,10 @@ class Strategy {
 
   /// Between two steps: whether the ranks may have different weights.
   virtual bool apart() const { return false; }
+
+  /// What this rank has counted since it was made: of itself, or of those it serves. Empty with
+  /// methods whose staleness does not depend on who is quicker.
+  virtual std::vector<Staleness> staleness() const { return {}; }
 };
 
 }  // namespace parajoule::strategy

@@ -38,6 +38,8 @@ struct Progress {
   std::int64_t epochs = 0;     ///< of the whole run; 0: not known
   bool last_of_epoch = false;  ///< no rank takes another step before the next evaluation
   std::uint64_t seed = 0;      ///< of the run: for what all ranks draw alike
+  /// Of a trace that scripts it: the rank to exchange with in this step, instead of a random one.
+  std::optional<int> partner = {};
 };
 
 class Worker {

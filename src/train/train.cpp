@@ -4,8 +4,7 @@
 #include <array>
 #include <cmath>
 #include <iterator>
-#include <limits>
-#include <optional>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -19,8 +18,10 @@
 #include "train/job.h"
 #include "train/keep_best.h"
 #include "train/left.h"
+#include "train/lost.h"
 #include "train/pace.h"
 #include "train/recorder.h"
+#include "train/staleness.h"
 #include "train/weights.h"
 
 namespace parajoule::train {
@@ -61,7 +62,7 @@ class Training {
   void record_step(std::int64_t samples);
   void agree();
   void absorb(const Standing& standing);
-  [[noreturn]] void end_without_number();
+  void end_if_lost(std::string_view outcome);
   std::string remedy() const;
   [[noreturn]] void end_together(int rank, base::Fault fault, const std::string& why);
   void show();
@@ -102,12 +103,13 @@ class Training {
   data::Shards shares_;              ///< of the epoch under way, on a rank that trains
   std::int64_t steps_of_epoch_ = 0;  ///< which follow from them
   Pace pace_;
-  std::vector<Metric> shown_;            ///< metrics of the evaluation under way
-  bool stopping_ = false;                ///< agreed
-  bool due_ = false;                     ///< a checkpoint, as agreed
-  std::optional<std::int64_t> lost_at_;  ///< step, from 1, whose loss was first no number here
-  base::Seconds waited_{0};              ///< exposed communication until the last step
-  std::uint64_t sent_ = 0;               ///< bytes until the last step
+  std::vector<Metric> shown_;  ///< metrics of the evaluation under way
+  bool stopping_ = false;      ///< agreed
+  bool due_ = false;           ///< a checkpoint, as agreed
+  Lost lost_;
+  bool fenced_ = false;      ///< some rank is, as agreed
+  base::Seconds waited_{0};  ///< exposed communication until the last step
+  std::uint64_t sent_ = 0;   ///< bytes until the last step
 };
 
 Outcome Training::run() {
@@ -117,8 +119,12 @@ Outcome Training::run() {
     if (!stopping_ && !evaluate_epoch()) stopping_ = true;
     if (!done() && !stopping_) stopping_ = anyone_stops();
   }
+  if (job_.method.fences) lost_.see(at_.steps, job_.worker.weights().finite());
   if (done()) job_.finish();
   save(Checkpoints::Need::now);
+  for (const auto& [key, value] : staleness_settings(*control_, job_.strategy->staleness()))
+    recorder_.found(key, value);
+  if (done() && job_.method.fences) end_if_lost("; the other ranks have finished without this one");
   recorder_.finish(done() ? store::State::done : store::State::stopped,
                    done() ? "" : fmt::format("stopped by a signal after step {}", at_.steps));
   return {.stopped = !done(), .steps = at_.steps, .record = recorder_.path()};
@@ -161,8 +167,8 @@ void Training::serve_epoch() {
 /// Before all ranks do something together. Those that serve count no steps: they are told what it
 /// is and where training stands.
 Training::Meeting Training::meet(Meeting why) {
-  if (job_.all_train()) return why;
   if (trainers_) job_.strategy->leave(job_.worker);
+  if (job_.all_train()) return why;
   const auto waiting = job_.phases.enter(Phase::exposed_communication);
   std::array told{double(why),  double(at_.step), double(at_.steps),
                   at_.loss_sum, at_.loss_samples, double(stopping_)};
@@ -179,6 +185,7 @@ Training::Meeting Training::meet(Meeting why) {
 /// nevertheless, and need not wait for the others before its next batch.
 void Training::take_step() {
   const bool takes = shares_.takes(at_.step);
+  job_.strategy->enter(job_.worker);
   if (takes) compute_step();
   ++at_.step;
   ++at_.steps;
@@ -186,13 +193,14 @@ void Training::take_step() {
 
   const double samples = takes ? double(job_.worker.samples()) : 0;
   const double loss = takes ? job_.worker.loss_sum() : 0;
-  if (!lost_at_ && !std::isfinite(loss)) lost_at_ = at_.steps;
+  lost_.see(at_.steps, std::isfinite(loss));
+  const bool counts = takes && std::isfinite(loss);
   auto agreeing = job_.phases.enter(Phase::exposed_communication);
-  const auto agreed = agreement_->say({.samples = samples,
-                                       .loss = std::isfinite(loss) ? loss : 0,
-                                       .wrong = takes ? job_.worker.wrong().value_or(0) : 0,
+  const auto agreed = agreement_->say({.samples = counts ? samples : 0,
+                                       .loss = counts ? loss : 0,
+                                       .wrong = counts ? job_.worker.wrong().value_or(0) : 0,
                                        .stop = double(asked_to_stop_()),
-                                       .not_a_number = double(lost_at_.has_value()),
+                                       .not_a_number = double(lost_.is()),
                                        .checkpoint = double(is_old())});
   agreeing.end();
   if (takes) record_step(std::int64_t(samples));
@@ -259,7 +267,10 @@ void Training::agree() {
 }
 
 void Training::absorb(const Standing& standing) {
-  if (standing.not_a_number > 0) end_without_number();
+  if (standing.not_a_number >= (job_.method.fences ? trainers_->size() : 1)) end_if_lost("");
+  if (standing.not_a_number > 0 && !std::exchange(fenced_, true) && control_->rank() == 0)
+    recorder_.note(store::Severity::warning,
+                   "the loss of a rank is not a number; the others go on without its weights");
   at_.loss_sum += standing.loss;
   at_.loss_samples += standing.samples;
   if (standing.stop > 0) stopping_ = true;
@@ -268,15 +279,11 @@ void Training::absorb(const Standing& standing) {
   if (control_->rank() == 0) show();
 }
 
-void Training::end_without_number() {
-  // By now other ranks may have caught it from the one that met it first.
-  const double none = std::numeric_limits<double>::infinity();
-  const double own = lost_at_ ? double(*lost_at_) : none;
-  const double first = trainers_->minimum(own);
-  const double rank = trainers_->minimum(own == first ? control_->rank() : none);
-  end_together(
-      int(rank), base::Fault::not_a_number,
-      fmt::format("the loss is not a number in step {} {}", std::int64_t(first), remedy()));
+void Training::end_if_lost(std::string_view outcome) {
+  if (const auto first = lost_.first(*trainers_, control_->rank()))
+    end_together(
+        first->rank, base::Fault::not_a_number,
+        fmt::format("the loss is not a number in step {} {}{}", first->step, remedy(), outcome));
 }
 
 /// Every rank knows that this is the end: one says why, and the others wait until it has.
@@ -370,12 +377,10 @@ void Training::save(Checkpoints::Need need) {
 /// A loss tells of the weights before its step: those after the last one are looked at here, so
 /// that no checkpoint is made of weights that nothing can be done with.
 void Training::check_weights() {
-  const double none = std::numeric_limits<double>::infinity();
   const bool finite = job_.worker.weights().finite() && job_.worker.buffers().finite();
-  const double rank = control_->minimum(finite ? none : double(control_->rank()));
-  if (rank != none)
+  if (const auto rank = rank_without_weights(*control_, finite, job_.method.fences))
     end_together(
-        int(rank), base::Fault::not_a_number,
+        *rank, base::Fault::not_a_number,
         fmt::format("the weights are NaN or infinite after step {} {}", at_.steps, remedy()));
 }
 
