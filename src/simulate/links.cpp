@@ -84,7 +84,7 @@ class Links::Parcel final : public Event {
 
   /// Sharing a port out anew for each of n messages would take n^2 steps. So beyond a crowd, the
   /// shortest ones go one after the other.
-  static constexpr std::size_t crowd = 64;
+  static constexpr std::size_t crowd = 256;
   void queue_at(Port& port) {
     port.queued_until = std::max(port.queued_until, since_) + left_ / bandwidth_;
     links_.kernel_.at(port.queued_until + latency_, *this);
