@@ -83,10 +83,11 @@ class Links::Parcel final : public Event {
   }
 
   /// Sharing a port out anew for each of n messages would take n^2 steps. So beyond a crowd, the
-  /// shortest ones go one after the other.
+  /// shortest ones go one after the other, behind it.
   static constexpr std::size_t crowd = 256;
   void queue_at(Port& port) {
-    port.queued_until = std::max(port.queued_until, since_) + left_ / bandwidth_;
+    const double behind = since_ + double(crowd * comm::Note::room) / bandwidth_;
+    port.queued_until = std::max(port.queued_until, behind) + left_ / bandwidth_;
     links_.kernel_.at(port.queued_until + latency_, *this);
   }
 
