@@ -1,4 +1,4 @@
 part(schedule SEQUENTIAL
-  FILES topology.cpp wait_free.cpp
+  FILES directed.cpp matrix_file.cpp topology.cpp wait_free.cpp
   USES base
-  TESTS topology_test.cpp wait_free_test.cpp)
+  TESTS directed_test.cpp topology_test.cpp wait_free_test.cpp)

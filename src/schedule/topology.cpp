@@ -1,17 +1,15 @@
 #include "schedule/topology.h"
 
-#include <charconv>
+#include <algorithm>
 #include <cmath>
-#include <fstream>
 #include <map>
-#include <optional>
 #include <set>
-#include <sstream>
 
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "base/nearest.h"
+#include "base/seed.h"
+#include "schedule/matrix_file.h"
 
 namespace parajoule::schedule {
 namespace {
@@ -25,44 +23,32 @@ Mixing equal_weights(const std::set<int>& neighbours) {
   return row;
 }
 
-std::optional<double> plain_number(std::string_view text) {
-  double value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
-/// `0.25` or `1/3`.
-std::optional<double> weight_in(std::string_view text) {
-  const std::size_t slash = text.find('/');
-  if (slash == std::string_view::npos) return plain_number(text);
-  const auto above = plain_number(text.substr(0, slash));
-  const auto below = plain_number(text.substr(slash + 1));
-  if (!above || !below || *below == 0) return std::nullopt;
-  return *above / *below;
-}
-
-Mixing row_in(const std::string& line, int rank, int ranks, const std::string& where) {
-  const auto refuse = [&](const std::string& why) {
-    throw base::Error(base::Fault::input, fmt::format("{}: {}", where, why));
-  };
-  std::istringstream words(line);
-  std::string word;
-  Mixing row{.self = 0};
-  int column = 0;
-  for (; words >> word; ++column) {
-    const auto weight = weight_in(word);
-    if (!weight || !std::isfinite(*weight))
-      refuse(fmt::format("'{}' is not a weight; write 0.25 or 1/3", word));
-    if (column == rank)
-      row.self = *weight;
-    else if (*weight != 0)
-      row.neighbours.push_back({column, *weight});
+/// A random order of 0 ... count - 1 in which any one place is found without the others:
+/// swap-or-not (V. T. Hoang, B. Morris, P. Rogaway, arXiv:1208.1176). Its rounds undo themselves.
+class Shuffle {
+ public:
+  Shuffle(int count, std::uint64_t key) : count_(std::uint64_t(count)), key_(key) {}
+  int place_of(int item) const {
+    for (int round = 0; round < rounds; ++round) item = swapped(item, round);
+    return item;
   }
-  if (column != ranks)
-    refuse(fmt::format("{} weights for {} ranks; each row needs one for each rank", column, ranks));
-  return row;
-}
+  int item_at(int place) const {
+    for (int round = rounds; round-- > 0;) place = swapped(place, round);
+    return place;
+  }
+
+ private:
+  static constexpr int rounds = 48;
+  int swapped(int item, int round) const {
+    const std::uint64_t pivot = base::Stream{key_, std::uint64_t(round)}();
+    const std::uint64_t own = item, other = (pivot % count_ + count_ - own) % count_;
+    return base::Stream{pivot, std::max(own, other)}() % 2 == 0 ? item : int(other);
+  }
+
+  std::uint64_t count_, key_;
+};
+
+}  // namespace
 
 bool connected(std::span<const Mixing> rows) {
   std::vector<bool> reached(rows.size());
@@ -81,8 +67,6 @@ bool connected(std::span<const Mixing> rows) {
   }
   return count == rows.size();
 }
-
-}  // namespace
 
 Mixing ring(int rank, int ranks) {
   std::map<int, int> times;  // a third for each way to a neighbour, and for staying
@@ -109,45 +93,27 @@ Mixing complete(int rank, int ranks) {
   return equal_weights(neighbours);
 }
 
-Mixing mixing(std::string_view topology, int rank, int ranks) {
+Mixing shuffled_ring(int rank, int ranks, std::uint64_t key) {
+  const Shuffle order(ranks, key);
+  Mixing row = ring(order.place_of(rank), ranks);
+  for (Mixing::Neighbour& neighbour : row.neighbours)
+    neighbour.rank = order.item_at(neighbour.rank);
+  std::ranges::sort(row.neighbours, {}, &Mixing::Neighbour::rank);
+  return row;
+}
+
+Mixing mixing(std::string_view topology, int rank, int ranks, std::vector<std::string_view> also) {
   if (topology == "ring") return ring(rank, ranks);
   if (topology == "exponential") return exponential(rank, ranks);
   if (topology == "complete") return complete(rank, ranks);
-  if (topology.find_first_of("./") == std::string_view::npos)
-    throw base::Error(
-        base::Fault::usage,
-        fmt::format("topology = {}: no such graph{}, or the path of a file with a mixing matrix",
-                    topology,
-                    base::hint(topology,
-                               std::vector<std::string_view>{"ring", "exponential", "complete"})));
+  also.insert(also.begin(), {"ring", "exponential", "complete"});
+  need_file(topology, also);
   return read_mixing(topology, ranks)[std::size_t(rank)];
 }
 
 std::vector<Mixing> read_mixing(const std::filesystem::path& file, int ranks) {
-  std::error_code unknown;
-  const auto status = std::filesystem::status(file, unknown);
-  const bool odd = exists(status) && !is_regular_file(status);
-  std::ifstream stream;
-  if (!odd) stream.open(file);
-  if (odd || !stream)
-    throw base::Error(
-        base::Fault::input,
-        fmt::format("{}: {}; it must contain a mixing matrix with a line for each rank",
-                    file.string(), odd ? "not a regular file" : "cannot be read"));
-  std::vector<Mixing> rows;
-  std::string line;
-  for (int number = 1; std::getline(stream, line); ++number) {
-    const std::size_t begin = line.find_first_not_of(" \t\r");
-    if (begin == std::string::npos || line[begin] == '#') continue;
-    rows.push_back(
-        row_in(line, int(rows.size()), ranks, fmt::format("{} line {}", file.string(), number)));
-  }
-  std::string fault;
-  if (int(rows.size()) != ranks)
-    fault = fmt::format("{} rows for {} ranks; give --ranks {}", rows.size(), ranks, rows.size());
-  else
-    fault = fault_of(rows);
-  if (!fault.empty())
+  std::vector<Mixing> rows = read_rows(file, ranks);
+  if (const std::string fault = fault_of(rows); !fault.empty())
     throw base::Error(base::Fault::input, fmt::format("{}: {}", file.string(), fault));
   return rows;
 }

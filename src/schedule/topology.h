@@ -3,6 +3,7 @@
 // Graphs of ranks for methods that exchange weights with neighbours: each is a doubly stochastic
 // mixing matrix W, given row by row as a pure function of rank and ranks.
 
+#include <cstdint>
 #include <filesystem>
 #include <span>
 #include <string>
@@ -33,15 +34,22 @@ Mixing exponential(int rank, int ranks);
 /// Everyone's neighbour: W has 1 / ranks everywhere.
 Mixing complete(int rank, int ranks);
 
-/// Row `rank` of "ring", "exponential", "complete", or of the matrix in a file of that path. Throws
-/// Error{usage} for a word that is none of these, and as `read_mixing`.
-Mixing mixing(std::string_view topology, int rank, int ranks);
+/// A ring of the ranks in a random order, the same for all that give this `key`.
+Mixing shuffled_ring(int rank, int ranks, std::uint64_t key);
 
-/// A mixing matrix in a file of text: a line a rank with one number for each rank, such as 0.25 or
-/// 1/3; lines that begin with # do not count. Throws Error{input} that names the file, the line and
+/// Row `rank` of "ring", "exponential", "complete", or of the matrix in a file of that path. Throws
+/// Error{usage} for a word that is none of these, and as `read_mixing`. `also`: other words that
+/// the caller knows, for that message.
+Mixing mixing(std::string_view topology, int rank, int ranks,
+              std::vector<std::string_view> also = {});
+
+/// A mixing matrix in a file (matrix_file.h). Throws Error{input} that names the file and
 /// the reason unless it has `ranks` rows, is symmetric and doubly stochastic to 1e-9, has no
 /// negative weight, and leads from every rank to every other.
 std::vector<Mixing> read_mixing(const std::filesystem::path& file, int ranks);
+
+/// Whether neighbours lead from rank 0 to every other.
+bool connected(std::span<const Mixing> rows);
 
 /// The first reason why `rows` are no symmetric, doubly stochastic matrix that connects all ranks;
 /// empty if they are. `rows` are in the order of the ranks.
