@@ -91,12 +91,14 @@ class Tracing {
   /// While the ranks with the largest share take these steps.
   void train(std::int64_t begin, std::int64_t end) {
     const auto steps = steps_of(rounds_, begin, end);
+    strategy_->enter(*worker_);
     if (taking_turns_) return take_turns(turns(run_.problem.events, steps));
     for (std::int64_t left = steps[std::size_t(world_.rank())]; left > 0; --left) take_step();
   }
 
-  void take_step() {
+  void take_step(std::optional<int> partner = {}) {
     worker_->begin_step(step_);
+    worker_->give_partner(partner);
     strategy_->step(*worker_);
     write_down(++step_);
   }
@@ -105,10 +107,11 @@ class Tracing {
   void take_turns(const std::vector<int>& order) {
     const int own = world_.rank();
     const base::Vector nothing = worker_->gradients()[{0, 0}];
-    for (std::size_t i = 0; i < order.size(); ++i) {
+    const auto scripted = partners(run_.problem.events, own);
+    for (std::size_t i = 0, taken = 0; i < order.size(); ++i) {
       if (order[i] != own) continue;
       if (i > 0 && order[i - 1] != own) taking_turns_->receive(nothing, order[i - 1], 0);
-      take_step();
+      take_step(scripted[taken++ % scripted.size()]);
       if (i + 1 < order.size() && order[i + 1] != own)
         taking_turns_->send(nothing, order[i + 1], 0);
     }
@@ -195,12 +198,15 @@ void check(const Run& run, const comm::Nodes& nodes) {
   if (run.method.check_optimizer)
     run.method.check_optimizer(run.optimizer ? std::nullopt : std::optional(run.problem.momentum));
   if (run.problem.events.empty()) return;
-  if (!run.method.lead)
+  const auto services = run.method.has_services;
+  const bool answers = services && services(run.settings);
+  if (!run.method.lead || (services && !answers))
     throw base::Error(base::Fault::usage,
-                      fmt::format("events: {} takes each step on all ranks together, so their "
+                      fmt::format("events: {} takes each step on {} ranks together, so their "
                                   "order cannot be chosen; remove \"events\" from the problem",
-                                  run.method.name));
-  check_turns(run.problem, steps_of(rounds, 0, run.steps), run.method.lead(run.settings));
+                                  run.method.name, answers ? "groups of" : "all"));
+  check_turns(run.problem, steps_of(rounds, 0, run.steps), run.method.lead(run.settings),
+              answers ? Second::partner : Second::nothing);
 }
 
 std::vector<Line> take_part(comm::Communicator& world, const Run& run, const Clock& clock) {

@@ -34,12 +34,23 @@ std::vector<int> turns(const std::vector<std::vector<int>>& events,
   return order;
 }
 
-void check_turns(const Problem& problem, std::span<const std::int64_t> steps, std::int64_t lead) {
+std::vector<std::optional<int>> partners(const std::vector<std::vector<int>>& events, int rank) {
+  std::vector<std::optional<int>> found;
+  for (const auto& event : events)
+    if (event.front() == rank)
+      found.push_back(event.size() > 1 ? std::optional(event[1]) : std::nullopt);
+  return found;
+}
+
+void check_turns(const Problem& problem, std::span<const std::int64_t> steps, std::int64_t lead,
+                 Second second) {
+  const bool pairs = second == Second::partner;
   std::vector<bool> named(steps.size());
   for (std::size_t i = 0; i < problem.events.size(); ++i) {
     const auto& event = problem.events[i];
-    if (event.size() != 1 || steps[std::size_t(event.front())] == 0)
-      refuse(fmt::format("events[{}]: must be one rank that trains, which then takes a step", i));
+    if (event.size() > (pairs ? 2U : 1U) || steps[std::size_t(event.front())] == 0)
+      refuse(fmt::format("events[{}]: must be one rank that trains, which then takes a step{}", i,
+                         pairs ? ", and at most its partner" : ""));
     named[std::size_t(event.front())] = true;
   }
   for (std::size_t rank = 0; rank < steps.size(); ++rank)

@@ -48,6 +48,8 @@ class Worker final : public strategy::Worker {
 
   /// Before each step of the method; steps of a rank are numbered from 0.
   void begin_step(std::int64_t step);
+  /// After `begin_step`.
+  void give_partner(std::optional<int> rank) { progress_.partner = rank; }
 
   base::Vector weights() override { return weights_; }
   base::Vector gradients() override { return gradients_; }

@@ -1,6 +1,7 @@
 // The functions of parajoule_method.h.
 #include <exception>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -8,6 +9,7 @@
 
 #include "base/archive.h"
 #include "base/error.h"
+#include "comm/solo.h"
 #include "python/device.h"
 #include "python/parajoule_method.h"
 #include "python/requests.h"
@@ -70,6 +72,7 @@ struct parajoule_method {
         method->save(saved);
         return;
       case PARAJOULE_LOAD:
+        method->leave(*worker);
         method = setup.method.make(world, setup.settings);
         method->load(given);
         given = {};
@@ -88,6 +91,7 @@ struct parajoule_method {
     if (!setup.shared.empty())
       shared = Shared::meet(world, setup.shared, most_bytes(), setup.timeout);
     if (shared) world.use(shared->world());
+    if (world.size() == 1 && setup.has_services()) world.use(alone.emplace());
     worker = std::make_unique<Worker>(requests, world, setup.model);
     method = setup.method.make(world, setup.settings);
   }
@@ -120,6 +124,7 @@ struct parajoule_method {
   Requests requests;
   std::unique_ptr<Device> device;
   std::unique_ptr<Shared> shared;
+  std::optional<parajoule::comm::Solo> alone;  ///< for the service of a single rank
   World world;
   std::unique_ptr<Worker> worker;
   std::unique_ptr<strategy::Strategy> method;

@@ -104,6 +104,12 @@ void check(const Setup& setup) {
   refuse_if([&](const strategy::Part& part) { return std::abs(part.share * ranks - 1) > 1e-9; },
             "take another share of the samples than the others, but the program divides them "
             "equally; choose options with equal shares");
+  if (setup.has_services() && (setup.on_device || (setup.shared.empty() && ranks > 1)))
+    refuse(fmt::format(
+        "{}: ranks answer each other while they compute, which needs shared memory; keep all "
+        "ranks on one machine, the model on the CPU and shared_memory = True, or choose a method "
+        "with a fixed schedule, such as dpsgd",
+        setup.method.name));
   if (setup.method.check_optimizer) setup.method.check_optimizer(setup.model.momentum);
 }
 

@@ -15,6 +15,7 @@ namespace parajoule::python {
 struct Setup {
   /// Throws Error{usage} that names an unknown method or a wrong option.
   explicit Setup(const parajoule_setup& given);
+  bool has_services() const { return method.has_services && method.has_services(settings); }
 
   const strategy::Method& method;
   base::Settings settings;

@@ -64,6 +64,8 @@ TEST(Setup, EveryMethodRunsOrSaysWhyNot) {
       EXPECT_THAT(why, HasSubstr("rank 1 would train nothing"));
     else if (with_server.contains(method.name))
       EXPECT_THAT(why, HasSubstr("rank 3 would train nothing"));
+    else if (method.name.ends_with("adpsgd") || method.name == "prague")
+      EXPECT_THAT(why, HasSubstr("needs shared memory"));
     else
       EXPECT_EQ(why, "") << method.name;
   }

@@ -112,6 +112,7 @@ std::unique_ptr<Shared> Shared::meet(comm::Communicator& world, const std::strin
 }
 
 void Shared::leave_at_once() {
+  const auto held = board_.hold();
   board_.seat().node.flush();
   board_.seat().node.leave();
 }

@@ -187,6 +187,13 @@ comm::Communicator::Arrived World::await(int, int) {
   not_offered("asking which messages have come");
 }
 
+std::unique_ptr<comm::Service> World::beside() {
+  if (shared_) return shared_->beside();
+  throw base::Error(base::Fault::usage,
+                    "this method answers other ranks through shared memory, but /dev/shm has too "
+                    "little room; enlarge it (docker run --shm-size)");
+}
+
 std::unique_ptr<comm::Communicator> World::group(std::span<const int> ranks) {
   Place place = place_;
   place.ranks.clear();

@@ -41,6 +41,8 @@ class World final : public comm::Communicator {
   std::optional<Arrived> arrived(int from, int tag) override;
   Arrived await(int from, int tag) override;
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override;
+  /// Only in shared memory.
+  std::unique_ptr<comm::Service> beside() override;
   /// Nobody counts what the program sends.
   Traffic traffic() const override { return {}; }
 

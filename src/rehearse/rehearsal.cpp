@@ -111,6 +111,7 @@ class Run {
     const std::int64_t steps = rounds_.taken(rank, rehearsal_.plan.steps);
     const std::int64_t first = rounds_.taken(rank, first_), end = rounds_.taken(rank, end_);
     simulate::Account counted_from;
+    strategy.enter(worker);
     for (std::int64_t step = 0; step < steps; ++step) {
       const simulate::Account before = world_.so_far();
       if (step == first) {

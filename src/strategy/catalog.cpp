@@ -13,10 +13,12 @@
 #include "strategy/cocod_sgd.h"
 #include "strategy/daso.h"
 #include "strategy/delayed_averaging.h"
+#include "strategy/gossip_methods.h"
 #include "strategy/hierarchical_parallel_sgd.h"
 #include "strategy/local_sgd.h"
 #include "strategy/lsgd.h"
 #include "strategy/oldsgd.h"
+#include "strategy/options.h"
 #include "strategy/overlap_local_sgd.h"
 #include "strategy/parts.h"
 #include "strategy/pipe_sgd.h"
@@ -38,25 +40,6 @@ const comm::Codec* codec(std::string_view name) {
 
 Lsgd::Options lsgd_options(const Settings& settings) {
   return {.ranks_per_group = settings.whole("ranks_per_group")};
-}
-
-Option whole(std::string_view name, std::string_view fallback, std::string_view help,
-             double least) {
-  return {.name = name,
-          .kind = Option::Kind::whole,
-          .fallback = fallback,
-          .help = help,
-          .least = least};
-}
-
-/// A number from 0 to 1.
-Option part_of_one(std::string_view name, std::string_view fallback, std::string_view help) {
-  return {.name = name,
-          .kind = Option::Kind::number,
-          .fallback = fallback,
-          .help = help,
-          .least = 0,
-          .most = 1};
 }
 
 std::int64_t two_periods(const Settings& settings) { return 2 * settings.whole("period"); }
@@ -361,6 +344,7 @@ std::span<const Method> methods() {
   static const std::vector<Method> table = [] {
     std::vector<Method> all = without_server;
     std::ranges::move(served_methods(), std::back_inserter(all));
+    std::ranges::move(gossip_methods(), std::back_inserter(all));
     return all;
   }();
   return table;

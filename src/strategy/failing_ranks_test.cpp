@@ -87,12 +87,12 @@ struct Lost final : toy::Worker {
   }
 };
 
-TEST_P(AMethod, CarriesWhatIsNoNumberToAllRanks) {
+TEST_P(AMethod, CarriesWhatIsNoNumberToAllRanksUnlessItFences) {
   comm::Threads(4).run([](comm::Communicator& group) {
     Lost worker(group, 3);
     run(group, worker);
     if (group.rank() < GetParam().trainers) {
-      EXPECT_TRUE(std::isnan(worker.weights().as<double>()[0]));
+      EXPECT_EQ(std::isnan(worker.weights().as<double>()[0]), !method(GetParam().method).fences);
     }
   });
 }
@@ -148,7 +148,13 @@ INSTANTIATE_TEST_SUITE_P(
         Case{"ssp", "ssp", {{"bound", std::int64_t(1)}}, 3}, Case{"dssp", "dssp", {}, 3},
         Case{"easgd", "easgd", {{"period", std::int64_t(2)}}, 3},
         Case{"backup_workers", "backup_workers", {{"backups", std::int64_t(0)}}, 3},
-        Case{"two_servers", "asp", {{"servers", std::int64_t(2)}}, 2},
+        Case{"two_servers", "asp", {{"servers", std::int64_t(2)}}, 2}, Case{"adpsgd", "adpsgd", {}},
+        Case{"dpsgd", "dpsgd", {}}, Case{"sgp", "sgp", {}}, Case{"pull", "gossip_pull", {}},
+        Case{"push", "gossip_push", {}},
+        Case{"free_pull", "gossip_pull", {{"mode", std::string("free")}}},
+        Case{"free_push", "gossip_push", {{"mode", std::string("free")}}},
+        Case{"noloco", "noloco", {{"period", std::int64_t(2)}}}, Case{"prague", "prague", {}},
+        Case{"static_prague", "prague", {{"generator", std::string("static")}}},
         Case{"local_sgd", "local_sgd", {{"period", std::int64_t(2)}}},
         Case{"oldsgd",
              "oldsgd",

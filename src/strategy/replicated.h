@@ -12,8 +12,8 @@ class Replicated : public Strategy {
  public:
   explicit Replicated(comm::Communicator& group) : group_(group) {}
 
-  void evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) final;
-  void finish(Worker& worker) final;
+  void evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) override;
+  void finish(Worker& worker) override;
   bool apart() const override { return true; }
 
  protected:

@@ -1,11 +1,10 @@
 #include "strategy/served.h"
 
 #include <array>
-#include <numeric>
 #include <string>
 
 #include "base/error.h"
-#include "base/settings.h"
+#include "strategy/own_pace.h"
 
 namespace parajoule::strategy {
 namespace {
@@ -31,15 +30,7 @@ Part Served::part(int rank, int ranks, std::int64_t servers, const Speeds& speed
     throw base::Error(base::Fault::usage, "servers = " + std::to_string(servers) +
                                               ": no rank is left to train; set " +
                                               "ranks to at least " + std::to_string(servers + 1));
-  const int workers = ranks - int(servers);
-  if (!speeds.empty() && speeds.size() != std::size_t(workers))
-    throw base::Error(base::Fault::usage, "speeds = " + base::written(speeds) + ": needs " +
-                                              std::to_string(workers) +
-                                              " numbers, one for each rank that trains");
-  if (rank >= workers) return {};
-  if (speeds.empty()) return {.trains = rank, .share = 1.0 / workers};
-  const auto all = std::accumulate(speeds.begin(), speeds.end(), std::int64_t(0));
-  return {.trains = rank, .share = double(speeds[std::size_t(rank)]) / double(all)};
+  return part_by_speed(rank, ranks - int(servers), speeds);
 }
 
 void Served::step(Worker& worker) {
@@ -76,17 +67,19 @@ void Served::leave(Worker& worker) {
 void Served::serve(Worker& worker) {
   cut(worker);
   for (int rank = 0; rank < workers_; ++rank) pushes_[rank] = 0;
+  log_.begin(workers_);
   while (!pushes_.empty()) {
     const auto next = world_.await(comm::Communicator::anyone, announcement);
     if (next.bytes == 0) {
       world_.receive(worker.gradients()[{0, 0}], next.from, announcement);
+      log_.left(pushes_.at(next.from));
       pushes_.erase(next.from);
       left(worker);
       continue;
     }
     Numbers numbers{};
     world_.receive(vector_of(numbers), next.from, announcement);
-    ++pushes_[next.from];
+    log_.pushed(next.from, ++pushes_[next.from]);
     pushed(worker, {.from = next.from, .learning_rate = numbers[0], .share = numbers[1]});
   }
   settle();
@@ -104,9 +97,11 @@ void Served::update(Worker& worker, base::Vector gradients, double learning_rate
   settle();
   worker.update(worker.weights(), gradients, ranges_[std::size_t(world_.rank() - workers_)],
                 learning_rate);
+  log_.updated();
 }
 
 void Served::answer(int to, base::Vector values) {
+  log_.answered(to);
   answers_.push_back(world_.start_send(own(values), to, answer_to_push));
 }
 

@@ -8,6 +8,7 @@
 
 #include "comm/communicator.h"
 #include "strategy/catalog.h"
+#include "strategy/server_log.h"
 #include "strategy/strategy.h"
 
 namespace parajoule::strategy {
@@ -37,6 +38,7 @@ class Served : public Strategy {
   void evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) final;
   void finish(Worker& worker) final;
   bool apart() const override { return true; }
+  std::vector<Staleness> staleness() const final { return log_.staleness(); }
 
  protected:
   /// What comes with a gradient.
@@ -86,6 +88,7 @@ class Served : public Strategy {
   std::vector<base::Range> ranges_;  ///< of each server, from the first step on
   std::map<int, std::int64_t> pushes_;
   std::vector<comm::Pending> answers_;
+  ServerLog log_;
 };
 
 /// Cuts the weights between parameters into `parts` ranges of about equal length. Throws

@@ -1,13 +1,13 @@
 #include "strategy/served_methods.h"
 
 #include <algorithm>
-#include <limits>
 
 #include "strategy/asp.h"
 #include "strategy/backup_workers.h"
 #include "strategy/bsp.h"
 #include "strategy/dssp.h"
 #include "strategy/easgd.h"
+#include "strategy/own_pace.h"
 #include "strategy/served.h"
 #include "strategy/ssp.h"
 
@@ -17,10 +17,6 @@ namespace {
 using base::Option;
 using base::Settings;
 
-/// Ranks may be as far apart as they like; whoever decides together waits at some point.
-constexpr std::int64_t any_lead = std::numeric_limits<std::int64_t>::max();
-constexpr std::int64_t usual_drift = 32;
-
 Option servers() {
   return Option{.name = "servers",
                 .kind = Option::Kind::whole,
@@ -29,18 +25,6 @@ Option servers() {
                 .least = 1};
 }
 
-Option speeds() {
-  return Option{.name = "speeds",
-                .kind = Option::Kind::wholes,
-                .fallback = "[]",
-                .help =
-                    "relative speeds of the ranks that train, such as [2, 1, 1]: the first takes "
-                    "twice as many steps as the others; []: all take equally many",
-                .least = 1};
-}
-
-std::int64_t any_drift(const Settings&) { return usual_drift; }
-std::int64_t no_limit(const Settings&) { return any_lead; }
 std::int64_t drift_within(std::int64_t lead) { return std::min(lead, usual_drift - 1) + 1; }
 
 Part part_with_servers(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
@@ -54,9 +38,6 @@ Part part_with_speeds(int rank, int ranks, const comm::Nodes&, const Settings& s
 Part part_with_one_server(int rank, int ranks, const comm::Nodes&, const Settings&) {
   return Served::part(rank, ranks, 1);
 }
-
-/// Each step is like the others, however far apart the ranks may be.
-std::vector<Stage> all_alike(const Settings&, const Course&) { return {Stage()}; }
 
 Method asp() {
   return {
@@ -207,9 +188,7 @@ Method easgd() {
                                                              .period = settings.whole("period"),
                                                              .pull = settings.number("pull")});
       },
-      .stages = [](const Settings& settings, const Course&) -> std::vector<Stage> {
-        return {{.round = settings.whole("period")}};
-      },
+      .stages = periods_alike,
       .lead = no_limit,
       .has_servers = true};
 }

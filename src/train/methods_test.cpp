@@ -1,11 +1,14 @@
 // What every method must do in real training, with ranks as threads: learn, stop, resume.
 
+#include <algorithm>
 #include <cmath>
+#include <cstdlib>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 
 #include "base/error.h"
 #include "train/small_run.h"
@@ -31,7 +34,11 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
     return made;
   }
   /// So many that each run gives the same bits: where ranks do not wait for each other, one trains.
-  static int reproducible() { return strategy::method(GetParam()).lead ? 2 : 3; }
+  static int reproducible() {
+    const strategy::Method& method = strategy::method(GetParam());
+    if (method.has_services && method.has_services({method.name, method.options, {}})) return 1;
+    return method.lead ? 2 : 3;
+  }
   static int trainers(int ranks) {
     const strategy::Method& method = strategy::method(GetParam());
     const base::Settings settings(method.name, method.options, {});
@@ -115,6 +122,70 @@ TEST_P(EveryMethod, ALastBatchSmallerThanTheRanksIsTakenByAll) {
   }
   EXPECT_EQ(samples, 250u);
   EXPECT_EQ(none, training - 1);
+}
+
+TEST_P(EveryMethod, GoesOnWithAnotherNumberOfRanks) {
+  const bool alone = !strategy::method(GetParam()).has_servers;
+  for (const int before : {alone ? 1 : 2, 4}) {
+    experiment::Experiment made = experiment_of("from " + std::to_string(before));
+    made.data = small_pictures();
+    made.epochs = 2;  // of five steps
+    made.steps.reset();
+    made.checkpoint_every_steps = 3;
+    run(made, before);
+    forget_the_end(made, 12);
+    EXPECT_EQ(run(made, 3).steps.size(), std::size_t(trainers(3)));
+  }
+}
+
+TEST_F(Train, GossipFinishesWithoutARankWhoseLossIsNoNumberAndThenFails) {
+  for (const char* name : {"adpsgd", "dpsgd", "prague"}) {
+    experiment::Experiment made = experiment(name);
+    made.strategy = choice(strategy::method(name));
+    made.data = small_pictures();
+    made.epochs = 10;
+    made.steps.reset();
+    made.checkpoint_every_steps = 7;
+    setenv("PARAJOULE_FAULT", "rank=2 step=3 kind=nan", 1);
+    try {
+      run(made, 4);
+      ADD_FAILURE() << name;
+    } catch (const base::Error& error) {
+      EXPECT_EQ(error.fault, base::Fault::not_a_number) << error.what();
+      EXPECT_THAT(error.what(), testing::ContainsRegex("in step 4 .* other ranks have finished"));
+    }
+    unsetenv("PARAJOULE_FAULT");
+    const auto last = read_archive(train::weights_in(made.folder, Wanted::last).value());
+    EXPECT_EQ(last.whole("position.steps"), 50) << name;
+    for (auto [parameter, entry] : weights_in(made.folder))
+      EXPECT_TRUE(
+          base::Vector(entry.bytes.data(), entry.bytes.size() / sizeof(double), entry.element)
+              .finite())
+          << name << ": " << parameter;
+  }
+}
+
+TEST_F(Train, RecordsTheStalenessOfEachRank) {
+  const auto recorded = [&](const char* name, const Given& given) {
+    experiment::Experiment made = experiment(name);
+    made.strategy = choice(strategy::method(name), given);
+    made.data = small_pictures();
+    std::map<std::string, double> found;
+    for (const auto& row : store::Reader(run(made, 3).outcome.record).rows<store::Setting>())
+      if (row.key.starts_with("staleness.")) found[row.key.substr(10)] = std::stod(row.value);
+    return found;
+  };
+  using Found = std::map<std::string, double>;
+  EXPECT_EQ(recorded("synchronous", {}), Found());
+  EXPECT_EQ(
+      recorded("bsp", {}),
+      (Found{
+          {"0.mean", 0}, {"0.max", 0}, {"0.lead", 1}, {"1.mean", 0}, {"1.max", 0}, {"1.lead", 1}}));
+  const Found bounded = recorded("ssp", {{"bound", std::int64_t(1)}});
+  EXPECT_LE(std::max(bounded.at("0.lead"), bounded.at("1.lead")), 1 + 1);
+  const Found gossip = recorded("adpsgd", {{"speeds", std::vector<std::int64_t>{1, 2, 1}}});
+  EXPECT_EQ(gossip.at("1.mean"), 1) << "an active rank averages once in each step";
+  EXPECT_EQ(gossip.size(), 6U);
 }
 
 std::vector<std::string_view> every_method() {

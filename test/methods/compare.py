@@ -6,7 +6,7 @@
                                     it began
     compare.py BIN --write FILE     the table of docs/methods.md: 3 seeds, 4 ranks, equal epochs
 
-BIN: the folder of the program. A method that is new here needs nothing: it runs with its own
+BIN: the folder of the program. A new method needs a line in GOOD_FOR. It runs with its own
 defaults unless OPTIONS says that four ranks on one machine want others.
 """
 
@@ -28,7 +28,35 @@ EQUAL = {"synchronous", "lsgd", "bsp"}
 MARGIN_EQUAL, MARGIN = 0.5, 1.5  # points of top-1 error
 # What a method needs here that its defaults do not give: DASO is synchronous within one node.
 OPTIONS = {"hierarchical_parallel_sgd": {"sgd.momentum": 0, "sgd.nesterov": "false"},
-           "daso": {"ranks_per_node": 2}}
+           "daso": {"ranks_per_node": 2}, "hierarchical_adpsgd": {"ranks_per_node": 2}}
+GOOD_FOR = {
+    "synchronous": "the reference; fast links and equal devices",
+    "local_sgd": "slow links",
+    "lsgd": "hiding the all-reduce behind slow data loading",
+    "pipe_sgd": "an all-reduce about as long as a pass",
+    "hierarchical_parallel_sgd": "an all-reduce as long as several passes",
+    "delayed_averaging": "an all-reduce about as long as a pass",
+    "coarse_sparse": "links with little bandwidth",
+    "post_local_sgd": "very large batches; less traffic late in training",
+    "cocod_sgd": "slow links, without waiting for them",
+    "overlap_local_sgd": "slow links, without waiting for them",
+    "oldsgd": "many ranks on slow links",
+    "biased_local_sgd": "fast and slow devices together",
+    "daso": "fast links within nodes, slow ones between them",
+    "bsp": "comparing a parameter server with all-reduce",
+    "asp": "unequal devices",
+    "ssp": "ranks that are slow now and then",
+    "dssp": "the same, without tuning the bound",
+    "easgd": "unequal devices on slow links",
+    "backup_workers": "a few stragglers among many ranks",
+    "gossip_pull": "links with high latency; unequal devices if free",
+    "gossip_push": "the same, and it conserves the mean",
+    "dpsgd": "many ranks; links with high latency",
+    "adpsgd": "unequal devices, without a server",
+    "hierarchical_adpsgd": "unequal nodes with several devices each",
+    "sgp": "many ranks on Ethernet",
+    "noloco": "very slow links, such as between sites",
+    "prague": "unequal devices, with faster mixing than pairs"}
 
 Outcome = collections.namedtuple(
     "Outcome", "error first_loss last_loss seconds bytes_a_step exposed memory busy watt_hours")
@@ -132,7 +160,7 @@ def row(method, runs, reference):
     apart = statistics.mean(column("error")) - statistics.mean([run.error for run in reference])
     margin = MARGIN_EQUAL if method in EQUAL else MARGIN
     kept = "yes" if apart <= margin else f"no (margin {margin})"
-    return [f"`{method}`", spread(column("error"), "{:.2f}"), f"{apart:+.2f}", kept,
+    return [f"`{method}`", GOOD_FOR[method], spread(column("error"), "{:.2f}"), f"{apart:+.2f}", kept,
             spread(column("seconds"), "{:.1f}"),
             f"{statistics.mean(column('bytes_a_step')) / 1e6:.3f}",
             f"{100 * statistics.mean(column('exposed')):.0f} %",
@@ -141,7 +169,7 @@ def row(method, runs, reference):
             spread([3600 * wh for wh in column("watt_hours")], "{:.0f}")]
 
 
-HEADINGS = ["method", "top-1 error, %", "difference", "within margin", "time, s",
+HEADINGS = ["method", "good for", "top-1 error, %", "difference", "within margin", "time, s",
             "MB sent per step and rank", "exposed communication", "memory of a rank, MB",
             "utilisation", "modelled energy, J"]
 # What five epochs without further tuning want: a rate for the method that knows no momentum, and

@@ -62,6 +62,50 @@ inline std::vector<Case> methods_of_equals(int ranks) {
   return all;
 }
 
+/// The ranks take their steps one after the other.
+inline Problem in_turns(Problem problem, int ranks) {
+  for (int rank = 0; rank < ranks; ++rank) problem.events.push_back({rank});
+  return problem;
+}
+
+/// Methods in which a rank averages with only some others. Where they do not take each step
+/// together, they take turns.
+inline std::vector<Case> methods_that_gossip(int ranks) {
+  constexpr std::int64_t two = 2;
+  const std::string free = "free";
+  std::vector<Case> all{
+      {.method = "adpsgd"},
+      {.method = "gossip_pull", .settings = {{"mode", free}}},
+      {.method = "gossip_push", .settings = {{"mode", free}}},
+      {.method = "gossip_push", .settings = {{"mode", free}, {"weighted", false}}},
+      {.method = "gossip_pull", .settings = {{"period", two}}},
+      {.method = "gossip_push", .settings = {{"period", two}}},
+      {.method = "dpsgd", .settings = {{"topology", std::string("shuffled_ring")}}},
+      {.method = "hierarchical_adpsgd"},
+      {.method = "sgp"},
+      {.method = "sgp", .settings = {{"late", two}}},
+      {.method = "noloco", .settings = {{"period", two}}},
+      {.method = "prague", .settings = {{"generator", std::string("static")}}}};
+  for (Case& each : all) {
+    each.problem = layered(uneven(ranks, 37));
+    if (each.method == "adpsgd" || each.settings.contains("mode"))
+      each.problem = in_turns(each.problem, ranks);
+  }
+  return all;
+}
+
+/// Methods whose ranks take their steps in whatever order time brings: runs differ. Without a
+/// problem and a number of ranks.
+inline std::vector<Case> unscripted_methods() {
+  const Given free{{"mode", std::string("free")}};
+  return {{.method = "adpsgd", .settings = {{"topology", std::string("exponential")}}},
+          {.method = "hierarchical_adpsgd", .ranks_per_node = 1},
+          {.method = "gossip_pull", .settings = free},
+          {.method = "gossip_push", .settings = free},
+          {.method = "prague"},
+          {.method = "prague", .settings = {{"inter_intra", true}}, .ranks_per_node = 3}};
+}
+
 /// The last ranks serve. Where ranks do not take each step together, they take turns.
 inline std::vector<Case> methods_with_servers(int ranks) {
   constexpr std::int64_t none = 0, one = 1, two = 2, three = 3;
@@ -81,7 +125,7 @@ inline std::vector<Case> methods_with_servers(int ranks) {
     const int trainers = ranks - (each.settings.contains("servers") ? 2 : 1);
     each.problem = layered(uneven(trainers, 37));
     if (each.method == "bsp" || each.method == "backup_workers") continue;
-    for (int rank = 0; rank < trainers; ++rank) each.problem.events.push_back({rank});
+    each.problem = in_turns(each.problem, trainers);
   }
   return all;
 }
@@ -97,6 +141,7 @@ inline std::vector<Case> every_method(int ranks) {
                    .settings = {{"ranks_per_group", std::int64_t(per_group)}},
                    .problem = layered(uneven(ranks - ranks / per_group, 37))});
   }
+  for (Case& each : methods_that_gossip(ranks)) all.push_back(std::move(each));
   if (ranks >= 2)
     for (Case& each : methods_with_servers(ranks)) all.push_back(std::move(each));
   for (Case& each : all) {

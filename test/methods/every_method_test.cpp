@@ -78,24 +78,34 @@ void take_part(const Case& each, comm::Communicator& everyone, const exact::Cloc
     strategy->serve(worker);
   }
   strategy->finish(worker);
-  EXPECT_EQ(tally.over, tally.begun) << told(each) << ": of what rank " << group.rank() << " began";
+  EXPECT_EQ(tally.over.load(), tally.begun.load())
+      << told(each) << ": of what rank " << group.rank() << " began";
   // A message to somebody who never takes it would be under way for ever.
   EXPECT_EQ(everyone.sum(double(tally.sent - tally.received)), 0) << told(each);
 }
 
 TEST(EveryMethod, LeavesNothingUnderWayAfterTheEnd) {
   for (const World& world : worlds())
-    for (const int ranks : rank_counts)
-      for (const Case& each : every_method(ranks))
+    for (const int ranks : rank_counts) {
+      std::vector<Case> all = every_method(ranks);
+      for (Case each : unscripted_methods()) {
+        each.problem = uneven(ranks, 37);
+        each.ranks = ranks;
+        each.steps = 8;
+        all.push_back(std::move(each));
+      }
+      for (const Case& each : all)
         world.run(each, [&](comm::Communicator& everyone, const exact::Clock& clock) {
           take_part(each, everyone, clock);
         });
+    }
 }
 
 TEST(Averaging, ConservesTheSumOfTheWeights) {
   // DASO hands one rank's weights to its node, and a pull goes to where a rank once was.
-  const std::set<std::string_view> averages{"delayed_averaging", "cocod_sgd", "local_sgd",
-                                            "post_local_sgd",    "oldsgd",    "biased_local_sgd"};
+  const std::set<std::string_view> averages{
+      "delayed_averaging", "cocod_sgd", "local_sgd", "post_local_sgd", "oldsgd",
+      "biased_local_sgd",  "dpsgd",     "noloco",    "prague"};
   for (const int ranks : {2, 3, 4, 5, 8}) {
     std::vector<Row> start;
     for (int r = 0; r < ranks; ++r)

@@ -2,6 +2,7 @@
 
 // A communicator that passes everything on to another one, for tests that look on or lie about it.
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -45,11 +46,11 @@ class Passing : public comm::Communicator {
 
 /// What a rank has begun, and what of it is over: waited for, or found done.
 struct Tally {
-  int begun = 0, over = 0;
-  int sent = 0, received = 0;  ///< messages
+  std::atomic<int> begun = 0, over = 0;
+  std::atomic<int> sent = 0, received = 0;  ///< messages
 };
 
-/// Keeps a tally of all that is begun in it and in the groups made from it.
+/// Keeps a tally of all that is begun in it, and in the groups and services made from it.
 class Tallied final : public Passing {
  public:
   Tallied(comm::Communicator& inner, Tally& tally) : Passing(inner), tally_(tally) {}
@@ -66,8 +67,25 @@ class Tallied final : public Passing {
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override {
     return std::unique_ptr<Communicator>(new Tallied(Passing::group(ranks), tally_));
   }
+  std::unique_ptr<comm::Service> beside() override {
+    return std::make_unique<Service>(Passing::beside(), tally_);
+  }
 
  private:
+  class Service final : public comm::Service {
+   public:
+    Service(std::unique_ptr<comm::Service> inner, Tally& tally)
+        : group_(std::make_unique<Tallied>(inner->group(), tally)), inner_(std::move(inner)) {}
+    Communicator& group() override { return *group_; }
+    std::unique_ptr<comm::Lock> make_lock() override { return inner_->make_lock(); }
+    void start(std::function<void()> body) override { inner_->start(std::move(body)); }
+    void join() override { inner_->join(); }
+
+   private:
+    std::unique_ptr<Communicator> group_;
+    std::unique_ptr<comm::Service> inner_;
+  };
+
   Tallied(std::unique_ptr<comm::Communicator> inner, Tally& tally)
       : Passing(std::move(inner)), tally_(tally) {}
 

@@ -105,7 +105,9 @@ class Device(unittest.TestCase):
             told = ranks.values(2, waits_for_the_device, case._replace(ranks_per_node=None))
             if any(told):
                 waiting.add((case.method, "merge_by" in case.options))
-        self.assertEqual(waiting, {("coarse_sparse", False), ("synchronous", True)})
+        self.assertEqual(waiting, {("coarse_sparse", False), ("synchronous", True)} | {
+            (method, False)  # which look whether the weights of others are finite
+            for method in ("dpsgd", "gossip_pull", "gossip_push", "noloco", "prague", "sgp")})
 
     def test_goes_on_from_what_was_saved(self) -> None:
         for name, options in (("cocod_sgd", {"period": 4}), ("pipe_sgd", {"width": 3})):

@@ -28,8 +28,9 @@ class Trace(unittest.TestCase):
         cls.wanted = [traced(PROGRAM, case) for case in CASES]
 
     def test_every_method_that_runs_is_compared(self) -> None:
+        # Only its static groups need no shared memory. gossip_test.py has the others.
         self.assertEqual({name for name in library.names() if refusal(name, 0.0) is None},
-                         {case.method for case in CASES})
+                         {case.method for case in CASES} - {"prague"})
 
     def test_steps_are_those_of_the_trace(self) -> None:
         for number, case in enumerate(CASES):

@@ -48,7 +48,10 @@ CASES = [
     Case("daso", {"warmup_epochs": 1, "cooldown_epochs": 1, "global_skip": 2}, epochs=True,
          ranks_per_node=2),
     Case("daso", {"warmup_epochs": 0, "cooldown_epochs": 0, "downcast": "none"}, epochs=True,
-         ranks_per_node=2)]
+         ranks_per_node=2),
+    Case("gossip_pull", {"period": 2}), Case("gossip_push"),
+    Case("dpsgd", {"topology": "shuffled_ring"}), Case("sgp", {"late": 1}),
+    Case("noloco", {"period": 3}), Case("prague", {"generator": "static"})]
 
 
 def rates() -> list[float]:

@@ -11,10 +11,11 @@ from parajoule.torch import library
 _OPTIMIZERS = {None: "any", 0.9: "SGD", 0.0: "SGD without momentum"}  # by their momentum
 
 
-def refusal(method: str, momentum: float | None, on_device: bool = False) -> str | None:
+def refusal(method: str, momentum: float | None, on_device: bool = False,
+            shared: str | None = None) -> str | None:
     """On four ranks of two nodes, with the method's usual options."""
     return library.refusal(library.Setup(
-        method=method, options={}, rank=0, node=[0, 0, 1, 1], shared=None, on_device=on_device,
+        method=method, options={}, rank=0, node=[0, 0, 1, 1], shared=shared, on_device=on_device,
         knows_epochs=True, momentum=momentum, element=0, names=["weight"], ends=[8], buffers=0,
         timeout=1))
 
@@ -38,6 +39,9 @@ def table() -> Iterator[str]:
     refused: dict[str, list[str]] = {}
     for method in library.names():
         optimizers = _optimizers(method, on_device=False)
+        if optimizers is None and refusal(method, None, shared="name") is None:
+            yield f"| `{method}` | on one machine | any | no |"
+            continue
         if optimizers is None:
             refused.setdefault(_reason(method), []).append(f"`{method}`")
             continue

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "strategy/answering.h"
+#include "strategy/prague_groups.h"
+
+namespace parajoule::strategy {
+
+/// The communicators of groups, each made when it is first needed.
+class GroupCache {
+ public:
+  comm::Communicator& of(comm::Communicator& all, const Members& members);
+
+ private:
+  std::map<Members, std::unique_ptr<comm::Communicator>> made_;
+};
+
+class StaticPrague final : public Fenced {
+ public:
+  StaticPrague(comm::Communicator& group, const GroupOptions& options);
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override { archive.put("steps", steps_); }
+  void load(const base::Archive& archive) override { steps_ = archive.whole("steps"); }
+
+ private:
+  std::vector<Members> table_;
+  GroupCache groups_;
+  std::int64_t steps_ = 0;
+};
+
+class DynamicPrague final : public Answering {
+ public:
+  DynamicPrague(comm::Communicator& group, GroupOptions options);
+  ~DynamicPrague() override;
+
+  void step(Worker& worker) override;
+
+ private:
+  /// `request` goes to the generator, and `reply` from it to a service, which tells its rank.
+  static constexpr int averaged = first_free_tag;
+
+  void entering(Worker& worker) override;
+  void generate(comm::Communicator& group, GroupGenerator generator) const;
+  void answer(comm::Communicator& group) override;
+  void dismiss() override;
+  void left() override;
+
+  GroupOptions options_;
+  std::unique_ptr<comm::Lock> pass_;  ///< held while this rank computes
+  std::int64_t asked_ = 0;            ///< since it entered
+  // Of the service:
+  std::int64_t done_ = 0;
+  base::Vector tally_of_groups_;
+  GroupCache groups_;
+  std::unique_ptr<comm::Service> generator_;  ///< on rank 0
+};
+
+}  // namespace parajoule::strategy
