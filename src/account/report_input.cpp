@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "account/report_point.h"
+#include "account/report_staleness.h"
 #include "account/report_traced.h"
 #include "account/run_series.h"
 #include "base/error.h"
@@ -312,6 +313,7 @@ void add_record(const store::Reader& record, ReportInput& input) {
         profile->run = fmt::format("{} × {} ({})", run.devices, run.hardware, record.run().id);
       input.profiles.push_back(std::move(*profile));
     }
+  if (auto stale = first ? staleness_in(record) : std::nullopt) input.staleness.push_back(*stale);
   tell_partial(account.whole.totals, who, input);
   if (const auto doubt = record.setting("import.doubt")) input.lacking[*doubt].push_back(who);
   std::vector<Point> rows = with_energies(record, account, run);

@@ -13,6 +13,7 @@
 #include "report/point.h"
 #include "report/predicted.h"
 #include "report/profile.h"
+#include "report/staleness.h"
 #include "report/uses.h"
 #include "store/reader.h"
 #include "tables/notation.h"
@@ -26,12 +27,13 @@ struct ReportInput {
   tables::Notation notation = {};  ///< of tables
   std::vector<report::Point> rows = {};
   std::vector<report::RunUses> uses = {};
-  std::vector<report::Profiled> profiles = {};  ///< of the first run of some configurations
-  std::vector<std::string> missing = {};        ///< lines of tables that could not be used
-  Causes left_out = {};                         ///< runs that are in no row
-  Causes lacking = {};                          ///< runs in a row that lacks a number
-  int running = 0;                              ///< of those left out, runs that are going on
-  report::Predictions predictions = {};         ///< `plan/` finds them in the records below
+  std::vector<report::Profiled> profiles = {};       ///< of the first run of some configurations
+  std::vector<report::RunStaleness> staleness = {};  ///< likewise
+  std::vector<std::string> missing = {};             ///< lines of tables that could not be used
+  Causes left_out = {};                              ///< runs that are in no row
+  Causes lacking = {};                               ///< runs in a row that lacks a number
+  int running = 0;                                   ///< of those left out, runs that are going on
+  report::Predictions predictions = {};              ///< `plan/` finds them in the records below
 
   /// Records by the ids of their runs, each once.
   using Records = std::map<std::string, std::filesystem::path>;

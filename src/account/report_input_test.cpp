@@ -1,10 +1,14 @@
 #include "account/report_input.h"
 
+#include <sstream>
+
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "base/shell.h"
+#include "report/html.h"
+#include "report/study_page.h"
 #include "store/test_record.h"
 
 namespace parajoule::account {
@@ -43,6 +47,30 @@ std::vector<std::pair<std::string, int>> series_in(const store::TemporaryFolder&
   for (const report::Point& point : report::grouped(input.rows))
     all.emplace_back(point.series, point.repeats);
   return all;
+}
+
+TEST(ReportInput, BringsTheStalenessOfEachRankToThePage) {
+  const store::TemporaryFolder folder;
+  store::Record record(store::options_in(folder));
+  for (const auto& [key, value] : {std::pair("10.mean", "3.25"),
+                                   {"10.max", "7"},
+                                   {"10.lead", "4"},
+                                   {"2.mean", "1"},
+                                   {"2.max", "1"}})
+    record.add(store::Setting{std::string("staleness.") + key, value, "found"});
+  record.finish(store::State::done);
+  measured(folder, {"python", "train.py"});
+  ReportInput input;
+  add_path(folder.path(), input);
+  complete(input);
+  std::ostringstream page;
+  report::write_markdown(
+      report::study_pages({.points = report::grouped(input.rows), .staleness = input.staleness})
+          .shown,
+      page);
+  EXPECT_THAT(page.str(), testing::ContainsRegex("Rank 10 of .*: 3.25 on average, and at most 7"));
+  EXPECT_THAT(page.str(), testing::ContainsRegex(" 2 \\| +1.00 \\| +1 \\| +- \\|\n"
+                                                 ".* 10 \\| +3.25 \\| +7 \\| +4 \\|"));
 }
 
 TEST(ReportInput, HasASeriesForEachCommandOfAProgram) {

@@ -57,6 +57,7 @@ report::Request request_of(const ReportArguments& arguments, account::ReportInpu
                           .uses = std::move(input.uses),
                           .profiles = std::move(input.profiles),
                           .predictions = std::move(input.predictions),
+                          .staleness = std::move(input.staleness),
                           .assumed = arguments.assumed,
                           .population = arguments.population};
   if (arguments.target_error > 0) request.target_error = arguments.target_error;

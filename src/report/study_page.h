@@ -11,6 +11,7 @@
 #include "report/predicted.h"
 #include "report/profile.h"
 #include "report/relation.h"
+#include "report/staleness.h"
 #include "report/units.h"
 #include "report/uses.h"
 
@@ -30,11 +31,12 @@ struct Assumptions {
 };
 
 struct Request {
-  std::vector<Point> points;              ///< grouped
-  std::vector<std::string> missing = {};  ///< what of the input could not be used
-  std::vector<RunUses> uses = {};         ///< of runs whose energy is known moment by moment
-  std::vector<Profiled> profiles = {};    ///< of some of them
-  Predictions predictions = {};           ///< of some of them, too
+  std::vector<Point> points;                 ///< grouped
+  std::vector<std::string> missing = {};     ///< what of the input could not be used
+  std::vector<RunUses> uses = {};            ///< of runs whose energy is known moment by moment
+  std::vector<Profiled> profiles = {};       ///< of some of them
+  Predictions predictions = {};              ///< of some of them, too
+  std::vector<RunStaleness> staleness = {};  ///< of the first run of some configurations
   Assumptions assumed = {};
   std::optional<double> target_error = {};  ///< none: the worst that a configuration ended with
   bool population = false;  ///< show deviations as the population's, under that name
