@@ -38,8 +38,13 @@ rehearse::Rehearsal rehearsal(int ranks, std::int64_t steps, const std::string& 
   r.machine = rehearse::read_machine(folder + "/machines/a100-hdr.toml");
   r.ranks = ranks;
   r.ranks_per_node = r.machine.devices;
-  r.strategy = strategy;
-  r.options = base::Settings(strategy, strategy::method(strategy).options, {});
+  // NAME, or NAME:OPTION=WORD
+  const std::size_t colon = strategy.find(':'), equals = strategy.find('=');
+  std::map<std::string, base::Value> given;
+  if (colon != strategy.npos)
+    given[strategy.substr(colon + 1, equals - colon - 1)] = strategy.substr(equals + 1);
+  r.strategy = strategy.substr(0, colon);
+  r.options = base::Settings(r.strategy, strategy::method(r.strategy).options, given);
   r.plan = {.layers = rehearse::layer_times(profile, r.machine, "float32", 64),
             .layout = rehearse::layout_of(profile),
             .memory_bytes_per_second = *r.machine.device.memory_bytes_per_second,
