@@ -40,6 +40,7 @@ struct Messages::Receive {
 struct Messages::Box {
   std::list<std::shared_ptr<Message>> unmatched;  ///< in the order of sending
   std::list<std::shared_ptr<Receive>> posted;
+  std::size_t visible = 0;  ///< of the unmatched
 };
 
 class Messages::SendTransfer final : public comm::Pending::Transfer, public Awaited {
@@ -146,9 +147,14 @@ std::unique_ptr<comm::Pending::Transfer> Messages::send(Key key, int to, base::V
   return std::make_unique<SendTransfer>(kernel_, std::move(message));
 }
 
+void Messages::reveal(Message& message) {
+  if (!message.visible && !message.receive) ++box(message.to, message.key).visible;
+  message.visible = true;
+}
+
 void Messages::announce(const std::shared_ptr<Message>& message) {
   links_.send(message->from, message->to, 0, [this, message] {
-    message->visible = true;
+    reveal(*message);
     kernel_.tell(kernel_.runner(message->to));
   });
 }
@@ -179,7 +185,8 @@ void Messages::move(const std::shared_ptr<Message>& message) {
   for (int rank : {message->from, message->to}) kernel_.message_left(kernel_.runner(rank));
   links_.send(message->from, message->to, message->values.bytes(), [this, message] {
     for (int rank : {message->from, message->to}) kernel_.message_arrived(kernel_.runner(rank));
-    message->landed = message->visible = true;
+    message->landed = true;
+    reveal(*message);
     landed(*message);
     for (int rank : {message->from, message->to}) kernel_.tell(kernel_.runner(rank));
   });
@@ -214,13 +221,16 @@ std::unique_ptr<comm::Pending::Transfer> Messages::receive(Key key, Senders from
   } else {
     const auto message = *sent;
     box.unmatched.erase(sent);
+    if (message->visible) --box.visible;
     match(message, receive);
   }
   return std::make_unique<ReceiveTransfer>(kernel_, std::move(receive));
 }
 
 std::optional<Messages::Arrived> Messages::look(Key key, Senders from) {
-  const auto& unmatched = box(kernel_.running().rank, key).unmatched;
+  const Box& box = this->box(kernel_.running().rank, key);
+  if (box.visible == 0) return {};  // thousands may be on their way
+  const auto& unmatched = box.unmatched;
   for (auto at = unmatched.begin(); at != unmatched.end(); ++at) {
     const Message& message = **at;
     if (!message.visible || !from.contain(message.from)) continue;

@@ -60,6 +60,8 @@ class Messages {
 
   Box& box(int rank, Key key);
   std::optional<Arrived> look(Key key, Senders from);
+  /// From now on its receiver knows of it.
+  void reveal(Message& message);
   void announce(const std::shared_ptr<Message>& message);
   void match(const std::shared_ptr<Message>& message, const std::shared_ptr<Receive>& receive);
   void move(const std::shared_ptr<Message>& message);

@@ -16,6 +16,8 @@ class Transfers {
 
   /// Computes the gradients, and lets the transfers go on between the layers.
   void hide_behind_pass(Worker& worker) {
+    // In a rehearsal they go on by themselves, and each question would cost a switch of fibers.
+    if (worker.weights().place() == base::Place::nowhere) return worker.compute_gradients();
     Push push(under_way_);
     worker.compute_gradients(push);
   }
