@@ -138,8 +138,17 @@ if(PARAJOULE_TRAIN)
   include(torch)
 endif()
 
+# Ranks without MPI: TLS to their coordinator, and the headers of UCX, which is opened by dlopen.
+if(PARAJOULE_TRAIN OR PARAJOULE_TESTS OR PARAJOULE_BENCH)
+  find_package(OpenSSL 1.1.1 REQUIRED)
+  find_path(UCX_INCLUDE ucp/api/ucp.h REQUIRED)
+  add_library(cluster_libraries INTERFACE)
+  target_include_directories(cluster_libraries SYSTEM INTERFACE ${UCX_INCLUDE})
+  target_link_libraries(cluster_libraries INTERFACE OpenSSL::SSL ${CMAKE_DL_LIBS})
+endif()
+
 # For training, and for what is measured of communication alone.
-if(PARAJOULE_TRAIN OR PARAJOULE_BENCH)
+if(PARAJOULE_WITH_MPI AND (PARAJOULE_TRAIN OR PARAJOULE_BENCH))
   set(PARAJOULE_MPI ON)
   find_package(MPI REQUIRED COMPONENTS C)
   add_library(mpi INTERFACE)

@@ -20,13 +20,25 @@ if(PARAJOULE_TESTS)
   set_tests_properties(comm_stress_test PROPERTIES LABELS "comm;stress" TIMEOUT 180)
 endif()
 
+# Ranks as processes. Apart, so that what needs no OpenSSL links none.
+if(NOT TARGET cluster_libraries)
+  return()
+endif()
+part(comm_processes FILES settle.cpp USES comm)
+part(comm_cluster
+  FILES channel.cpp cluster.cpp coordinator.cpp member.cpp roster.cpp secret.cpp sockets.cpp ucx.cpp
+    ucx_wire.cpp
+  USES comm_processes
+  LINKS cluster_libraries
+  TESTS ${bodies} cluster_test.cpp secret_test.cpp)
+
 # Apart, so that what needs no MPI links none.
 if(NOT PARAJOULE_MPI)
   return()
 endif()
 part(comm_mpi FAST
-  FILES mpi.cpp mpi_nodes.cpp mpi_wire.cpp
-  USES comm
+  FILES mpi.cpp mpi_wire.cpp
+  USES comm_processes
   LINKS mpi
   TESTS mpi_fault_test.cpp)
 mpi_test(comm_mpi_bodies_test

@@ -1,5 +1,6 @@
 #include "comm/mpi.h"
 
+#include <array>
 #include <cstdlib>
 #include <exception>
 #include <numeric>
@@ -11,8 +12,8 @@
 
 #include "base/error.h"
 #include "comm/group.h"
-#include "comm/mpi_nodes.h"
 #include "comm/mpi_wire.h"
+#include "comm/settle.h"
 #include "comm/switchboard.h"
 
 namespace parajoule::comm {
@@ -43,22 +44,28 @@ void refuse_singletons() {
                                 tasks));
 }
 
+std::vector<std::string> texts_of_all(const std::string& own) {
+  using Text = std::array<char, Introduction::longest_text + 1>;
+  int size = 0;
+  mpi(MPI_Comm_size(MPI_COMM_WORLD, &size), "MPI_Comm_size");
+  Text padded = {};
+  own.copy(padded.data(), Introduction::longest_text);
+  std::vector<Text> all(static_cast<std::size_t>(size));
+  mpi(MPI_Allgather(&padded, sizeof(Text), MPI_BYTE, all.data(), sizeof(Text), MPI_BYTE,
+                    MPI_COMM_WORLD),
+      "MPI_Allgather");
+  std::vector<std::string> texts;
+  for (const Text& text : all) texts.emplace_back(text.data());
+  return texts;
+}
+
 Seat take_seat(const Options& options) {
-  Settled settled = settle(MPI_COMM_WORLD, options);
   int rank = 0;
   mpi(MPI_Comm_rank(MPI_COMM_WORLD, &rank), "MPI_Comm_rank");
-  std::vector<int> others;
-  for (int other = 0; other < int(settled.nodes.node.size()); ++other)
-    if (!settled.node.member_of(other)) others.push_back(other);
-  std::unique_ptr<Wire> wire;
-  if (settled.nodes.count() > 1) wire = std::make_unique<MpiWire>(MPI_COMM_WORLD, others);
-  Memory memory(settled.node.segment(), settled.reserved);
-  return {.rank = rank,
-          .nodes = std::move(settled.nodes),
-          .node = std::move(settled.node),
-          .wire = std::move(wire),
-          .memory = std::move(memory),
-          .options = options};
+  const auto make_wire = [](const std::vector<int>& others) {
+    return std::make_unique<MpiWire>(MPI_COMM_WORLD, others);
+  };
+  return settle({rank, texts_of_all, make_wire}, options);
 }
 
 }  // namespace

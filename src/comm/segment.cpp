@@ -49,7 +49,7 @@ struct Draft {
   const std::string path;
 };
 
-/// `parajoule-RUN-RANK`, with 16 digits for the run (mpi_nodes.cpp).
+/// `parajoule-RUN-RANK`, with 16 digits for the run (settle.cpp).
 bool is_of_a_rank(const std::string& name) {
   constexpr std::string_view front = "parajoule-";
   constexpr std::size_t run_digits = 16;

@@ -1,7 +1,6 @@
-#include "comm/mpi_nodes.h"
+#include "comm/settle.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 #include <fstream>
 #include <map>
@@ -12,67 +11,49 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "base/error.h"
-#include "comm/mpi_wire.h"
+#include "comm/segment.h"
 
 namespace parajoule::comm {
 namespace {
 
-using Name = std::array<char, 128>;
-
 /// What ranks of one node have in common.
-Name name_of_node() {
+std::string name_of_node() {
   std::string boot;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> boot;
   const char* given = std::getenv("PARAJOULE_NODE");
-  Name name = {};
-  fmt::format_to_n(name.begin(), name.size() - 1, "{} {}", boot, given ? given : "");
-  return name;
+  return fmt::format("{} {}", boot, given ? given : "").substr(0, Introduction::longest_text);
 }
 
 /// `own` of every rank, in their order.
-template <class T>
-std::vector<T> from_all(MPI_Comm world, const T& own) {
-  int size = 0;
-  mpi(MPI_Comm_size(world, &size), "MPI_Comm_size");
-  std::vector<T> all(static_cast<std::size_t>(size));
-  mpi(MPI_Allgather(&own, sizeof(T), MPI_BYTE, all.data(), sizeof(T), MPI_BYTE, world),
-      "MPI_Allgather");
+std::vector<int> from_all(const Introduction& world, int own) {
+  std::vector<int> all;
+  for (const std::string& text : world.all_gather(std::to_string(own)))
+    all.push_back(std::stoi(text));
   return all;
-}
-
-/// Throws on all ranks if one has a cause.
-void all_well(MPI_Comm world, const std::string& cause) {
-  using Text = std::array<char, 400>;
-  Text own = {};
-  std::copy_n(cause.data(), std::min(cause.size(), own.size() - 1), own.data());
-  int rank = 0;
-  for (const Text& text : from_all(world, own)) {
-    if (text[0] != 0)
-      throw base::Error(base::Fault::environment, fmt::format("rank {}: {}", rank, text.data()));
-    ++rank;
-  }
 }
 
 /// Runs on all ranks and fails on all if it fails on one.
 template <class Act>
-void together(MPI_Comm world, Act act) {
+void together(const Introduction& world, Act act) {
   std::string cause;
   try {
     act();
   } catch (const base::Error& error) {
     cause = error.what();
   }
-  all_well(world, cause);
+  int rank = 0;
+  for (const std::string& text : world.all_gather(cause.substr(0, Introduction::longest_text))) {
+    if (!text.empty()) throw Unsettled(rank, text);
+    ++rank;
+  }
 }
 
 /// The files of the ranks of one run, which no other run has.
 class Files {
  public:
-  Files(MPI_Comm world, std::filesystem::path folder) : folder_(std::move(folder)) {
+  Files(const Introduction& world, std::filesystem::path folder) : folder_(std::move(folder)) {
     std::random_device random;
-    run_ = std::uint64_t(random()) << 32 | random();
-    mpi(MPI_Bcast(&run_, sizeof(run_), MPI_BYTE, 0, world), "MPI_Bcast");
+    run_ = world.all_gather(fmt::format("{:08x}{:08x}", random(), random())).front();
   }
   Files(const Files&) = delete;
   ~Files() {
@@ -87,11 +68,11 @@ class Files {
 
  private:
   std::filesystem::path file(int rank) const {
-    return folder_ / fmt::format("parajoule-{:016x}-{}", run_, rank);
+    return folder_ / fmt::format("parajoule-{}-{}", run_, rank);
   }
 
   std::filesystem::path folder_;
-  std::uint64_t run_ = 0;
+  std::string run_;
   std::optional<std::filesystem::path> own_;
 };
 
@@ -111,13 +92,27 @@ Nodes numbered(const std::vector<int>& shared) {
   return nodes;
 }
 
+Seat seated(const Introduction& world, Nodes nodes, Node node, std::size_t reserved) {
+  std::vector<int> others;
+  for (int other = 0; other < int(nodes.node.size()); ++other)
+    if (!node.member_of(other)) others.push_back(other);
+  Memory memory(node.segment(), reserved);
+  return {.rank = world.rank,
+          .nodes = std::move(nodes),
+          .node = std::move(node),
+          .wire = others.empty() ? nullptr : world.make_wire(others),
+          .memory = std::move(memory)};
+}
+
 }  // namespace
 
-Settled settle(MPI_Comm world, const Options& options) {
-  int rank = 0;
-  mpi(MPI_Comm_rank(world, &rank), "MPI_Comm_rank");
-  const Name name = name_of_node();
-  const std::vector<int> candidates = ranks_with(from_all(world, name), name);
+Unsettled::Unsettled(int rank, const std::string& cause)
+    : base::Error(base::Fault::environment, fmt::format("rank {}: {}", rank, cause)), rank(rank) {}
+
+Seat settle(const Introduction& world, const Options& options) {
+  const int rank = world.rank;
+  const std::string name = name_of_node();
+  const std::vector<int> candidates = ranks_with(world.all_gather(name), name);
   const int most = int(candidates.size());
 
   remove_abandoned(options.shared_memory);
@@ -152,10 +147,11 @@ Settled settle(MPI_Comm world, const Options& options) {
                                     first, options.shared_memory.string(), other));
     }
   });
-  const int seat = int(std::ranges::find(ranks, rank) - ranks.begin());
-  return {.nodes = numbered(shared),
-          .node = Node(ranks, std::move(segments), seat),
-          .reserved = Node::head_bytes(most)};
+  const int member = int(std::ranges::find(ranks, rank) - ranks.begin());
+  Seat seat = seated(world, numbered(shared), Node(ranks, std::move(segments), member),
+                     Node::head_bytes(most));
+  seat.options = options;
+  return seat;
 }
 
 }  // namespace parajoule::comm
