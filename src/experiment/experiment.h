@@ -51,6 +51,7 @@ struct Experiment {
   std::int64_t epochs = 1;
   std::optional<std::int64_t> steps;  ///< of one rank; ends training even within an epoch
   int ranks = 1;
+  bool elastic = false;               ///< ranks may leave and join
   std::optional<int> ranks_per_node;  ///< pretended nodes, for tests
   std::int64_t local_batch_size = 64;
   std::int64_t global_batch_size = 64;  ///< local batch size times ranks that train

@@ -90,6 +90,11 @@ const std::vector<Key> table = {
     {ranks, resumes, {"ranks", Kind::whole, "1", "number of ranks (processes)", {}, 1, 1e6}},
     {ranks,
      resumes,
+     {"elastic", Kind::flag, "false",
+      "go on if a rank other than rank 0 dies, and let new ranks join with `parajoule train "
+      "--join`; global_batch_size stays the same; only some methods allow it"}},
+    {ranks,
+     resumes,
      {"ranks_per_node",
       Kind::whole,
       "",

@@ -1,8 +1,10 @@
 #include "experiment/method_settings.h"
 
 #include <optional>
+#include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/error.h"
 #include "optimize/catalog.h"
@@ -48,6 +50,17 @@ void check_precision(const std::string& strategy, const std::string& precision) 
                                 "cannot adapt the loss scale of the ranks that train; use bfloat16 "
                                 "or float32",
                                 strategy));
+}
+
+void check_elastic(const std::string& strategy) {
+  if (strategy::method(strategy).elastic) return;
+  std::vector<std::string_view> able;
+  for (const strategy::Method& method : strategy::methods())
+    if (method.elastic) able.push_back(method.name);
+  throw base::Error(base::Fault::usage,
+                    fmt::format("elastic = true: {} cannot go on when ranks leave or join; leave "
+                                "out `elastic`, or choose one of: {}",
+                                strategy, fmt::join(able, ", ")));
 }
 
 }  // namespace parajoule::experiment

@@ -115,6 +115,7 @@ void take_top(Experiment& e, const base::Settings& top) {
   e.checkpoints = top.word("checkpoints");
   e.stall = base::Seconds(top.number("stall_seconds"));
   e.give_up = base::Seconds(top.number("give_up_seconds"));
+  e.elastic = top.flag("elastic");
   e.check_collectives = top.flag("check_collectives");
   e.loader_threads = int(top.whole("loader_threads"));
   e.meter_profile = top.word("meter_profile");
@@ -206,6 +207,7 @@ Experiment resolve(const std::vector<Wish>& file, const Request& request,
   e.ranks = ranks_of(request, top);
   check_optimizer(e.strategy.name, e.optimizer.name, e.optimizer.settings);
   check_precision(e.strategy.name, e.precision);
+  if (e.elastic) check_elastic(e.strategy.name);
   const BatchSizes batches = batch_sizes(collected, top, training_ranks(e));
   if (request.records && !collected.table("").contains("records")) e.records = *request.records;
   e.local_batch_size = batches.local;

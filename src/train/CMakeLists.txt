@@ -5,7 +5,7 @@ set_source_files_properties(failing_disk.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSI
 part(train_state
   FILES agreement.cpp bad_samples.cpp checkpoint.cpp checkpoint_file.cpp checkpoint_header.cpp
     earlier_record.cpp fault.cpp lost.cpp merged_phases.cpp pace.cpp phases.cpp place.cpp recorder.cpp rows.cpp
-    staleness.cpp stop.cpp weights.cpp
+    staleness.cpp stop.cpp weights.cpp handover.cpp
   USES base comm energy launch measure meter store LINKS ZLIB::ZLIB
   TESTS agreement_test.cpp bad_samples_test.cpp checkpoint_file_test.cpp checkpoint_test.cpp
     earlier_record_test.cpp failing_disk.cpp fault_test.cpp merged_phases_test.cpp pace_test.cpp phases_test.cpp

@@ -79,4 +79,19 @@ void begin(Job& job, Position& position, Checkpoints& checkpoints, Recorder& rec
                             job.experiment.folder));
 }
 
+bool take_over(const Handover& handover, Job& job, Position& position, Recorder& recorder) {
+  base::ensure(job.all_train() && job.one_pace(), "all ranks of an elastic method take all steps");
+  const auto state = handover.take_up(job.group, job.worker.weights(), job.worker.buffers());
+  if (!state) return false;
+  take_up(job, position, *state);
+  say_what_computes(recorder);
+  const int ranks = job.group.size();
+  if (job.group.rank() == 0)
+    recorder.note(store::Severity::note,
+                  fmt::format("{}{}training goes on after step {} with {} rank{}", handover.change,
+                              handover.change.empty() ? "" : "; ", position.steps, ranks,
+                              ranks == 1 ? "" : "s"));
+  return true;
+}
+
 }  // namespace parajoule::train

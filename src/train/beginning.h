@@ -14,4 +14,8 @@ namespace parajoule::train {
 /// Error{input} that names the first difference if weights are of another model.
 void begin(Job& job, Position& position, Checkpoints& checkpoints, Recorder& recorder);
 
+/// Collective. In place of `begin`, if an earlier generation has handed something over: false if
+/// not.
+bool take_over(const Handover& handover, Job& job, Position& position, Recorder& recorder);
+
 }  // namespace parajoule::train

@@ -181,4 +181,30 @@ std::vector<std::string> take_up(Job& job, Position& position,
       restored.ranks_with_own, job.group.size(), parts.empty() ? "" : fmt::format(" ({})", parts))};
 }
 
+Handover::State state_to_hand_over(Job& job, const Position& position) {
+  Handover::State state{.steps = position.steps};
+  base::Archive schedule, optimizer, loss_scale;
+  job.rate.save(schedule);
+  job.optimizer->save(optimizer);
+  job.loss_scale.save(loss_scale);
+  save(state.common, position);
+  state.common.put(samples, job.training->size());
+  state.common.nest("schedule", schedule);
+  state.own.nest("optimizer", optimizer);
+  state.own.nest("loss_scale", loss_scale);
+  return state;
+}
+
+void take_up(Job& job, Position& position, const Handover::State& state) {
+  if (state.common.whole(samples) != job.training->size())
+    throw base::Error(base::Fault::environment,
+                      fmt::format("the training set has {} samples here, but {} in the run; copy "
+                                  "the same data to this machine",
+                                  job.training->size(), state.common.whole(samples)));
+  position = load_position(state.common);
+  job.load("schedule", state.common.part("schedule"));
+  for (const std::string_view part : {"optimizer", "loss_scale"})
+    job.load(part, state.own.part(part));
+}
+
 }  // namespace parajoule::train

@@ -9,6 +9,7 @@
 #include "base/archive.h"
 #include "comm/communicator.h"
 #include "train/checkpoint.h"
+#include "train/handover.h"
 #include "train/job.h"
 
 namespace parajoule::train {
@@ -35,5 +36,11 @@ Checkpoint gather(Job& job, const Position& position);
 /// numbers of steps: what is left of an epoch could not be shared out anew.
 std::vector<std::string> take_up(Job& job, Position& position,
                                  const Checkpoints::Restored& restored);
+
+/// What goes from one generation of an elastic run to the next, beside the weights. The method is
+/// made anew. Neither is collective. `take_up` throws Error{environment} if this rank has other
+/// data.
+Handover::State state_to_hand_over(Job& job, const Position& position);
+void take_up(Job& job, Position& position, const Handover::State& state);
 
 }  // namespace parajoule::train

@@ -314,7 +314,7 @@ void Recorder::finish_record(store::State state, std::string_view why) {
   path_ = record_->path();
 }
 
-void Recorder::fail(std::string_view why) noexcept {
+void Recorder::fail(std::string_view why, store::State state) noexcept {
   // What went wrong first is on its way to the user, and the same once more is no news.
   const auto attempt = [&](const std::function<void()>& part) {
     try {
@@ -332,7 +332,7 @@ void Recorder::fail(std::string_view why) noexcept {
     write_rows(std::exchange(stream_.waiting(), {}));
   });
   attempt([&] { bad_samples_.finish(); });
-  attempt([&] { finish_record(store::State::failed, why); });
+  attempt([&] { finish_record(state, why); });
 }
 
 void Recorder::say_cost() {

@@ -68,7 +68,7 @@ class Recorder {
   void finish(store::State state, std::string_view why);
 
   /// The last call of a run that went wrong. Not collective: the others may be gone.
-  void fail(std::string_view why) noexcept;
+  void fail(std::string_view why, store::State state = store::State::failed) noexcept;
 
   /// Seconds on the record's clock, on every rank.
   base::Seconds now() const { return monotonic_now() - origin_; }

@@ -9,111 +9,42 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "comm/everyone.h"
-#include "train/agreement.h"
 #include "train/beginning.h"
-#include "train/checkpoint.h"
-#include "train/checkpoint_content.h"
-#include "train/found.h"
-#include "train/job.h"
 #include "train/keep_best.h"
 #include "train/left.h"
-#include "train/lost.h"
-#include "train/pace.h"
-#include "train/recorder.h"
 #include "train/staleness.h"
-#include "train/weights.h"
+#include "train/training.h"
 
 namespace parajoule::train {
-namespace {
 
-/// One rank's run from its first step to its last.
-class Training {
- public:
-  Training(const experiment::Experiment& experiment, comm::Communicator& world, Reporter& reporter,
-           const AskedToStop& asked_to_stop, const Hardware& hardware)
-      : experiment_(experiment),
-        reporter_(reporter),
-        asked_to_stop_(asked_to_stop),
-        control_(world.group(everyone(world))),
-        recorder_(experiment, *control_, reporter, hardware),
-        job_(experiment, world),
-        checkpoints_(experiment.folder, *control_),
-        trainers_(job_.part.trains ? control_->group(job_.trainers) : nullptr) {
-    if (trainers_) agreement_.emplace(*trainers_, job_.method.drift(experiment.strategy.settings));
-    if (experiment.keep_best && control_->rank() == 0) best_.emplace(experiment.folder);
-    job_.batches.on_taken([this](const data::Loader::Batch& batch) { recorder_.damage(batch); });
-    checkpoints_.before_commit([this] { job_.fault.reach(FaultPlace::checkpoint, at_.steps); });
-    checkpoints_.on_unwritten([this](auto why) { recorder_.unwritten_checkpoint(why); });
+Outcome Training::run(Handover* handover) {
+  try {
+    if (!handover || !take_over(*handover, job_, at_, recorder_))
+      begin(job_, at_, checkpoints_, recorder_);
+    handover_ = handover;
+    if (handover_) handover_->keep_weights(job_.worker.weights(), job_.worker.buffers());
+    Outcome outcome = train();
+    hand_over();
+    return outcome;
+  } catch (const std::exception& error) {
+    const auto* ours = dynamic_cast<const base::Error*>(&error);
+    const bool goes_on =
+        handover && ours && ours->fault == base::Fault::peer && handover->goes_on();
+    recorder_.fail(error.what(), goes_on ? store::State::stopped : store::State::failed);
+    if (goes_on) hand_over();
+    throw;
   }
+}
 
-  Outcome run();
-  void fail(std::string_view why) noexcept { recorder_.fail(why); }
+void Training::hand_over() {
+  if (!handover_) return;
+  Position next = at_;
+  next.step += within_step_;
+  next.steps += within_step_;
+  handover_->keep(state_to_hand_over(job_, next));
+}
 
- private:
-  void train_epoch();
-  void serve_epoch();
-  enum class Meeting { checkpoint, evaluation };
-  Meeting meet(Meeting why);
-  void take_step();
-  void compute_step();
-  std::int64_t samples_of_all(std::int64_t own);
-  strategy::Progress progress(std::int64_t own_samples, std::int64_t of_all) const;
-  void record_step(std::int64_t samples);
-  void agree();
-  void absorb(const Standing& standing);
-  void end_if_lost(std::string_view outcome);
-  std::string remedy() const;
-  [[noreturn]] void end_together(int rank, base::Fault fault, const std::string& why);
-  void show();
-  bool evaluate_epoch();
-  std::optional<double> evaluate(std::string_view set, const data::Dataset& dataset);
-  void keep(std::string_view set, const std::vector<nn::Score>& scores);
-  void save(Checkpoints::Need need);
-  void check_weights();
-  bool checkpoint_is_due() const {
-    const std::int64_t every = experiment_.checkpoint_every_steps;
-    return due_ || (every > 0 && at_.steps % every == 0);
-  }
-  /// Of the last one, on the first rank that trains, for all: clocks differ.
-  bool is_old() const {
-    return trainers_->rank() == 0 && experiment_.checkpoint_every > base::Seconds(0) &&
-           checkpoints_.age() > experiment_.checkpoint_every;
-  }
-  bool steps_are_done() const { return experiment_.steps && at_.steps >= *experiment_.steps; }
-  bool done() const { return at_.epoch >= experiment_.epochs; }
-  /// Whether any rank was told to stop; all ranks ask at the same place.
-  bool anyone_stops() {
-    const auto waiting = job_.phases.enter(Phase::exposed_communication);
-    return control_->maximum(double(asked_to_stop_())) > 0;
-  }
-
-  const experiment::Experiment& experiment_;
-  Reporter& reporter_;
-  const AskedToStop& asked_to_stop_;
-  /// Apart from the method's own sums, so that neither waits for the other.
-  std::unique_ptr<comm::Communicator> control_;
-  Recorder recorder_;
-  Job job_;
-  Checkpoints checkpoints_;
-  std::optional<Best> best_;                      ///< on rank 0, if wanted
-  std::unique_ptr<comm::Communicator> trainers_;  ///< those that train; none on a rank that serves
-  std::optional<Agreement> agreement_;            ///< between them
-  Position at_;
-  data::Shards shares_;              ///< of the epoch under way, on a rank that trains
-  std::int64_t steps_of_epoch_ = 0;  ///< which follow from them
-  Pace pace_;
-  std::vector<Metric> shown_;  ///< metrics of the evaluation under way
-  bool stopping_ = false;      ///< agreed
-  bool due_ = false;           ///< a checkpoint, as agreed
-  Lost lost_;
-  bool fenced_ = false;      ///< some rank is, as agreed
-  base::Seconds waited_{0};  ///< exposed communication until the last step
-  std::uint64_t sent_ = 0;   ///< bytes until the last step
-};
-
-Outcome Training::run() {
-  begin(job_, at_, checkpoints_, recorder_);
+Outcome Training::train() {
   while (!done() && !stopping_) {
     train_epoch();
     if (!stopping_ && !evaluate_epoch()) stopping_ = true;
@@ -125,8 +56,9 @@ Outcome Training::run() {
   for (const auto& [key, value] : staleness_settings(*control_, job_.strategy->staleness()))
     recorder_.found(key, value);
   if (done() && job_.method.fences) end_if_lost("; the other ranks have finished without this one");
+  const char* by = handover_ ? "a signal or a change of ranks" : "a signal";
   recorder_.finish(done() ? store::State::done : store::State::stopped,
-                   done() ? "" : fmt::format("stopped by a signal after step {}", at_.steps));
+                   done() ? "" : fmt::format("stopped by {} after step {}", by, at_.steps));
   return {.stopped = !done(), .steps = at_.steps, .record = recorder_.path()};
 }
 
@@ -213,8 +145,11 @@ void Training::compute_step() {
   job_.fault.reach(FaultPlace::data, at_.steps);
   const data::Loader::Batch batch = job_.batches.take();
   waiting.end();
+  within_step_ = true;
   job_.worker.begin_step(batch, job_.axes, progress(batch.count, samples_of_all(batch.count)));
   job_.strategy->step(job_.worker);
+  within_step_ = false;
+  if (handover_) handover_->keep_weights(job_.worker.weights(), job_.worker.buffers());
 }
 
 /// Only when samples may be left out does a rank not know what the others have. Ranks that take
@@ -384,17 +319,23 @@ void Training::check_weights() {
         fmt::format("the weights are NaN or infinite after step {} {}", at_.steps, remedy()));
 }
 
-}  // namespace
-
 Outcome run(const experiment::Experiment& experiment, comm::Communicator& group, Reporter& reporter,
             const AskedToStop& asked_to_stop, const Hardware& hardware) {
-  Training training(experiment, group, reporter, asked_to_stop, hardware);
-  try {
-    return training.run();
-  } catch (const std::exception& error) {
-    training.fail(error.what());
-    throw;
+  return Training(experiment, group, reporter, asked_to_stop, hardware).run(nullptr);
+}
+
+Outcome run_generation(experiment::Experiment experiment, comm::Communicator& group,
+                       const Generation& generation) {
+  // The record says what holds for these ranks.
+  experiment.ranks = group.size();
+  experiment.local_batch_size = (experiment.global_batch_size + group.size() - 1) / group.size();
+  for (experiment::Setting& row : experiment.settings) {
+    if (row.key == "ranks") row.value = fmt::to_string(experiment.ranks);
+    if (row.key == "local_batch_size") row.value = fmt::to_string(experiment.local_batch_size);
   }
+  return Training(experiment, group, generation.reporter, generation.asked_to_stop,
+                  generation.hardware)
+      .run(&generation.handover);
 }
 
 }  // namespace parajoule::train

@@ -8,6 +8,7 @@
 
 #include "comm/communicator.h"
 #include "experiment/experiment.h"
+#include "train/handover.h"
 #include "train/hardware.h"
 #include "train/reporter.h"
 
@@ -28,5 +29,18 @@ using AskedToStop = std::function<bool()>;
 /// then is in the record.
 Outcome run(const experiment::Experiment& experiment, comm::Communicator& group, Reporter& reporter,
             const AskedToStop& asked_to_stop, const Hardware& hardware = {});
+
+/// What one generation of an elastic run needs beside its experiment and its ranks.
+struct Generation {
+  Reporter& reporter;
+  const AskedToStop& asked_to_stop;
+  const Hardware& hardware;
+  Handover& handover;
+};
+
+/// The same for the ranks of one generation, with a record of its own. Goes on from `handover`, if
+/// any rank has kept something there, and leaves there what this rank has, however it ends.
+Outcome run_generation(experiment::Experiment experiment, comm::Communicator& group,
+                       const Generation& generation);
 
 }  // namespace parajoule::train
