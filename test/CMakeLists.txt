@@ -19,6 +19,8 @@ endfunction()
 
 joined_test(optimizers_torch_test FILES optimizers_torch_test.cpp USES optimize TORCH)
 
+joined_test(elastic_test FILES elastic_test.cpp USES comm_cluster data strategy train_state)
+
 # What the benchmark prints of published runs.
 if(NOT PARAJOULE_SANITIZE STREQUAL "thread")
   joined_test(predictions_test FILES predictions_test.cpp ${PROJECT_SOURCE_DIR}/bench/prediction_tasks.cpp
@@ -40,6 +42,8 @@ function(stress name program filter)
 endfunction()
 stress(loader data_test "Loader.*:OnBadSample.*:*LoaderThreads*:*Sharing*")
 stress(checkpoints train_state_test "Checkpoint*")
+stress(elastic elastic_test "Elastic.*")
+stress(cluster comm_cluster_test "Cluster.*")
 stress(sampler meter_test "Sampler.*:Live.*")
 stress(record store_test "Record.*:*Killed.*:Reader.*")
 # Sweeps that are killed at ten moments; the tests of every day have two.
@@ -69,6 +73,7 @@ add_subdirectory(faults)
 add_subdirectory(methods)
 add_subdirectory(measure)
 add_subdirectory(python)
+add_subdirectory(cluster)  # with the Python that python/ has chosen
 add_subdirectory(report)
 add_subdirectory(slurm)
 

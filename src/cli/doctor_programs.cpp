@@ -112,7 +112,7 @@ void look_at_mpi(const Patient& patient, bool trains, Findings& findings) {
   if (version.how == Answer::How::not_found) {
     findings.push_back(
         {trains ? State::worth_knowing : State::ok, "MPI",
-         "mpirun is not installed: training is limited to one rank; metering does not need it",
+         "mpirun is not installed: on several nodes, srun or torchrun must start the ranks",
          trains ? "load the cluster's module (module load openmpi), or: sudo "
                   "apt-get install openmpi-bin"
                 : ""});

@@ -109,8 +109,8 @@ void choose_mpi(study::Slurm& slurm) {
   const launch::Result list = launch::run({.words = {"sh", "-c", "srun --mpi=list 2>&1"}});
   slurm.mpi = study::mpi_in(list.output);
   if (slurm.mpi.empty() && list.exit.code == 0)  // a dry run may be far from any cluster
-    std::cerr << "parajoule: `srun --mpi=list` does not name pmix, by which ranks find each other: "
-                 "install Slurm's PMIx plugin, or name another one in the study: [slurm] mpi\n";
+    std::cerr << "parajoule: `srun --mpi=list` does not name pmix: the jobs use Slurm's default. "
+                 "If their ranks do not meet, set [slurm] mpi = \"none\" in the study\n";
 }
 
 int submit(const study::Study& study, const std::string& experiment, study::Program& program) {

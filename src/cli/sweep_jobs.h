@@ -10,8 +10,8 @@
 
 namespace parajoule::cli {
 
-/// Without `mpi` in the study: PMIx, if this cluster has it. Else it says what is missing, as ranks
-/// would not find each other.
+/// Without `mpi` in the study: PMIx, if this cluster has it. Else it says what to do if the ranks
+/// do not find each other with Slurm's default.
 void choose_mpi(study::Slurm& slurm);
 
 /// Submits what is neither done nor in the queue. Throws Error{environment} with Slurm's own words

@@ -15,6 +15,7 @@
 #include "launch/exit_status.h"
 #include "launch/launch.h"
 #include "launch/process.h"
+#include "launch/surroundings.h"
 
 namespace parajoule::cli {
 namespace {
@@ -58,10 +59,24 @@ int over_mpi(const Tracing& tracing, const TraceWords& words) {
     throw launch::NotStarted(program[0], errno);
   for (const std::string& assignment : words.set) program.push_back("--set=" + assignment);
   program.insert(program.end(), {"--", words.file});
+  if (launch::place_in(base::environment)) launch::become({.words = program});
   const launch::LaunchFacts facts{.ranks = tracing.ranks(), .ranks_on_node = tracing.ranks()};
   const launch::Result result = launch::run(launch::starter(facts, program));
   std::cout << result.output;
   return result.exit.signal ? 128 + *result.exit.signal : result.exit.code;
+}
+
+/// Under a launcher, its processes are the ranks.
+TraceWords with_started_ranks(TraceWords words) {
+  const auto place = launch::place_in(base::environment);
+  if (!place) return words;
+  if (words.ranks.value_or(place->ranks) != place->ranks)
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("--ranks {}: {} ranks have already been started; leave out --ranks",
+                    *words.ranks, place->ranks));
+  words.ranks = place->ranks;
+  return words;
 }
 
 int trace(const TraceArguments& arguments) {
@@ -73,8 +88,11 @@ int trace(const TraceArguments& arguments) {
     throw base::Error(base::Fault::usage,
                       "trace needs a problem file; `parajoule trace --example > problem.json` "
                       "writes one");
+  if (arguments.world == "mpi" || arguments.world == "processes") {
+    const TraceWords words = with_started_ranks(arguments.words);
+    return over_mpi(Tracing(words), words);
+  }
   const Tracing tracing(arguments.words);
-  if (arguments.world == "mpi") return over_mpi(tracing, arguments.words);
   print(arguments.world == "virtual" ? in_virtual_time(tracing) : over_threads(tracing));
   return launch::done;
 }
@@ -105,9 +123,10 @@ void add_trace(CLI::App& app, Chosen& chosen) {
       ->check(CLI::Range(1, most_ranks).description(""));
   command
       ->add_option("--world", arguments->world,
-                   "how the ranks run: as threads, in virtual time or with mpi (default: threads)")
+                   "how the ranks run: as threads, in virtual time, or as processes (also: mpi), "
+                   "which mpirun, srun or torchrun may have started (default: threads)")
       ->type_name("WORLD")
-      ->check(CLI::IsMember({"threads", "virtual", "mpi"}).description(""));
+      ->check(CLI::IsMember({"threads", "virtual", "mpi", "processes"}).description(""));
   command->add_flag("--example", arguments->example,
                     "print a problem file with every key explained");
   command->callback([arguments, &chosen] { chosen = [arguments] { return trace(*arguments); }; });

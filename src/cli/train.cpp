@@ -32,6 +32,7 @@ struct TrainArguments {
   std::string file;
   std::optional<int> ranks;
   std::vector<std::string> set;
+  std::optional<std::string> join;
   bool fresh = false;
   bool example = false;
   bool keys = false;
@@ -107,6 +108,23 @@ void say(std::string_view line) {
   if (!line.empty()) std::cerr << "parajoule: " << line << '\n' << std::flush;
 }
 
+/// Rank 0's note, if it says how the run ended.
+std::optional<launch::Note> last_word(const launch::LaunchFacts& facts) {
+  auto note = launch::read_notes(launch::notes_in(facts.folder), 1).front();
+  if (note && note->state == launch::Note::State::started) note.reset();
+  return note;
+}
+
+bool is_over(const launch::LaunchFacts& facts) {
+  const auto ends_the_run = [&](const std::optional<launch::Note>& note) {
+    return note && note->state == launch::Note::State::failed &&
+           (!facts.elastic || note->text.starts_with("rank 0 "));
+  };
+  if (facts.elastic && last_word(facts)) return true;
+  return std::ranges::any_of(launch::read_notes(launch::notes_in(facts.folder), facts.ranks),
+                             ends_the_run);
+}
+
 int report(const launch::Ended& ended, const launch::LaunchFacts& facts,
            const launch::Command& command) {
   const auto notes = launch::read_notes(launch::notes_in(facts.folder), facts.ranks);
@@ -120,9 +138,12 @@ int report(const launch::Ended& ended, const launch::LaunchFacts& facts,
                     facts.folder.string()));
     return launch::no_environment;
   }
-  const launch::Verdict verdict = launch::judge(notes, ended.exit);
+  const auto first = facts.elastic ? last_word(facts) : std::nullopt;
+  const bool without_the_lost = first && first->state != launch::Note::State::failed;
+  const launch::Verdict verdict =
+      without_the_lost ? launch::judge({first}, {}) : launch::judge(notes, ended.exit);
   const bool never_began = verdict.status == launch::rank_died && launch::none_started(notes);
-  if (never_began && facts.ranks > 1) {
+  if (never_began && command.words[0] == "mpirun") {
     std::cerr << launch::own_words(command);
     say("mpirun could not start the ranks; its message is above");
     return launch::no_environment;
@@ -159,8 +180,11 @@ int launch(const TrainArguments& arguments) {
     return std::ranges::all_of(launch::read_notes(launch::notes_in(facts.folder), facts.ranks),
                                [](const auto& note) { return note.has_value(); });
   };
-  const launch::Ended ended =
-      launch::run_ranks(command, {.signals = signals, .live = live, .listening = listening});
+  launch::Seat seat{.signals = signals, .live = live, .listening = listening};
+  // Otherwise MPI ends the ranks that hang.
+  if (facts.ranks > 1 && (facts.elastic || command.words[0] != "mpirun"))
+    seat.over = [&facts] { return is_over(facts); };
+  const launch::Ended ended = launch::run_ranks(command, seat);
   const int status = report(ended, facts, command);
   if (status == launch::no_environment || status == launch::wrong_usage)
     launch::remove_if_nothing_began(facts.folder);
@@ -176,6 +200,7 @@ int train(const TrainArguments& arguments) {
                       "experiment.toml` writes one");
   }
   if (arguments.settings) launch::become({.words = program({"--settings"}, arguments)});
+  if (arguments.join) launch::become({.words = program({"--join", *arguments.join}, arguments)});
   std::optional<launch::Place> place;
   try {
     place = launch::place_in(base::environment);
@@ -208,6 +233,10 @@ void add_train(CLI::App& app, Chosen& chosen) {
   command->add_flag_callback(
       "--check-collectives", [arguments] { arguments->set.push_back("check_collectives=true"); },
       "check before each collective that all ranks make the same call; slow, for debugging");
+  command
+      ->add_option("--join", arguments->join,
+                   "become one more rank of a run that is under way and has elastic = true")
+      ->type_name("HOST:PORT");
   command->add_flag("--fresh", arguments->fresh,
                     "start from scratch, even if an unfinished run could be resumed");
   add_other_meters(*command, arguments->meters, WallFiles::taken);
@@ -218,8 +247,8 @@ void add_train(CLI::App& app, Chosen& chosen) {
   command->add_flag("--keys", arguments->keys, "print the reference of all keys (Markdown)");
   command->footer(
       "TERM, USR1, HUP and the first interrupt stop the run after its current step with a "
-      "checkpoint\n(status 75); start the same command again to resume it. Under srun or mpirun "
-      "the run uses the\nranks that they have started.");
+      "checkpoint\n(status 75); start the same command again to resume it. Under srun, mpirun or "
+      "torchrun the run\nuses the ranks that they have started.");
   command->callback([arguments, &chosen] { chosen = [arguments] { return train(*arguments); }; });
 }
 

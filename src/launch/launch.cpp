@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <cstdlib>
 #include <sstream>
 
@@ -13,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "launch/spawn.h"
 #include "text/fields.h"
 
 namespace parajoule::launch {
@@ -20,6 +22,7 @@ namespace {
 
 constexpr std::string_view mpirun = "mpirun";
 constexpr int tell_again_milliseconds = 250;
+constexpr std::chrono::seconds time_to_leave{5};
 
 /// Hands on the whole lines of a stream.
 class Lines {
@@ -45,6 +48,7 @@ class Running {
       : signals_(seat.signals),
         live_(seat.live),
         listening_(seat.listening),
+        over_(seat.over),
         child_(command),
         under_mpirun_(command.words[0] == mpirun) {}
 
@@ -56,6 +60,7 @@ class Running {
       if (!live_.has_reader()) stop("cannot write to standard output: ");
       // Told too early a rank would die of it.
       if (stopping_ && !killed_ && listening_()) child_.tell(SIGUSR1);
+      end_stragglers();
     }
     relay();
     live_.finish();
@@ -69,7 +74,15 @@ class Running {
     for (auto stream : {Child::output, Child::errors}) {
       files[1 + stream] = {open_[stream] ? child_.pipe_of(stream) : -1, POLLIN, 0};
     }
-    poll(files.data(), files.size(), stopping_ ? tell_again_milliseconds : -1);
+    poll(files.data(), files.size(), stopping_ || over_ ? tell_again_milliseconds : -1);
+  }
+
+  void end_stragglers() {
+    const auto now = std::chrono::steady_clock::now();
+    if (!over_ || !over_()) last_under_way_ = now;
+    if (now - last_under_way_ < time_to_leave) return;
+    last_under_way_ = now;
+    child_.tell(SIGTERM);
   }
 
   void take(int signal) {
@@ -119,6 +132,8 @@ class Running {
   Signals& signals_;
   text::Live& live_;
   std::function<bool()> listening_;
+  std::function<bool()> over_;
+  std::chrono::steady_clock::time_point last_under_way_ = std::chrono::steady_clock::now();
   Child child_;
   std::array<Lines, 2> lines_;
   std::array<bool, 2> open_{true, true};
@@ -148,6 +163,7 @@ std::string written(const LaunchFacts& facts) {
   fields.put("threads", long(facts.threads));
   fields.put("ranks_on_node", long(facts.ranks_on_node));
   fields.put("node_cores", long(facts.node_cores));
+  if (facts.elastic) fields.put("elastic", 1L);
   fields.put("folder", facts.folder.native());
   fields.put("remarks", fmt::format("{}", fmt::join(facts.remarks, "\n")));
   for (const auto& [name, value] : facts.environment)
@@ -166,7 +182,8 @@ LaunchFacts facts_in(std::string_view text) {
                     .threads = int(fields.whole("threads").value_or(1)),
                     .ranks_on_node = int(fields.whole("ranks_on_node").value_or(*ranks)),
                     .node_cores = int(fields.whole("node_cores").value_or(1)),
-                    .folder = *folder};
+                    .folder = *folder,
+                    .elastic = fields.whole("elastic").has_value()};
   std::istringstream remarks(fields.text("remarks").value_or(""));
   for (std::string line; std::getline(remarks, line);) facts.remarks.push_back(line);
   for (const std::string& name : fields.names()) {
@@ -179,7 +196,9 @@ LaunchFacts facts_in(std::string_view text) {
 
 Command starter(const LaunchFacts& facts, const std::vector<std::string>& program) {
   Command command{.words = {}, .environment = facts.environment};
-  if (facts.ranks > 1) {
+  if (facts.ranks > 1 && facts.ranks_on_node == facts.ranks && !is_installed(std::string(mpirun))) {
+    command.words = {train_program(), fmt::format("--spawn={}", facts.ranks)};
+  } else if (facts.ranks > 1) {
     // Between its TERM and its KILL mpirun waits for a second unless told otherwise: too short for
     // a rank to say that another one died.
     command.words = {std::string(mpirun),
@@ -190,6 +209,7 @@ Command starter(const LaunchFacts& facts, const std::vector<std::string>& progra
                      "--oversubscribe",
                      "-n",
                      fmt::format("{}", facts.ranks)};
+    if (facts.elastic) command.words.push_back("--enable-recovery");
     std::ranges::copy(binding(facts), std::back_inserter(command.words));
     if (geteuid() == 0) {
       command.environment.insert(
@@ -207,8 +227,9 @@ Ended run_ranks(const Command& command, const Seat& seat) {
     if (command.words[0] != mpirun || error.code != ENOENT) throw;
     throw base::Error(
         error.fault,
-        fmt::format("{}; training on more than one rank needs it: apt-get install openmpi-bin",
-                    error.what()));
+        fmt::format(
+            "{}; start the ranks of several nodes with srun, or apt-get install openmpi-bin",
+            error.what()));
   }
 }
 

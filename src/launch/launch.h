@@ -25,13 +25,15 @@ struct LaunchFacts {
   std::filesystem::path folder = {};                    ///< of the run
   std::map<std::string, std::string> environment = {};  ///< for the ranks
   std::vector<std::string> remarks = {};                ///< lines for the person
+  bool elastic = false;                                 ///< the run goes on if a rank dies
 };
 
 /// As `parajoule-train --check` prints them, and back. Throws Error{bug} for anything else.
 std::string written(const LaunchFacts& facts);
 LaunchFacts facts_in(std::string_view text);
 
-/// The command that starts the ranks: the program itself for one rank, else under mpirun.
+/// The command that starts the ranks: the program itself for one rank, else under mpirun. Where
+/// there is none, `parajoule-train --spawn` starts those of one node.
 Command starter(const LaunchFacts& facts, const std::vector<std::string>& program);
 
 /// How the ranks ended.
@@ -47,6 +49,8 @@ struct Seat {
   text::Live& live;
   /// Whether all ranks are ready to be asked to stop.
   std::function<bool()> listening;
+  /// Whether the run is over, although ranks that it has lost may still hang. They are killed.
+  std::function<bool()> over = {};
 };
 
 /// Runs the command to its end. Its lines go to the live line's screen. TERM, USR1, HUP, the first

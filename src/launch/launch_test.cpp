@@ -123,10 +123,17 @@ TEST_F(Launcher, RefusalsOfTheCheckStartNothing) {
   EXPECT_FALSE(fs::exists(folder_ / "checkpoints"));
 }
 
-TEST_F(Launcher, AMissingMpirunIsNamedWithItsPackage) {
-  Launched run(folder_, {{"FAKE", "end"}, {"FAKE_RANKS", "2"}, {"PATH", "/nowhere"}});
+TEST_F(Launcher, AMissingMpirunIsNamedWithItsPackageIfThereAreSeveralNodes) {
+  Launched run(folder_,
+               {{"FAKE", "end"}, {"FAKE_RANKS", "2"}, {"FAKE_ON_NODE", "1"}, {"PATH", "/nowhere"}});
   EXPECT_EQ(run.status(), 3);
   EXPECT_THAT(run.errors(), HasSubstr("apt-get install openmpi-bin"));
+}
+
+TEST_F(Launcher, WithoutMpirunTheRankThatFailsIsNamedAndTheOthersAreEnded) {
+  Launched run(folder_, {{"FAKE", "fail"}, {"FAKE_RANKS", "3"}, {"PATH", "/nowhere"}});
+  EXPECT_EQ(run.status(), 2);
+  EXPECT_THAT(run.errors(), HasSubstr("rank 1: pictures/a.jpg is cut short"));
 }
 
 TEST_F(Launcher, OnlyAMissingMpirunAsksForThePackage) {
@@ -333,16 +340,6 @@ TEST_F(Launcher, HandsRanksThatSomeoneElseStartedAllItWasTold) {
   EXPECT_THAT(run.output(), HasSubstr("<--set=check_collectives=true>"));
 }
 
-TEST_F(Launcher, AnSrunOfSingletonsIsRefusedOnce) {
-  for (const char* rank : {"0", "1"}) {
-    Launched run(folder_,
-                 {{"SLURM_PROCID", rank}, {"SLURM_STEP_ID", "0"}, {"SLURM_STEP_NUM_TASKS", "2"}});
-    EXPECT_EQ(run.status(), 3);
-    EXPECT_THAT(run.errors(), HasSubstr(*rank == '0' ? "--mpi=pmix" : ""));
-    EXPECT_EQ(std::ranges::count(run.errors(), '\n'), *rank == '0' ? 1 : 0);
-  }
-}
-
 TEST_F(Launcher, AStepOfOneTaskStartsItsRanksItself) {
   Launched run(folder_, {{"FAKE", "speak"},
                          {"FAKE_RANKS", "2"},
@@ -353,11 +350,14 @@ TEST_F(Launcher, AStepOfOneTaskStartsItsRanksItself) {
   EXPECT_THAT(run.output(), HasSubstr("epoch 1/2 step 3/4"));
 }
 
-TEST_F(Launcher, TorchrunIsRefusedAtOnce) {
-  Launched run(folder_, {{"RANK", "0"}, {"WORLD_SIZE", "2"}});
-  EXPECT_EQ(run.status(), 3);
-  EXPECT_THAT(run.errors(), HasSubstr("torchrun"));
-  EXPECT_FALSE(fs::exists(folder_ / "checkpoints"));
+TEST_F(Launcher, RanksWithoutAPortAreRefusedOnce) {
+  for (const char* rank : {"0", "1"}) {
+    Launched run(folder_, {{"RANK", rank}, {"WORLD_SIZE", "2"}});
+    EXPECT_EQ(run.status(), 3);
+    EXPECT_THAT(run.errors(), HasSubstr(*rank == '0' ? "MASTER_PORT" : ""));
+    EXPECT_EQ(std::ranges::count(run.errors(), '\n'), *rank == '0' ? 1 : 0);
+    EXPECT_FALSE(fs::exists(folder_ / "checkpoints"));
+  }
 }
 
 TEST(Starter, BindsEvenSharesOfTheCoresUnlessOpenMpiWasTold) {

@@ -42,15 +42,11 @@ std::optional<Place> under_srun(const Environment& environment) {
   const auto rank = whole(environment, "SLURM_PROCID");
   const auto tasks = whole(environment, "SLURM_STEP_NUM_TASKS");
   if (!rank || !tasks || *tasks < 2 || !environment("SLURM_STEP_ID")) return {};
-  const bool acquainted =
-      environment("PMIX_RANK") || environment("PMI_RANK") || environment("PMI_FD");
-  if (!acquainted) {
-    throw base::Error(
-        base::Fault::environment,
-        fmt::format("srun started {} tasks without PMI, so they cannot find each other; {}", *tasks,
-                    pmix_remedy(*tasks)));
-  }
-  return Place{.starter = "srun", .rank = *rank, .ranks = *tasks, .remedy = pmix_remedy(*tasks)};
+  return Place{.starter = "srun",
+               .rank = *rank,
+               .ranks = *tasks,
+               .remedy = pmix_remedy(*tasks),
+               .mpi = environment("PMIX_RANK") || environment("PMI_RANK") || environment("PMI_FD")};
 }
 
 /// MPICH's and Intel's process managers, also within a Slurm job.
@@ -63,21 +59,37 @@ std::optional<Place> under_hydra(const Environment& environment) {
                .remedy = "start it with the mpiexec of the MPI that parajoule was built with"};
 }
 
-/// torchrun, and what starts processes as it does: nothing here speaks its protocol.
-std::optional<Place> under_torchrun(const Environment& environment) {
+/// torchrun, and what starts processes as it does.
+std::optional<Place> by_variables(const Environment& environment) {
+  const auto rank = whole(environment, "RANK");
   const auto ranks = whole(environment, "WORLD_SIZE");
-  if (!whole(environment, "RANK") || !ranks || *ranks < 2) return {};
-  throw base::Error(
-      base::Fault::environment,
-      fmt::format(
-          "RANK and WORLD_SIZE are set, as torchrun does, but parajoule cannot connect the {} "
-          "processes of torchrun; start them with mpirun or srun, or unset both and use --ranks {}",
-          *ranks, *ranks));
+  if (!rank || !ranks || *ranks < 2) return {};
+  if (*rank < 0 || *rank >= *ranks)
+    throw base::Error(base::Fault::environment,
+                      fmt::format("RANK={}: with WORLD_SIZE={} it must be from 0 to {}", *rank,
+                                  *ranks, *ranks - 1));
+  if (!environment("MASTER_PORT") && !environment("PARAJOULE_PORT"))
+    throw base::Error(
+        base::Fault::environment,
+        fmt::format("RANK and WORLD_SIZE are set, as torchrun does, but MASTER_PORT "
+                    "is not; set it and MASTER_ADDR, or unset both and use --ranks {}",
+                    *ranks));
+  return Place{.starter = environment("TORCHELASTIC_RUN_ID") ? "torchrun" : "WORLD_SIZE",
+               .rank = *rank,
+               .ranks = *ranks,
+               .remedy = "",
+               .mpi = false};
+}
+
+/// Its workers inherit the variables of the srun or mpirun that started torchrun itself.
+bool within_torchrun(const Environment& environment) {
+  return environment("TORCHELASTIC_RUN_ID") && whole(environment, "WORLD_SIZE") > 1;
 }
 
 }  // namespace
 
 bool speaks_for_all(const Environment& environment) {
+  if (within_torchrun(environment)) return whole(environment, "RANK").value_or(0) == 0;
   if (const auto rank = whole(environment, "OMPI_COMM_WORLD_RANK")) return *rank == 0;
   if (const auto pmi = measure::pmi_task_in(environment)) return pmi->rank == 0;
   for (const auto name : {"SLURM_PROCID", "PMI_RANK", "RANK"}) {
@@ -96,10 +108,16 @@ int most_on_a_node(const Environment& environment, int ranks) {
 }
 
 std::optional<Place> place_in(const Environment& environment) {
-  for (const auto place : {under_mpirun, under_hydra, under_srun, under_torchrun}) {
+  if (within_torchrun(environment)) return by_variables(environment);
+  for (const auto place : {under_mpirun, under_hydra}) {
     if (auto found = place(environment)) return found;
   }
-  return {};
+  auto task = under_srun(environment);
+  if (task && task->mpi) return task;
+  // Scripts for PyTorch often copy Slurm's numbers to RANK and WORLD_SIZE.
+  if (task && whole(environment, "WORLD_SIZE").value_or(task->ranks) == task->ranks) return task;
+  auto found = by_variables(environment);
+  return found ? found : task;
 }
 
 }  // namespace parajoule::launch

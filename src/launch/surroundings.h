@@ -1,6 +1,6 @@
 #pragma once
 
-// Under what this process was started: by a person, or as one of many by mpirun or srun.
+// Under what this process was started: by a person, or as one of many by a launcher.
 
 #include <optional>
 #include <string>
@@ -15,15 +15,15 @@ using base::environment;
 
 /// The part of a job that this process is, as whoever started it says.
 struct Place {
-  std::string starter;  ///< mpirun, srun, mpiexec
+  std::string starter;  ///< mpirun, srun, mpiexec, torchrun, or what stands for any other
   int rank = 0;
   int ranks = 1;
   std::string remedy;  ///< what to do when MPI finds a size of one all the same
+  bool mpi = true;     ///< whether the starter lets MPI connect them
 };
 
 /// None when a person, a batch script, or a job step of one task started this one process.
-/// Throws Error{environment} under an `srun` that gives its tasks no way to find each other, and
-/// under torchrun.
+/// Throws Error{environment} if RANK and WORLD_SIZE do not say enough.
 std::optional<Place> place_in(const Environment& environment);
 
 /// Whether this process is alone or the first of those that were started together: the one that

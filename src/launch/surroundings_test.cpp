@@ -44,15 +44,26 @@ TEST(Place, UnderSrunWithPmix) {
   EXPECT_EQ(place->ranks, 4);
 }
 
-TEST(Place, AnSrunThatStartsSingletonsIsRefusedWithTheRemedy) {
-  try {
-    place_in(with(slurm_step));
-    FAIL();
-  } catch (const base::Error& error) {
-    EXPECT_EQ(error.fault, base::Fault::environment);
-    EXPECT_THAT(error.what(), testing::HasSubstr("--mpi=pmix"));
-    EXPECT_THAT(error.what(), testing::HasSubstr("4 tasks"));
-  }
+TEST(Place, UnderSrunWithoutPmiTheyMeetWithoutMpi) {
+  const auto place = place_in(with(slurm_step));
+  ASSERT_TRUE(place);
+  EXPECT_EQ(place->rank, 3);
+  EXPECT_FALSE(place->mpi);
+}
+
+TEST(Place, TorchrunCountsBeforeTheSrunThatStartedIt) {
+  Variables variables = slurm_step;
+  variables.insert({{"PMIX_RANK", "3"},
+                    {"TORCHELASTIC_RUN_ID", "none"},
+                    {"RANK", "0"},
+                    {"WORLD_SIZE", "8"},
+                    {"MASTER_PORT", "29500"}});
+  const auto place = place_in(with(variables));
+  ASSERT_TRUE(place);
+  EXPECT_EQ(place->starter, "torchrun");
+  EXPECT_EQ(place->ranks, 8);
+  EXPECT_FALSE(place->mpi);
+  EXPECT_TRUE(speaks_for_all(with(variables)));
 }
 
 TEST(Place, AStepOfOneTaskIsAPerson) {
@@ -87,7 +98,7 @@ TEST(Place, UnderHydraWithinASlurmJob) {
   EXPECT_FALSE(speaks_for_all(with(variables)));
 }
 
-TEST(Place, UnderTorchrunIsRefusedWithTheWayOut) {
+TEST(Place, RanksWithoutAPortAreRefusedWithTheWayOut) {
   try {
     place_in(with({{"RANK", "1"}, {"WORLD_SIZE", "2"}}));
     FAIL();

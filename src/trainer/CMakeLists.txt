@@ -3,11 +3,22 @@
 part(trainer FILES measured_machine.cpp meeting.cpp reporting.cpp
   USES base comm energy launch rehearse simulate text
   TESTS measured_machine_test.cpp meeting_test.cpp reporting_test.cpp)
+if(TARGET comm_cluster)
+  part(trainer_contact SEQUENTIAL FILES contact.cpp USES comm_cluster launch TESTS contact_test.cpp)
+endif()
 if(PARAJOULE_TRAIN)
+  # Both are compiled, so that neither can break unnoticed.
+  part(trainer_without_mpi FILES without_mpi.cpp USES comm)
+  set(world trainer_without_mpi)
+  if(PARAJOULE_MPI)
+    part(trainer_with_mpi FILES with_mpi.cpp USES comm_mpi)
+    set(world trainer_with_mpi)
+  endif()
   add_executable(parajoule-train as_rank.cpp check.cpp data_sets.cpp examine.cpp forecast_page.cpp forecast_run.cpp
     identity.cpp machine_rank.cpp parts.cpp rank.cpp shown.cpp trace_rank.cpp trainer.cpp vocabulary.cpp weather_files.cpp
     inference_run.cpp)
-  target_link_libraries(parajoule-train cli comm_mpi data inside nn rehearse train trainer)
+  target_link_libraries(parajoule-train cli data inside nn rehearse train trainer trainer_contact
+    ${world})
   part_headers(parajoule-train TORCH)
   add_dependencies(with_torch parajoule)  # which starts it
   set_target_properties(parajoule-train PROPERTIES

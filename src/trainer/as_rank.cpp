@@ -8,14 +8,16 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "comm/mpi.h"
+#include "comm/cluster.h"
 #include "comm/solo.h"
 #include "launch/cause.h"
 #include "launch/exit_status.h"
 #include "launch/surroundings.h"
 #include "meter/open.h"
 #include "train/place.h"
+#include "trainer/contact.h"
 #include "trainer/meeting.h"
+#include "trainer/over_mpi.h"
 
 namespace parajoule::trainer {
 namespace {
@@ -34,24 +36,28 @@ launch::Status tell(int rank) {
 }  // namespace
 
 void as_rank(const comm::Options& options, const std::function<void(comm::Communicator&)>& body) {
-  if (!launch::place_in(base::environment)) {
+  const auto place = launch::place_in(base::environment);
+  if (!place) {
     comm::Solo world;
     body(world);
     return;
   }
-  comm::Mpi mpi(options);
-  const int rank = mpi.world().rank();
+  int rank = place->rank;
   std::exception_ptr refused;
-  try {
-    mpi.run([&](comm::Communicator& world) {
-      try {
-        body(world);
-      } catch (const Refused&) {
-        refused = std::current_exception();  // all ranks know it and end in good order
-      }
-    });
-  } catch (...) {
-    mpi.abort(tell(rank));
+  const auto among = [&](comm::Communicator& world) {
+    rank = world.rank();
+    try {
+      body(world);
+    } catch (const Refused&) {
+      refused = std::current_exception();  // all ranks know it and end in good order
+    }
+  };
+  if (place->mpi && built_with_mpi()) {
+    over_mpi(options, among, [&] { return tell(rank); });
+  } else {
+    comm::Cluster cluster(contact_of(*place, base::environment));
+    cluster.run(options, among);
+    cluster.leave();
   }
   if (refused && rank == 0) std::rethrow_exception(refused);
 }

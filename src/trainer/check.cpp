@@ -22,7 +22,8 @@ launch::LaunchFacts check(const RankOptions& options) {
                             .threads = experiment.threads,
                             .ranks_on_node = on_a_node,
                             .node_cores = request.cores,
-                            .folder = folder.path};
+                            .folder = folder.path,
+                            .elastic = experiment.elastic};
   const std::string threads = fmt::format("{}", experiment.threads);
   facts.environment = {{"OPENBLAS_NUM_THREADS", threads}, {"OMP_NUM_THREADS", threads}};
   if (const auto better = better_kernel_here()) {

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "comm/mpi.h"
+#include "comm/cluster.h"
 #include "comm/solo.h"
 #include "comm/sums.h"
 #include "launch/difference.h"
@@ -26,7 +26,9 @@
 #include "train/stop.h"
 #include "train/train.h"
 #include "trainer/as_rank.h"
+#include "trainer/contact.h"
 #include "trainer/meeting.h"
+#include "trainer/over_mpi.h"
 #include "trainer/parts.h"
 #include "trainer/reporting.h"
 #include "trainer/vocabulary.h"
@@ -50,39 +52,46 @@ class Rank {
  public:
   explicit Rank(const RankOptions& options)
       : options_(options),
-        place_(launch::place_in(base::environment)),
+        place_(options.join ? std::nullopt : launch::place_in(base::environment)),
         rank_(place_ ? place_->rank : 0) {
-    try {
-      experiment_ = read();
-      cli::NamedMeters meters = cli::named_meters(options.meters);
-      hardware_.meters = std::move(meters.sources);
-      hardware_.wall = std::move(meters.wall);
-    } catch (...) {
-      // Others may have read it, and will wait for this rank.
-      unread_ = std::current_exception();
-    }
+    load(place_ ? place_->ranks : 1);
     if (!options.folder) return;
     note_.emplace(launch::notes_in(*options.folder), rank_);
     note_->listen_for_crashes();
   }
 
   int run() {
-    if (!place_) return alone();
-    comm::Mpi mpi(mpi_options());
-    try {
-      mpi.run([this](comm::Communicator& world) { among(world); });
-      return status_;
-    } catch (...) {
-      const launch::Cause cause = told(std::current_exception());
-      if (cause.fault == base::Fault::peer) await_first_cause();
-      mpi.abort(launch::status_of(cause.fault));
-    }
+    const bool elastic = experiment_.elastic || options_.join;
+    if (!place_ && !elastic) return alone();
+    // MPI's ranks cannot change.
+    if (elastic || !place_->mpi || !built_with_mpi()) return in_cluster();
+    over_mpi(
+        world_options(), [this](comm::Communicator& world) { among(world); },
+        [this] {
+          const launch::Cause cause = told(std::current_exception());
+          if (cause.fault == base::Fault::peer) await_first_cause();
+          return launch::status_of(cause.fault);
+        });
+    return status_;
   }
 
  private:
-  experiment::Experiment read() const {
+  void load(int started) {
+    unread_ = nullptr;
+    try {
+      experiment_ = read(started);
+      cli::NamedMeters meters = cli::named_meters(options_.meters);
+      hardware_.meters = std::move(meters.sources);
+      hardware_.wall = std::move(meters.wall);
+    } catch (...) {
+      // Others may have read it, and will wait for this rank.
+      unread_ = std::current_exception();
+    }
+  }
+
+  experiment::Experiment read(int started) const {
     experiment::Request request = options_.request;
-    request.started = place_ ? place_->ranks : 1;
+    request.started = started;
     experiment::Experiment experiment = read_experiment(request, vocabulary());
     if (!experiment.start_from.empty())
       experiment.start_from =
@@ -92,7 +101,7 @@ class Rank {
     return experiment;
   }
 
-  comm::Options mpi_options() const {
+  comm::Options world_options() const {
     return {.stall = experiment_.stall,
             .give_up = experiment_.give_up,
             .on_stall =
@@ -141,10 +150,65 @@ class Rank {
     }
   }
 
+  int in_cluster() {
+    try {
+      connect();
+      while (take_part()) continue;
+      cluster_->leave();
+      if (handover_ && status_ == launch::done) conclude();
+      return status_;
+    } catch (...) {
+      if (!began_ && stop_.requested()) return stop_early();
+      if (!began_ && !options_.folder) throw;  // it may not have a number yet
+      return launch::status_of(told(std::current_exception()).fault);
+    }
+  }
+
+  int stop_early() {
+    if (note_ && note_->stopped("before the ranks had met")) return launch::done;
+    say("stopped before the ranks had met");
+    return launch::stopped;
+  }
+
+  void connect() {
+    const launch::Place place =
+        place_.value_or(launch::Place{.starter = "parajoule", .remedy = ""});
+    comm::Contact contact = options_.join ? contact_to_join(*options_.join, base::environment)
+                                          : contact_of(place, base::environment);
+    contact.give_up = experiment_.give_up;
+    contact.elastic = experiment_.elastic;
+    contact.settings = common_settings(experiment_);
+    contact.stopped = [this] { return stop_.requested(); };
+    contact.on_refusal = say;
+    cluster_ = std::make_unique<comm::Cluster>(contact);
+    const comm::Welcome& welcome = cluster_->welcome();
+    rank_ = welcome.id;
+    if (!welcome.elastic) return;
+    handover_.emplace([this] { return cluster_->goes_on(); });
+    if (rank_ == 0) say(elastic_remark(place, contact, base::environment));
+    if (!welcome.joins()) return;
+    // What cannot work is found out before the run is interrupted for this rank.
+    load(welcome.ranks);
+    if (unread_) std::rethrow_exception(unread_);
+    need_same(welcome.settings);
+    make_parts(experiment_);
+    make_folders(experiment_);
+  }
+
+  /// In one generation of the ranks. Whether this rank wants to be in the next.
+  bool take_part() {
+    const auto end =
+        cluster_->run(world_options(), [this](comm::Communicator& world) { among(world); });
+    if (!handover_ || end == comm::Cluster::End::over || status_ != launch::done) return false;
+    return !outcome_ || (outcome_->stopped && !stop_.requested());
+  }
+
   /// The note is written before the others learn that this rank failed: theirs would come first.
   void among(comm::Communicator& world) {
     try {
-      meet(world);
+      outcome_.reset();
+      began_ = true;
+      !cluster_ || cluster_->generation() == 1 ? meet(world) : meet_again(world);
       train(world);
     } catch (const Refused& refused) {
       // All ranks know it and end in good order.
@@ -152,7 +216,8 @@ class Rank {
       if (rank_ != 0) return;
       if (!note_ || !note_->failed(refused.fault, refused.what())) say(refused.what());
     } catch (...) {
-      told(std::current_exception());
+      const bool of_another = launch::cause_of(std::current_exception()).fault == base::Fault::peer;
+      if (!handover_ || !of_another || !handover_->goes_on()) told(std::current_exception());
       throw;
     }
   }
@@ -178,6 +243,22 @@ class Rank {
     });
   }
 
+  void meet_again(comm::Communicator& world) {
+    take_cores(world);
+    experiment_.folder = from_first(world, experiment_.folder);
+    if (experiment_.folder.empty())
+      throw Refused(0, {base::Fault::peer, cluster_->change() + ", before training had begun"});
+    if (!note_) open_note();
+  }
+
+  /// Without MPI, ranks may be on machines that do not share the folder.
+  void open_note() {
+    std::error_code told_below;
+    if (cluster_) create_directories(launch::notes_in(experiment_.folder), told_below);
+    note_.emplace(launch::notes_in(experiment_.folder), rank_);
+    note_->listen_for_crashes();
+  }
+
   /// Only now is it known who else computes on the same cores: MPI itself may have bound this rank.
   void take_cores(comm::Communicator& world) {
     const int cores = meter::usable_cores();
@@ -185,8 +266,8 @@ class Rank {
     const bool enough = experiment::share_cores(experiment_, cores, sharing);
     nn::use_threads(experiment_.threads);
     nn::keep_memory();
-    const int first = int(world.minimum(enough ? world.size() : rank_));
-    if (first != rank_) return;
+    const int first = int(world.minimum(enough ? world.size() : world.rank()));
+    if (first != world.rank()) return;
     std::cerr << fmt::format(
                      "rank {}: threads = {} is more than its cores (cores: {}, ranks that share "
                      "them: {}); give it more cores with srun --cpus-per-task or mpirun --map-by "
@@ -204,8 +285,7 @@ class Rank {
       if (rank_ == 0) choose_folder();
     });
     experiment_.folder = from_first(world, experiment_.folder);
-    together(world, [this] { note_.emplace(launch::notes_in(experiment_.folder), rank_); });
-    note_->listen_for_crashes();
+    together(world, [this] { open_note(); });
   }
 
   void need_same(const std::string& first) const {
@@ -238,9 +318,21 @@ class Rank {
     comm::Summing summing(world, comm::sum(experiment_.sum.name), experiment_.sum.settings);
     text::Live live(text::standard_output());
     Reporting reporting(options_.folder ? to_launcher(STDOUT_FILENO) : to_person(live));
-    const train::Outcome outcome = train::run(
-        experiment_, summing, reporting, [this] { return stop_.requested(); }, hardware_);
+    const train::AskedToStop asked = [this] {
+      return stop_.requested() || (handover_ && cluster_->someone_waits());
+    };
+    if (handover_) handover_->change = cluster_->change();
+    outcome_ = handover_ ? train::run_generation(experiment_, summing,
+                                                 {reporting, asked, hardware_, *handover_})
+                         : train::run(experiment_, summing, reporting, asked, hardware_);
     live.finish();
+    if (!handover_) conclude();
+  }
+
+  void conclude() {
+    if (!note_) throw base::Error(base::Fault::peer, "the run ended before this rank took part");
+    // Without an outcome, rank 0 has finished while another rank was lost.
+    const train::Outcome outcome = outcome_.value_or(train::Outcome{});
     if (outcome.stopped) {
       note_->stopped(fmt::format("after step {}", outcome.steps));
       // A launcher reads the notes; mpirun would take another status than 0 for a failure.
@@ -251,8 +343,9 @@ class Rank {
       return;
     }
     note_->ended(outcome.record);
-    if (!options_.folder && world.rank() == 0) {
-      live.print(show::run_text(outcome.record, text::look_of(STDOUT_FILENO)));
+    if (!options_.folder && rank_ == 0) {
+      text::Live(text::standard_output())
+          .print(show::run_text(outcome.record, text::look_of(STDOUT_FILENO)));
       if (const std::string why = show::keep_told(outcome.record); !why.empty()) say(why);
     }
   }
@@ -266,6 +359,10 @@ class Rank {
   std::exception_ptr unread_;  ///< why there is no experiment
   std::optional<launch::OwnNote> note_;
   std::optional<launch::RunLock> lock_;
+  std::unique_ptr<comm::Cluster> cluster_;   ///< if the ranks meet without MPI
+  std::optional<train::Handover> handover_;  ///< in an elastic run
+  std::optional<train::Outcome> outcome_;    ///< of the last generation, if it came to its end
+  bool began_ = false;
   bool told_ = false;
   launch::Status status_ = launch::done;
 };

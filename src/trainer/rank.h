@@ -19,6 +19,7 @@ struct RankOptions {
   std::optional<std::filesystem::path> folder = {};
   std::string command = {};  ///< the command line, for the record
   cli::OtherMeters meters = {};
+  std::optional<std::string> join = {};  ///< HOST:PORT of a run that is under way
 };
 
 /// Trains; gives the exit status. Prints or notes the first cause of a failure, and throws nothing.

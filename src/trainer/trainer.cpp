@@ -17,6 +17,7 @@
 #include "launch/cause.h"
 #include "launch/exit_status.h"
 #include "launch/process.h"
+#include "launch/spawn.h"
 #include "launch/standard_streams.h"
 #include "launch/surroundings.h"
 #include "meter/machine.h"
@@ -71,6 +72,7 @@ void declare(CLI::App& app, Words& words) {
   app.add_option("--set", words.run.request.set)->allow_extra_args(false);
   cli::add_other_meters(app, words.run.meters, cli::WallFiles::taken);
   app.add_option("--run", words.folder);
+  app.add_option("--join", words.run.join);
   app.add_option("--name", words.name);
   app.add_flag("--fresh", words.fresh);
   app.add_flag("--backend", words.backend);
@@ -212,6 +214,10 @@ int act(Words& words) {
 int main(int count, char** arguments) {
   launch::open_missing_streams();
   try {
+    constexpr std::string_view spawn = "--spawn=";  // the program of the ranks follows
+    if (count > 2 && std::string_view(arguments[1]).starts_with(spawn))
+      return launch::spawn_ranks(std::stoi(arguments[1] + spawn.size()),
+                                 {arguments + 2, arguments + count});
     CLI::App app("The part of parajoule that trains; start it with `parajoule train`.");
     Words words;
     words.run.request.records = base::environment("PARAJOULE_RECORDS");

@@ -16,6 +16,7 @@
 #include "launch/launch.h"
 #include "launch/notes.h"
 #include "launch/run_folder.h"
+#include "launch/spawn.h"
 #include "text/standing.h"
 
 namespace {
@@ -48,11 +49,12 @@ int check(const std::string& act, std::map<std::string, std::string> settings) {
   const auto folder = launch::choose_run_folder(checkpoints.empty() ? "checkpoints" : checkpoints,
                                                 {.name = "fake", .settings = act + "\n"},
                                                 launch::Begin::resume_if_possible);
-  launch::LaunchFacts facts{.ranks = number("FAKE_RANKS", "1"),
-                            .threads = 3,
-                            .ranks_on_node = number("FAKE_RANKS", "1"),
-                            .node_cores = number("FAKE_CORES", "2"),
-                            .folder = folder.path};
+  launch::LaunchFacts facts{
+      .ranks = number("FAKE_RANKS", "1"),
+      .threads = 3,
+      .ranks_on_node = number("FAKE_ON_NODE", variable("FAKE_RANKS", "1").c_str()),
+      .node_cores = number("FAKE_CORES", "2"),
+      .folder = folder.path};
   facts.environment = {{"OPENBLAS_NUM_THREADS", "3"}};
   facts.remarks = {variable("FAKE_REMARK", "")};
   std::cout << launch::written(facts);
@@ -124,6 +126,8 @@ int main(int count, char** words) {
   std::string folder;
   for (int i = 1; i < count; ++i) {
     const std::string_view word = words[i];
+    if (word.starts_with("--spawn="))
+      return launch::spawn_ranks(std::stoi(words[i] + 8), {words + i + 1, words + count});
     if (word == "--check") return check(act, cli::fake_settings(count, words));
     if (word.starts_with("--point=")) {
       std::cout << cli::fake_examination(count, words);
@@ -136,5 +140,6 @@ int main(int count, char** words) {
     if (act == "repeat") repeat(count, words);
     return 0;
   }
-  return play(act, number("OMPI_COMM_WORLD_RANK", "0"), folder, count, words);
+  return play(act, number("OMPI_COMM_WORLD_RANK", variable("RANK", "0").c_str()), folder, count,
+              words);
 }

@@ -256,10 +256,7 @@ def slurm(**more):
 
 
 def srun_singletons(bench):
-    """srun without the right --mpi starts each rank alone: refused, with the remedy."""
-    run = bench.run(environment=slurm())
-    run.ended_with(ENVIRONMENT, "--mpi=pmix")
-    # With the older interface the ranks know each other, but this MPI does not know them.
+    """With srun's older interface the ranks know each other, but this MPI does not know them."""
     run = bench.run(environment=slurm(PMI_RANK="0", PMI_SIZE="2"))
     run.ended_with(ENVIRONMENT, "--mpi=pmix")
     assert not bench.records(), "a run was begun"

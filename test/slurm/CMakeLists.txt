@@ -4,7 +4,7 @@ if(NOT PARAJOULE_TRAIN)
 endif()
 find_program(PARAJOULE_PYTHON python3 REQUIRED)
 
-set(cases measure train study array time_is_over plan)
+set(cases measure train train_without_pmi study array time_is_over plan)
 set(slurm ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/slurm.py)
 add_test(NAME slurm.all_are_registered COMMAND ${slurm} --registered ${cases})
 foreach(case IN LISTS cases)

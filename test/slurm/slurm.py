@@ -88,6 +88,13 @@ def train(bench):
     assert (record["state"], record["ranks"]) == ("done", "2"), said
 
 
+def train_without_pmi(bench):
+    """Without PMI they meet by themselves."""
+    said = bench.run("sh", "-c", f"HOME=$PWD srun -n2 --mpi=none {bench.program} train small.toml 2>&1")
+    record, = bench.records()
+    assert (record["state"], record["ranks"]) == ("done", "2"), said
+
+
 def study(bench):
     """Each run is a job once, also when asked again while they wait; one that failed comes again."""
     bench.write_study("[axes]\nranks = [1, 2]\n", "setup = '[ -e ready ] || exit 9'")
@@ -140,7 +147,7 @@ def plan(bench):
 
 
 CASES = {"measure": measure, "train": train, "study": study, "array": array,
-         "time_is_over": time_is_over, "plan": plan}
+         "time_is_over": time_is_over, "plan": plan, "train_without_pmi": train_without_pmi}
 
 if __name__ == "__main__":
     cases.run(CASES, Bench, sys.argv[1:])

@@ -1,0 +1,20 @@
+# Ranks that meet without MPI, and that leave and join: the real programs, one case a test.
+if(NOT PARAJOULE_TRAIN)
+  return()
+endif()
+
+set(cases same_weights refusals dead_rank leave_and_join mpirun_loses_a_rank)
+set(long_cases eight_ranks hanging_rank)
+
+set(cluster ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/cluster.py)
+add_test(NAME cluster.all_are_registered COMMAND ${cluster} --registered ${cases} ${long_cases})
+foreach(case IN LISTS cases long_cases)
+  add_test(NAME cluster.${case}
+    COMMAND ${cluster} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
+  set(label fault)
+  if(case IN_LIST long_cases)
+    set(label stress)
+  endif()
+  set_tests_properties(cluster.${case} PROPERTIES LABELS "cluster;${label}" TIMEOUT 600
+    ENVIRONMENT "PARAJOULE_TORCH_PYTHON=${PARAJOULE_TORCH_PYTHON}")
+endforeach()
