@@ -154,6 +154,7 @@ std::optional<Channel::Message> Channel::next() {
   if (!whole) return {};
   Message message;
   std::string_view fields = *whole;
+  // NOLINTNEXTLINE(bugprone-unchecked-optional-access): the condition checks it
   while (const auto field = take_framed(fields)) message.emplace_back(*field);
   received_.erase(0, received_.size() - rest.size());
   return message;

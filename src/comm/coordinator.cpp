@@ -66,6 +66,7 @@ void Coordinator::round() {
   auto file = files.begin() + 1;
   for (Peer& peer : peers_) {
     if (file++->revents == 0) continue;
+    // NOLINTNEXTLINE(bugprone-unchecked-optional-access): the condition checks it
     while (const auto message = peer.channel.receive()) roster_.take(peer, *message);
   }
   peers_.remove_if([this](Peer& peer) { return !keeps(peer); });

@@ -18,9 +18,10 @@
 #include "comm/sockets.h"
 
 /// These libraries are not instrumented, so the thread sanitizer does not see how they synchronise.
+/// At exit, an unlock in libucs seems to come from the loader, and its lock was ignored.
 extern "C" __attribute__((weak)) const char* __tsan_default_suppressions() {
   return "called_from_lib:libcrypto.so\ncalled_from_lib:libssl.so\ncalled_from_lib:libucs.so\n"
-         "called_from_lib:libuct.so\ncalled_from_lib:libucp.so\n";
+         "called_from_lib:libuct.so\ncalled_from_lib:libucp.so\nmutex:ld-linux\n";
 }
 
 namespace parajoule::comm {

@@ -96,6 +96,7 @@ void Member::take(const Channel::Message& message) {
 }
 
 void Member::listen() {
+  // NOLINTNEXTLINE(bugprone-unchecked-optional-access): the condition checks it
   while (const auto message = channel_->receive()) take(*message);
   if (!channel_->alive())
     lose_coordinator("died: its process has ended, or its machine does not answer");

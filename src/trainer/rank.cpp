@@ -208,7 +208,10 @@ class Rank {
     try {
       outcome_.reset();
       began_ = true;
-      !cluster_ || cluster_->generation() == 1 ? meet(world) : meet_again(world);
+      if (!cluster_ || cluster_->generation() == 1)
+        meet(world);
+      else
+        meet_again(world);
       train(world);
     } catch (const Refused& refused) {
       // All ranks know it and end in good order.

@@ -90,7 +90,8 @@ def train(bench):
 
 def train_without_pmi(bench):
     """Without PMI they meet by themselves."""
-    said = bench.run("sh", "-c", f"HOME=$PWD srun -n2 --mpi=none {bench.program} train small.toml 2>&1")
+    said = bench.run("sh", "-c",
+                     f"HOME=$PWD srun -n2 --mpi=none {bench.program} train small.toml 2>&1")
     record, = bench.records()
     assert (record["state"], record["ranks"]) == ("done", "2"), said
 
