@@ -52,15 +52,15 @@ struct Points {
 class Learner final : public strategy::Worker {
  public:
   Learner(comm::Communicator& world, const Points& data)
-      : data_(data),
+      : world_(world),
+        data_(data),
         weights_(world.allocate(base::Element::float64, features)),
-        gradients_(world.allocate(base::Element::float64, features)),
-        spare_(world.allocate(base::Element::float64, features)) {}
+        gradients_(world.allocate(base::Element::float64, features)) {}
 
   base::Vector weights() override { return weights_; }
   base::Vector gradients() override { return gradients_; }
   base::Vector buffers() override { return weights_[{0, 0}]; }
-  base::Vector spare() override { return spare_; }
+  base::Vector spare() override { return world_.allocate(base::Element::float64, features); }
   const schedule::Layout& layout() const override { return layout_; }
   std::optional<double> momentum() const override { return 0; }
   base::Seconds now() const override { return {}; }
@@ -84,8 +84,9 @@ class Learner final : public strategy::Worker {
   std::vector<std::int64_t> taken;  ///< in this step
 
  private:
+  comm::Communicator& world_;
   const Points& data_;
-  base::Vector weights_, gradients_, spare_;
+  base::Vector weights_, gradients_;
   schedule::Layout layout_;
 };
 
@@ -98,7 +99,9 @@ class Course {
   std::map<int, std::vector<double>> weights;  ///< at the end, of each process that has lived
   std::map<int, std::vector<std::pair<std::int64_t, std::int64_t>>> taken;  ///< epoch and sample
 
-  explicit Course(const Points& data) : data_(data) { made_.elastic = true; }
+  Course(const Points& data, std::string_view method) : data_(data), method_(method) {
+    made_.elastic = true;
+  }
 
   void run() {
     std::deque<comm::MadeUpProcess> first;
@@ -122,8 +125,10 @@ class Course {
   bool train(comm::Communicator& world, const comm::Cluster& cluster, train::Handover& handover) {
     const int id = cluster.welcome().id;
     Learner learner(world, data_);
-    const strategy::Method& known = strategy::method("local_sgd");
-    const auto method = known.make(world, {known.name, known.options, {{"period", period}}});
+    const strategy::Method& known = strategy::method(method_);
+    std::map<std::string, base::Value> given;
+    if (averages_all()) given["period"] = period;
+    const auto method = known.make(world, {known.name, known.options, given});
     const auto state = handover.take_up(world, learner.weights(), learner.buffers());
     const std::int64_t first = state ? state->steps : 0;
     handover.keep_weights(learner.weights(), learner.buffers());
@@ -136,7 +141,10 @@ class Course {
       handover.keep({.steps = step + 1});
       method->step(learner);
       handover.keep_weights(learner.weights(), learner.buffers());
-      if (!method->apart() && world.maximum(double(cluster.someone_waits())) > 0) return false;
+      if ((step - first + 1) % period != 0) continue;
+      if (world.maximum(double(cluster.someone_waits())) == 0) continue;
+      method->leave(learner);
+      return false;
     }
     method->finish(learner);
     const std::lock_guard lock(mutex_);
@@ -145,10 +153,12 @@ class Course {
     return true;
   }
 
+  bool averages_all() const { return method_ == "local_sgd"; }
+
   /// In the middle of the average, if this step has one.
-  [[noreturn]] static void die(comm::Communicator& world, Learner& learner, std::int64_t steps) {
+  [[noreturn]] void die(comm::Communicator& world, Learner& learner, std::int64_t steps) const {
     comm::Pending begun;
-    if ((steps + 1) % period == 0) begun = world.start_mean(learner.weights());
+    if (averages_all() && (steps + 1) % period == 0) begun = world.start_mean(learner.weights());
     throw comm::Killed();
   }
 
@@ -175,6 +185,7 @@ class Course {
   }
 
   const Points& data_;
+  std::string_view method_;
   const std::vector<std::vector<std::int64_t>> orders_ = {
       data::order(samples, 1, 0), data::order(samples, 1, 1), data::order(samples, 1, 2),
       data::order(samples, 1, 3)};
@@ -183,9 +194,11 @@ class Course {
   std::deque<comm::MadeUpProcess> later_;
 };
 
-TEST(Elastic, OfEightRanksThreeDieAndTwoJoin) {
+class Elastic : public testing::TestWithParam<const char*> {};
+
+TEST_P(Elastic, OfEightRanksThreeDieAndTwoJoin) {
   const Points data;
-  Course calm(data), rough(data);
+  Course calm(data, GetParam()), rough(data, GetParam());
   std::mt19937 random(testing::UnitTest::GetInstance()->random_seed());
   const auto moment = [&] { return 1 + std::int64_t(random() % (all_steps * 3 / 4)); };
   while (rough.deaths.size() < 3) rough.deaths[int(1 + random() % 7)] = moment();
@@ -208,6 +221,8 @@ TEST(Elastic, OfEightRanksThreeDieAndTwoJoin) {
   EXPECT_LT(data.percent_wrong(calm.weights[0]), 12);  // the noise alone makes 8.9 % wrong
   EXPECT_NEAR(data.percent_wrong(rough.weights[0]), data.percent_wrong(calm.weights[0]), 1);
 }
+
+INSTANTIATE_TEST_SUITE_P(Methods, Elastic, testing::Values("local_sgd", "adpsgd", "prague"));
 
 TEST(Handover, IsOfWholeFiniteWeightsAndOfTheRankThatCameFurthest) {
   comm::Threads(4).run([](comm::Communicator& world) {

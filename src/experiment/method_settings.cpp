@@ -1,5 +1,6 @@
 #include "experiment/method_settings.h"
 
+#include <algorithm>
 #include <optional>
 #include <vector>
 
@@ -52,8 +53,20 @@ void check_precision(const std::string& strategy, const std::string& precision) 
                                 strategy));
 }
 
-void check_elastic(const std::string& strategy) {
-  if (strategy::method(strategy).elastic) return;
+void check_elastic(const std::string& strategy, const base::Settings& settings, int ranks) {
+  if (const strategy::Method& method = strategy::method(strategy); method.elastic) {
+    for (const int other : {std::max(1, ranks - 1), ranks + 1}) {
+      try {
+        method.part(0, other, {std::vector<int>(std::size_t(other))}, settings);
+      } catch (const base::Error& error) {
+        throw base::Error(base::Fault::usage,
+                          fmt::format("elastic = true: the options of {} must fit any number of "
+                                      "ranks, but with {}: {}",
+                                      strategy, other, error.what()));
+      }
+    }
+    return;
+  }
   std::vector<std::string_view> able;
   for (const strategy::Method& method : strategy::methods())
     if (method.elastic) able.push_back(method.name);

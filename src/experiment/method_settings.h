@@ -20,7 +20,8 @@ void check_optimizer(const std::string& strategy, const std::string& optimizer,
 /// Throws Error{usage} if the method `strategy` cannot train in this precision.
 void check_precision(const std::string& strategy, const std::string& precision);
 
-/// Throws Error{usage} if the method `strategy` cannot go on when ranks leave or join.
-void check_elastic(const std::string& strategy);
+/// Throws Error{usage} if the method `strategy` cannot go on when ranks leave or join, or if its
+/// settings fit only these `ranks`.
+void check_elastic(const std::string& strategy, const base::Settings& settings, int ranks);
 
 }  // namespace parajoule::experiment

@@ -207,7 +207,7 @@ Experiment resolve(const std::vector<Wish>& file, const Request& request,
   e.ranks = ranks_of(request, top);
   check_optimizer(e.strategy.name, e.optimizer.name, e.optimizer.settings);
   check_precision(e.strategy.name, e.precision);
-  if (e.elastic) check_elastic(e.strategy.name);
+  if (e.elastic) check_elastic(e.strategy.name, e.strategy.settings, e.ranks);
   const BatchSizes batches = batch_sizes(collected, top, training_ranks(e));
   if (request.records && !collected.table("").contains("records")) e.records = *request.records;
   e.local_batch_size = batches.local;

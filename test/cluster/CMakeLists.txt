@@ -4,7 +4,7 @@ if(NOT PARAJOULE_TRAIN)
 endif()
 
 set(cases same_weights refusals dead_rank leave_and_join mpirun_loses_a_rank)
-set(long_cases eight_ranks hanging_rank)
+set(long_cases eight_ranks eight_gossiping_ranks hanging_rank)
 
 set(cluster ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/cluster.py)
 add_test(NAME cluster.all_are_registered COMMAND ${cluster} --registered ${cases} ${long_cases})

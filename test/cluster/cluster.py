@@ -216,12 +216,12 @@ def hanging_rank(bench: Cluster) -> None:
     loses_a_rank("hang_forward", "give_up_seconds=5", PATH="/nowhere")(bench)
 
 
-def eight_ranks(bench: Cluster) -> None:
+def eight_ranks(bench: Cluster, method: str = "local_sgd") -> None:
     """On four nodes, three are killed at random moments and two join: the error stays."""
     bench.file = TESTS.parent / "examples/mlp.toml"
     steps = 234 * 12
-    settings = [*ELASTIC, "epochs=12", f"steps={steps}", "global_batch_size=256",
-                "precision=float32", "schedule=cosine", "threads=1"]
+    settings = [f"strategy={method}", *ELASTIC[1:], "epochs=12", f"steps={steps}",
+                "global_batch_size=256", "precision=float32", "schedule=cosine", "threads=1"]
 
     def start() -> list[Process]:
         return [bench.rank(rank, 8, settings, PARAJOULE_NODE=str(rank // 2)) for rank in range(8)]
@@ -258,6 +258,7 @@ CASES = {
     "mpirun_loses_a_rank": loses_a_rank("kill_forward"),
     "hanging_rank": hanging_rank,
     "eight_ranks": eight_ranks,
+    "eight_gossiping_ranks": lambda bench: eight_ranks(bench, "adpsgd"),
 }
 
 if __name__ == "__main__":
