@@ -47,21 +47,18 @@ class Announcements {
 
 }  // namespace
 
-comm::Communicator& GroupCache::of(comm::Communicator& all, const Members& members) {
-  auto& group = made_[members];
-  if (!group) group = all.group(members);
-  return *group;
-}
-
 StaticPrague::StaticPrague(comm::Communicator& group, const GroupOptions& options)
     : Fenced(group),
-      table_(group_table(options, group.rank(), group.size(), nodes_for(options, group))) {}
+      table_(group_table(options, group.rank(), group.size(), nodes_for(options, group))),
+      groups_(table_.size()) {}
 
 void StaticPrague::step(Worker& worker) {
   worker.compute_gradients();
   if (worker.progress().samples > 0) worker.update();
-  const Members& members = table_[std::size_t(steps_++) % table_.size()];
-  if (members.size() > 1) average_finite(groups_.of(group_, members), tally(), worker.weights());
+  const std::size_t row = std::size_t(steps_++) % table_.size();
+  // Also of one rank: over torch.distributed all ranks make their groups together.
+  if (!groups_[row]) groups_[row] = group_.group(table_[row]);
+  if (groups_[row]->size() > 1) average_finite(*groups_[row], tally(), worker.weights());
 }
 
 DynamicPrague::DynamicPrague(comm::Communicator& group, GroupOptions options)
@@ -93,10 +90,12 @@ void DynamicPrague::answer(comm::Communicator& group) {
     pass_->lock();  // not in the middle of a step
     pass_->unlock();
     if (told.size() > 1) {
-      comm::Communicator& members = groups_.of(group, Members(told.begin(), told.end()));
-      members.barrier();  // x is not locked while others still compute
+      const Members ranks(told.begin(), told.end());
+      auto& members = groups_[ranks];
+      if (!members) members = group.group(ranks);
+      members->barrier();  // x is not locked while others still compute
       const comm::Hold hold(*lock_);
-      average_finite(members, tally_of_groups_, *x_);
+      average_finite(*members, tally_of_groups_, *x_);
       ++changes_;
     }
     ++done_;

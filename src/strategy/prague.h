@@ -10,15 +10,6 @@
 
 namespace parajoule::strategy {
 
-/// The communicators of groups, each made when it is first needed.
-class GroupCache {
- public:
-  comm::Communicator& of(comm::Communicator& all, const Members& members);
-
- private:
-  std::map<Members, std::unique_ptr<comm::Communicator>> made_;
-};
-
 class StaticPrague final : public Fenced {
  public:
   StaticPrague(comm::Communicator& group, const GroupOptions& options);
@@ -29,7 +20,7 @@ class StaticPrague final : public Fenced {
 
  private:
   std::vector<Members> table_;
-  GroupCache groups_;
+  std::vector<std::unique_ptr<comm::Communicator>> groups_;  ///< of each row, once it was needed
   std::int64_t steps_ = 0;
 };
 
@@ -56,7 +47,7 @@ class DynamicPrague final : public Answering {
   // Of the service:
   std::int64_t done_ = 0;
   base::Vector tally_of_groups_;
-  GroupCache groups_;
+  std::map<Members, std::unique_ptr<comm::Communicator>> groups_;
   std::unique_ptr<comm::Service> generator_;  ///< on rank 0
 };
 
