@@ -71,6 +71,11 @@ void Oldsgd::save(base::Archive& archive) {
 }
 
 void Oldsgd::load(const base::Archive& archive) {
+  const auto bytes_of = [&](const char* name) {
+    return archive.holds(name) ? archive.entries().at(name).bytes.size() : 0;
+  };
+  // Of another number of ranks: these begin a new round, with the same weights.
+  if (bytes_of("received") != options_.mixing.neighbours.size() * bytes_of("sent")) return;
   steps_ = archive.whole("steps");
   sent_.load(archive, "sent");
   received_.load(archive, "received");
