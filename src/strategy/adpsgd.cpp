@@ -89,14 +89,14 @@ void Adpsgd::end_average() {
 }
 
 void Adpsgd::answer(comm::Communicator& group) {
-  while (const auto from = next_request(group)) {
-    group.receive(theirs_, *from, request);
+  for (int from = next_request(group); from != group.rank(); from = next_request(group)) {
+    group.receive(theirs_, from, request);
     {
       const comm::Hold hold(*lock_);
       sent_.copy(*x_);
       mix(theirs_, 0.5);
     }
-    group.send(sent_, *from, reply);
+    group.send(sent_, from, reply);
   }
 }
 

@@ -35,11 +35,10 @@ void Answering::dismiss() {
   group_.send(nothing(), group_.rank(), request);
 }
 
-std::optional<int> Answering::next_request(comm::Communicator& group) const {
+int Answering::next_request(comm::Communicator& group) const {
   const int from = group.await(comm::Communicator::anyone, request).from;
-  if (from != group.rank()) return from;
-  group.receive(nothing(), from, request);
-  return std::nullopt;
+  if (from == group.rank()) group.receive(nothing(), from, request);
+  return from;
 }
 
 void Answering::mix(base::Vector theirs, double part) {

@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <vector>
 
 #include "comm/communicator.h"
@@ -48,8 +47,8 @@ class Answering : public Fenced {
   void abandon_service() { service_.reset(); }
 
   /// In `answer`: waits for a request, and returns who sent it; the message is still to be
-  /// received. None after `dismiss`.
-  std::optional<int> next_request(comm::Communicator& group) const;
+  /// received. After `dismiss` it returns this rank itself.
+  int next_request(comm::Communicator& group) const;
 
   /// x <- x + part (theirs - x), unless theirs are not finite. The caller holds the lock.
   void mix(base::Vector theirs, double part);

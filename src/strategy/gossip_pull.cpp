@@ -55,13 +55,13 @@ void FreeGossipPull::step(Worker& worker) {
 }
 
 void FreeGossipPull::answer(comm::Communicator& group) {
-  while (const auto from = next_request(group)) {
-    group.receive(nothing(), *from, request);
+  for (int from = next_request(group); from != group.rank(); from = next_request(group)) {
+    group.receive(nothing(), from, request);
     {
       const comm::Hold hold(*lock_);
       sent_.copy(*x_);
     }
-    group.send(sent_, *from, reply);
+    group.send(sent_, from, reply);
   }
 }
 

@@ -95,16 +95,16 @@ void FreeGossipPush::push(int peer) {
 }
 
 void FreeGossipPush::answer(comm::Communicator& group) {
-  while (const auto from = next_request(group)) {
-    group.receive(theirs_, *from, request);
+  for (int from = next_request(group); from != group.rank(); from = next_request(group)) {
+    group.receive(theirs_, from, request);
     double mass = 0;
-    if (options_.weighted) group.receive(vector_of(mass), *from, mass_tag);
+    if (options_.weighted) group.receive(vector_of(mass), from, mass_tag);
     {
       const comm::Hold hold(*lock_);
       mass_ += mass;
       mix(theirs_, options_.weighted ? mass / mass_ : 1 / double(changes_ + 2));
     }
-    group.send(nothing(), *from, reply);
+    group.send(nothing(), from, reply);
   }
 }
 

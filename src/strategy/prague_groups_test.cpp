@@ -78,7 +78,7 @@ TEST(GroupGenerator, ServesEveryRequestWithDisjointGroups) {  // S3
 TEST(GroupGenerator, LeavesASlowRankOutUntilItAsks) {
   GroupGenerator generator({.size = 4}, 3, {}, {1});
   const auto step_of_the_quick = [&] {
-    const auto groups = generator.ask(0);
+    auto groups = generator.ask(0);
     EXPECT_TRUE(generator.ask(1).empty());
     return groups;
   };

@@ -22,9 +22,9 @@ std::vector<Case> all_of_them(int ranks) {
 }
 
 /// With the weights of `start`, and no gradients.
-Case standing_at(Case made, std::vector<Row> start) {
+Case standing_at(Case made, const std::vector<Row>& start) {
   const auto events = made.problem.events;
-  made.problem = still(std::move(start));
+  made.problem = still(start);
   made.problem.events = events;
   return made;
 }

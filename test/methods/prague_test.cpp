@@ -42,7 +42,7 @@ TEST(Prague, StaticEqualsItsSequentialSimulation) {
 TEST(Prague, FollowsATableOfOnesOwn) {
   const Wholes table{7, 7, 1, 1, 0, 5, 5, 2};
   expect_groups(gossip("prague", fixed({{"groups", table}}), uneven(4, 5), 4, 5),
-                [&](int rank, int step) { return table[std::size_t(step % 2 * 4 + rank)]; });
+                [&](int rank, int step) { return table[std::size_t(step % 2) * 4 + rank]; });
 }
 
 TEST(Prague, AlternatesBetweenAcrossAndWithinNodes) {
