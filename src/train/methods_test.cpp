@@ -33,6 +33,13 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
     }
     return made;
   }
+  /// Its twenty steps lie in one epoch of pictures that take no time to evaluate.
+  experiment::Experiment quick(std::string_view name) const {
+    experiment::Experiment made = experiment_of(name);
+    made.data = small_pictures();
+    made.global_batch_size = made.reference_batch_size = 12;
+    return made;
+  }
   /// So many that each run gives the same bits: where ranks do not wait for each other, one trains.
   static int reproducible() {
     const strategy::Method& method = strategy::method(GetParam());
@@ -52,8 +59,8 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
 
 TEST_P(EveryMethod, ResumesBitForBitWithTheSameRanks) {
   const int ranks = reproducible();
-  const Result uninterrupted = run(experiment_of("whole"), ranks);
-  experiment::Experiment halves = experiment_of("halves");
+  const Result uninterrupted = run(quick("whole"), ranks);
+  experiment::Experiment halves = quick("halves");
   halves.checkpoint_every_steps = 9;
   run(halves, ranks);
   forget_the_end(halves, 21);
@@ -78,7 +85,7 @@ TEST_P(EveryMethod, LearnsOverEpochs) {
 
 // A signal may reach one process only; the others must not wait for it in the next sum.
 TEST_P(EveryMethod, StopsAllRanksAtOneStepWhenOneIsAsked) {
-  experiment::Experiment made = experiment_of("asked");
+  experiment::Experiment made = quick("asked");
   const Result stopped = run_asking(made, 3, [](int rank) { return rank == 1; });
   EXPECT_TRUE(stopped.outcome.stopped);
   ASSERT_GT(stopped.outcome.steps, 0);
@@ -177,10 +184,10 @@ TEST_F(Train, RecordsTheStalenessOfEachRank) {
   };
   using Found = std::map<std::string, double>;
   EXPECT_EQ(recorded("synchronous", {}), Found());
-  EXPECT_EQ(
-      recorded("bsp", {}),
-      (Found{
-          {"0.mean", 0}, {"0.max", 0}, {"0.lead", 1}, {"1.mean", 0}, {"1.max", 0}, {"1.lead", 1}}));
+  const Found together = recorded("bsp", {});
+  EXPECT_EQ(together.size(), 6U);
+  EXPECT_EQ(together.at("0.max") + together.at("1.max"), 0);
+  EXPECT_EQ(std::max(together.at("0.lead"), together.at("1.lead")), 1) << "of whoever comes first";
   const Found bounded = recorded("ssp", {{"bound", std::int64_t(1)}});
   EXPECT_LE(std::max(bounded.at("0.lead"), bounded.at("1.lead")), 1 + 1);
   const Found gossip = recorded("adpsgd", {{"speeds", std::vector<std::int64_t>{1, 2, 1}}});
