@@ -198,9 +198,8 @@ void check(const Run& run, const comm::Nodes& nodes) {
   if (run.method.check_optimizer)
     run.method.check_optimizer(run.optimizer ? std::nullopt : std::optional(run.problem.momentum));
   if (run.problem.events.empty()) return;
-  const auto services = run.method.has_services;
-  const bool answers = services && services(run.settings);
-  if (!run.method.lead || (services && !answers))
+  const bool answers = run.method.answers(run.settings);
+  if (!run.method.lead || (run.method.has_services && !answers))
     throw base::Error(base::Fault::usage,
                       fmt::format("events: {} takes each step on {} ranks together, so their "
                                   "order cannot be chosen; remove \"events\" from the problem",

@@ -331,6 +331,20 @@ const std::vector<Method> without_server{
 
 }  // namespace
 
+int Method::parameter_servers(const base::Settings& settings) const {
+  if (!has_servers || !(servers_update || lead)) return 0;
+  if (!settings.entries().contains("servers")) return 1;
+  return int(std::min<std::int64_t>(settings.whole("servers"), 1 << 30));
+}
+
+bool Method::answers(const base::Settings& settings) const {
+  return has_services && has_services(settings);
+}
+
+bool Method::counts_samples(const base::Settings& settings) const {
+  return !lead && !fences && !(servers_update && drift(settings) > 1);
+}
+
 bool Method::overlaps() const {
   return std::ranges::find(options, "overlap", &Option::name) != options.end();
 }

@@ -55,6 +55,14 @@ struct Method {
   /// Whether it can go on from each rank's weights with other ranks, if some leave or join.
   bool elastic = false;
 
+  /// How many parameter servers it has: the last ranks, which hold the weights. Not the ranks of
+  /// `lsgd` that only sum.
+  int parameter_servers(const base::Settings& settings) const;
+  /// `has_services`, of any method.
+  bool answers(const base::Settings& settings) const;
+  /// Whether a step needs to know how many samples the other ranks really have in it. The others do
+  /// not wait for each other in every step, or weight no gradients.
+  bool counts_samples(const base::Settings& settings) const;
   /// Whether it sums gradients in the pass: then its last options are `overlap_options`, which
   /// experiments choose beside the method.
   bool overlaps() const;

@@ -43,7 +43,7 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
   /// So many that each run gives the same bits: where ranks do not wait for each other, one trains.
   static int reproducible() {
     const strategy::Method& method = strategy::method(GetParam());
-    if (method.has_services && method.has_services({method.name, method.options, {}})) return 1;
+    if (method.answers({method.name, method.options, {}})) return 1;
     return method.lead ? 2 : 3;
   }
   static int trainers(int ranks) {

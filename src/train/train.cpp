@@ -156,7 +156,8 @@ void Training::compute_step() {
 /// different steps, or do not wait for each other, do not meet in each: they count what was
 /// planned.
 std::int64_t Training::samples_of_all(std::int64_t own) {
-  if (experiment_.on_bad_sample != data::OnBadSample::skip || !job_.one_pace() || job_.method.lead)
+  if (experiment_.on_bad_sample != data::OnBadSample::skip || !job_.one_pace() ||
+      !job_.method.counts_samples(experiment_.strategy.settings))
     return std::int64_t(shares_.whole(at_.step).size());
   const auto waiting = job_.phases.enter(Phase::exposed_communication);
   return std::int64_t(trainers_->sum(double(own)));
