@@ -102,7 +102,9 @@ void FreeGossipPush::answer(comm::Communicator& group) {
     {
       const comm::Hold hold(*lock_);
       mass_ += mass;
-      mix(theirs_, options_.weighted ? mass / mass_ : 1 / double(changes_ + 2));
+      // Both masses underflow if a third rank takes no step for thousands of theirs.
+      const double by_mass = mass_ > 0 ? mass / mass_ : 0.5;
+      mix(theirs_, options_.weighted ? by_mass : 1 / double(changes_ + 2));
     }
     group.send(nothing(), from, reply);
   }
