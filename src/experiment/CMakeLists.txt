@@ -3,4 +3,4 @@ part(experiment SEQUENTIAL
   FILES alternatives.cpp batches.cpp collected.cpp example.cpp guesses.cpp keys.cpp method_settings.cpp read.cpp recipes.cpp
     top_settings.cpp wishes.cpp
   USES base comm launch optimize strategy
-  TESTS method_settings_test.cpp batches_test.cpp read_test.cpp)
+  TESTS method_settings_test.cpp batches_test.cpp read_test.cpp threads_test.cpp)

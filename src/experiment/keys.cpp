@@ -248,7 +248,8 @@ const std::vector<Key> table = {
      {"threads",
       Kind::whole,
       "",
-      "compute threads of each rank; left out: the node's cores divided by its ranks",
+      "compute threads of each rank; left out: the node's cores divided by its ranks, not counting "
+      "parameter servers",
       {},
       1,
       4096}},

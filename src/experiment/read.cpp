@@ -220,8 +220,9 @@ Experiment resolve(const std::vector<Wish>& file, const Request& request,
 
 Experiment read_experiment(const Request& request, const Vocabulary& vocabulary) {
   Experiment experiment = resolve(read_wishes(request.path, request.table), request, vocabulary);
+  const int on_a_node = launch::most_on_a_node(base::environment, experiment.ranks);
   share_cores(experiment, request.cores,
-              launch::most_on_a_node(base::environment, experiment.ranks));
+              std::min(on_a_node, experiment.ranks - servers_without_cores(experiment)));
   return experiment;
 }
 
@@ -233,6 +234,12 @@ bool share_cores(Experiment& experiment, int cores, int sharing) {
     row->value = fmt::format("{}", part);
   }
   return experiment.threads <= part;
+}
+
+int servers_without_cores(const Experiment& experiment) {
+  const auto row = std::ranges::find(experiment.settings, "threads", &Setting::key);
+  if (row == experiment.settings.end() || row->origin != from_cores) return 0;
+  return strategy::method(experiment.strategy.name).parameter_servers(experiment.strategy.settings);
 }
 
 std::string rehearsals_alone(const Request& request) {

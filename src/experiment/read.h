@@ -45,6 +45,10 @@ void check_ranks_on_node(const Experiment& experiment, int on_a_node);
 /// said. False if `threads` is more than that part.
 bool share_cores(Experiment& experiment, int cores, int sharing);
 
+/// The last ranks, which get no part of the cores because they sleep most of the time: parameter
+/// servers, unless `threads` was said.
+int servers_without_cores(const Experiment& experiment);
+
 /// `ranks` as the file or --set has it, if one does.
 std::optional<int> asked_ranks(const Request& request, const Vocabulary& vocabulary);
 

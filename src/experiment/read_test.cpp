@@ -10,64 +10,17 @@
 #include "comm/sums.h"
 #include "experiment/example.h"
 #include "experiment/guesses.h"
+#include "experiment/made_up_experiment.h"
 #include "strategy/catalog.h"
 #include "strategy/overlap.h"
 
 namespace parajoule::experiment {
 namespace read_test {
 
-using base::Option;
+using namespace made_up;
 using testing::EndsWith;
 using testing::HasSubstr;
 using testing::StartsWith;
-
-const std::vector<Option> net_options = {
-    {"width", Option::Kind::whole, "64", "channels of the first stage", {}, 1},
-    {"norm", Option::Kind::word, "batch", "normalisation", {"batch", "group"}}};
-const std::vector<Option> set_options = {
-    {"folder", Option::Kind::word, "", "where the files are"},
-    {"mean", Option::Kind::numbers, "[0.5]", "of each channel"}};
-const std::vector<Option> sgd_options = {{"momentum", Option::Kind::number, "0.9", "mu", {}, 0, 1}};
-const std::vector<Option> step_options = {
-    {"milestones", Option::Kind::wholes, "[30, 60]", "epochs"}};
-
-template <class Catalog>
-std::vector<Alternative> all_of(const Catalog& catalog) {
-  std::vector<Alternative> entries;
-  for (const auto& entry : catalog)
-    entries.push_back({entry.name, entry.summary, entry.paper, entry.options});
-  return entries;
-}
-
-/// A small world beside the real strategies.
-Vocabulary small() {
-  std::vector<Alternative> strategies;
-  for (const auto& method : strategy::methods()) {
-    strategies.push_back({method.name, method.summary, method.paper, method.own_options()});
-  }
-  return {.choices = {{"model", "net", "the model", {{"net", "a net", "", net_options}}},
-                      {"data", "set", "the data set", {{"set", "a set", "", set_options}}},
-                      {"strategy", "synchronous", "how ranks train", strategies},
-                      {"overlap", "merged", "sums in the pass", all_of(strategy::overlaps())},
-                      {"sum", "auto", "the all-reduce algorithm", all_of(comm::sums())},
-                      {"optimizer", "sgd", "the rule", {{"sgd", "plain", "", sgd_options}}},
-                      {"schedule",
-                       "constant",
-                       "of the rate",
-                       {{"constant", "no change", "", {}}, {"step", "steps", "", step_options}}}},
-          .recipes = {{"famous",
-                       "a famous recipe",
-                       "a famous paper",
-                       {{"", "epochs", "90"},
-                        {"", "schedule", "step"},
-                        {"step", "milestones", "[1, 2]"},
-                        {"sgd", "momentum", "0.5"}}}}};
-}
-
-Experiment made(std::string_view file, Request request = {}) {
-  const Vocabulary vocabulary = small();
-  return resolve(wishes_in(file, "x.toml"), request, vocabulary);
-}
 
 std::string refusal(std::string_view file, Request request = {}) {
   try {
@@ -78,11 +31,6 @@ std::string refusal(std::string_view file, Request request = {}) {
     return error.what();
   }
   return "";
-}
-
-std::string origin_of(const Experiment& experiment, std::string_view key) {
-  const auto found = std::ranges::find(experiment.settings, key, &Setting::key);
-  return found == experiment.settings.end() ? "" : found->value + " by " + found->origin;
 }
 
 TEST(Experiment, OverlapAndSumAreChoicesOfTheirOwn) {
@@ -231,25 +179,6 @@ TEST(Experiment, BatchesFollowFromTheRanksThatTrain) {
               HasSubstr("leave out one of the two"));
   EXPECT_THAT(refusal("ranks = 3\nglobal_batch_size = 128"), HasSubstr("126 or 129"));
   EXPECT_THAT(refusal("ranks = 3\nglobal_batch_size = 128"), StartsWith("x.toml:2: "));
-}
-
-TEST(Experiment, ThreadsShareTheCoresOfANode) {
-  EXPECT_EQ(made("ranks = 2", {.cores = 8}).threads, 4);
-  EXPECT_EQ(made("ranks = 4\nranks_per_node = 2", {.cores = 8}).threads, 2);  // only pretended
-  EXPECT_EQ(made("ranks = 4", {.cores = 2}).threads, 1);
-  EXPECT_EQ(made("threads = 3", {.cores = 2}).threads, 3);
-}
-
-TEST(Experiment, ThreadsFollowTheCoresThatARankFinds) {
-  auto e = made("", {.started = 4, .cores = 8});
-  EXPECT_TRUE(share_cores(e, 8, 1));  // bound to cores of its own
-  EXPECT_EQ(e.threads, 8);
-  EXPECT_TRUE(share_cores(e, 8, 2));
-  EXPECT_EQ(origin_of(e, "threads"), "4 by cores and ranks");
-  auto said = made("threads = 3", {.started = 4, .cores = 8});
-  EXPECT_TRUE(share_cores(said, 8, 2));
-  EXPECT_FALSE(share_cores(said, 8, 4));
-  EXPECT_EQ(origin_of(said, "threads"), "3 by file");
 }
 
 TEST(Experiment, TheFolderOfRecordsMayComeFromTheEnvironment) {

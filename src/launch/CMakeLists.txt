@@ -5,4 +5,4 @@ part(launch
     signals.cpp spawn.cpp standard_streams.cpp surroundings.cpp sweep_lock.cpp verdict.cpp
   USES base measure store text
   TESTS blas_test.cpp cause_test.cpp difference_test.cpp launch_test.cpp notes_test.cpp run_folder_test.cpp
-    surroundings_test.cpp verdict_test.cpp)
+    starter_test.cpp surroundings_test.cpp verdict_test.cpp)

@@ -143,13 +143,13 @@ class Running {
 };
 
 /// Each rank gets its even share of the cores, for its threads, its loader and its transfers; with
-/// more ranks than cores the system shares them out. PE counts cores, not their threads. Open MPI
-/// may see fewer cores than the kernel tells: then ranks share them. Whoever has told Open MPI how
-/// to bind has told us.
+/// more ranks than cores, or with servers that have none, the system shares them out. PE counts
+/// cores, not their threads. Open MPI may see fewer cores than the kernel tells: then ranks share
+/// them. Whoever has told Open MPI how to bind has told us.
 std::vector<std::string> binding(const LaunchFacts& facts) {
   if (std::getenv("OMPI_MCA_hwloc_base_binding_policy")) return {};
   const int share = facts.node_cores / facts.ranks_on_node;
-  if (share < 1) return {"--bind-to", "none"};
+  if (share < 1 || facts.shared_cores) return {"--bind-to", "none"};
   return {"--map-by", fmt::format("slot:PE={}", share), "--bind-to", "core:overload-allowed"};
 }
 
@@ -163,6 +163,7 @@ std::string written(const LaunchFacts& facts) {
   fields.put("threads", long(facts.threads));
   fields.put("ranks_on_node", long(facts.ranks_on_node));
   fields.put("node_cores", long(facts.node_cores));
+  if (facts.shared_cores) fields.put("shared_cores", 1L);
   if (facts.elastic) fields.put("elastic", 1L);
   fields.put("folder", facts.folder.native());
   fields.put("remarks", fmt::format("{}", fmt::join(facts.remarks, "\n")));
@@ -183,6 +184,7 @@ LaunchFacts facts_in(std::string_view text) {
                     .ranks_on_node = int(fields.whole("ranks_on_node").value_or(*ranks)),
                     .node_cores = int(fields.whole("node_cores").value_or(1)),
                     .folder = *folder,
+                    .shared_cores = fields.whole("shared_cores").has_value(),
                     .elastic = fields.whole("elastic").has_value()};
   std::istringstream remarks(fields.text("remarks").value_or(""));
   for (std::string line; std::getline(remarks, line);) facts.remarks.push_back(line);

@@ -25,6 +25,7 @@ struct LaunchFacts {
   std::filesystem::path folder = {};                    ///< of the run
   std::map<std::string, std::string> environment = {};  ///< for the ranks
   std::vector<std::string> remarks = {};                ///< lines for the person
+  bool shared_cores = false;                            ///< servers have no cores of their own
   bool elastic = false;                                 ///< the run goes on if a rank dies
 };
 

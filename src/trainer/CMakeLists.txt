@@ -14,7 +14,7 @@ if(PARAJOULE_TRAIN)
     part(trainer_with_mpi FILES with_mpi.cpp USES comm_mpi)
     set(world trainer_with_mpi)
   endif()
-  add_executable(parajoule-train as_rank.cpp check.cpp data_sets.cpp examine.cpp forecast_page.cpp forecast_run.cpp
+  add_executable(parajoule-train as_rank.cpp check.cpp cores.cpp data_sets.cpp examine.cpp forecast_page.cpp forecast_run.cpp
     identity.cpp machine_rank.cpp parts.cpp rank.cpp shown.cpp trace_rank.cpp trainer.cpp vocabulary.cpp weather_files.cpp
     inference_run.cpp)
   target_link_libraries(parajoule-train cli data inside nn rehearse train trainer trainer_contact

@@ -62,9 +62,10 @@ void as_rank(const comm::Options& options, const std::function<void(comm::Commun
   if (refused && rank == 0) std::rethrow_exception(refused);
 }
 
-int ranks_on_own_cores(comm::Communicator& world) {
-  return ranks_with(world, fmt::format("{} {}", train::this_machine().boot_id,
-                                       fmt::join(meter::own_cores(), ",")));
+int ranks_on_own_cores(comm::Communicator& world, Counts own) {
+  return ranks_with(
+      world,
+      fmt::format("{} {}", train::this_machine().boot_id, fmt::join(meter::own_cores(), ",")), own);
 }
 
 }  // namespace parajoule::trainer

@@ -4,6 +4,7 @@
 
 #include "comm/communicator.h"
 #include "comm/options.h"
+#include "trainer/meeting.h"
 
 namespace parajoule::trainer {
 
@@ -13,7 +14,7 @@ namespace parajoule::trainer {
 void as_rank(const comm::Options& options, const std::function<void(comm::Communicator&)>& body);
 
 /// Collective. How many ranks compute on the same processors of the same machine as this one, which
-/// is one of them.
-int ranks_on_own_cores(comm::Communicator& world);
+/// is one of them if it counts.
+int ranks_on_own_cores(comm::Communicator& world, Counts own = Counts::yes);
 
 }  // namespace parajoule::trainer

@@ -23,6 +23,7 @@ launch::LaunchFacts check(const RankOptions& options) {
                             .ranks_on_node = on_a_node,
                             .node_cores = request.cores,
                             .folder = folder.path,
+                            .shared_cores = servers_without_cores(experiment) > 0,
                             .elastic = experiment.elastic};
   const std::string threads = fmt::format("{}", experiment.threads);
   facts.environment = {{"OPENBLAS_NUM_THREADS", threads}, {"OMP_NUM_THREADS", threads}};

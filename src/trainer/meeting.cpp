@@ -47,9 +47,9 @@ std::string from_first(comm::Communicator& world, const std::string& text) {
   return broadcast(world, 0, world.rank() == 0 ? text : std::string());
 }
 
-int ranks_with(comm::Communicator& world, const std::string& text) {
+int ranks_with(comm::Communicator& world, const std::string& text, Counts own) {
   std::vector<double> prints(std::size_t(world.size()));
-  prints[std::size_t(world.rank())] = fingerprint(text);
+  prints[std::size_t(world.rank())] = own == Counts::yes ? fingerprint(text) : -1;
   world.sum(base::Vector(std::span(prints)));
   return int(std::ranges::count(prints, fingerprint(text)));
 }

@@ -26,7 +26,8 @@ void together(comm::Communicator& world, const std::function<void()>& act);
 /// Collective. The first rank's text.
 std::string from_first(comm::Communicator& world, const std::string& text);
 
-/// Collective. How many ranks have the same text as this one.
-int ranks_with(comm::Communicator& world, const std::string& text);
+enum class Counts { no, yes };
+/// Collective. How many of the ranks that count have the same text as this one.
+int ranks_with(comm::Communicator& world, const std::string& text, Counts own = Counts::yes);
 
 }  // namespace parajoule::trainer

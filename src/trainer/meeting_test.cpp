@@ -54,6 +54,8 @@ TEST(Together, TheFirstRanksTextGoesToAll) {
 TEST(Together, RanksCountThoseWithTheSameText) {
   comm::Threads(4).run([](comm::Communicator& world) {
     EXPECT_EQ(ranks_with(world, world.rank() < 3 ? "0,1" : "2"), world.rank() < 3 ? 3 : 1);
+    const Counts own = world.rank() < 2 ? Counts::yes : Counts::no;
+    EXPECT_EQ(ranks_with(world, world.rank() < 3 ? "0,1" : "2", own), world.rank() < 3 ? 2 : 0);
   });
 }
 

@@ -27,6 +27,7 @@
 #include "train/train.h"
 #include "trainer/as_rank.h"
 #include "trainer/contact.h"
+#include "trainer/cores.h"
 #include "trainer/meeting.h"
 #include "trainer/over_mpi.h"
 #include "trainer/parts.h"
@@ -234,7 +235,7 @@ class Rank {
     together(world, [this] {
       if (unread_) std::rethrow_exception(unread_);
     });
-    take_cores(world);
+    choose_threads(world, experiment_);
     if (!options_.folder) return begin(world);
     experiment_.folder = options_.folder->string();
     together(world, [this] {
@@ -247,7 +248,7 @@ class Rank {
   }
 
   void meet_again(comm::Communicator& world) {
-    take_cores(world);
+    choose_threads(world, experiment_);
     experiment_.folder = from_first(world, experiment_.folder);
     if (experiment_.folder.empty())
       throw Refused(0, {base::Fault::peer, cluster_->change() + ", before training had begun"});
@@ -260,23 +261,6 @@ class Rank {
     if (cluster_) create_directories(launch::notes_in(experiment_.folder), told_below);
     note_.emplace(launch::notes_in(experiment_.folder), rank_);
     note_->listen_for_crashes();
-  }
-
-  /// Only now is it known who else computes on the same cores: MPI itself may have bound this rank.
-  void take_cores(comm::Communicator& world) {
-    const int cores = meter::usable_cores();
-    const int sharing = ranks_on_own_cores(world);
-    const bool enough = experiment::share_cores(experiment_, cores, sharing);
-    nn::use_threads(experiment_.threads);
-    nn::keep_memory();
-    const int first = int(world.minimum(enough ? world.size() : world.rank()));
-    if (first != world.rank()) return;
-    std::cerr << fmt::format(
-                     "rank {}: threads = {} is more than its cores (cores: {}, ranks that share "
-                     "them: {}); give it more cores with srun --cpus-per-task or mpirun --map-by "
-                     "slot:PE=, or lower `threads`\n",
-                     rank_, experiment_.threads, cores, sharing)
-              << std::flush;
   }
 
   /// What the launcher does for the ranks it starts; those of srun and mpirun do it together.

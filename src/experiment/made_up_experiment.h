@@ -1,0 +1,73 @@
+#pragma once
+
+// Experiments for tests, from the text of a file.
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "comm/sums.h"
+#include "experiment/read.h"
+#include "strategy/catalog.h"
+#include "strategy/overlap.h"
+
+namespace parajoule::experiment::made_up {
+
+using base::Option;
+
+inline const std::vector<Option> net_options = {
+    {"width", Option::Kind::whole, "64", "channels of the first stage", {}, 1},
+    {"norm", Option::Kind::word, "batch", "normalisation", {"batch", "group"}}};
+inline const std::vector<Option> set_options = {
+    {"folder", Option::Kind::word, "", "where the files are"},
+    {"mean", Option::Kind::numbers, "[0.5]", "of each channel"}};
+inline const std::vector<Option> sgd_options = {
+    {"momentum", Option::Kind::number, "0.9", "mu", {}, 0, 1}};
+inline const std::vector<Option> step_options = {
+    {"milestones", Option::Kind::wholes, "[30, 60]", "epochs"}};
+
+template <class Catalog>
+std::vector<Alternative> all_of(const Catalog& catalog) {
+  std::vector<Alternative> entries;
+  for (const auto& entry : catalog)
+    entries.push_back({entry.name, entry.summary, entry.paper, entry.options});
+  return entries;
+}
+
+/// A small world beside the real strategies.
+inline Vocabulary small() {
+  std::vector<Alternative> strategies;
+  for (const auto& method : strategy::methods()) {
+    strategies.push_back({method.name, method.summary, method.paper, method.own_options()});
+  }
+  return {.choices = {{"model", "net", "the model", {{"net", "a net", "", net_options}}},
+                      {"data", "set", "the data set", {{"set", "a set", "", set_options}}},
+                      {"strategy", "synchronous", "how ranks train", strategies},
+                      {"overlap", "merged", "sums in the pass", all_of(strategy::overlaps())},
+                      {"sum", "auto", "the all-reduce algorithm", all_of(comm::sums())},
+                      {"optimizer", "sgd", "the rule", {{"sgd", "plain", "", sgd_options}}},
+                      {"schedule",
+                       "constant",
+                       "of the rate",
+                       {{"constant", "no change", "", {}}, {"step", "steps", "", step_options}}}},
+          .recipes = {{"famous",
+                       "a famous recipe",
+                       "a famous paper",
+                       {{"", "epochs", "90"},
+                        {"", "schedule", "step"},
+                        {"step", "milestones", "[1, 2]"},
+                        {"sgd", "momentum", "0.5"}}}}};
+}
+
+inline Experiment made(std::string_view file, Request request = {}) {
+  const Vocabulary vocabulary = small();
+  return resolve(wishes_in(file, "x.toml"), request, vocabulary);
+}
+
+inline std::string origin_of(const Experiment& experiment, std::string_view key) {
+  const auto found = std::ranges::find(experiment.settings, key, &Setting::key);
+  return found == experiment.settings.end() ? "" : found->value + " by " + found->origin;
+}
+
+}  // namespace parajoule::experiment::made_up

@@ -1,0 +1,43 @@
+#include "trainer/cores.h"
+
+#include <algorithm>
+#include <iostream>
+#include <string>
+
+#include <fmt/format.h>
+
+#include "experiment/read.h"
+#include "meter/machine.h"
+#include "nn/backend.h"
+#include "trainer/as_rank.h"
+
+namespace parajoule::trainer {
+namespace {
+
+/// The first rank on which it holds prints the line.
+void say_once(comm::Communicator& world, bool holds, const std::string& line) {
+  if (int(world.minimum(holds ? world.rank() : world.size())) == world.rank())
+    std::cerr << line + "\n" << std::flush;
+}
+
+}  // namespace
+
+void choose_threads(comm::Communicator& world, experiment::Experiment& experiment) {
+  const int cores = meter::usable_cores();
+  const bool guest = world.rank() >= world.size() - experiment::servers_without_cores(experiment);
+  const int sharing = ranks_on_own_cores(world, guest ? Counts::no : Counts::yes);
+  const bool enough = experiment::share_cores(experiment, cores, std::max(1, sharing));
+  nn::use_threads(experiment.threads);
+  nn::keep_memory();
+  say_once(world, !enough,
+           fmt::format("rank {}: threads = {} is more than its cores (cores: {}, ranks that share "
+                       "them: {}); give it more cores with srun --cpus-per-task or mpirun --map-by "
+                       "slot:PE=, or lower `threads`",
+                       world.rank(), experiment.threads, cores, sharing));
+  say_once(world, guest && sharing > 0,
+           fmt::format("rank {} is a server and shares the cores of the ranks that train; to give "
+                       "it cores of its own, set `threads` to the share of each rank",
+                       world.rank()));
+}
+
+}  // namespace parajoule::trainer
