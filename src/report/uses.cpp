@@ -82,8 +82,8 @@ std::string change_for(const std::string& use, bool training_set, const Straggle
     return "Evaluation takes long; try a larger evaluation_batch_size, or longer epochs.";
   if (use == "data wait") return "The ranks wait for data; try more loader_threads.";
   if (use == "exposed communication")
-    return "The ranks wait for communication; try overlap = \"layer\", a compression, or a method "
-           "that exchanges less often.";
+    return "The ranks wait for communication; try a method that exchanges less often, or "
+           "overlap = \"layer\" if the method is synchronous.";
   if (use == "checkpoints")
     return "Writing checkpoints takes long; try a larger checkpoint_every_steps.";
   if (use != "waiting for stragglers") return {};
