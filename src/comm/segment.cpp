@@ -100,6 +100,7 @@ std::shared_ptr<Segment> Segment::create(const std::filesystem::path& file, std:
   const int descriptor = ::open(draft.path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (descriptor < 0) refuse(file, "cannot create");
   std::shared_ptr<Segment> segment(new Segment(file, descriptor, bytes));
+  segment->own_ = true;
   if (ftruncate(descriptor, off_t(bytes)) != 0) refuse(file, "cannot set its size");
   // Of the classic kind: owned by the process, not inherited by its children, gone when it dies.
   struct flock lock = {};
@@ -147,7 +148,7 @@ void Segment::back(std::size_t from, std::size_t to) {
 }
 
 bool Segment::owner_lives() const {
-  if (descriptor_ < 0) return true;
+  if (descriptor_ < 0 || own_) return true;
   struct flock lock = {};
   lock.l_type = F_WRLCK;
   return fcntl(descriptor_, F_GETLK, &lock) != 0 || lock.l_type != F_UNLCK;

@@ -40,6 +40,7 @@ class Segment {
   int descriptor_;              ///< -1 in process
   std::byte* begin_ = nullptr;
   std::size_t bytes_;
+  bool own_ = false;  ///< this process has created the file, and does not see its own lock
 };
 
 /// Removes the files of ranks that were killed before all ranks had opened them. Not to be called

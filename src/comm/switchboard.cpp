@@ -79,7 +79,7 @@ class Switchboard::Patience {
  private:
   Seconds at_most() const {
     const auto& wire = board_.seat_.wire;
-    if (!wire) return rounds;
+    if (!wire || wire->wakes()) return rounds;
     return std::min(pause_, wire->carrying() ? longest_sleep_while_carrying : longest_sleep);
   }
 

@@ -13,7 +13,7 @@
 
 namespace parajoule::comm {
 
-/// The way to ranks of other nodes. Nothing moves on between calls.
+/// The way to ranks of other nodes. Nothing need move on between calls.
 class Wire {
  public:
   /// Values under way.
@@ -38,6 +38,8 @@ class Wire {
 
   /// Whether values are under way: then it has to be asked often, since it moves nothing by itself.
   virtual bool carrying() const = 0;
+  /// Whether others move its notes and values, and wake the rank: then it need not be asked at all.
+  virtual bool wakes() const { return false; }
 
   /// Tells all ranks of other nodes, without waiting.
   virtual void fail(const Failure& failure) noexcept = 0;

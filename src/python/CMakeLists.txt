@@ -1,9 +1,10 @@
 # Its functions are global, as C's are.
 set_source_files_properties(method.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 part(python
-  FILES device.cpp requests.cpp setup.cpp shared.cpp worker.cpp world.cpp
+  FILES device.cpp relay.cpp requests.cpp running.cpp setup.cpp shared.cpp worker.cpp world.cpp
   USES base schedule comm simulate strategy
-  TESTS device_test.cpp method.cpp method_test.cpp requests_test.cpp setup_test.cpp shared_test.cpp)
+  TESTS device_test.cpp method.cpp method_test.cpp relay_test.cpp requests_test.cpp setup_test.cpp
+    shared_test.cpp)
 
 # libparajoule_method.so: the methods for programs in Python, apart from the meter's library, which
 # every metered program loads.

@@ -1,135 +1,21 @@
 // The functions of parajoule_method.h.
 #include <exception>
-#include <memory>
-#include <optional>
+#include <span>
 #include <string>
-#include <vector>
 
 #include <unistd.h>
 
-#include "base/archive.h"
-#include "base/error.h"
-#include "comm/solo.h"
-#include "python/device.h"
 #include "python/parajoule_method.h"
-#include "python/requests.h"
-#include "python/setup.h"
-#include "python/shared.h"
-#include "python/worker.h"
-#include "python/world.h"
+#include "python/running.h"
 
 namespace base = parajoule::base;
 namespace strategy = parajoule::strategy;
-using parajoule::python::Device;
-using parajoule::python::Requests;
+using parajoule::python::Running;
 using parajoule::python::Setup;
-using parajoule::python::Shared;
-using parajoule::python::Worker;
-using parajoule::python::World;
 
-namespace {
-
-/// Nobody may come any more to what is under way. Only while an exception unwinds them are
-/// transfers not waited for.
-void abandon(std::unique_ptr<strategy::Strategy> method) {
-  struct Last {
-    std::unique_ptr<strategy::Strategy> method;
-  };
-  try {
-    [[maybe_unused]] const Last last{std::move(method)};
-    throw 0;
-  } catch (int) {
-    return;
-  }
-}
-
-}  // namespace
-
-struct parajoule_method {
-  explicit parajoule_method(const parajoule_setup& given)
-      : setup(given), world(requests, setup.place) {
-    if (!setup.on_device) return;
-    device = std::make_unique<Device>(requests);
-    world.use(*device);
-  }
-  ~parajoule_method() {
-    if (!shared) return;
-    shared->leave_at_once();
-    abandon(std::move(method));
-  }
-  parajoule_method(const parajoule_method&) = delete;
-
-  void run(int task) {
-    switch (task) {
-      case PARAJOULE_MAKE:
-        return make();
-      case PARAJOULE_STEP:
-        return method->step(*worker);
-      case PARAJOULE_EVALUATE:
-        return evaluate();
-      case PARAJOULE_SAVE:
-        saved = {};
-        method->save(saved);
-        return;
-      case PARAJOULE_LOAD:
-        method->leave(*worker);
-        method = setup.method.make(world, setup.settings);
-        method->load(given);
-        given = {};
-        return;
-      case PARAJOULE_FINISH:
-        method->finish(*worker);
-        world.mean(worker->buffers());  // equal weights do not make equal statistics
-        if (shared) shared->leave();
-        return;
-      default:
-        base::ensure(false, "a task is known");
-    }
-  }
-
-  void make() {
-    if (!setup.shared.empty())
-      shared = Shared::meet(world, setup.shared, most_bytes(), setup.timeout);
-    if (shared) world.use(shared->world());
-    if (world.size() == 1 && setup.has_services()) world.use(alone.emplace());
-    worker = std::make_unique<Worker>(requests, world, setup.model);
-    method = setup.method.make(world, setup.settings);
-  }
-
-  /// What a rank may want of shared memory: methods hold up to eight vectors like the weights, and
-  /// one for each neighbour.
-  std::size_t most_bytes() const {
-    const std::size_t vectors = 8 + setup.place.ranks.size();
-    const std::size_t count = setup.model.layout.parameter_count() + setup.model.buffers;
-    return vectors * count * base::bytes_of(setup.model.element) + (std::size_t(1) << 20);
-  }
-
-  void evaluate() {
-    if (evaluated_weights.empty()) {
-      evaluated_weights = worker->spare();
-      evaluated_buffers = world.allocate(setup.model.element, setup.model.buffers);
-    }
-    method->evaluation_weights(*worker, evaluated_weights, evaluated_buffers);
-    world.mean(evaluated_buffers);
-  }
-
-  base::Vector vector(int which) {
-    const base::Vector vectors[] = {worker->weights(), worker->gradients(), worker->buffers(),
-                                    evaluated_weights, evaluated_buffers};
-    return vectors[which];
-  }
-
+struct parajoule_method : Running {
+  using Running::Running;
   pid_t process = getpid();
-  Setup setup;
-  Requests requests;
-  std::unique_ptr<Device> device;
-  std::unique_ptr<Shared> shared;
-  std::optional<parajoule::comm::Solo> alone;  ///< for the service of a single rank
-  World world;
-  std::unique_ptr<Worker> worker;
-  std::unique_ptr<strategy::Strategy> method;
-  base::Vector evaluated_weights, evaluated_buffers;
-  base::Archive saved, given;
 };
 
 namespace {
@@ -169,6 +55,11 @@ strategy::Progress progress_of(const parajoule_progress& given) {
           .last_of_epoch = given.last_of_epoch != 0};
 }
 
+void* piece_of(std::span<std::byte> piece, uint64_t* bytes) {
+  *bytes = piece.size();
+  return piece.data();
+}
+
 }  // namespace
 
 const char* parajoule_method_name(int32_t number) {
@@ -181,11 +72,25 @@ const char* parajoule_method_refusal(const parajoule_setup* setup) {
   return failure_of([&] { check(Setup(*setup)); });
 }
 
+void parajoule_method_traits(const parajoule_setup* setup, parajoule_traits* traits) {
+  failure_of([&] { *traits = Setup(*setup).traits(); });
+}
+
 parajoule_method* parajoule_method_new(const parajoule_setup* setup) {
   parajoule_method* made = nullptr;
-  failure_of([&] { made = new parajoule_method(*setup); });
+  failure_of([&] { made = new parajoule_method(Setup(*setup)); });
   return made;
 }
+
+parajoule_method* parajoule_method_server(parajoule_method* method) {
+  parajoule_method* made = nullptr;
+  const Setup& setup = method->setup;
+  failure_of(
+      [&] { made = new parajoule_method(setup.of_server(setup.traits().server), method->shared); });
+  return made;
+}
+
+void parajoule_method_fail(parajoule_method* method, const char* why) { method->fail(why); }
 
 void parajoule_method_free(parajoule_method* method) {
   // The copy in a forked process, such as one that loads data, must not speak for this rank.
@@ -209,7 +114,26 @@ const parajoule_request* parajoule_method_ready(parajoule_method* method, uint64
   return request_of([&]() -> auto& { return method->worker->ready({begin, end}); });
 }
 
-int parajoule_method_shares(const parajoule_method* method) { return method->shared != nullptr; }
+int parajoule_method_shares(const parajoule_method* method) { return method->shares_memory; }
+
+void* parajoule_method_outgoing(parajoule_method* method, int32_t peer, uint64_t* bytes) {
+  return piece_of(method->shared->relay().outgoing(peer), bytes);
+}
+
+void* parajoule_method_incoming(parajoule_method* method, int32_t peer, uint64_t* bytes) {
+  std::span<std::byte> room;
+  auto& relay = method->shared->relay();
+  if (const char* why = failure_of([&] { room = relay.incoming(peer); })) relay.lost(peer, why);
+  return piece_of(room, bytes);
+}
+
+void parajoule_method_lost(parajoule_method* method, int32_t peer, const char* why) {
+  method->shared->relay().lost(peer, why);
+}
+
+void parajoule_method_close(parajoule_method* method) {
+  if (method->shared) method->shared->relay().close();
+}
 
 int parajoule_method_apart(const parajoule_method* method) {
   return method->method && method->method->apart();

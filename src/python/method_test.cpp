@@ -39,6 +39,7 @@ class Program {
                                 .rank = 0,
                                 .ranks = 2,
                                 .node = node,
+                                .machine = node,
                                 .shared = nullptr,
                                 .on_device = 0,
                                 .knows_epochs = 0,

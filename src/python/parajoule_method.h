@@ -3,8 +3,8 @@
  *
  * A method is not called back. It runs until it wants something that only the program can do, such
  * as a sum over all ranks, and returns the request. The program does it and answers; the method
- * goes on until its next request. No thread, lock or exception crosses the interface, nor any class
- * of the program's: only addresses, lengths and element types.
+ * goes on until its next request. No lock or exception crosses the interface, nor any class of the
+ * program's: only addresses, lengths and element types.
  *
  *     const parajoule_request* request = parajoule_method_begin(method, PARAJOULE_STEP, &progress);
  *     while (request->kind > PARAJOULE_OVER)
@@ -32,7 +32,7 @@ enum {
   PARAJOULE_GRADIENTS,   /* a pass over this rank's batch, its gradients in the vector `gradients`.
                             What is final may be told by parajoule_method_ready */
   PARAJOULE_UPDATE,      /* the optimizer's step: moves the elements begin ... end - 1 of the vector
-                            `values` by those of `gradients` */
+                            `values` by those of `gradients`, with the learning rate `number` */
   PARAJOULE_SUM,         /* start a collective on `values`, in place. Answer: its number */
   PARAJOULE_MINIMUM,
   PARAJOULE_MAXIMUM,
@@ -49,7 +49,11 @@ enum {
   /* Only if vectors lie on a device. */
   PARAJOULE_OPERATE, /* `operation` on `values` and `others`. Answer: the bits of its result, a
                         double */
-  PARAJOULE_SETTLE /* wait until the device has done all that it was given, to look at the clock */
+  PARAJOULE_SETTLE,  /* wait until the device has done all that it was given, to look at the
+                        clock */
+
+  /* Only if ranks answer each other. */
+  PARAJOULE_RELAY /* start threads that carry pieces to and from the `count` ranks `ranks` */
 };
 
 /* What is done to vectors of a device; y are `values`, x `others`, a `number`. */
@@ -95,10 +99,11 @@ typedef struct parajoule_setup {
   const char* const* values;
   int32_t options;
   int32_t rank, ranks;
-  const int32_t* node; /* of each rank, numbered from 0 in the order of their first ranks */
-  const char* shared;  /* a name that only these ranks know, if they may add up in shared memory */
-  int32_t on_device;   /* vectors lie there: nothing here follows the addresses that the program
-                          gives out for them, which need only differ */
+  const int32_t* node;    /* of each rank, numbered from 0 in the order of their first ranks */
+  const int32_t* machine; /* the same of those that may share memory; a node may be simulated */
+  const char* shared;     /* a name that only these ranks know, if they may share memory at all */
+  int32_t on_device;      /* vectors lie there, unless ranks answer each other: nothing here follows
+                             the addresses that the program gives out, which need only differ */
   int32_t knows_epochs;
   double momentum; /* of plain SGD, else not a number */
   int32_t element; /* of weights, gradients and buffers */
@@ -108,6 +113,17 @@ typedef struct parajoule_setup {
   uint64_t buffers;     /* elements */
   double timeout;       /* seconds for which a rank waits for another in shared memory */
 } parajoule_setup;
+
+/* What the program has to know of a method. */
+typedef struct parajoule_traits {
+  int32_t answers;  /* ranks answer each other while the program computes. Then vectors lie on the
+                       host, and the program is asked for no transfer */
+  int32_t own_pace; /* ranks may take different numbers of steps */
+  int32_t counts_samples; /* `samples_of_all` has to be the true sum */
+  int32_t servers;        /* parameter servers, each a thread of the program */
+  int32_t servers_update; /* they step the optimizer, and the ranks do not */
+  int32_t server;         /* the one that this rank runs, or -1 */
+} parajoule_traits;
 
 /* strategy::Progress, of the step that begins. */
 typedef struct parajoule_progress {
@@ -133,7 +149,17 @@ PARAJOULE_PUBLIC const char* parajoule_method_name(int32_t number);
  * that all ranks can know before any of them waits. Valid until the next call in this thread. */
 PARAJOULE_PUBLIC const char* parajoule_method_refusal(const parajoule_setup* setup);
 
+/* Of a setup that is not refused. */
+PARAJOULE_PUBLIC void parajoule_method_traits(const parajoule_setup* setup,
+                                              parajoule_traits* traits);
+
 PARAJOULE_PUBLIC parajoule_method* parajoule_method_new(const parajoule_setup* setup);
+/* After PARAJOULE_MAKE: the server that this rank runs. It is made, used and freed like a method.
+ * A thread of its own runs PARAJOULE_SERVE, then the task for which the ranks meet, and so on. */
+PARAJOULE_PUBLIC parajoule_method* parajoule_method_server(parajoule_method* method);
+/* Any thread may call it. Ends the waiting of all ranks that answer each other; they say `why`
+ * after the name of this one. Does nothing if it has finished. */
+PARAJOULE_PUBLIC void parajoule_method_fail(parajoule_method* method, const char* why);
 PARAJOULE_PUBLIC void parajoule_method_free(parajoule_method* method);
 
 /* PARAJOULE_MAKE comes first, and once. */
@@ -144,7 +170,9 @@ enum {
                        */
   PARAJOULE_SAVE,     /* then parajoule_method_entry has the state */
   PARAJOULE_LOAD,     /* begins anew from what parajoule_method_put has given */
-  PARAJOULE_FINISH
+  PARAJOULE_FINISH,
+  PARAJOULE_ENTER, /* from now on this rank answers others, also if it takes no step */
+  PARAJOULE_SERVE  /* of a server, until the ranks meet for EVALUATE, SAVE, LOAD or FINISH */
 };
 
 /* Begin a task and return the first request. A request is valid until the next call. */
@@ -156,9 +184,21 @@ PARAJOULE_PUBLIC const parajoule_request* parajoule_method_answer(parajoule_meth
 PARAJOULE_PUBLIC const parajoule_request* parajoule_method_ready(parajoule_method* method,
                                                                  uint64_t begin, uint64_t end);
 
-/* After PARAJOULE_MAKE: whether the ranks add up in shared memory. Then vectors lie there, as long
- * as the method does, and the program is not asked for sums or messages. */
+/* After PARAJOULE_MAKE: whether the ranks of a machine use shared memory. Then vectors lie there,
+ * as long as the method does, and the program is not asked for sums or messages. */
 PARAJOULE_PUBLIC int parajoule_method_shares(const parajoule_method* method);
+
+/* For the threads of PARAJOULE_RELAY. One for each peer sends the pieces that `outgoing` waits for,
+ * another receives into what `incoming` returns, each until it gets NULL. */
+PARAJOULE_PUBLIC void* parajoule_method_outgoing(parajoule_method* method, int32_t peer,
+                                                 uint64_t* bytes);
+PARAJOULE_PUBLIC void* parajoule_method_incoming(parajoule_method* method, int32_t peer,
+                                                 uint64_t* bytes);
+/* A piece could not be carried. */
+PARAJOULE_PUBLIC void parajoule_method_lost(parajoule_method* method, int32_t peer,
+                                            const char* why);
+/* When this rank and its server have finished or failed: lets the threads end. */
+PARAJOULE_PUBLIC void parajoule_method_close(parajoule_method* method);
 
 /* After PARAJOULE_MAKE: 0 the weights, 1 the gradients, 2 the buffers, 3 and 4 the copies of
  * weights and buffers that PARAJOULE_EVALUATE fills. */

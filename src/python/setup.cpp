@@ -10,9 +10,12 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "strategy/served.h"
 
 namespace parajoule::python {
 namespace {
+
+[[noreturn]] void refuse(const std::string& why) { throw base::Error(base::Fault::usage, why); }
 
 base::Settings settings_of(const strategy::Method& method, const parajoule_setup& given) {
   std::map<std::string, base::Value> values;
@@ -26,10 +29,15 @@ base::Settings settings_of(const strategy::Method& method, const parajoule_setup
   return {method.name, method.options, values};
 }
 
-World::Place place_of(const parajoule_setup& given) {
+World::Place place_of(const parajoule_setup& given, const Setup& setup) {
+  if (setup.servers > setup.trainers)
+    refuse(
+        fmt::format("{}.servers = {}: each runs in the process of another rank, and there are {}",
+                    setup.method.name, setup.settings.whole("servers"), setup.trainers));
   World::Place place;
   place.rank = given.rank;
-  place.node.assign(given.node, given.node + given.ranks);
+  for (int rank = 0; rank < setup.trainers + setup.servers; ++rank)
+    place.node.push_back(given.node[setup.process_of(rank)]);
   place.ranks.resize(place.node.size());
   std::iota(place.ranks.begin(), place.ranks.end(), 0);
   return place;
@@ -52,8 +60,6 @@ Worker::Model model_of(const parajoule_setup& given) {
   return model;
 }
 
-[[noreturn]] void refuse(const std::string& why) { throw base::Error(base::Fault::usage, why); }
-
 /// Options speak for themselves: one about epochs has them in its name, encoded sums a codec.
 void check_options(const Setup& setup) {
   for (const auto& [name, entry] : setup.settings.entries()) {
@@ -74,25 +80,62 @@ void check_options(const Setup& setup) {
   }
 }
 
+std::vector<strategy::Part> parts_of(const Setup& setup) {
+  const comm::Nodes nodes = setup.place.nodes();
+  std::vector<strategy::Part> parts;
+  try {
+    for (int rank = 0; rank < setup.trainers; ++rank)
+      parts.push_back(setup.method.part(rank, int(nodes.node.size()), nodes, setup.settings));
+  } catch (const base::Error& error) {
+    if (setup.servers == 0) throw;
+    refuse(fmt::format("{} (the program's {} and each server's thread count as ranks here)",
+                       error.what(), setup.trainers));
+  }
+  return parts;
+}
+
 }  // namespace
 
 Setup::Setup(const parajoule_setup& given)
     : method(strategy::method(given.method)),
       settings(settings_of(method, given)),
-      place(place_of(given)),
+      trainers(given.ranks),
+      servers(method.parameter_servers(settings)),
+      place(place_of(given, *this)),
+      machine(given.machine, given.machine + given.ranks),
       shared(given.shared ? given.shared : ""),
       timeout(given.timeout),
-      on_device(given.on_device != 0),
+      on_device(given.on_device != 0 && !answers()),
       knows_epochs(given.knows_epochs != 0),
       model(model_of(given)) {}
 
+Setup Setup::of_server(int number) const {
+  Setup setup = *this;
+  setup.place.rank = trainers + number;
+  return setup;
+}
+
+parajoule_traits Setup::traits() const {
+  parajoule_traits traits{.answers = answers(),
+                          .own_pace = answers() && settings.entries().contains("speeds"),
+                          .counts_samples = method.counts_samples(settings),
+                          .servers = servers,
+                          .servers_update = method.servers_update,
+                          .server = -1};
+  for (int server = 0; server < servers; ++server)
+    if (process_of(trainers + server) == place.rank) traits.server = server;
+  return traits;
+}
+
 void check(const Setup& setup) {
   check_options(setup);
-  const comm::Nodes nodes = setup.place.nodes();
-  const int ranks = int(setup.place.ranks.size());
-  std::vector<strategy::Part> parts;
-  for (int rank = 0; rank < ranks; ++rank)
-    parts.push_back(setup.method.part(rank, ranks, nodes, setup.settings));
+  const int ranks = setup.trainers;
+  if (setup.traits().own_pace && !setup.settings.wholes("speeds").empty())
+    refuse(
+        fmt::format("{}.speeds: the program divides the samples; leave this option out, and "
+                    "let each rank take as many steps as it can",
+                    setup.method.name));
+  const std::vector<strategy::Part> parts = parts_of(setup);
   const auto refuse_if = [&](auto differs, std::string_view why) {
     const auto found = std::ranges::find_if(parts, differs);
     if (found != parts.end())
@@ -104,12 +147,7 @@ void check(const Setup& setup) {
   refuse_if([&](const strategy::Part& part) { return std::abs(part.share * ranks - 1) > 1e-9; },
             "take another share of the samples than the others, but the program divides them "
             "equally; choose options with equal shares");
-  if (setup.has_services() && (setup.on_device || (setup.shared.empty() && ranks > 1)))
-    refuse(fmt::format(
-        "{}: ranks answer each other while they compute, which needs shared memory; keep all "
-        "ranks on one machine, the model on the CPU and shared_memory = True, or choose a method "
-        "with a fixed schedule, such as dpsgd",
-        setup.method.name));
+  strategy::cut_between_layers(setup.model.layout, setup.servers);
   if (setup.method.check_optimizer) setup.method.check_optimizer(setup.model.momentum);
 }
 

@@ -2,9 +2,7 @@
 
 #include <limits>
 #include <map>
-#include <set>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include <gmock/gmock.h>
@@ -41,6 +39,7 @@ std::string refusal(const Wanted& wanted) {
                               .rank = 1,
                               .ranks = 4,
                               .node = node,
+                              .machine = node,
                               .shared = nullptr,
                               .on_device = wanted.on_device,
                               .knows_epochs = wanted.knows_epochs,
@@ -56,16 +55,10 @@ std::string refusal(const Wanted& wanted) {
 }
 
 TEST(Setup, EveryMethodRunsOrSaysWhyNot) {
-  const std::set<std::string_view> with_server{"asp",  "bsp",   "ssp",
-                                               "dssp", "easgd", "backup_workers"};
   for (const strategy::Method& method : strategy::methods()) {
     const std::string why = refusal({.method = method.name.data()});
     if (method.name == "lsgd")
       EXPECT_THAT(why, HasSubstr("rank 1 would train nothing"));
-    else if (with_server.contains(method.name))
-      EXPECT_THAT(why, HasSubstr("rank 3 would train nothing"));
-    else if (method.name.ends_with("adpsgd") || method.name == "prague")
-      EXPECT_THAT(why, HasSubstr("needs shared memory"));
     else
       EXPECT_EQ(why, "") << method.name;
   }
@@ -84,6 +77,18 @@ TEST(Setup, RefusesWhatTheProgramCannotGive) {
               HasSubstr("runs ahead of its GPU"));
   constexpr double none = std::numeric_limits<double>::quiet_NaN();
   EXPECT_THAT(refusal({.method = "coarse_sparse", .momentum = none}), HasSubstr("momentum"));
+}
+
+TEST(Setup, RefusesServersThatHaveNoPlaceOrNoWork) {
+  EXPECT_THAT(refusal({.method = "asp", .options = {{"servers", "5"}}}),
+              HasSubstr("each runs in the process of another rank, and there are 4"));
+  EXPECT_THAT(refusal({.method = "asp", .options = {{"servers", "2"}}}),
+              HasSubstr("each needs some parameters of its own"));
+  EXPECT_EQ(refusal({.method = "backup_workers", .options = {{"backups", "3"}}}), "");
+  EXPECT_THAT(refusal({.method = "backup_workers", .options = {{"backups", "4"}}}),
+              HasSubstr("the program's 4 and each server's thread count as ranks"));
+  EXPECT_THAT(refusal({.method = "asp", .options = {{"speeds", "[2, 1, 1, 1]"}}}),
+              HasSubstr("let each rank take as many steps as it can"));
 }
 
 TEST(Setup, MethodsThatGoByEpochsMustKnowThem) {

@@ -19,6 +19,10 @@ namespace shared_test {
 /// That no other process has.
 std::string name() { return fmt::format("test-{}", getpid()); }
 
+Shared::Wanted on_one_machine(const std::vector<int>& processes, std::size_t bytes) {
+  return {processes, std::vector<int>(processes.size()), name(), bytes, base::Seconds(100)};
+}
+
 bool leaves_files() {
   for (const auto& file : std::filesystem::directory_iterator("/dev/shm"))
     if (file.path().filename().string().find("parajoule-" + name()) == 0) return true;
@@ -27,13 +31,14 @@ bool leaves_files() {
 
 TEST(Shared, RanksThatMeetAddUp) {
   comm::Threads(3).run([](comm::Communicator& ranks) {
-    const auto shared = Shared::meet(ranks, name(), 1, base::Seconds(100));
+    const auto shared = Shared::meet(ranks, on_one_machine({0, 1, 2}, 1));
     ASSERT_TRUE(shared);
-    const base::Vector values = shared->world().allocate(base::Element::float64, 2);
+    comm::Communicator& world = shared->world(ranks.rank());
+    const base::Vector values = world.allocate(base::Element::float64, 2);
     values.fill(ranks.rank() + 1);
-    shared->world().sum(values);
+    world.sum(values);
     EXPECT_EQ(values.as<double>()[1], 6);
-    shared->leave();
+    shared->leave(ranks.rank());
   });
   EXPECT_FALSE(leaves_files());
 }
@@ -41,7 +46,7 @@ TEST(Shared, RanksThatMeetAddUp) {
 TEST(Shared, WithoutEnoughMemoryNobodyMeets) {
   std::atomic<int> alone = 0;
   comm::Threads(2).run([&](comm::Communicator& ranks) {
-    alone += Shared::meet(ranks, name(), std::size_t(1) << 60, base::Seconds(100)) == nullptr;
+    alone += Shared::meet(ranks, on_one_machine({0, 1}, std::size_t(1) << 60)) == nullptr;
   });
   EXPECT_EQ(alone, 2);
   EXPECT_FALSE(leaves_files());

@@ -36,13 +36,15 @@ const parajoule_request& Worker::ready(base::Range range) {
 
 void Worker::update(base::Vector weights, base::Vector gradients, base::Range range,
                     double learning_rate) {
-  base::ensure(learning_rate == progress_.learning_rate, "an update takes the rate of its step");
+  base::ensure(!steps_ || learning_rate == progress_.learning_rate,
+               "only a server updates with another rate than that of the step");
   parajoule_request asked{};
   asked.kind = PARAJOULE_UPDATE;
   asked.values = weights.data();
   asked.gradients = gradients.data();
   asked.begin = range.begin;
   asked.end = range.end;
+  asked.number = learning_rate;
   requests_.ask(asked);
 }
 

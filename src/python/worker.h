@@ -38,7 +38,10 @@ class Worker final : public strategy::Worker {
   std::optional<double> momentum() const override { return model_.momentum; }
 
   strategy::Progress progress() const override { return progress_; }
-  void begin_step(const strategy::Progress& progress) { progress_ = progress; }
+  void begin_step(const strategy::Progress& progress) {
+    progress_ = progress;
+    steps_ = true;
+  }
   base::Seconds now() const override;
 
  private:
@@ -48,6 +51,7 @@ class Worker final : public strategy::Worker {
   base::Vector weights_, gradients_, buffers_;
   strategy::Progress progress_;
   base::Range ready_;
+  bool steps_ = false;
 };
 
 }  // namespace parajoule::python

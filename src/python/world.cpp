@@ -180,18 +180,18 @@ comm::Pending World::start_receive(base::Vector values, int from, int tag) {
   return start(PARAJOULE_RECEIVE, values, from, tag);
 }
 
-std::optional<comm::Communicator::Arrived> World::arrived(int, int) {
+std::optional<comm::Communicator::Arrived> World::arrived(int from, int tag) {
+  if (shared_) return shared_->arrived(from, tag);
   not_offered("asking which messages have come");
 }
-comm::Communicator::Arrived World::await(int, int) {
+comm::Communicator::Arrived World::await(int from, int tag) {
+  if (shared_) return shared_->await(from, tag);
   not_offered("asking which messages have come");
 }
 
 std::unique_ptr<comm::Service> World::beside() {
   if (shared_) return shared_->beside();
-  throw base::Error(base::Fault::usage,
-                    "this method answers other ranks through shared memory, but /dev/shm has too "
-                    "little room; enlarge it (docker run --shm-size)");
+  not_offered("answering while the rank computes");
 }
 
 std::unique_ptr<comm::Communicator> World::group(std::span<const int> ranks) {

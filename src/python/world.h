@@ -14,7 +14,7 @@ namespace parajoule::python {
 /// A group of them. What the program's transport does not offer is refused: which messages have
 /// come, messages from anyone, codecs and parts of unequal length.
 ///
-/// If they share memory they use that instead, see `use`.
+/// If they share memory or answer each other, they have a communicator of their own, see `use`.
 class World final : public comm::Communicator {
  public:
   struct Place {
@@ -41,7 +41,6 @@ class World final : public comm::Communicator {
   std::optional<Arrived> arrived(int from, int tag) override;
   Arrived await(int from, int tag) override;
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override;
-  /// Only in shared memory.
   std::unique_ptr<comm::Service> beside() override;
   /// Nobody counts what the program sends.
   Traffic traffic() const override { return {}; }

@@ -10,6 +10,7 @@ import unittest
 from typing import Any
 from unittest import mock
 
+import answering
 import parajoule.torch.model
 import parajoule.torch.ranks
 import parajoule.torch.training
@@ -28,6 +29,12 @@ torch.ops.load_library(DEVICE)
 def on_the_device(rank: int, case: Case, closure: bool) -> Weights:
     with mock.patch.object(parajoule.torch.ranks, "dist", SlowGroup()):
         return trained(rank, case, closure, NAME)[0]
+
+
+def all_learnt(rank: int) -> list[list[float]]:
+    with mock.patch.object(parajoule.torch.ranks, "dist", SlowGroup()):
+        return [answering.learnt(rank, name, options, NAME) for name, options in answering.CASES
+                if name in ("adpsgd", "asp", "easgd")]
 
 
 def waits_for_the_device(rank: int, case: Case) -> str:
@@ -99,6 +106,17 @@ class Device(unittest.TestCase):
                     apart = max(abs(a - b) for a, b in zip(found[rank][step], wanted, strict=True))
                     self.assertLess(apart, TOLERANCE, f"step {step}, rank {rank}")
 
+    def test_a_server_takes_the_steps_of_the_trace(self) -> None:
+        found = ranks.values(RANKS, on_the_device, Case("bsp"), True)
+        for (step, rank), wanted in traced(PROGRAM, Case("synchronous")).items():
+            apart = max(abs(a - b) for a, b in zip(found[rank][step], wanted, strict=True))
+            self.assertLess(apart, TOLERANCE, f"step {step}, rank {rank}")
+
+    def test_ranks_that_answer_each_other_learn(self) -> None:
+        for weights in ranks.values(4, all_learnt)[1]:
+            for weight, wanted in zip(weights, (1, 2, 3, 4), strict=True):
+                self.assertAlmostEqual(weight, wanted, delta=0.25)
+
     def test_few_methods_wait_for_the_device(self) -> None:
         waiting = set()
         for case in CASES:
@@ -110,7 +128,8 @@ class Device(unittest.TestCase):
             for method in ("dpsgd", "gossip_pull", "gossip_push", "noloco", "prague", "sgp")})
 
     def test_goes_on_from_what_was_saved(self) -> None:
-        for name, options in (("cocod_sgd", {"period": 4}), ("pipe_sgd", {"width": 3})):
+        for name, options in (("cocod_sgd", {"period": 4}), ("pipe_sgd", {"width": 3}),
+                              ("bsp", {})):
             with self.subTest(name):
                 self.assertEqual(ranks.values(2, saved_and_loaded, name, options), [0.0, 0.0])
 

@@ -7,41 +7,52 @@ from typing import Any
 
 import ranks
 import torch
+from answering import CASES, learnt, on_two_machines
 from parajoule.torch import Method
 
-CASES: list[tuple[str, dict[str, Any]]] = [
-    ("adpsgd", {}), ("prague", {}), ("gossip_pull", {"mode": "free"}),
-    ("gossip_push", {"mode": "free"}), ("hierarchical_adpsgd", {"ranks_per_node": 2})]
-STEPS = 60
+
+def all_learnt(rank: int) -> list[list[float]]:
+    """Through shared memory and the relay: each rank has a neighbour of each kind."""
+    on_two_machines(rank)
+    return [learnt(rank, name, options) for name, options in CASES]
 
 
-def trained(rank: int, name: str, options: dict[str, Any]) -> list[float]:
-    """Each rank sees only one of the four weights, so it learns the others by averaging."""
-    model = torch.nn.Linear(4, 1, bias=False).double()
+def at_own_pace(rank: int, name: str, options: dict[str, Any]) -> list[float]:
+    """Rank 0 takes five steps, the other 60, with a count of samples that nobody waits for."""
+    model = torch.nn.Linear(1, 1, bias=False).double()
     torch.nn.init.zeros_(model.weight)
     optimizer = torch.optim.SGD(model.parameters(), 0.3)
     method = Method(name, model, optimizer, **options)
-    x = torch.eye(4, dtype=torch.float64)[rank]
-    for step in range(STEPS):
-        optimizer.zero_grad()
-        (model(x) - (rank + 1)).square().sum().backward()
-        method.step()
-        torch.distributed.barrier()  # a program's own collectives hold up no exchange
-        if step == STEPS // 2:
-            method.load_state_dict(method.state_dict())
-            with method.averaged():
-                pass
+    for steps in ((5, 30), (0, 30)):
+        for _ in range(steps[rank]):
+            optimizer.zero_grad()
+            (model.weight - 3).square().sum().backward()
+            method.step(samples=7)
+        method.load_state_dict(method.state_dict())
+        with method.averaged():
+            pass
     method.finish()
-    return [float(value) for value in model.weight.detach()[0]]
+    return [model.weight.item()]
 
 
-def all_trained(rank: int) -> list[list[float]]:
-    return [trained(rank, name, options) for name, options in CASES]
+def all_at_own_pace(rank: int) -> list[list[float]]:
+    return [at_own_pace(rank, name, options) for name, options in (
+        ("adpsgd", {}), ("prague", {"slowdown_threshold": 0}), ("asp", {}),
+        ("gossip_pull", {"mode": "free"}), ("easgd", {"period": 1}))]
 
 
-class Gossip(unittest.TestCase):
+def without_a_step(rank: int) -> None:
+    model = torch.nn.Linear(1, 1)
+    method = Method("adpsgd", model, torch.optim.SGD(model.parameters(), 0.3))
+    if rank == 1:
+        model.weight.sum().backward()
+        method.step()
+    method.finish()
+
+
+class Answering(unittest.TestCase):
     def test_every_rank_learns_what_only_others_see(self) -> None:
-        found = ranks.values(4, all_trained)
+        found = ranks.values(4, all_learnt)
         for number, case in enumerate(CASES):
             with self.subTest(case=case):
                 self.assertEqual([each[number] for each in found], [found[0][number]] * 4)
@@ -49,12 +60,21 @@ class Gossip(unittest.TestCase):
                     self.assertAlmostEqual(weight, wanted, delta=0.25)
 
     def test_one_rank_trains_alone(self) -> None:
-        for weights in ranks.values(1, all_trained)[0]:
+        def alone(rank: int) -> list[list[float]]:
+            return [learnt(rank, name, options) for name, options in CASES
+                    if name != "backup_workers"]
+
+        for weights in ranks.values(1, alone)[0]:
             self.assertAlmostEqual(weights[0], 1)
 
-    def test_without_shared_memory_it_is_refused(self) -> None:
-        for outcome in ranks.run(2, trained, "adpsgd", {"shared_memory": False}):
-            self.assertIn("needs shared memory", outcome.error)
+    def test_ranks_may_take_different_numbers_of_steps(self) -> None:
+        first, second = ranks.values(2, all_at_own_pace)
+        self.assertEqual(first, second)
+        for weights in first:  # with gossip, the replica of rank 0 may lag
+            self.assertAlmostEqual(weights[0], 3, delta=0.5)
+
+    def test_but_not_none(self) -> None:
+        self.assertIn("take at least one step", ranks.run(2, without_a_step)[1].error)
 
 
 if __name__ == "__main__":

@@ -34,6 +34,13 @@ class Pages(unittest.TestCase):
         self.assertLess(float(errors[-1]), 5)
         self.assertEqual(second, "")
 
+    def test_it_learns_with_a_server_too(self) -> None:
+        """And Python ends in good order, whose threads have served."""
+        first, second = example(2, "ssp")
+        self.assertIn("the server is a thread of rank 0 and shares its cores", first)
+        self.assertLess(float(re.findall(r"epoch \d: error ([\d.]+) %\n", first)[-1]), 5)
+        self.assertEqual(second, "")
+
     def test_an_error_on_one_rank_ends_all(self) -> None:
         """As in a user's program: also when Python closes down with sums under way."""
         for told in example(2, "local_sdg"):

@@ -11,13 +11,17 @@ from parajoule.torch import library
 _OPTIMIZERS = {None: "any", 0.9: "SGD", 0.0: "SGD without momentum"}  # by their momentum
 
 
-def refusal(method: str, momentum: float | None, on_device: bool = False,
-            shared: str | None = None) -> str | None:
+def usual_setup(method: str, momentum: float | None = None,
+                on_device: bool = False) -> library.Setup:
     """On four ranks of two nodes, with the method's usual options."""
-    return library.refusal(library.Setup(
-        method=method, options={}, rank=0, node=[0, 0, 1, 1], shared=shared, on_device=on_device,
-        knows_epochs=True, momentum=momentum, element=0, names=["weight"], ends=[8], buffers=0,
-        timeout=1))
+    return library.Setup(
+        method=method, options={}, rank=0, node=[0, 0, 1, 1], machine=[0, 0, 1, 1], shared=None,
+        on_device=on_device, knows_epochs=True, momentum=momentum, element=0, names=["weight"],
+        ends=[8], buffers=0, timeout=1)
+
+
+def refusal(method: str, momentum: float | None, on_device: bool = False) -> str | None:
+    return library.refusal(usual_setup(method, momentum, on_device))
 
 
 def _optimizers(method: str, on_device: bool) -> str | None:
@@ -39,9 +43,6 @@ def table() -> Iterator[str]:
     refused: dict[str, list[str]] = {}
     for method in library.names():
         optimizers = _optimizers(method, on_device=False)
-        if optimizers is None and refusal(method, None, shared="name") is None:
-            yield f"| `{method}` | on one machine | any | no |"
-            continue
         if optimizers is None:
             refused.setdefault(_reason(method), []).append(f"`{method}`")
             continue

@@ -8,10 +8,10 @@ from typing import Any, Iterator, NamedTuple, Sequence
 import parajoule
 
 FAILED, OVER, ALLOCATE, GRADIENTS, UPDATE, SUM, MINIMUM, MAXIMUM, BROADCAST = range(-1, 8)
-SEND, RECEIVE, BARRIER, DONE, WAIT, PAUSE, GROUP, OPERATE, SETTLE = range(8, 17)
+SEND, RECEIVE, BARRIER, DONE, WAIT, PAUSE, GROUP, OPERATE, SETTLE, RELAY = range(8, 18)
 (COPY, FILL, SCALE, ADD, LERP, MULTIPLY, DOT, TOTAL, TOTAL_MAGNITUDE, LARGEST_MAGNITUDE,
  FINITE) = range(11)
-MAKE, STEP, EVALUATE, SAVE, LOAD, FINISH = range(6)
+MAKE, STEP, EVALUATE, SAVE, LOAD, FINISH, ENTER, SERVE = range(8)
 WEIGHTS, GRADIENT_VECTOR, BUFFERS, EVALUATED_WEIGHTS, EVALUATED_BUFFERS = range(5)
 
 _Text, _Pointer, _Double = ctypes.c_char_p, ctypes.c_void_p, ctypes.c_double
@@ -29,10 +29,16 @@ class Request(ctypes.Structure):
 class _Setup(ctypes.Structure):
     _fields_ = [("size", ctypes.c_size_t), ("method", _Text), ("keys", ctypes.POINTER(_Text)),
                 ("values", ctypes.POINTER(_Text)), ("options", _Int), ("rank", _Int),
-                ("ranks", _Int), ("node", ctypes.POINTER(_Int)), ("shared", _Text),
+                ("ranks", _Int), ("node", ctypes.POINTER(_Int)),
+                ("machine", ctypes.POINTER(_Int)), ("shared", _Text),
                 ("on_device", _Int), ("knows_epochs", _Int), ("momentum", _Double),
                 ("element", _Int), ("parameters", _Int), ("names", ctypes.POINTER(_Text)),
                 ("ends", ctypes.POINTER(_Size)), ("buffers", _Size), ("timeout", _Double)]
+
+
+class Traits(ctypes.Structure):
+    _fields_ = [("answers", _Int), ("own_pace", _Int), ("counts_samples", _Int), ("servers", _Int),
+                ("servers_update", _Int), ("server", _Int)]
 
 
 class Progress(ctypes.Structure):
@@ -61,6 +67,7 @@ class Setup(NamedTuple):
     options: dict[str, str]
     rank: int
     node: Sequence[int]
+    machine: Sequence[int]
     shared: str | None
     on_device: bool
     knows_epochs: bool
@@ -76,7 +83,7 @@ class Setup(NamedTuple):
         return _Setup(
             ctypes.sizeof(_Setup), self.method.encode(), _texts(self.options),
             _texts(self.options.values()), len(self.options), self.rank, len(self.node),
-            (_Int * len(self.node))(*self.node),
+            (_Int * len(self.node))(*self.node), (_Int * len(self.machine))(*self.machine),
             self.shared and self.shared.encode(), self.on_device, self.knows_epochs, momentum,
             self.element, len(self.names), _texts(self.names),
             (_Size * len(self.ends))(*self.ends), self.buffers, self.timeout)
@@ -93,6 +100,13 @@ def _declared(library: ctypes.CDLL) -> ctypes.CDLL:
             ("name", _Text, [_Int]),
             ("refusal", _Text, [ctypes.POINTER(_Setup)]),
             ("new", _Pointer, [ctypes.POINTER(_Setup)]),
+            ("traits", None, [ctypes.POINTER(_Setup), ctypes.POINTER(Traits)]),
+            ("server", _Pointer, [_Pointer]),
+            ("fail", None, [_Pointer, _Text]),
+            ("outgoing", _Pointer, [_Pointer, _Int, ctypes.POINTER(_Size)]),
+            ("incoming", _Pointer, [_Pointer, _Int, ctypes.POINTER(_Size)]),
+            ("lost", None, [_Pointer, _Int, _Text]),
+            ("close", None, [_Pointer]),
             ("free", None, [_Pointer]),
             ("begin", request, [_Pointer, _Int, ctypes.POINTER(Progress)]),
             ("answer", request, [_Pointer, _Long]),
@@ -127,6 +141,12 @@ def refusal(setup: Setup) -> str | None:
     return None if why is None else why.decode("utf-8", "replace")
 
 
+def traits(setup: Setup) -> Traits:
+    found = Traits()
+    _library.parajoule_method_traits(ctypes.byref(setup.in_c()), ctypes.byref(found))
+    return found
+
+
 def _request(pointer: Any) -> Request:
     found = pointer.contents
     assert isinstance(found, Request), "that is what is declared"
@@ -136,13 +156,40 @@ def _request(pointer: Any) -> Request:
 class Running:
     """A method that asks for what it needs."""
 
-    def __init__(self, setup: Setup) -> None:
+    def __init__(self, setup: Setup | Running) -> None:
         self._free = _library.parajoule_method_free  # at exit, this module may be cleared first
-        self._method = _library.parajoule_method_new(ctypes.byref(setup.in_c()))
+        self._method: int | None = (
+            _library.parajoule_method_server(setup._method) if isinstance(setup, Running)
+            else _library.parajoule_method_new(ctypes.byref(setup.in_c())))
 
     def __del__(self) -> None:
         if self._method:
             self._free(self._method)
+
+    def server(self) -> Running:
+        """The one that this rank runs."""
+        return Running(self)
+
+    def fail(self, why: str) -> None:
+        _library.parajoule_method_fail(self._method, why.encode("utf-8", "replace"))
+
+    # For the threads of a relay. A piece is an address and a number of bytes; (0, 0) at the end.
+
+    def outgoing(self, peer: int) -> tuple[int, int]:
+        size = _Size()
+        address = _library.parajoule_method_outgoing(self._method, peer, ctypes.byref(size))
+        return address or 0, size.value
+
+    def incoming(self, peer: int) -> tuple[int, int]:
+        size = _Size()
+        address = _library.parajoule_method_incoming(self._method, peer, ctypes.byref(size))
+        return address or 0, size.value
+
+    def lost(self, peer: int, why: str) -> None:
+        _library.parajoule_method_lost(self._method, peer, why.encode("utf-8", "replace"))
+
+    def close(self) -> None:
+        _library.parajoule_method_close(self._method)
 
     # A request is valid until the next call of any of these.
 
@@ -157,7 +204,7 @@ class Running:
         return _request(_library.parajoule_method_ready(self._method, begin, end))
 
     def shares(self) -> bool:
-        """Whether the ranks add up in shared memory."""
+        """Whether the ranks of a machine use shared memory."""
         return bool(_library.parajoule_method_shares(self._method))
 
     def apart(self) -> bool:

@@ -1,4 +1,4 @@
-"""Where all ranks come together between two steps, to evaluate or to finish."""
+"""Where all ranks come together between two steps, to evaluate, save or finish."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import torch
 from parajoule.torch.ranks import Gone, Ranks, new_group
 from parajoule.torch.store import asked
 
-_CALLS = ["averaged()", "finish()"]
+_CALLS = ["averaged()", "finish()", "state_dict()"]
 _STEPS = 1 << 40  # more than anybody takes
 
 
@@ -21,8 +21,11 @@ class Meetings:
     that.
     """
 
-    def __init__(self, ranks: Ranks, number: int) -> None:
+    def __init__(self, ranks: Ranks, number: int, own_pace: bool) -> None:
+        """`own_pace`: ranks may take different numbers of steps, after the first."""
         self.steps = 0  # that this rank has taken
+        self.stepped = False  # with this method
+        self._own_pace = own_pace
         self._ranks, self._number, self._met, self._written = ranks, number, 0, 0
         self._looks = 0
         self._group: Any = None
@@ -30,19 +33,24 @@ class Meetings:
             self._group = new_group(backend="gloo")
             ranks.overdue = self._look
 
-    def meet(self, call: str) -> None:
-        """Waits for all ranks. Throws on each of them if they do not meet in the same call."""
+    def meet(self, call: str) -> list[int]:
+        """Waits for all ranks, and returns their steps. Throws on each of them if they do not meet
+        in the same call."""
         if self._ranks.count == 1:
-            return
+            return [self.steps]
         self._met += 1
         place = _CALLS.index(call)
         self._write((self._met * len(_CALLS) + place) * _STEPS + self.steps)
         told = self._ranks.gathered(torch.tensor([place, self.steps]), self._group).tolist()
         for rank, (other, steps) in enumerate(told):
-            if [other, steps] != told[0]:
+            if other != told[0][0] or (steps != told[0][1] and not self._own_pace):
                 raise RuntimeError(
                     f"rank 0 calls method.{_CALLS[told[0][0]]} after {told[0][1]} steps, but rank "
-                    f"{rank} method.{_CALLS[other]} after {steps}; {_ADVICE}")
+                    f"{rank} method.{_CALLS[other]} after {steps}; {self._advice()}")
+        return [steps for _, steps in told]
+
+    def _advice(self) -> str:
+        return "all ranks call it, and take at least one step before" if self._own_pace else _ADVICE
 
     def _write(self, value: int) -> None:
         asked(lambda store: store.add(self._key(self._ranks.rank), value - self._written))
@@ -56,6 +64,8 @@ class Meetings:
 
         Looks at one of them each time, as there may be many.
         """
+        if self._own_pace and self.stepped:
+            return
         self._looks += 1
         own = self._ranks.rank
         rank = (own + 1 + self._looks % (self._ranks.count - 1)) % self._ranks.count
@@ -63,7 +73,7 @@ class Meetings:
         met, call = divmod(place, len(_CALLS))
         if met > self._met and steps <= self.steps:
             raise Gone(f"rank {rank} waits in method.{_CALLS[call]} after {steps} steps, but rank "
-                       f"{own} takes step {self.steps + 1}; {_ADVICE}")
+                       f"{own} takes step {self.steps + 1}; {self._advice()}")
 
 
 _ADVICE: str = ("all ranks call it, after equally many steps: one without data for a step calls "

@@ -27,13 +27,27 @@ _numbers = itertools.count()  # of the methods of this process, equal on all ran
 
 
 @functools.lru_cache  # so each is told once
-def _tell_transport(shares: bool) -> None:
-    if shares:
-        how = " and add up in shared memory"
-    else:
-        how = (", but /dev/shm has too little room to add up there, so they use torch.distributed, "
-               "which is slower; enlarge it (docker run --shm-size)")
-    print(f"parajoule: all ranks are on this machine{how}", file=sys.stderr)
+def _tell(line: str) -> None:
+    print(f"parajoule: {line}", file=sys.stderr)
+
+
+def _tell_transport(setup: library.Setup, training: Training) -> None:
+    answers, servers = training.traits.answers, training.traits.servers
+    if servers == 1:
+        _tell("the server is a thread of rank 0 and shares its cores")
+    elif servers > 1:
+        hosts = ", ".join(str(each * len(setup.node) // servers) for each in range(servers))
+        _tell(f"the servers are threads of ranks {hosts} and share their cores")
+    together = set(setup.machine) == {0}
+    if setup.shared is None or len(setup.node) == 1:
+        return
+    if training.running.shares():
+        if together:
+            _tell("all ranks are on this machine and add up in shared memory")
+    elif answers or (together and not setup.on_device):
+        where = "all ranks are on this machine" if together else "some ranks share a machine"
+        _tell(f"{where}, but /dev/shm has too little room to add up there, so they use "
+              "torch.distributed, which is slower; enlarge it (docker run --shm-size)")
 
 
 def _tell_lost_decay(optimizer: Any) -> None:
@@ -67,7 +81,6 @@ class Method:
                  ranks_per_node: int | None = None, **options: Any) -> None:
         self._epochs = Epochs(steps_per_epoch, epochs)
         self._ranks = Ranks()
-        self._samples = Samples(self._ranks, sampler)
         wanted = Wanted(name, options, self._epochs, sampler, scaler, passes, shared_memory,
                         ranks_per_node)
         start = agreed(self._ranks, wanted, model, optimizer)
@@ -75,14 +88,18 @@ class Method:
         self._model = model
         ddp.switch_off(model)
         optimizer = without_wrapper(optimizer)
-        self._meetings = Meetings(self._ranks, next(_numbers))
+        traits = library.traits(start.setup)
+        self._samples = Samples(self._ranks, sampler, bool(traits.counts_samples))
+        self._meetings = Meetings(self._ranks, next(_numbers),
+                                  own_pace=bool(traits.own_pace) and not self._epochs.counted)
         self._training = Training(self._ranks, start, optimizer, scaler, passes)
-        if self._ranks.rank == 0 and start.setup.shared is not None:
-            _tell_transport(self._training.running.shares())
+        if self._ranks.rank == 0:
+            _tell_transport(start.setup, self._training)
         self._optimizer = optimizer
         self._bypass = Bypass(start.model, optimizer, self._training.updates)
         self._awaits_decay = name == "post_local_sgd" and "from_epoch" not in options
-        others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler}
+        others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler,
+                  "server": self._training.background.server}
         self._parts = state.Parts(name, self._ranks, self._meetings, self._epochs, self._training,
                                   {what: each for what, each in others.items() if each is not None})
         self._unfinished = Unfinished(self, name, start.model.module, self._training.running,
@@ -112,6 +129,7 @@ class Method:
         loss = found if loss is None else loss
         self._epochs.add(loss, progress.samples)
         self._meetings.steps += 1
+        self._meetings.stepped = True
         self._unfinished.steps += 1
         return loss
 
@@ -122,6 +140,7 @@ class Method:
     def finish(self) -> None:
         """The end of training: the model then has the weights that the method has trained."""
         self._training.settle()
+        self._training.enter()
         self._meetings.meet("finish()")
         self._training.finish()
         self._unfinished.finish()
@@ -133,6 +152,7 @@ class Method:
         """Within it the model has the weights that the method evaluates. All ranks enter it."""
         training = self._training
         training.settle()
+        training.enter()
         self._meetings.meet("averaged()")
         training.run(library.EVALUATE)
         training.barred = "the model has the weights to evaluate; leave averaged() to train"
@@ -149,6 +169,10 @@ class Method:
         ends that."""
         if norm is not None and not float(norm) > 0:
             raise ValueError(f"norm is {norm!r}; it must be above 0")
+        traits = self._training.traits
+        if norm is not None and traits.servers_update and traits.servers > 1:
+            raise ValueError("each of several servers has only a part of the gradient; use one "
+                             "server, or clip each rank's gradient before method.step()")
         self._training.updates.longest = norm
 
     def before_update(self, function: Callable[[], Any]) -> None:
@@ -156,6 +180,9 @@ class Method:
         if not callable(function):
             raise TypeError(f"function is a {type(function).__name__}; give the function itself, "
                             "not its result")
+        if self._training.traits.servers_update:
+            raise ValueError("a server updates the weights, in a thread of its own; change each "
+                             "rank's gradient before method.step(), or use method.clip()")
         self._training.updates.before.append(function)
 
     def state_dict(self) -> dict[str, Any]:

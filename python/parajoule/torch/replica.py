@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Iterator
+from typing import Iterator, NamedTuple
 
 import torch
 
@@ -12,9 +12,18 @@ from parajoule.torch.memory import BYTES, ELEMENTS, Memory
 from parajoule.torch.model import Model
 
 
+class Update(NamedTuple):
+    """What the optimizer works on, as tensors like the parameters."""
+
+    weights: list[torch.Tensor] | None  # None: the model's own
+    gradients: list[torch.Tensor]
+
+
 class Replica:
-    def __init__(self, model: Model, running: library.Running) -> None:
-        self.model, self.memory = model, Memory(running, model.device)
+    def __init__(self, model: Model, running: library.Running, device: torch.device) -> None:
+        """`device` is where the vectors lie."""
+        self.model, self.memory = model, Memory(running, device)
+        self._device = model.device
         self._running = running
         self.weights = 0  # address
         self.ends = [0]  # of the parameters in a vector
@@ -71,44 +80,62 @@ class Replica:
     def settle(self) -> None:
         """Takes back what the program has put elsewhere since the last step."""
         for name, p, part in zip(self.model.names, self.model.parameters, self.parts(self.weights)):
-            _settle(name, p, part)
+            self._settle(name, p, part)
         for buffer, part in zip(self.model.buffers, self._buffers):
-            _settle(buffer.path, buffer.now(), part)
+            self._settle(buffer.path, buffer.now(), part)
         for name, p in self.model.frozen.items():
             if p.requires_grad:
                 raise RuntimeError(f"{name} was frozen when the method was made, and trains now; "
                                    "make a new Method when you unfreeze parameters")
 
+    def _settle(self, name: str, tensor: torch.Tensor, part: torch.Tensor) -> None:
+        if tensor.data_ptr() == part.data_ptr() and tensor.dtype == part.dtype:
+            return
+        self._check(name, tensor, part)
+        with torch.no_grad():
+            part.copy_(tensor)
+            tensor.data = part
+
+    def _check(self, name: str, tensor: torch.Tensor, part: torch.Tensor) -> None:
+        if (tensor.device, tensor.dtype, tensor.shape) != (self._device, part.dtype, part.shape):
+            raise RuntimeError(
+                f"{name} was {part.dtype} on {self._device} when the method was made, and is "
+                f"{tensor.dtype} on {tensor.device} now; change the model first and make the "
+                "Method then")
+
+    def before(self, task: int) -> None:
+        """Around each task: nothing is to be copied, as the model lies in the vectors."""
+
+    def after(self, task: int) -> None:
+        pass
+
+    @contextlib.contextmanager
+    def updating(self, request: library.Request) -> Iterator[Update]:
+        elsewhere = request.values != self.weights
+        yield Update(self.parts(request.values) if elsewhere else None,
+                     self.parts(request.gradients))
+
+    def _tensors(self) -> list[torch.Tensor]:
+        return [*self.model.parameters, *(buffer.now() for buffer in self.model.buffers)]
+
     def leave(self) -> None:
         """On a device parameters share one storage, of which saving one would store all."""
         if self.model.device.type != "cpu":
-            for tensor in [*self.model.parameters, *(each.now() for each in self.model.buffers)]:
+            for tensor in self._tensors():
                 tensor.data = tensor.data.clone()
 
     @contextlib.contextmanager
     def evaluated(self) -> Iterator[None]:
         """Shows the model the copies that the method has filled for an evaluation."""
-        tensors = [*self.model.parameters, *(buffer.now() for buffer in self.model.buffers)]
+        tensors = self._tensors()
         copies = [*self.parts(self._running.vector(library.EVALUATED_WEIGHTS)),
                   *self._buffers_at(self._running.vector(library.EVALUATED_BUFFERS))]
         own = [tensor.data for tensor in tensors]
-        for tensor, data in zip(tensors, copies):
-            tensor.data = data
+        with torch.inference_mode(False):  # or a parameter would not take the copy
+            for tensor, data in zip(tensors, copies):
+                tensor.data = data.to(self._device)
         try:
             yield
         finally:
             for tensor, data in zip(tensors, own):
                 tensor.data = data
-
-
-def _settle(name: str, tensor: torch.Tensor, part: torch.Tensor) -> None:
-    if tensor.data_ptr() == part.data_ptr() and tensor.dtype == part.dtype:
-        return
-    if (tensor.device, tensor.dtype, tensor.shape) != (part.device, part.dtype, part.shape):
-        raise RuntimeError(
-            f"{name} was {part.dtype} on {part.device} when the method was made, and is "
-            f"{tensor.dtype} on {tensor.device} now; change the model first and make the Method "
-            "then")
-    with torch.no_grad():
-        part.copy_(tensor)
-        tensor.data = part

@@ -16,8 +16,9 @@ class Samples:
     """A sampler knows them. Without one, equal batches need no count, and others are added up in
     every step, so all ranks give theirs."""
 
-    def __init__(self, ranks: Ranks, sampler: Sampler | None) -> None:
-        self._ranks, self._sampler = ranks, sampler
+    def __init__(self, ranks: Ranks, sampler: Sampler | None, counted: bool) -> None:
+        """`counted`: the method needs the sum, for which the ranks have to wait for each other."""
+        self._ranks, self._sampler, self._counted = ranks, sampler, counted
         self._given: bool | None = None  # in each step
 
     def fill(self, progress: Progress, samples: int | None) -> None:
@@ -39,6 +40,9 @@ class Samples:
                              "step or in none")
         if samples is None:
             progress.samples, progress.samples_of_all = 1, self._ranks.count
+        elif not self._counted:
+            progress.samples = _count(samples)
+            progress.samples_of_all = progress.samples * self._ranks.count
         else:
             samples = _count(samples)
             of_all = torch.tensor([samples])

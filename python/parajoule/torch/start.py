@@ -50,6 +50,18 @@ class Start(NamedTuple):
     model: models.Model
     setup: Setup
 
+    def refusal(self, wanted: Wanted, optimizer: Any) -> str | None:
+        why = library.refusal(self.setup)
+        if why is not None or not library.traits(self.setup).servers_update:
+            return why
+        if wanted.scaler is not None and wanted.scaler.is_enabled():
+            return (f"{wanted.method}: a server updates the weights, and cannot adjust the scale "
+                    "of the loss; use bfloat16 in place of float16, which needs no scaler")
+        if not isinstance(optimizer, torch.optim.Optimizer):
+            return (f"{wanted.method}: a server needs a copy of the optimizer, but "
+                    f"{type(optimizer).__name__} is not a torch.optim.Optimizer")
+        return None
+
 
 def agreed(ranks: Ranks, wanted: Wanted, module: Any, optimizer: Any) -> Start:
     """Throws ValueError on all ranks alike if one of them cannot train this, or another model."""
@@ -60,7 +72,7 @@ def agreed(ranks: Ranks, wanted: Wanted, module: Any, optimizer: Any) -> Start:
         model = models.model_of(models.unwrapped(module))
         momentum = models.momentum_of(models.without_wrapper(optimizer))
         start = Start(model, _setup(wanted, model, momentum, Place(ranks.rank, machines)))
-        why = library.refusal(start.setup)
+        why = start.refusal(wanted, models.without_wrapper(optimizer))
     alike = None if start is None else {**_common(start), **_more(wanted, start)}
     told = ranks.told((why, alike))
     throw_first([reason for reason, _ in told])
@@ -93,10 +105,9 @@ class Place(NamedTuple):
         names = [name for name, _ in self.machines]
         return [list(dict.fromkeys(names)).index(name) for name in names]
 
-    def shared(self) -> str | None:
-        """The word of rank 0, if all ranks are on one machine with others."""
-        names = {name for name, _ in self.machines}
-        return self.machines[0][1] if len(names) == 1 < len(self.machines) else None
+    def shared(self) -> str:
+        """The word of rank 0."""
+        return self.machines[0][1]
 
 
 def _setup(wanted: Wanted, model: models.Model, momentum: float | None, place: Place) -> Setup:
@@ -107,7 +118,7 @@ def _setup(wanted: Wanted, model: models.Model, momentum: float | None, place: P
     return Setup(
         method=wanted.method, options={key: _text(value) for key, value in wanted.options.items()},
         rank=place.rank, node=place.nodes(wanted.ranks_per_node),
-        shared=place.shared() if wanted.shared_memory and model.device.type == "cpu" else None,
+        machine=place.nodes(None), shared=place.shared() if wanted.shared_memory else None,
         on_device=model.device.type != "cpu",
         knows_epochs=wanted.epochs.known, momentum=momentum,
         element=ELEMENTS.index(model.dtype), names=model.names, ends=ends,

@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 import copy
-import ctypes
-import math
 from typing import Any, NamedTuple
 
 import torch
 
-from parajoule.torch import library
+from parajoule.torch import entries, library
 from parajoule.torch.epochs import Epochs
-from parajoule.torch.library import Entry
 from parajoule.torch.meetings import Meetings
-from parajoule.torch.memory import BYTES
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.start import throw_first
 from parajoule.torch.training import Training
@@ -31,21 +27,22 @@ class Parts(NamedTuple):
     meetings: Meetings
     epochs: Epochs
     training: Training
-    others: dict[str, Any]  # with a state_dict of their own: optimizer, scaler and sampler
+    others: dict[str, Any]  # with a state_dict of their own: optimizer, scaler, sampler, server
 
 
 def saved(parts: Parts) -> dict[str, Any]:
     """Copies, which torch.save stores and torch.load reads with weights_only=True."""
     training = parts.training
     training.settle()
+    steps = None
+    if training.traits.answers:  # nobody saves and ends while others still need it
+        training.enter()
+        steps = parts.meetings.meet("state_dict()")
     training.run(library.SAVE)
-    entries = {name: {"element": entry.element, "shape": list(entry.shape),
-                      "bytes": _tensor_of(entry.data)}
-               for name, entry in training.running.saved().items()}
     return {"version": _VERSION, "method": parts.name, "rank": parts.ranks.rank,
-            "ranks": parts.ranks.count, "steps": parts.meetings.steps,
+            "ranks": parts.ranks.count, "steps": parts.meetings.steps, "all_steps": steps,
             "optimizer": type(parts.others["optimizer"]).__name__,
-            "epochs": parts.epochs.state(), "entries": entries,
+            "epochs": parts.epochs.state(), "entries": entries.saved(training.running),
             "tensors": [tensor.detach().clone() for tensor in _tensors(training)],
             "others": {name: _copied(other.state_dict())
                        for name, other in parts.others.items()}}
@@ -55,21 +52,21 @@ def load(parts: Parts, state: dict[str, Any]) -> None:
     """All ranks call it together."""
     training = parts.training
     training.settle()
+    training.enter()
     throw_first(parts.ranks.told(_damage(state) or _refusal(parts, state)))
-    steps = parts.ranks.told(state["steps"])
-    for rank, each in enumerate(steps):
-        if each != steps[0]:
-            raise ValueError(f"rank 0 loads a state of step {steps[0]}, but rank {rank} one of "
-                             f"step {each}; load states that the ranks have saved together")
+    # Where ranks may take different numbers of steps, each state has those of all.
+    told = parts.ranks.told((state["steps"], state.get("all_steps") or state["steps"]))
+    for rank, (steps, of_all) in enumerate(told):
+        if of_all != told[0][1]:
+            raise ValueError(f"rank 0 loads a state of step {told[0][0]}, but rank {rank} one of "
+                             f"step {steps}; load states that the ranks have saved together")
     training.barred = "a state was loaded only in part; make a new Method on all ranks"
     throw_first(parts.ranks.told(_load_others(parts, state)))
     with torch.no_grad():
         for tensor, value in zip(_tensors(training), state["tensors"]):
             tensor.copy_(value)
     parts.meetings.steps = state["steps"]
-    training.running.put({name: Entry(entry["element"], tuple(entry["shape"]),
-                                      _bytes_of(entry["bytes"]))
-                          for name, entry in state["entries"].items()})
+    entries.put(training.running, state["entries"])
     training.barred = ""
     training.run(library.LOAD)
 
@@ -98,16 +95,6 @@ def _copied(state: Any) -> Any:
     return copy.deepcopy(state)
 
 
-def _tensor_of(data: bytes) -> torch.Tensor:
-    return torch.frombuffer(bytearray(data), dtype=torch.uint8) if data else torch.empty(
-        0, dtype=torch.uint8)
-
-
-def _bytes_of(tensor: torch.Tensor) -> bytes:
-    here = tensor.cpu().contiguous()  # torch.load may have put all of the state on a device
-    return ctypes.string_at(here.data_ptr(), here.numel()) if here.numel() else b""
-
-
 def _damage(state: Any) -> str | None:
     """Why this is not what `saved` returns, in one line; None if it is."""
     if not isinstance(state, dict):
@@ -119,17 +106,9 @@ def _damage(state: Any) -> str | None:
         return f"a state of version {state['version']}; this release reads version {_VERSION}"
     wrong = [name for name, kind in _FIELDS.items() if not isinstance(state.get(name), kind)]
     if not wrong:
-        wrong = [name for name, entry in state["entries"].items() if not _is_whole(entry)]
+        wrong = entries.damaged(state["entries"])
         wrong += ["tensors" for each in state["tensors"] if not isinstance(each, torch.Tensor)]
     return f"the state is damaged: {wrong[0]!r} is missing or malformed" if wrong else None
-
-
-def _is_whole(entry: Any) -> bool:
-    try:
-        size = math.prod(entry["shape"]) * dict(enumerate(BYTES))[entry["element"]]
-        return bool(entry["bytes"].dtype == torch.uint8 and entry["bytes"].shape == (size,))
-    except (AttributeError, LookupError, TypeError):
-        return False
 
 
 def _refusal(parts: Parts, state: dict[str, Any]) -> str | None:

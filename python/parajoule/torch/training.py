@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
+import weakref
 from typing import Any, Callable
 
 from parajoule.torch import library
+from parajoule.torch.background import Background
 from parajoule.torch.gradients import Gradients
 from parajoule.torch.memory import ELEMENTS
 from parajoule.torch.operations import operated
 from parajoule.torch.ranks import Ranks
+from parajoule.torch.relay import Relay
 from parajoule.torch.replica import Replica
 from parajoule.torch.same_data import SameData
+from parajoule.torch.server import Server
+from parajoule.torch.staged import StagedReplica
 from parajoule.torch.start import Start
 from parajoule.torch.telling import warn
 from parajoule.torch.update import Updates
 
 Closure = Callable[[], Any]
+_TOGETHER = (library.EVALUATE, library.SAVE, library.LOAD, library.FINISH)
 
 
 class Training:
@@ -25,15 +31,23 @@ class Training:
                  passes: int) -> None:
         self.barred = ""  # why nothing more can be done
         self.running = library.Running(start.setup)
-        self.replica = Replica(start.model, self.running)
+        self.traits = library.traits(start.setup)
+        staged = self.traits.answers and start.model.device.type != "cpu"
+        self.replica = (StagedReplica(start.model, self.running) if staged
+                        else Replica(start.model, self.running, start.model.device))
         self.updates = Updates(self.replica, optimizer, scaler)
         self._ranks = ranks
         self._closure: Closure | None = None
         self._loss: Any = None
         self._samples = 0
         self._changed = False  # gradients, by the program, before they are summed
+        self._entered = False
+        self.background = Background(self.running)
+        self._close = weakref.finalize(self, self.background.close) if self.traits.answers else None
         self.run(library.MAKE)
         self.replica.take_up()
+        if self.traits.server >= 0:
+            self.background.server = Server(self.running, self.replica, optimizer, self.updates)
         self._same_data = SameData(ranks)
         self._gradients = Gradients(start.model, passes, self._ready)
 
@@ -44,17 +58,32 @@ class Training:
             raise RuntimeError(self.barred)
         self.replica.settle()
 
+    def enter(self) -> None:
+        """Before this rank waits for others, who may need its answers to get there."""
+        if not self.traits.answers:
+            return
+        if self.background.server is not None and not self._entered:
+            self.background.server.begin(updates=bool(self.traits.servers_update))
+        self._entered = True
+        self.run(library.ENTER)
+
     def step(self, progress: library.Progress, closure: Closure | None) -> Any:
         """Returns the loss of the closure."""
         self._closure, self._loss, self._samples = closure, None, progress.samples
         self._changed = self._gradients.changed()
+        if not self._entered:
+            self.enter()
         self.run(library.STEP, progress)
+        if self.traits.servers_update:
+            self.updates.count_step()
         self._same_data.compare()
         loss, self._loss, self._closure = self._loss, None, None  # which hold on to the batch
         return loss
 
     def finish(self) -> None:
         self.run(library.FINISH)
+        if self._close is not None:
+            self._close()
         self.replica.leave()
         self.updates.give_back()
         self._gradients.stop()
@@ -66,10 +95,19 @@ class Training:
         self.barred = ("this rank was interrupted within a step, and the others may have gone on; "
                        "make a new Method on all ranks")
         self.updates.begin()
+        self.replica.before(task)
+        server = self.background.server if task in _TOGETHER else None
+        if server is not None:
+            server.announce(task)
         request = self.running.begin(task, progress)
         while request.kind != library.OVER:
             request = self._served(request)
         self._tell_changes(request)
+        if server is not None:
+            server.wait()
+        self.replica.after(task)
+        if self.traits.answers and task in _TOGETHER:
+            self._ranks.told(None)  # a rank that ends now would fail those that are still at it
         self.barred = ""
 
     def _served(self, request: library.Request) -> library.Request:
@@ -96,6 +134,8 @@ class Training:
             self._ranks.wait(request.transfer)
         elif request.kind == library.SETTLE:
             self.replica.memory.settle()
+        elif request.kind == library.RELAY:
+            self.background.relay = Relay(self.running, request.ranks[:request.count])
         elif request.kind == library.PAUSE:
             self._ranks.overdue()
         else:

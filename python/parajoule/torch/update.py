@@ -93,6 +93,12 @@ class Updates:
             for gradient in gradients:
                 gradient.mul_(1 / self._scale)
 
+    def count_step(self) -> None:
+        """Where a server has made it: schedulers warn of an optimizer that has made none."""
+        self._optimizer._opt_called = True
+        if hasattr(self._optimizer, "_step_count"):  # before PyTorch 2.4
+            self._optimizer._step_count += 1
+
     def begin(self) -> None:
         self._clipped, self._scale = 0, None
 
@@ -110,16 +116,18 @@ class Updates:
 
     def apply(self, request: library.Request) -> None:
         self._align_state()
+        with self._replica.updating(request) as (weights, gradients):
+            self._apply(request, weights, gradients)
+
+    def _apply(self, request: library.Request, weights: list[torch.Tensor] | None,
+               gradients: list[torch.Tensor]) -> None:
         parameters, ends = self._model.parameters, self._replica.ends
-        weights = self._replica.parts(request.values)
-        gradients = self._replica.parts(request.gradients)
-        elsewhere = request.values != self._replica.weights
-        own_weights = [p.data for p in parameters] if elsewhere else []
+        own_weights = [p.data for p in parameters] if weights else []
         own_gradients = [p.grad for p in parameters]
         begin, end = request.begin, request.end
         try:
             for i, p in enumerate(parameters):
-                if elsewhere:
+                if weights:
                     p.data = weights[i]
                 inside = ends[i] < end and begin < ends[i + 1]
                 p.grad = gradients[i] if inside and p.requires_grad else None

@@ -1,0 +1,76 @@
+"""The program's optimizer once more, for the weights of a server."""
+
+from __future__ import annotations
+
+import collections
+import copy
+from typing import Any, Sequence
+
+import torch
+
+_OF_PARAMETERS = ("params", "param_names")
+_OF_GPUS = ("fused", "capturable")
+
+
+class ServerOptimizer:
+    """Has a state of its own, and follows the original's settings, which schedulers change."""
+
+    def __init__(self, original: Any, parameters: Sequence[torch.Tensor],
+                 weights: Sequence[torch.Tensor]) -> None:
+        self._original = original
+        self._parameters = [torch.nn.Parameter(part) for part in weights]
+        self._moved = parameters[0].device.type != "cpu"
+        self._ratios = [1.0] * len(original.param_groups)  # of each group's rate to the first one's
+        twins: dict[int, Any] = dict(zip(map(id, parameters), self._parameters))
+        self._optimizer = own = object.__new__(type(original))
+        own.param_groups = [{"params": [twins[id(p)] for p in group["params"] if id(p) in twins]}
+                            for group in original.param_groups]
+        own.state = collections.defaultdict(dict, {
+            twins[id(p)]: on_host(state) for p, state in original.state.items() if id(p) in twins})
+        known = {**twins, id(original): own, id(original.param_groups): own.param_groups,
+                 id(original.state): own.state}
+        for name, value in vars(original).items():
+            if "hook" in name:  # the program's hooks expect its own thread and parameters
+                if isinstance(value, dict):
+                    setattr(own, name, collections.OrderedDict())
+            elif name != "step":  # which a scheduler has wrapped
+                setattr(own, name, copy.deepcopy(value, known))
+        self._follow()
+
+    def _follow(self) -> None:
+        groups = [dict(group) for group in self._original.param_groups]  # the program goes on
+        first = float(groups[0]["lr"])
+        if first != 0:
+            self._ratios = [float(group["lr"]) / first for group in groups]
+        for own, group in zip(self._optimizer.param_groups, groups):
+            own.update({key: False if self._moved and key in _OF_GPUS else on_host(value)
+                        for key, value in group.items() if key not in _OF_PARAMETERS})
+
+    def step(self, gradients: Sequence[torch.Tensor | None], rate: float,
+             longest: float | None) -> None:
+        """`rate` is that of the first group. Parameters without a gradient stay as they are."""
+        self._follow()
+        for group, ratio in zip(self._optimizer.param_groups, self._ratios):
+            group["lr"] = rate * ratio
+        for p, gradient in zip(self._parameters, gradients):
+            p.grad = gradient
+        if longest is not None:
+            torch.nn.utils.clip_grad_norm_(self._parameters, longest)
+        self._optimizer.step()
+
+    def state_dict(self) -> Any:
+        return on_host(self._optimizer.state_dict())
+
+    def load_state_dict(self, state: Any) -> None:
+        self._optimizer.load_state_dict(on_host(state))
+
+
+def on_host(state: Any) -> Any:
+    """A copy."""
+    if isinstance(state, torch.Tensor):
+        return state.detach().to("cpu", memory_format=torch.contiguous_format, copy=True)
+    if type(state) is dict:
+        return {name: on_host(value) for name, value in state.items()}
+    if type(state) in (list, tuple):
+        return type(state)(on_host(value) for value in state)
+    return copy.deepcopy(state)
