@@ -43,7 +43,7 @@ inline Vocabulary small() {
   }
   return {.choices = {{"model", "net", "the model", {{"net", "a net", "", net_options}}},
                       {"data", "set", "the data set", {{"set", "a set", "", set_options}}},
-                      {"strategy", "synchronous", "how ranks train", strategies},
+                      {"strategy", strategies.front().name, "how ranks train", strategies},
                       {"overlap", "merged", "sums in the pass", all_of(strategy::overlaps())},
                       {"sum", "auto", "the all-reduce algorithm", all_of(comm::sums())},
                       {"optimizer", "sgd", "the rule", {{"sgd", "plain", "", sgd_options}}},

@@ -215,6 +215,7 @@ Experiment resolve(const std::vector<Wish>& file, const Request& request,
   e.reference_batch_size = whole_if_given(top, "reference_batch_size").value_or(batches.global);
   e.threads = int(whole_if_given(top, "threads").value_or(part_of(request.cores, e.ranks)));
   note_origins(e, collected, top, request);
+  share_cores(e, request.cores, e.ranks - servers_without_cores(e));
   return e;
 }
 
