@@ -54,7 +54,7 @@ def correct() -> bool:
     tell(f"{RANKS} ranks on {max(GPUS, 1)} x {name()}, PyTorch {torch.__version__}\n\n"
          f"{'method':28}{'largest difference from processors in ' + str(STEPS)} steps")
     fine = True
-    for case in CASES:
+    for case in [*CASES, Case("bsp")]:
         if case.ranks_per_node and RANKS % 2:
             continue
         apart = difference(case)
@@ -133,7 +133,7 @@ def ways() -> Iterator[tuple[str, Callable[[], Any]]]:
     yield "alone", stepping(model, optimizer, optimizer.step)
     if RANKS > 1:
         yield "DDP", stepping(DistributedDataParallel(model), optimizer, optimizer.step)
-    for case in {case.method: case for case in CASES}.values():
+    for case in [*{case.method: case for case in CASES}.values(), Case("asp"), Case("adpsgd")]:
         model, optimizer = model_and_optimizer()
         if case.momentum == 0:
             optimizer.param_groups[0]["momentum"] = 0

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import os
 from typing import Any
 
-import parajoule.torch.start
 import torch
 from parajoule.torch import Method
 
@@ -18,7 +18,7 @@ STEPS = 60
 
 def on_two_machines(rank: int) -> None:
     """For the rest of this process: two ranks on each."""
-    parajoule.torch.start.node_name = lambda: f"machine {rank // 2}"
+    os.environ["PARAJOULE_NODE"] = str(rank // 2)
 
 
 def learnt(rank: int, name: str, options: dict[str, Any], device: str = "cpu") -> list[float]:

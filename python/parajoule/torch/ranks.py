@@ -258,6 +258,7 @@ def node_name() -> str:
     """Equal on ranks that share memory."""
     try:
         with open("/proc/sys/kernel/random/boot_id") as file:
-            return file.read()
+            machine = file.read()
     except OSError:
-        return socket.gethostname()
+        machine = socket.gethostname()
+    return f"{machine} {os.environ.get('PARAJOULE_NODE', '')}"
