@@ -145,6 +145,17 @@ TEST_P(EveryMethod, GoesOnWithAnotherNumberOfRanks) {
   }
 }
 
+TEST_F(Train, ALossThatIsNoNumberIsNamedWhileTheServerIsAtACheckpoint) {
+  experiment::Experiment made = experiment("asp");
+  made.strategy = choice(strategy::method("asp"));
+  made.data = small_pictures();
+  made.checkpoint_every_steps = 2;
+  setenv("PARAJOULE_FAULT", "rank=1 step=1 kind=nan", 1);
+  EXPECT_THAT([&] { run(made, 3); },
+              testing::ThrowsMessage<base::Error>(testing::HasSubstr("not a number in step 2")));
+  unsetenv("PARAJOULE_FAULT");
+}
+
 TEST_F(Train, GossipFinishesWithoutARankWhoseLossIsNoNumberAndThenFails) {
   for (const char* name : {"adpsgd", "dpsgd", "prague"}) {
     experiment::Experiment made = experiment(name);

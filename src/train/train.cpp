@@ -82,7 +82,7 @@ void Training::train_epoch() {
   job_.batches.end();
   agree();
   if (at_.loss_samples == 0 && !stopping_)
-    end_together(job_.trainers.front(), base::Fault::input,
+    end_together(*trainers_, job_.trainers.front(), base::Fault::input,
                  "no sample of the training set can be read; the record lists the causes");
   meet(Meeting::evaluation);
 }
@@ -218,14 +218,16 @@ void Training::absorb(const Standing& standing) {
 void Training::end_if_lost(std::string_view outcome) {
   if (const auto first = lost_.first(*trainers_, control_->rank()))
     end_together(
-        first->rank, base::Fault::not_a_number,
+        *trainers_, first->rank, base::Fault::not_a_number,
         fmt::format("the loss is not a number in step {} {}{}", first->step, remedy(), outcome));
 }
 
-/// Every rank knows that this is the end: one says why, and the others wait until it has.
-void Training::end_together(int rank, base::Fault fault, const std::string& why) {
+/// Every rank of `knowing` knows that this is the end: one says why, and the others wait until it
+/// has. Servers that do not know it may be in any collective of all ranks.
+void Training::end_together(comm::Communicator& knowing, int rank, base::Fault fault,
+                            const std::string& why) {
   if (control_->rank() == rank) throw base::Error(fault, why);
-  while (true) control_->barrier();  // until it throws what that rank said
+  while (true) knowing.barrier();  // until it throws what that rank said
 }
 
 std::string Training::remedy() const {
@@ -284,11 +286,11 @@ std::optional<double> Training::evaluate(std::string_view set, const data::Datas
   const nn::Score& loss = scores->front();
   if (loss.denominator == 0)
     end_together(
-        0, base::Fault::input,
+        *control_, 0, base::Fault::input,
         fmt::format("no sample of the {} set can be read; the record lists the causes", set));
   keep(set, *scores);
   if (!std::isfinite(loss.numerator))
-    end_together(0, base::Fault::not_a_number,
+    end_together(*control_, 0, base::Fault::not_a_number,
                  fmt::format("the loss on the {} set is not a number after step {} {}", set,
                              at_.steps, remedy()));
   return loss.numerator / loss.denominator;
@@ -316,7 +318,7 @@ void Training::check_weights() {
   const bool finite = job_.worker.weights().finite() && job_.worker.buffers().finite();
   if (const auto rank = rank_without_weights(*control_, finite, job_.method.fences))
     end_together(
-        *rank, base::Fault::not_a_number,
+        *control_, *rank, base::Fault::not_a_number,
         fmt::format("the weights are NaN or infinite after step {} {}", at_.steps, remedy()));
 }
 

@@ -62,7 +62,8 @@ class Training {
   void absorb(const Standing& standing);
   void end_if_lost(std::string_view outcome);
   std::string remedy() const;
-  [[noreturn]] void end_together(int rank, base::Fault fault, const std::string& why);
+  [[noreturn]] void end_together(comm::Communicator& knowing, int rank, base::Fault fault,
+                                 const std::string& why);
   void show();
   bool evaluate_epoch();
   std::optional<double> evaluate(std::string_view set, const data::Dataset& dataset);
