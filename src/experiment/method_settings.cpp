@@ -13,6 +13,16 @@
 
 namespace parajoule::experiment {
 
+namespace {
+
+/// The example file names it, and people then choose another method in that file.
+std::string_view usual_overlap() {
+  const auto& options = strategy::methods().front().options;
+  return std::ranges::find(options, "overlap", &base::Option::name)->fallback;
+}
+
+}  // namespace
+
 base::Settings method_settings(const Collected& collected, const std::string& strategy,
                                const std::string& overlap) {
   const auto& method = strategy::method(strategy);
@@ -21,7 +31,7 @@ base::Settings method_settings(const Collected& collected, const std::string& st
   if (method.overlaps()) {
     given["overlap"] = overlap;
     given.merge(collected.values(overlap));
-  } else if (said != collected.table("").end()) {
+  } else if (said != collected.table("").end() && overlap != usual_overlap()) {
     throw base::Error(base::Fault::usage,
                       fmt::format("{}: overlap = {}: {} does not sum gradients during the backward "
                                   "pass; leave out `overlap`",
@@ -61,7 +71,7 @@ void check_elastic(const std::string& strategy, const base::Settings& settings, 
       } catch (const base::Error& error) {
         throw base::Error(base::Fault::usage,
                           fmt::format("elastic = true: the options of {} must fit any number of "
-                                      "ranks, but with {}: {}",
+                                      "ranks, and these do not fit {} ({})",
                                       strategy, other, error.what()));
       }
     }

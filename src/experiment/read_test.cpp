@@ -77,7 +77,7 @@ TEST(Experiment, AnOverlapIsForStrategiesThatSumInThePass) {
   EXPECT_EQ(refusal("strategy = \"local_sgd\"\noverlap = \"layer\""),
             "x.toml:2: overlap = layer: local_sgd does not sum gradients during the backward pass; "
             "leave out `overlap`");
-  const auto e = made("strategy = \"local_sgd\"");
+  const auto e = made("strategy = \"local_sgd\"\noverlap = \"merged\"");  // as in the example
   EXPECT_EQ(origin_of(e, "overlap"), "");
   EXPECT_EQ(origin_of(e, "merged.merge_bytes"), "");
 }
