@@ -63,10 +63,14 @@ std::optional<Place> under_hydra(const Environment& environment) {
 std::optional<Place> by_variables(const Environment& environment) {
   const auto rank = whole(environment, "RANK");
   const auto ranks = whole(environment, "WORLD_SIZE");
-  if (!rank || !ranks || *ranks < 2) return {};
-  if (*rank < 0 || *rank >= *ranks)
+  const auto text = environment("RANK");
+  if (!text || !ranks || *ranks < 2) return {};
+  if (constexpr int most = 1 << 20; *ranks > most)
     throw base::Error(base::Fault::environment,
-                      fmt::format("RANK={}: with WORLD_SIZE={} it must be from 0 to {}", *rank,
+                      fmt::format("WORLD_SIZE={}: must be at most {}", *ranks, most));
+  if (!rank || *rank < 0 || *rank >= *ranks)
+    throw base::Error(base::Fault::environment,
+                      fmt::format("RANK={}: with WORLD_SIZE={} it must be from 0 to {}", *text,
                                   *ranks, *ranks - 1));
   if (!environment("MASTER_PORT") && !environment("PARAJOULE_PORT"))
     throw base::Error(
@@ -92,7 +96,7 @@ bool speaks_for_all(const Environment& environment) {
   if (within_torchrun(environment)) return whole(environment, "RANK").value_or(0) == 0;
   if (const auto rank = whole(environment, "OMPI_COMM_WORLD_RANK")) return *rank == 0;
   if (const auto pmi = measure::pmi_task_in(environment)) return pmi->rank == 0;
-  for (const auto name : {"SLURM_PROCID", "PMI_RANK", "RANK"}) {
+  for (const auto name : {"SLURM_PROCID", "PMI_RANK"}) {
     if (const auto rank = whole(environment, name)) return *rank == 0;
   }
   return true;

@@ -27,7 +27,7 @@ struct Place {
 std::optional<Place> place_in(const Environment& environment);
 
 /// Whether this process is alone or the first of those that were started together: the one that
-/// tells what all of them find.
+/// tells what all of them find. Ranks that were started one by one each speak for themselves.
 bool speaks_for_all(const Environment& environment);
 
 /// How many of `ranks` that mpirun starts here share a node at most. In an allocation of several

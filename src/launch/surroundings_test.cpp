@@ -109,12 +109,16 @@ TEST(Place, RanksWithoutAPortAreRefusedWithTheWayOut) {
   }
   EXPECT_EQ(place_in(with({{"RANK", "0"}, {"WORLD_SIZE", "1"}})), std::nullopt);
   EXPECT_EQ(place_in(with({{"RANK", "0"}})), std::nullopt);
+  // From a shell variable that is not set: each node would train alone.
+  EXPECT_THROW(place_in(with({{"RANK", ""}, {"WORLD_SIZE", "2"}, {"MASTER_PORT", "1"}})),
+               base::Error);
 }
 
 TEST(Place, OneOfThoseStartedTogetherSpeaks) {
   EXPECT_TRUE(speaks_for_all(with({})));
   EXPECT_TRUE(speaks_for_all(with({{"SLURM_PROCID", "0"}})));
   EXPECT_FALSE(speaks_for_all(with(slurm_step)));
+  EXPECT_TRUE(speaks_for_all(with({{"RANK", "1"}, {"WORLD_SIZE", "2"}})));  // in its own terminal
   // In a batch script, which has a SLURM_PROCID of its own, mpirun started this.
   EXPECT_FALSE(speaks_for_all(with({{"SLURM_PROCID", "0"}, {"OMPI_COMM_WORLD_RANK", "1"}})));
 }

@@ -24,7 +24,8 @@ void say_once(comm::Communicator& world, bool holds, const std::string& line) {
 
 void choose_threads(comm::Communicator& world, experiment::Experiment& experiment) {
   const int cores = meter::usable_cores();
-  const bool guest = world.rank() >= world.size() - experiment::servers_without_cores(experiment);
+  const int servers = experiment::servers_without_cores(experiment);
+  const bool guest = world.rank() >= world.size() - servers;
   const int sharing = ranks_on_own_cores(world, guest ? Counts::no : Counts::yes);
   const bool enough = experiment::share_cores(experiment, cores, std::max(1, sharing));
   nn::use_threads(experiment.threads);
@@ -35,9 +36,9 @@ void choose_threads(comm::Communicator& world, experiment::Experiment& experimen
                        "slot:PE=, or lower `threads`",
                        world.rank(), experiment.threads, cores, sharing));
   say_once(world, guest && sharing > 0,
-           fmt::format("rank {} is a server and shares the cores of the ranks that train; to give "
-                       "it cores of its own, set `threads` to the share of each rank",
-                       world.rank()));
+           fmt::format("parajoule: {} the cores of the ranks that train; set `threads` to give "
+                       "each rank its own share",
+                       servers == 1 ? "the server shares" : "the servers share"));
 }
 
 }  // namespace parajoule::trainer

@@ -102,6 +102,11 @@ class Rank {
     return experiment;
   }
 
+  /// Whether it was started by itself, so that what rank 0 says is not seen where it runs.
+  bool has_own_terminal() const {
+    return !options_.folder && (options_.join || (place_ && place_->starter == "WORLD_SIZE"));
+  }
+
   comm::Options world_options() const {
     return {.stall = experiment_.stall,
             .give_up = experiment_.give_up,
@@ -120,7 +125,7 @@ class Rank {
     told_ = true;
     const bool noted = note_ && note_->failed(cause.fault, cause.text);
     if (!options_.folder || !noted) {
-      std::cerr << fmt::format("rank {}: {}\n", rank_, cause.text) << std::flush;
+      std::cerr << fmt::format("rank {}: {}\n", number_.value_or(rank_), cause.text) << std::flush;
     }
     return cause;
   }
@@ -160,6 +165,7 @@ class Rank {
       return status_;
     } catch (...) {
       if (!began_ && stop_.requested()) return stop_early();
+      if (!began_ && unread_ && !options_.join) std::rethrow_exception(unread_);
       if (!began_ && !options_.folder) throw;  // it may not have a number yet
       return launch::status_of(told(std::current_exception()).fault);
     }
@@ -208,7 +214,11 @@ class Rank {
   void among(comm::Communicator& world) {
     try {
       outcome_.reset();
+      if (!began_ && cluster_ && cluster_->welcome().joins())
+        say(fmt::format("joined as rank {} of {}; rank 0 shows the progress", world.rank(),
+                        world.size()));
       began_ = true;
+      number_ = world.rank();
       if (!cluster_ || cluster_->generation() == 1)
         meet(world);
       else
@@ -217,7 +227,7 @@ class Rank {
     } catch (const Refused& refused) {
       // All ranks know it and end in good order.
       status_ = launch::status_of(refused.fault);
-      if (rank_ != 0) return;
+      if (rank_ != 0) return say(has_own_terminal() ? refused.what() : "");
       if (!note_ || !note_->failed(refused.fault, refused.what())) say(refused.what());
     } catch (...) {
       const bool of_another = launch::cause_of(std::current_exception()).fault == base::Fault::peer;
@@ -324,12 +334,15 @@ class Rank {
       note_->stopped(fmt::format("after step {}", outcome.steps));
       // A launcher reads the notes; mpirun would take another status than 0 for a failure.
       status_ = options_.folder ? launch::done : launch::stopped;
-      if (options_.folder || rank_ != 0) return;
+      if (options_.folder) return;
+      if (rank_ != 0)
+        return say(has_own_terminal() ? fmt::format("stopped after step {}", outcome.steps) : "");
       say(fmt::format("stopped after step {}; start the same command again to resume",
                       outcome.steps));
       return;
     }
     note_->ended(outcome.record);
+    if (rank_ != 0 && has_own_terminal()) say("training has finished; rank 0 shows the result");
     if (!options_.folder && rank_ == 0) {
       text::Live(text::standard_output())
           .print(show::run_text(outcome.record, text::look_of(STDOUT_FILENO)));
@@ -340,7 +353,8 @@ class Rank {
   const RankOptions& options_;
   train::Stop stop_;  // first of all: a request may come at any time
   std::optional<launch::Place> place_;
-  int rank_;
+  int rank_;                   ///< at the start, or as it was admitted
+  std::optional<int> number_;  ///< among the ranks that are there now
   experiment::Experiment experiment_;
   train::Hardware hardware_;
   std::exception_ptr unread_;  ///< why there is no experiment

@@ -156,7 +156,9 @@ def refusals(bench: Cluster) -> None:
         ENVIRONMENT, "has another secret than the one in PARAJOULE_SECRET")
     first.says("it does not know the secret")
     bench.rank(0, 2, []).ends(ENVIRONMENT, f"localhost:{bench.port}: Address already in use")
-    bench.rank(1, 2, ["seed=8"]).ends(USAGE)
+    bench.rank(1, 2, ["seed=8"]).ends(USAGE, "rank 1: seed = 8, but rank 0 has seed = 7")
+    bench.rank(2, 2, []).ends(ENVIRONMENT, "RANK=2: with WORLD_SIZE=2 it must be from 0 to 1")
+    bench.rank(1, 2, ["sead=8"], PARAJOULE_CONNECT_SECONDS="0.5").ends(USAGE, "sead")
     assert first.ends(USAGE).splitlines()[1:] == [
         ("parajoule: rank 1: seed = 8, but rank 0 has seed = 7: all ranks must read the same "
          "experiment")], first.text()
@@ -188,7 +190,8 @@ def leave_and_join(bench: Cluster) -> None:
     first.says("rank 1 left; training goes on")
     first.process.terminate()
     assert "start the same command again to resume" in first.ends(STOPPED)
-    newcomer.ends(STOPPED)
+    said = newcomer.ends(STOPPED)
+    assert "joined as rank 2 of 3" in said and "stopped after step" in said, said
     records = bench.generations()
     assert [record.settings["ranks"] for record in records] == ["3", "2", "3", "2"]
     assert {record.settings["global_batch_size"] for record in records} == {"96"}
