@@ -28,7 +28,8 @@ WholeTraining::Start start_of(const store::Reader& record) {
   return {.id = record.run().id,
           .standing = account.summary.standing,
           .wall = account.whole.work.length(),
-          .totals = account.whole.totals};
+          .totals = account.whole.totals,
+          .ranks = record.setting("ranks").value_or("?")};
 }
 
 }  // namespace
@@ -77,8 +78,14 @@ std::string whole_training_text(const std::optional<WholeTraining>& training, te
     table.add({name, std::string(state), text::spoken(wall), total_text(totals.measured),
                total_text(totals.modelled)});
   };
-  for (const auto& start : training->starts)
-    add(start.id, store::word_for(start.standing), start.wall, start.totals);
+  const bool changed = std::ranges::any_of(training->starts, [&](const auto& start) {
+    return start.ranks != training->starts.front().ranks;
+  });
+  for (const auto& start : training->starts) {
+    const std::string ranks = start.ranks == "1" ? ", 1 rank" : ", " + start.ranks + " ranks";
+    add(start.id, std::string(store::word_for(start.standing)) + (changed ? ranks : ""), start.wall,
+        start.totals);
+  }
   add("together", "", training->wall(), training->totals());
   std::string text = table.text(look);
   if (training->missing)

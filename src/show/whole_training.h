@@ -18,6 +18,7 @@ struct WholeTraining {
     store::Standing standing;
     base::Seconds wall;
     energy::Totals totals;
+    std::string ranks = {};
   };
   std::vector<Start> starts;                ///< from the first on; the last one is the record asked
   std::optional<std::string> missing = {};  ///< the record before `starts` that cannot be read
