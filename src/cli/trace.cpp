@@ -116,9 +116,9 @@ void add_trace(CLI::App& app, Chosen& chosen) {
       ->type_name("N")
       ->check(CLI::Range(std::int64_t(0), most_steps).description(""));
   command
-      ->add_option(
-          "--ranks", words.ranks,
-          "number of ranks, including those that only serve others (default: as in the problem)")
+      ->add_option("--ranks", words.ranks,
+                   "number of ranks, including those that only serve others (default: those of the "
+                   "problem, and the method's parameter servers)")
       ->type_name("N")
       ->check(CLI::Range(1, most_ranks).description(""));
   command

@@ -131,6 +131,7 @@ Tracing::Tracing(const TraceWords& words)
   sort(assignments, strategy, sum);
   settings_ = strategy.settings();
   sum_settings_ = sum.settings();
+  if (!words.ranks) ranks_ += method_.parameter_servers(settings_);
   check_length(steps_, ranks_, problem_.start.front().size());
   exact::check(run(), nodes(ranks_, ranks_per_node_));
 }

@@ -21,7 +21,7 @@ struct TraceWords {
   std::string strategy = {};
   std::vector<std::string> set = {};  ///< `key=value` or `table.key=value`
   std::int64_t steps = 10;
-  std::optional<int> ranks = {};  ///< none: as many as the problem has rows for
+  std::optional<int> ranks = {};  ///< none: those of the problem, and the servers
 };
 
 constexpr int most_ranks = 4096;
