@@ -83,6 +83,15 @@ Mixing row_of(const std::vector<std::string>& words, int rank, int ranks,
   return row;
 }
 
+/// Not an error of a spreadsheet, such as #DIV/0! or #N/A.
+bool is_comment(std::string_view word) {
+  const bool capitals = word.size() > 1 && std::ranges::none_of(word, [](char letter) {
+                          return letter >= 'a' && letter <= 'z';
+                        });
+  const bool error = word == "#N/A" || (capitals && (word.ends_with('!') || word.ends_with('?')));
+  return word.starts_with('#') && !error;
+}
+
 std::string text_of(const std::filesystem::path& file) {
   std::error_code unknown;
   const auto status = std::filesystem::status(file, unknown);
@@ -101,10 +110,9 @@ std::string text_of(const std::filesystem::path& file) {
 
 void need_file(std::string_view topology, const std::vector<std::string_view>& known) {
   if (topology.find_first_of("./") != std::string_view::npos) return;
-  throw base::Error(
-      base::Fault::usage,
-      fmt::format("topology = {}: no such graph{}, or the path of a file with a mixing matrix",
-                  topology, base::hint(topology, known)));
+  throw base::Error(base::Fault::usage,
+                    fmt::format("topology = {}: neither a graph nor the path of a mixing matrix{}",
+                                topology, base::hint(topology, known)));
 }
 
 std::vector<Mixing> read_rows(const std::filesystem::path& file, int ranks) {
@@ -113,10 +121,15 @@ std::vector<Mixing> read_rows(const std::filesystem::path& file, int ranks) {
   std::string line;
   for (int number = 1; std::getline(stream, line); ++number) {
     const std::vector<std::string> words = words_in(line, ranks);
-    if (words.empty() || words.front().front() == '#') continue;
+    if (words.empty() || is_comment(words.front())) continue;
     rows.push_back(
         row_of(words, int(rows.size()), ranks, fmt::format("{} line {}", file.string(), number)));
   }
+  if (rows.empty())
+    throw base::Error(base::Fault::input,
+                      fmt::format("{}: has no weights; it must contain a mixing matrix with a line "
+                                  "for each rank",
+                                  file.string()));
   if (int(rows.size()) != ranks)
     throw base::Error(base::Fault::input,
                       fmt::format("{}: {} rows for {} ranks; give --ranks {}", file.string(),

@@ -122,6 +122,8 @@ TEST_F(TopologyFile, IsRefusedWithTheReason) {
   expect("2 -1\n-1 2\n", 2, "row 0 has the weight -1");
   expect("0 1 0\n0 0 1\n1 0 0\n", 3, "must be symmetric");
   expect("half .5\n.5 .5\n", 2, "line 1: 'half' is not a weight");
+  expect("#DIV/0! .5\n.5 .5\n", 2, "'#DIV/0!' is not a weight");
+  expect("# a ring\n", 2, "has no weights");
   expect("1/0 .5\n.5 .5\n", 2, "'1/0' is not a weight");
 }
 
