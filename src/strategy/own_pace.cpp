@@ -31,7 +31,8 @@ Part part_by_speed(int rank, int trainers, const std::vector<std::int64_t>& spee
   if (!speeds.empty() && speeds.size() != std::size_t(trainers))
     throw base::Error(base::Fault::usage, "speeds = " + base::written(speeds) + ": needs " +
                                               std::to_string(trainers) +
-                                              " numbers, one for each rank that trains");
+                                              (trainers == 1 ? " number" : " numbers") +
+                                              ", one for each rank that trains");
   if (rank >= trainers) return {};
   if (speeds.empty()) return {.trains = rank, .share = 1.0 / trainers};
   const auto all = std::accumulate(speeds.begin(), speeds.end(), std::int64_t(0));

@@ -55,7 +55,7 @@ Method asp() {
                   {.name = "compensation",
                    .kind = Option::Kind::number,
                    .fallback = "0.04",
-                   .help = "weight of that estimate with staleness = \"compensated\" (lambda)",
+                   .help = "strength of the correction with staleness = \"compensated\" (lambda)",
                    .least = 0}},
       .part = part_with_speeds,
       .drift = any_drift,
