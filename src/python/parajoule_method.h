@@ -123,6 +123,7 @@ typedef struct parajoule_traits {
   int32_t servers;        /* parameter servers, each a thread of the program */
   int32_t servers_update; /* they step the optimizer, and the ranks do not */
   int32_t server;         /* the one that this rank runs, or -1 */
+  int32_t fences;         /* weights that are not finite stay out of all averages */
 } parajoule_traits;
 
 /* strategy::Progress, of the step that begins. */

@@ -58,6 +58,20 @@ Running::~Running() {
 }
 
 void Running::run(int task) {
+  try {
+    perform(task);
+  } catch (const base::Error& error) {
+    const std::string text = error.what();
+    for (int rank = setup.trainers; rank < setup.trainers + setup.servers; ++rank)
+      if (const std::string name = fmt::format("rank {} ", rank); text.starts_with(name))
+        throw base::Error(error.fault,
+                          fmt::format("{}(the server in the process of rank {}) {}", name,
+                                      setup.process_of(rank), text.substr(name.size())));
+    throw;
+  }
+}
+
+void Running::perform(int task) {
   switch (task) {
     case PARAJOULE_MAKE:
       return make();
@@ -145,11 +159,7 @@ void Running::finish() {
 }
 
 void Running::fail(const std::string& why) {
-  if (!shared || finished_) return;
-  const int rank = setup.place.rank;
-  shared->fail({rank, setup.serves() ? fmt::format("(the server in the process of rank {}) {}",
-                                                   setup.process_of(rank), why)
-                                     : why});
+  if (shared && !finished_) shared->fail({setup.place.rank, why});
 }
 
 base::Vector Running::vector(int which) {

@@ -22,7 +22,7 @@ struct Running {
   ~Running();
   Running(const Running&) = delete;
 
-  /// A task of parajoule_method.h, within `requests`.
+  /// A task of parajoule_method.h, within `requests`. Errors say where a server runs.
   void run(int task);
   /// Any thread may call it.
   void fail(const std::string& why);
@@ -39,6 +39,7 @@ struct Running {
   base::Archive saved, given;
 
  private:
+  void perform(int task);
   void make();
   void meet();
   void leave_servers();

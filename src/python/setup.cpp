@@ -121,7 +121,8 @@ parajoule_traits Setup::traits() const {
                           .counts_samples = method.counts_samples(settings),
                           .servers = servers,
                           .servers_update = method.servers_update,
-                          .server = -1};
+                          .server = -1,
+                          .fences = method.fences};
   for (int server = 0; server < servers; ++server)
     if (process_of(trainers + server) == place.rank) traits.server = server;
   return traits;

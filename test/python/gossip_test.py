@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 import unittest
+import warnings
 from typing import Any
 
 import ranks
@@ -50,6 +52,26 @@ def without_a_step(rank: int) -> None:
     method.finish()
 
 
+def with_epochs(rank: int) -> None:
+    model = torch.nn.Linear(1, 1)
+    method = Method("asp", model, torch.optim.SGD(model.parameters(), 0.3), steps_per_epoch=9)
+    for _ in range(1 + rank):
+        (model.weight.sum() * (1 + rank)).backward()
+        method.step(loss=1.0)
+    method.finish()
+
+
+def fenced(rank: int) -> tuple[float, list[str]]:
+    model = torch.nn.Linear(1, 1, bias=False)
+    method = Method("dpsgd", model, torch.optim.SGD(model.parameters(), 0.3))
+    (model.weight.sum() * (math.nan if rank else 1)).backward()
+    method.step()
+    with warnings.catch_warnings(record=True) as told:
+        warnings.simplefilter("always")
+        method.finish()
+    return model.weight.item(), [str(each.message) for each in told]
+
+
 class Answering(unittest.TestCase):
     def test_every_rank_learns_what_only_others_see(self) -> None:
         found = ranks.values(4, all_learnt)
@@ -73,8 +95,16 @@ class Answering(unittest.TestCase):
         for weights in first:  # with gossip, the replica of rank 0 may lag
             self.assertAlmostEqual(weights[0], 3, delta=0.5)
 
+    def test_unless_they_count_epochs(self) -> None:
+        self.assertIn("only without steps_per_epoch", ranks.run(2, with_epochs)[1].error)
+
+    def test_a_fenced_rank_says_so(self) -> None:
+        (weight, of_first), (same, of_second) = ranks.values(2, fenced)
+        self.assertEqual((same, of_first), (weight, []))
+        self.assertIn("the weights of rank 1 are not finite", of_second[0])
+
     def test_but_not_none(self) -> None:
-        self.assertIn("take at least one step", ranks.run(2, without_a_step)[1].error)
+        self.assertIn("after at least one step", ranks.run(2, without_a_step)[1].error)
 
 
 if __name__ == "__main__":

@@ -46,6 +46,21 @@ class Pages(unittest.TestCase):
         for told in example(2, "local_sdg"):
             self.assertRegex(told, r"ValueError: .*local_sgd")
 
+    def test_python_exits_with_a_sum_that_nobody_comes_to(self) -> None:
+        code = """if True:
+            import torch, parajoule.torch
+            torch.distributed.init_process_group("gloo")
+            model = torch.nn.Linear(1, 1)
+            optimizer = torch.optim.SGD(model.parameters(), 0.1)
+            method = parajoule.torch.Method("synchronous", model, optimizer, shared_memory=False)
+            for _ in range(torch.distributed.get_rank()):
+                model.weight.sum().backward()
+                method.step()
+            method.finish()"""
+        first, second = programs.run(2, [sys.executable, "-c", code])
+        self.assertIn("waiting for the other ranks failed", first)
+        self.assertIn("rank 0 waits in method.finish() after 0 steps", second)
+
     def test_the_meter_needs_no_pytorch(self) -> None:
         code = "import parajoule, sys; assert 'torch' not in sys.modules"
         subprocess.run([sys.executable, "-c", code], check=True)

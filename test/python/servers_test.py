@@ -8,6 +8,7 @@ from __future__ import annotations
 import io
 import os
 import sys
+import threading
 import unittest
 import warnings
 from typing import Any
@@ -73,6 +74,42 @@ def alone(rank: int) -> list[list[float]]:
         program.train(range(8))
         found.append(program.finished() if name else program.values())
     return found
+
+
+class Counting(torch.optim.Optimizer):
+    """Keeps a state in its groups, as those of apex do."""
+
+    def step(self, closure: Any = None) -> None:
+        for group in self.param_groups:
+            group["step"] += 1
+            for p in group["params"]:
+                p.data -= group["lr"] * p.grad / group["step"]
+
+
+def with_a_frozen_group(rank: int) -> list[list[float]]:
+    found = []
+    for name in ("synchronous", "asp"):
+        model = torch.nn.ParameterList([torch.nn.Parameter(torch.ones(1)) for _ in range(2)])
+        optimizer = Counting([{"params": [model[0]], "lr": 0.0}, {"params": [model[1]]}],
+                             {"lr": 0.25, "step": 0})
+        method = Method(name, model, optimizer)
+        for _ in range(3):
+            optimizer.zero_grad()
+            (model[0] * model[1] ** 2).backward()
+            method.step()
+        method.finish()
+        found.append([p.item() for p in model])
+    return found
+
+
+def saves_and_ends(rank: int) -> list[str]:
+    """The threads that are left."""
+    program = Program(rank, "asp", shared_memory=False)
+    program.train(range(2))
+    program.method.state_dict()
+    torch.distributed.destroy_process_group()
+    program.method._training.background.close()  # as when Python exits
+    return [thread.name for thread in threading.enumerate() if "parajoule" in thread.name]
 
 
 def resumed(rank: int, options: dict[str, Any]) -> list[list[float]]:
@@ -141,6 +178,14 @@ class Servers(unittest.TestCase):
     def test_one_rank_trains_like_its_optimizer_alone(self) -> None:
         serial, *served = ranks.values(1, alone)[0]
         self.assertEqual(served, [serial] * 4)
+
+    def test_the_server_keeps_rates_of_0_and_the_state_of_groups(self) -> None:
+        serial, served = ranks.values(1, with_a_frozen_group)[0]
+        self.assertEqual(served, serial)
+        self.assertEqual(served[0], 1)
+
+    def test_no_thread_is_left_after_the_process_group_is_destroyed(self) -> None:
+        self.assertEqual(ranks.values(2, saves_and_ends), [[], []])
 
     def test_goes_on_from_what_was_saved(self) -> None:
         for options in ({}, {"servers": 2, "shared_memory": False}):

@@ -50,7 +50,8 @@ def table() -> Iterator[str]:
         yield f"| `{method}` | yes | {optimizers} | {there} |"
     for reason, methods in refused.items():
         yield ""
-        yield from textwrap.wrap(f"Not supported: {', '.join(methods)}. With these, {reason}.", 120)
+        yield from textwrap.wrap(
+            f"Not supported: {', '.join(methods)}. {reason[0].upper()}{reason[1:]}.", 120)
 
 
 if __name__ == "__main__":

@@ -30,11 +30,6 @@ class Epochs:
         return None
 
     @property
-    def counted(self) -> bool:
-        """Then the ranks meet where one begins."""
-        return self._steps is not None
-
-    @property
     def known(self) -> bool:
         """Also where the training ends, which some methods look at."""
         return self._steps is not None and self._epochs is not None

@@ -21,11 +21,17 @@ class Meetings:
     that.
     """
 
-    def __init__(self, ranks: Ranks, number: int, own_pace: bool) -> None:
-        """`own_pace`: ranks may take different numbers of steps, after the first."""
+    def __init__(self, ranks: Ranks, number: int, own_pace: bool, unless: str) -> None:
+        """`own_pace`: the method lets ranks take different numbers of steps, after the first;
+        `unless` names an argument of the program's that does not, if there is one."""
         self.steps = 0  # that this rank has taken
         self.stepped = False  # with this method
-        self._own_pace = own_pace
+        self._own_pace = own_pace and not unless
+        self._advice = _ADVICE
+        if self._own_pace:
+            self._advice = "all ranks must call it, after at least one step"
+        elif own_pace:
+            self._advice = f"ranks may take different numbers of steps only without {unless}"
         self._ranks, self._number, self._met, self._written = ranks, number, 0, 0
         self._looks = 0
         self._group: Any = None
@@ -46,11 +52,8 @@ class Meetings:
             if other != told[0][0] or (steps != told[0][1] and not self._own_pace):
                 raise RuntimeError(
                     f"rank 0 calls method.{_CALLS[told[0][0]]} after {told[0][1]} steps, but rank "
-                    f"{rank} method.{_CALLS[other]} after {steps}; {self._advice()}")
+                    f"{rank} method.{_CALLS[other]} after {steps}; {self._advice}")
         return [steps for _, steps in told]
-
-    def _advice(self) -> str:
-        return "all ranks call it, and take at least one step before" if self._own_pace else _ADVICE
 
     def _write(self, value: int) -> None:
         asked(lambda store: store.add(self._key(self._ranks.rank), value - self._written))
@@ -73,7 +76,7 @@ class Meetings:
         met, call = divmod(place, len(_CALLS))
         if met > self._met and steps <= self.steps:
             raise Gone(f"rank {rank} waits in method.{_CALLS[call]} after {steps} steps, but rank "
-                       f"{own} takes step {self.steps + 1}; {self._advice()}")
+                       f"{own} takes step {self.steps + 1}; {self._advice}")
 
 
 _ADVICE: str = ("all ranks call it, after equally many steps: one without data for a step calls "

@@ -18,6 +18,7 @@ from parajoule.torch.model import without_wrapper
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.sampler import Sampler
 from parajoule.torch.samples import Samples
+from parajoule.torch.server_optimizer import highest_rate
 from parajoule.torch.start import Wanted, agreed, begin_alike
 from parajoule.torch.telling import warn
 from parajoule.torch.training import Training
@@ -90,8 +91,9 @@ class Method:
         optimizer = without_wrapper(optimizer)
         traits = library.traits(start.setup)
         self._samples = Samples(self._ranks, sampler, bool(traits.counts_samples))
-        self._meetings = Meetings(self._ranks, next(_numbers),
-                                  own_pace=bool(traits.own_pace) and not self._epochs.counted)
+        in_step = ("steps_per_epoch" if steps_per_epoch is not None
+                   else "a Sampler" if sampler is not None else "")
+        self._meetings = Meetings(self._ranks, next(_numbers), bool(traits.own_pace), in_step)
         self._training = Training(self._ranks, start, optimizer, scaler, passes)
         if self._ranks.rank == 0:
             _tell_transport(start.setup, self._training)
@@ -121,8 +123,9 @@ class Method:
             _tell_lost_decay(self._optimizer)
         if self._training.replica.model.device.type != "cpu":
             self._ranks.look()
-        progress = library.Progress(step=self._meetings.steps,
-                                    learning_rate=self._optimizer.param_groups[0]["lr"])
+        rate = (highest_rate(self._optimizer) if self._training.traits.servers_update
+                else self._optimizer.param_groups[0]["lr"])
+        progress = library.Progress(step=self._meetings.steps, learning_rate=rate)
         self._samples.fill(progress, samples)
         self._epochs.fill(progress, self._ranks)
         found = self._training.step(progress, None if samples == 0 else closure)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import datetime
 import os
 import pickle
@@ -198,6 +199,14 @@ class Ranks:
             collective.wait()  # only the device waits; with a time the host would
             return
         _latest.append(collective)
+        try:
+            self._keep_looking(collective)
+        except BaseException:
+            if not collective.is_completed():
+                _abandon(collective)
+            raise
+
+    def _keep_looking(self, collective: Any) -> None:
         while True:
             try:
                 collective.wait(_SECOND)
@@ -225,6 +234,13 @@ class Ranks:
             if members == wanted:
                 self._groups.append(_Group(made, hosts))
         return len(self._groups) - 1
+
+
+def _abandon(collective: Any) -> None:
+    """The destructor of a gloo group waits for its collectives, so Python would not exit before
+    their timeout. These references are never given back."""
+    for each in (collective, *dist.distributed_c10d._pg_map):
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(each))
 
 
 def _wait_for_all(work: Any) -> None:

@@ -9,7 +9,6 @@ import time
 from typing import Any, Callable, Sequence
 
 import torch
-import torch.distributed as dist
 
 from parajoule.torch.library import Running
 from parajoule.torch.ranks import new_group
@@ -25,21 +24,21 @@ class Relay:
 
     def __init__(self, running: Running, peers: Sequence[int]) -> None:
         self._running = running
+        # The group's own functions still work after destroy_process_group(), for the goodbye.
         group = new_group(backend="gloo")
-        ways = ((running.outgoing, dist.isend), (running.incoming, dist.irecv))
+        ways = ((running.outgoing, group.send), (running.incoming, group.recv))
         self._threads = [
-            threading.Thread(target=self._carry, args=(piece, move, peer, group), daemon=True,
-                             name=f"parajoule {move.__name__} {peer}")
+            threading.Thread(target=self._carry, args=(piece, move, peer), daemon=True,
+                             name=f"parajoule {piece.__name__} {peer}")
             for peer in peers for piece, move in ways]
         for thread in self._threads:
             thread.start()
 
-    def _carry(self, piece: Callable[[int], tuple[int, int]], move: Any, peer: int,
-               group: Any) -> None:
+    def _carry(self, piece: Callable[[int], tuple[int, int]], move: Any, peer: int) -> None:
         try:
             for address, size in iter(lambda: piece(peer), (0, 0)):
                 block = (ctypes.c_char * size).from_address(address)
-                move(torch.frombuffer(block, dtype=torch.uint8), peer, group=group).wait(_NO_LIMIT)
+                move([torch.frombuffer(block, dtype=torch.uint8)], peer, 0).wait(_NO_LIMIT)
         except Exception as error:  # noqa: BLE001 - thrown again where the method waits
             self._running.lost(peer, str(error).strip().partition("\n")[0])
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import copy
+import inspect
 from typing import Any, Sequence
 
 import torch
@@ -20,7 +21,9 @@ class ServerOptimizer:
         self._original = original
         self._parameters = [torch.nn.Parameter(part) for part in weights]
         self._moved = parameters[0].device.type != "cpu"
-        self._ratios = [1.0] * len(original.param_groups)  # of each group's rate to the first one's
+        self._seen: list[dict[str, Any]] = [{} for _ in original.param_groups]
+        self._ratios = (_ratios([group.get("initial_lr", 0) for group in original.param_groups])
+                        or [1.0] * len(original.param_groups))
         twins: dict[int, Any] = dict(zip(map(id, parameters), self._parameters))
         self._optimizer = own = object.__new__(type(original))
         own.param_groups = [{"params": [twins[id(p)] for p in group["params"] if id(p) in twins]}
@@ -38,17 +41,18 @@ class ServerOptimizer:
         self._follow()
 
     def _follow(self) -> None:
+        """Takes over only what has changed: some optimizers keep a state in their groups."""
         groups = [dict(group) for group in self._original.param_groups]  # the program goes on
-        first = float(groups[0]["lr"])
-        if first != 0:
-            self._ratios = [float(group["lr"]) / first for group in groups]
-        for own, group in zip(self._optimizer.param_groups, groups):
-            own.update({key: False if self._moved and key in _OF_GPUS else on_host(value)
-                        for key, value in group.items() if key not in _OF_PARAMETERS})
+        self._ratios = _ratios([group["lr"] for group in groups]) or self._ratios
+        for own, seen, group in zip(self._optimizer.param_groups, self._seen, groups):
+            for key, value in group.items():
+                if key not in _OF_PARAMETERS and (key not in seen or seen[key] is not value):
+                    seen[key] = value
+                    own[key] = False if self._moved and key in _OF_GPUS else on_host(value)
 
     def step(self, gradients: Sequence[torch.Tensor | None], rate: float,
              longest: float | None) -> None:
-        """`rate` is that of the first group. Parameters without a gradient stay as they are."""
+        """`rate` is the highest of all groups. Parameters without a gradient stay as they are."""
         self._follow()
         for group, ratio in zip(self._optimizer.param_groups, self._ratios):
             group["lr"] = rate * ratio
@@ -63,6 +67,29 @@ class ServerOptimizer:
 
     def load_state_dict(self, state: Any) -> None:
         self._optimizer.load_state_dict(on_host(state))
+
+
+def highest_rate(optimizer: Any) -> float:
+    """What a rank tells the server. The first group may be frozen by a rate of 0."""
+    return max(float(group["lr"]) for group in optimizer.param_groups)
+
+
+def _ratios(rates: list[Any]) -> list[float] | None:
+    """Of each to the highest; None if all are 0."""
+    highest = max(map(float, rates))
+    return [float(rate) / highest for rate in rates] if highest > 0 else None
+
+
+def refusal(optimizer: Any) -> str | None:
+    """Why it cannot be copied, in one line; None if it can."""
+    kind = type(optimizer).__name__
+    if not isinstance(optimizer, torch.optim.Optimizer):
+        return f"{kind} is not a torch.optim.Optimizer"
+    for name, value in vars(optimizer).items():
+        if name != "step" and inspect.isfunction(value) and any(
+                each is optimizer for each in inspect.getclosurevars(value).nonlocals.values()):
+            return f"{kind}.{name} is a function that refers to the original; make it a method"
+    return None
 
 
 def on_host(state: Any) -> Any:

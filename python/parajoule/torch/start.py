@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, Sequence
 
 import torch
 
-from parajoule.torch import library
+from parajoule.torch import library, server_optimizer
 from parajoule.torch import model as models
 from parajoule.torch.epochs import Epochs
 from parajoule.torch.library import Setup
@@ -57,10 +57,8 @@ class Start(NamedTuple):
         if wanted.scaler is not None and wanted.scaler.is_enabled():
             return (f"{wanted.method}: a server updates the weights, and cannot adjust the scale "
                     "of the loss; use bfloat16 in place of float16, which needs no scaler")
-        if not isinstance(optimizer, torch.optim.Optimizer):
-            return (f"{wanted.method}: a server needs a copy of the optimizer, but "
-                    f"{type(optimizer).__name__} is not a torch.optim.Optimizer")
-        return None
+        why = server_optimizer.refusal(optimizer)
+        return why and f"{wanted.method}: a server needs a copy of the optimizer, but {why}"
 
 
 def agreed(ranks: Ranks, wanted: Wanted, module: Any, optimizer: Any) -> Start:

@@ -95,6 +95,8 @@ class Training:
         self.barred = ("this rank was interrupted within a step, and the others may have gone on; "
                        "make a new Method on all ranks")
         self.updates.begin()
+        if self.traits.fences and task in (library.EVALUATE, library.FINISH):
+            self._tell_fence()
         self.replica.before(task)
         server = self.background.server if task in _TOGETHER else None
         if server is not None:
@@ -141,6 +143,14 @@ class Training:
         else:
             return self._start(request)
         return 0
+
+    def _tell_fence(self) -> None:
+        """The mean of the others would hide it."""
+        weights = self.replica.model.parameters
+        if self._ranks.count > 1 and not all(p.detach().cpu().isfinite().all() for p in weights):
+            warn(f"the weights of rank {self._ranks.rank} are not finite, so they are left out of "
+                 "every average, and its samples are not trained on; look for a loss that is not "
+                 "a number, or lower the learning rate")
 
     def _tell_changes(self, request: library.Request) -> None:
         """Clipped gradients that are summed first would not be what the program means."""
