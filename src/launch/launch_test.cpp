@@ -350,12 +350,12 @@ TEST_F(Launcher, AStepOfOneTaskStartsItsRanksItself) {
   EXPECT_THAT(run.output(), HasSubstr("epoch 1/2 step 3/4"));
 }
 
-TEST_F(Launcher, RanksWithoutAPortAreRefusedOnce) {
+TEST_F(Launcher, RanksWithoutAPortEachSaySoInTheirOwnTerminal) {
   for (const char* rank : {"0", "1"}) {
     Launched run(folder_, {{"RANK", rank}, {"WORLD_SIZE", "2"}});
     EXPECT_EQ(run.status(), 3);
-    EXPECT_THAT(run.errors(), HasSubstr(*rank == '0' ? "MASTER_PORT" : ""));
-    EXPECT_EQ(std::ranges::count(run.errors(), '\n'), *rank == '0' ? 1 : 0);
+    EXPECT_THAT(run.errors(), HasSubstr("MASTER_PORT"));
+    EXPECT_EQ(std::ranges::count(run.errors(), '\n'), 1);
     EXPECT_FALSE(fs::exists(folder_ / "checkpoints"));
   }
 }
