@@ -98,13 +98,15 @@ def train_without_pmi(bench):
 
 def study(bench):
     """Each run is a job once, also when asked again while they wait; one that failed comes again."""
-    bench.write_study("[axes]\nranks = [1, 2]\n", "setup = '[ -e ready ] || exit 9'")
+    bench.write_study("[axes]\nranks = [1, 2]\n",
+                      "setup = '[ -e ready ] || exit 9; until [ -e go ]; do sleep 0.1; done'")
     assert "2 runs submitted, 0 already in the queue" in bench.sweep()
     bench.wait_for_jobs()
     assert not bench.records("studies")
     (bench.folder / "ready").touch()
     assert "2 runs submitted, 0 already in the queue" in bench.sweep()
     assert "0 runs submitted, 2 already in the queue" in bench.sweep()
+    (bench.folder / "go").touch()
     bench.wait_for_jobs()
     bench.all_done(2)
     assert "0 runs submitted, 0 already in the queue" in bench.sweep()
