@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "comm/sums.h"
+#include "experiment/alternatives.h"
 #include "experiment/read.h"
 #include "strategy/catalog.h"
 #include "strategy/overlap.h"
@@ -27,14 +28,6 @@ inline const std::vector<Option> sgd_options = {
 inline const std::vector<Option> step_options = {
     {"milestones", Option::Kind::wholes, "[30, 60]", "epochs"}};
 
-template <class Catalog>
-std::vector<Alternative> all_of(const Catalog& catalog) {
-  std::vector<Alternative> entries;
-  for (const auto& entry : catalog)
-    entries.push_back({entry.name, entry.summary, entry.paper, entry.options});
-  return entries;
-}
-
 /// A small world beside the real strategies.
 inline Vocabulary small() {
   std::vector<Alternative> strategies;
@@ -44,8 +37,8 @@ inline Vocabulary small() {
   return {.choices = {{"model", "net", "the model", {{"net", "a net", "", net_options}}},
                       {"data", "set", "the data set", {{"set", "a set", "", set_options}}},
                       {"strategy", strategies.front().name, "how ranks train", strategies},
-                      {"overlap", "merged", "sums in the pass", all_of(strategy::overlaps())},
-                      {"sum", "auto", "the all-reduce algorithm", all_of(comm::sums())},
+                      {"overlap", "merged", "sums in the pass", alternatives(strategy::overlaps())},
+                      {"sum", "auto", "the all-reduce algorithm", alternatives(comm::sums())},
                       {"optimizer", "sgd", "the rule", {{"sgd", "plain", "", sgd_options}}},
                       {"schedule",
                        "constant",

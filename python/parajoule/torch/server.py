@@ -25,7 +25,7 @@ class Server:
         self._model, self._original, self._updates = replica.model, optimizer, updates
         self._vectors = Replica(replica.model, self._running, torch.device("cpu"))
         self._weights = self._vectors.parts(self._running.vector(library.WEIGHTS))
-        self._optimizer: ServerOptimizer | None = None  # from its first update on
+        self._optimizer: ServerOptimizer | None = None  # from `begin` on, if it updates
         self._saved: dict[str, Any] = {}
         self._loaded: tuple[dict[str, Any], ServerOptimizer | None] | None = None
         self._tasks: queue.SimpleQueue[int] = queue.SimpleQueue()
