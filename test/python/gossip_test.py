@@ -40,7 +40,7 @@ def at_own_pace(rank: int, name: str, options: dict[str, Any]) -> list[float]:
 def all_at_own_pace(rank: int) -> list[list[float]]:
     return [at_own_pace(rank, name, options) for name, options in (
         ("adpsgd", {}), ("prague", {"slowdown_threshold": 0}), ("asp", {}),
-        ("gossip_pull", {"mode": "free"}), ("easgd", {"period": 1}))]
+        ("easgd", {"period": 1}), ("gossip_pull", {"mode": "free"}))]
 
 
 def without_a_step(rank: int) -> None:
@@ -92,8 +92,10 @@ class Answering(unittest.TestCase):
     def test_ranks_may_take_different_numbers_of_steps(self) -> None:
         first, second = ranks.values(2, all_at_own_pace)
         self.assertEqual(first, second)
-        for weights in first:  # with gossip, the replica of rank 0 may lag
-            self.assertAlmostEqual(weights[0], 3, delta=0.5)
+        *exchanging, pulling = first
+        for weights in exchanging:
+            self.assertAlmostEqual(weights[0], 3, delta=0.01)
+        self.assertAlmostEqual(pulling[0], 3, delta=0.5)  # a rank that takes no step pulls nothing
 
     def test_unless_they_count_epochs(self) -> None:
         self.assertIn("only without steps_per_epoch", ranks.run(2, with_epochs)[1].error)
