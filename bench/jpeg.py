@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Pictures a second of one core: ours beside PIL and torchvision, on the same files and crops.
 
-    bench/jpeg.py [--program build/bench/src/data/show_pictures] [--pictures FOLDER] [--json FILE]
+    bench/jpeg.py [--program build/bench/src/training/data/show_pictures] [--pictures FOLDER] [--json FILE]
 
 Reads each file, decodes it, crops, resizes to 224x224 antialiased, mirrors half, normalises. First
 what both make of every sample is compared; then both are timed in turn, one thread each, on one
@@ -134,7 +134,7 @@ def ratio(ours, theirs):
 
 def main():
     words = argparse.ArgumentParser(description=__doc__.split("\n")[0])
-    words.add_argument("--program", default=ROOT / "build/bench/src/data/show_pictures")
+    words.add_argument("--program", default=ROOT / "build/bench/src/training/data/show_pictures")
     words.add_argument("--pictures", type=Path)
     words.add_argument("--json", type=Path)
     given = words.parse_args()

@@ -11,11 +11,11 @@
 
 #include <fmt/format.h>
 
+#include "analysis/simulate/links.h"
+#include "analysis/simulate/machine.h"
 #include "base/error.h"
 #include "bench/spread.h"
-#include "comm/communicator.h"
-#include "rehearse/links.h"
-#include "rehearse/machine.h"
+#include "parallel/comm/communicator.h"
 
 namespace parajoule::bench {
 

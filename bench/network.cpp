@@ -22,15 +22,15 @@
 
 #include <fmt/format.h>
 
+#include "analysis/simulate/profile_file.h"
+#include "analysis/simulate/rehearsal.h"
 #include "base/error.h"
 #include "bench/measured_links.h"
 #include "bench/network_cases.h"
 #include "bench/sleeping_worker.h"
 #include "bench/spread.h"
-#include "comm/mpi.h"
-#include "comm/sums.h"
-#include "rehearse/profile_file.h"
-#include "rehearse/rehearsal.h"
+#include "parallel/comm/collectives/sums.h"
+#include "parallel/comm/transport/mpi.h"
 
 namespace parajoule::bench {
 namespace {

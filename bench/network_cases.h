@@ -12,7 +12,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "strategy/catalog.h"
+#include "parallel/methods/catalog.h"
 
 namespace parajoule::bench {
 

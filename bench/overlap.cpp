@@ -22,7 +22,7 @@
 
 #include "base/error.h"
 #include "bench/spread.h"
-#include "comm/mpi.h"
+#include "parallel/comm/transport/mpi.h"
 
 namespace parajoule::bench {
 namespace {

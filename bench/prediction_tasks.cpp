@@ -11,8 +11,8 @@
 
 #include "base/error.h"
 #include "base/plain_file.h"
-#include "tables/lines.h"
-#include "tables/number.h"
+#include "base/tables/lines.h"
+#include "base/tables/number.h"
 
 namespace parajoule::bench {
 namespace {

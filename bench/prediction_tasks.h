@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "plan/model.h"
+#include "analysis/plan/model.h"
 
 namespace parajoule::bench {
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "bench/prediction_tasks.h"
-#include "text/table.h"
+#include "runs/terminal/table.h"
 #include "where/PARAJOULE_SOURCE.h"
 
 int main(int count, char** words) {

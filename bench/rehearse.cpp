@@ -19,10 +19,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "analysis/simulate/profile_file.h"
+#include "analysis/simulate/rehearsal.h"
 #include "base/error.h"
-#include "rehearse/profile_file.h"
-#include "rehearse/rehearsal.h"
-#include "strategy/catalog.h"
+#include "parallel/methods/catalog.h"
 #include "where/PARAJOULE_SOURCE.h"
 
 namespace {

@@ -5,9 +5,9 @@
 #include <chrono>
 #include <thread>
 
-#include "comm/communicator.h"
-#include "rehearse/plan.h"
-#include "strategy/worker.h"
+#include "analysis/simulate/plan.h"
+#include "parallel/comm/communicator.h"
+#include "parallel/methods/worker.h"
 
 namespace parajoule::bench {
 

@@ -18,8 +18,8 @@
 
 #include "bench/sleeping_worker.h"
 #include "bench/spread.h"
-#include "comm/mpi.h"
-#include "strategy/catalog.h"
+#include "parallel/comm/transport/mpi.h"
+#include "parallel/methods/catalog.h"
 
 namespace parajoule::bench {
 namespace {

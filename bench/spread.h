@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include "rehearse/rounds.h"
+#include "analysis/simulate/rounds.h"
 
 namespace parajoule::bench {
 

@@ -14,8 +14,8 @@
 #include <mpi.h>
 
 #include "base/error.h"
-#include "comm/cluster.h"
-#include "comm/mpi.h"
+#include "parallel/comm/rendezvous/cluster.h"
+#include "parallel/comm/transport/mpi.h"
 
 namespace parajoule::bench {
 namespace {

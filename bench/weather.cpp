@@ -3,7 +3,7 @@
 //
 //   bench_weather [FOLDER]     1 GB is written there; default: that for temporary files
 
-#include "weather/weather.h"
+#include "training/weather/weather.h"
 
 #include <array>
 #include <chrono>

@@ -7,6 +7,6 @@ if(PARAJOULE_TESTS AND NOT PARAJOULE_SANITIZE)
   find_program(PARAJOULE_PYTHON python3 REQUIRED)
   add_test(NAME python.parajoule
     COMMAND ${PARAJOULE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/parajoule_test.py)
-  set_tests_properties(python.parajoule PROPERTIES LABELS inside TIMEOUT 120 ENVIRONMENT
+  set_tests_properties(python.parajoule PROPERTIES LABELS regions TIMEOUT 120 ENVIRONMENT
     "PARAJOULE_LIBRARY=$<TARGET_FILE:parajoule_meter>;PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR};PYTHONDONTWRITEBYTECODE=1")
 endif()

@@ -19,7 +19,7 @@ endfunction()
 
 joined_test(optimizers_torch_test FILES optimizers_torch_test.cpp USES optimize TORCH)
 
-joined_test(elastic_test FILES elastic_test.cpp USES comm_cluster data strategy train_state)
+joined_test(elastic_test FILES elastic_test.cpp USES comm_cluster data methods train_state)
 
 # What the benchmark prints of published runs.
 if(NOT PARAJOULE_SANITIZE STREQUAL "thread")

@@ -11,11 +11,11 @@
 
 #include <gtest/gtest.h>
 
-#include "comm/made_up_cluster.h"
-#include "comm/threads.h"
-#include "data/order.h"
-#include "strategy/catalog.h"
-#include "train/handover.h"
+#include "parallel/comm/threads.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/testing/made_up_cluster.h"
+#include "training/data/order.h"
+#include "training/train/handover.h"
 
 namespace parajoule {
 namespace elastic_test {

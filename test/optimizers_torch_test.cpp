@@ -9,7 +9,7 @@
 
 #include <torch/torch.h>
 
-#include "optimize/catalog.h"
+#include "parallel/optimize/catalog.h"
 
 namespace parajoule {
 namespace optimizers_torch_test {

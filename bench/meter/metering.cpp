@@ -23,11 +23,11 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "meter/made_up_source.h"
-#include "meter/made_up_tree.h"
-#include "meter/rapl.h"
-#include "meter/sampler.h"
-#include "meter/thread_time.h"
+#include "metering/meter/rapl.h"
+#include "metering/meter/sampler.h"
+#include "metering/meter/thread_time.h"
+#include "metering/testing/made_up_source.h"
+#include "metering/testing/made_up_tree.h"
 
 namespace {
 

@@ -21,8 +21,8 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "inside/program.h"
-#include "meter/made_up_tree.h"
+#include "metering/regions/program.h"
+#include "metering/testing/made_up_tree.h"
 
 namespace {
 

@@ -7,4 +7,4 @@ part(base FAST SEQUENTIAL
   TESTS archive_test.cpp disguise_test.cpp encoding_test.cpp error_test.cpp host_operations_test.cpp narrow_test.cpp
     nearest_test.cpp plain_file_test.cpp quantity_test.cpp seed_test.cpp settings_test.cpp shell_test.cpp text_test.cpp
     toml_test.cpp vector_test.cpp)
-fuzz(settings FILE settings_fuzz.cpp USES base)
+fuzz(settings FILE testing/settings_fuzz.cpp USES base)

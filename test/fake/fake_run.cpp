@@ -5,9 +5,9 @@
 #include <string_view>
 #include <thread>
 
-#include "experiment/wishes.h"
-#include "store/record.h"
-#include "study/settings.h"
+#include "metering/store/record.h"
+#include "runs/study/settings.h"
+#include "training/experiment/wishes.h"
 
 namespace parajoule::cli {
 namespace {

@@ -13,11 +13,11 @@
 #include <unistd.h>
 
 #include "fake_run.h"
-#include "launch/launch.h"
-#include "launch/notes.h"
-#include "launch/run_folder.h"
-#include "launch/spawn.h"
-#include "text/standing.h"
+#include "runs/launch/launch.h"
+#include "runs/launch/notes.h"
+#include "runs/launch/run_folder.h"
+#include "runs/launch/spawn.h"
+#include "runs/terminal/standing.h"
 
 namespace {
 

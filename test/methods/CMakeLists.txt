@@ -10,14 +10,14 @@ shared_tests(methods_bodies bodies.cpp events_test.cpp every_method_test.cpp sta
   sgp_test.cpp)
 set(methods $<TARGET_OBJECTS:methods_bodies>)
 
-joined_test(methods_test FILES ${methods} own_pace_test.cpp timing_test.cpp waiting_test.cpp worlds.cpp
-  USES exact strategy optimize comm)
+joined_test(methods_exact_test FILES ${methods} own_pace_test.cpp timing_test.cpp waiting_test.cpp worlds.cpp
+  USES trace methods optimize comm)
 # Under a sanitizer it takes minutes: if it started last, the other cores would wait for it.
-set_tests_properties(methods_test PROPERTIES COST 100)
+set_tests_properties(methods_exact_test PROPERTIES COST 100)
 
 if(PARAJOULE_TESTS)
   add_executable(no_lost_update_test no_lost_update_test.cpp)
-  target_link_libraries(no_lost_update_test exact GTest::gmock GTest::gtest_main)
+  target_link_libraries(no_lost_update_test trace GTest::gmock GTest::gtest_main)
   part_headers(no_lost_update_test "" TRUE)
   add_dependencies(library_tests no_lost_update_test)
   add_test(NAME no_lost_update_test COMMAND no_lost_update_test --gtest_filter=*.InFiveSeconds)
@@ -29,5 +29,5 @@ endif()
 mpi_test(methods_mpi_test
   RANKS 9
   FILES ${methods} worlds_mpi_test.cpp
-  USES exact strategy optimize comm_mpi
+  USES trace methods optimize comm_mpi
   TIMEOUT 180)

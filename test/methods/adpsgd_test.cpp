@@ -1,6 +1,6 @@
 // AD-PSGD and its hierarchical form in every world, against their formulas and the values of the
 // specification.
-#include "strategy/adpsgd.h"
+#include "parallel/methods/gossip/adpsgd.h"
 
 #include <gmock/gmock.h>
 

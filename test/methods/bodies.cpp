@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "base/error.h"
-#include "exact/trace.h"
+#include "parallel/trace/trace.h"
 
 namespace parajoule::methods {
 namespace {

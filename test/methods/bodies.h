@@ -13,10 +13,10 @@
 #include <vector>
 
 #include "base/settings.h"
-#include "comm/communicator.h"
-#include "exact/clock.h"
-#include "exact/problem.h"
-#include "exact/worker.h"
+#include "parallel/comm/communicator.h"
+#include "parallel/trace/clock.h"
+#include "parallel/trace/problem.h"
+#include "parallel/trace/worker.h"
 
 namespace parajoule::methods {
 

@@ -5,7 +5,7 @@
 
 #include "base/seed.h"
 #include "gossip.h"
-#include "schedule/topology.h"
+#include "parallel/layout/topology.h"
 
 namespace parajoule::methods {
 namespace dpsgd_test {

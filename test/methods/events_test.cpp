@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "bodies.h"
-#include "strategy/catalog.h"
+#include "parallel/methods/catalog.h"
 
 namespace parajoule::methods {
 namespace events_test {

@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "gossip.h"
-#include "strategy/catalog.h"
+#include "parallel/methods/catalog.h"
 
 namespace parajoule::methods {
 namespace every_gossip_test {

@@ -7,9 +7,9 @@
 
 #include <gtest/gtest.h>
 
-#include "comm/sums.h"
+#include "parallel/comm/collectives/sums.h"
+#include "parallel/methods/catalog.h"
 #include "passing.h"
-#include "strategy/catalog.h"
 
 namespace parajoule::methods {
 namespace every_method_test {

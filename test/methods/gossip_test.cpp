@@ -5,7 +5,7 @@
 
 #include <gmock/gmock.h>
 
-#include "strategy/gossip_peer.h"
+#include "parallel/methods/gossip/gossip_peer.h"
 
 namespace parajoule::methods {
 namespace gossip_test {

@@ -7,9 +7,9 @@
 #include <gtest/gtest.h>
 
 #include "base/seed.h"
-#include "comm/threads.h"
 #include "gossip.h"
-#include "strategy/catalog.h"
+#include "parallel/comm/threads.h"
+#include "parallel/methods/catalog.h"
 
 namespace parajoule::methods {
 namespace no_lost_update_test {

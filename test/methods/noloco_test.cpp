@@ -1,5 +1,5 @@
 // NoLoCo in every world, against its formula and the values of its specification.
-#include "strategy/noloco.h"
+#include "parallel/methods/gossip/noloco.h"
 
 #include <gmock/gmock.h>
 

@@ -5,9 +5,9 @@
 #include <gtest/gtest.h>
 
 #include "base/seed.h"
-#include "exact/virtual.h"
 #include "gossip.h"
-#include "strategy/catalog.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/trace/virtual.h"
 
 namespace parajoule::methods {
 namespace own_pace_test {

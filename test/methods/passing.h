@@ -7,7 +7,7 @@
 #include <memory>
 #include <utility>
 
-#include "comm/communicator.h"
+#include "parallel/comm/communicator.h"
 
 namespace parajoule::methods {
 

@@ -6,11 +6,11 @@
 #include <map>
 #include <vector>
 
-#include "comm/sums.h"
-#include "exact/trace.h"
+#include "parallel/comm/collectives/sums.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/trace/trace.h"
 #include "passing.h"
 #include "replicas.h"
-#include "strategy/catalog.h"
 
 namespace parajoule::methods {
 

@@ -1,6 +1,6 @@
 // What methods with a parameter server send, counted where it is sent, and which layers a server
 // has.
-#include "strategy/served.h"
+#include "parallel/methods/server/served.h"
 
 #include <numeric>
 #include <string>

@@ -1,8 +1,8 @@
 // Synchronous SGD against its formula, computed here by one loop over the ranks.
 #include <gtest/gtest.h>
 
-#include "comm/sums.h"
 #include "every_method.h"
+#include "parallel/comm/collectives/sums.h"
 
 namespace parajoule::methods {
 namespace synchronous_test {

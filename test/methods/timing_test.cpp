@@ -4,10 +4,10 @@
 #include <gtest/gtest.h>
 
 #include "bodies.h"
-#include "comm/sums.h"
-#include "exact/trace.h"
-#include "exact/virtual.h"
-#include "strategy/catalog.h"
+#include "parallel/comm/collectives/sums.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/trace/trace.h"
+#include "parallel/trace/virtual.h"
 
 namespace parajoule::methods {
 namespace timing_test {

@@ -9,8 +9,8 @@
 
 #include <gtest/gtest.h>
 
-#include "comm/sums.h"
 #include "every_method.h"
+#include "parallel/comm/collectives/sums.h"
 
 namespace parajoule::methods {
 namespace traffic_test {

@@ -9,9 +9,9 @@
 #include <gtest/gtest.h>
 
 #include "base/seed.h"
-#include "exact/virtual.h"
+#include "parallel/methods/server/dssp.h"
+#include "parallel/trace/virtual.h"
 #include "served.h"
-#include "strategy/dssp.h"
 
 namespace parajoule::methods {
 namespace waiting_test {

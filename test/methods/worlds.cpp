@@ -2,8 +2,8 @@
 #include <array>
 
 #include "bodies.h"
-#include "comm/threads.h"
-#include "exact/virtual.h"
+#include "parallel/comm/threads.h"
+#include "parallel/trace/virtual.h"
 
 namespace parajoule::methods {
 namespace {

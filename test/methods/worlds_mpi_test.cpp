@@ -9,7 +9,7 @@
 
 #include "base/error.h"
 #include "bodies.h"
-#include "comm/mpi.h"
+#include "parallel/comm/transport/mpi.h"
 #include "passing.h"
 
 namespace parajoule::methods {

@@ -11,7 +11,7 @@ import random
 import sqlite3
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-SCHEMA = (ROOT / "src/store/schema.cpp").read_text().split('R"(')[1].split(')"')[0]
+SCHEMA = (ROOT / "src/metering/store/schema.cpp").read_text().split('R"(')[1].split(')"')[0]
 
 # Watts of a GPU in each phase, and of a node's processors whatever they do.
 WATTS = {"data_wait": 90, "forward": 300, "backward": 330, "exposed_communication": 110,

@@ -1,4 +1,4 @@
-"""The C interface of the methods: src/python/parajoule_method.h says what each name means."""
+"""The C interface of the methods: src/parallel/capi/parajoule_method.h says what each name means."""
 
 from __future__ import annotations
 

@@ -1,0 +1,23 @@
+part(importers SEQUENTIAL
+  FILES code_carbon.cpp formats.cpp hdf5.cpp hdf5_library.cpp hdf5_tree.cpp keep.cpp known.cpp layouts.cpp log_nodes.cpp mlperf.cpp nvidia_smi.cpp old_run.cpp perun.cpp
+        rounds.cpp sacct.cpp sacct_energy.cpp sacct_sharing.cpp sensors.cpp study.cpp text.cpp zeus.cpp
+        aligned.cpp near_miss.cpp nvidia_smi_forms.cpp nvidia_smi_names.cpp sacct_cells.cpp sacct_components.cpp untangle.cpp
+  USES base energy meter report store tables
+  TESTS aligned_test.cpp code_carbon_test.cpp keep_test.cpp nvidia_smi_forms_test.cpp nvidia_smi_test.cpp
+        perun_test.cpp sacct_test.cpp tools_test.cpp untangle_test.cpp)
+fuzz(old_run FILE ../testing/old_run_fuzz.cpp USES importers)
+fuzz(perun FILE ../testing/perun_fuzz.cpp USES importers)
+
+# What stands in for the HDF5 library.
+if(PARAJOULE_TESTS OR PARAJOULE_FUZZ)
+  add_library(hdf5_stub MODULE ../testing/hdf5_stub.cpp)
+  target_link_libraries(hdf5_stub PRIVATE ours)
+  set_source_files_properties(../testing/hdf5_stub.cpp PROPERTIES
+    COMPILE_OPTIONS $<$<CXX_COMPILER_ID:Clang>:-fno-sanitize=function>)
+  foreach(user importers_test fuzz_perun)
+    if(TARGET ${user})
+      where(${user} HDF5_STUB $<TARGET_FILE:hdf5_stub>)
+      add_dependencies(${user} hdf5_stub)
+    endif()
+  endforeach()
+endif()

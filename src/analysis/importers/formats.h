@@ -1,0 +1,43 @@
+#pragma once
+
+// The files of other tools that can be read, one reader a tool.
+
+#include <filesystem>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "analysis/importers/old_run.h"
+#include "base/tables/clean.h"
+
+namespace parajoule::foreign {
+
+struct Format {
+  std::string_view name;  ///< for `--profile` and settings: one word
+  std::string_view what;
+  OldFile (*read)(const Content&);
+  bool (*fits)(std::string_view head);    ///< the first kilobytes of a file; null for tables
+  const tables::Layout* table = nullptr;  ///< its reader gets the table as the tool writes it
+};
+std::span<const Format> formats();
+
+/// The format of a text or a file that begins so; null: none of them.
+const Format* format_of(std::string_view bytes);
+
+/// A file of any of the formats; `zone`: seconds east of Greenwich of times that do not say. Throws
+/// Error{input} that names the file, and the line if one is to blame; Error{environment} for HDF5
+/// without its library.
+struct Imported {
+  const Format* format;
+  OldFile file;
+  std::string fingerprint;  ///< of its bytes
+  bool zone_used = false;   ///< some of its times have no zone of their own
+};
+Imported read(const std::filesystem::path& file, double zone,
+              const tables::Notation& notation = {});
+
+/// The same of what a file holds; `path` stands in errors.
+Imported read(std::string_view bytes, const std::string& path, double zone,
+              const tables::Notation& notation = {});
+
+}  // namespace parajoule::foreign

@@ -1,0 +1,49 @@
+#include "analysis/importers/hdf5_library.h"
+
+#include <cstdint>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "base/error.h"
+
+namespace parajoule::foreign {
+namespace {
+
+base::Error failed(const std::string& why) { return {base::Fault::environment, why}; }
+
+std::vector<std::string> names_of(const std::string& library) {
+  if (!library.empty()) return {library};
+  return {"libhdf5.so", "libhdf5_serial.so.103", "libhdf5.so.103", "libhdf5.so.200",
+          "libhdf5.so.310"};
+}
+
+template <class Function>
+Function* found(const meter::SharedLibrary& library, const char* name) {
+  auto* function = library.symbol<Function>(name);
+  if (!function) throw failed(fmt::format("the HDF5 library has no {}", name));
+  return function;
+}
+
+}  // namespace
+
+meter::SharedLibrary hdf5_library(const std::string& name) {
+  const std::vector<std::string> names = names_of(name);
+  auto opened = meter::SharedLibrary::open(names);
+  if (const auto* why = std::get_if<std::string>(&opened))
+    throw failed(fmt::format("no HDF5 library: {}; install it (Debian: libhdf5-103-1)", *why));
+  meter::SharedLibrary library = std::move(std::get<meter::SharedLibrary>(opened));
+  if (found<int()>(library, "H5open")() < 0) throw failed("the HDF5 library cannot be initialised");
+  unsigned major = 0, minor = 0, release = 0;
+  found<int(unsigned*, unsigned*, unsigned*)>(library, "H5get_libversion")(&major, &minor,
+                                                                           &release);
+  if (major == 1 && minor < 10)
+    throw failed(fmt::format("the HDF5 library has version {}.{}, but 1.10 or later is needed",
+                             major, minor));
+  found<int(std::int64_t, void*, void*)>(library, "H5Eset_auto2")(0, nullptr, nullptr);
+  return library;
+}
+
+}  // namespace parajoule::foreign

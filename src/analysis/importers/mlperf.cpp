@@ -1,0 +1,305 @@
+#include "analysis/importers/mlperf.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <map>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "analysis/importers/sensors.h"
+#include "analysis/importers/text.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "metering/store/utf8.h"
+
+namespace parajoule::foreign {
+namespace {
+
+using base::Joules;
+using base::Seconds;
+
+constexpr std::string_view mark = ":::MLLOG";
+constexpr std::int64_t millisecond = 1'000'000;
+constexpr double most_milliseconds = 9e12;
+
+store::Source meter_of(const std::string& covers) {
+  return {{.device = "node",
+           .device_kind = "platform",
+           .quantity = store::Quantity::power,
+           .unit = "watts",
+           .label = store::Label::measured,
+           .covers = covers,
+           .bias_relative = node_meter_bias},
+          0,
+          0};
+}
+
+struct Power {
+  std::int64_t at;              ///< nanoseconds since 1970
+  std::optional<double> watts;  ///< none: what stands there is no number
+  std::size_t line;
+};
+
+void sort(std::vector<Power>& powers) { std::ranges::stable_sort(powers, {}, &Power::at); }
+
+void add_readings(OldRun& run, const std::vector<Power>& powers, std::int64_t start) {
+  for (const Power& power : powers) {
+    store::Reading reading{.source = 0,
+                           .seconds = Seconds(double(power.at - start) * 1e-9),
+                           .value = power.watts,
+                           .gap = {}};
+    if (!power.watts) reading.gap = fmt::format("failed: line {} has no power", power.line);
+    run.readings.push_back(std::move(reading));
+  }
+}
+
+/// The `:::MLLOG` lines of one node.
+class Training {
+ public:
+  explicit Training(const Content& content) : content_(content), lines_(content.bytes) {
+    file_.definition = {
+        "MLPerf Training",
+        "each reading of the node's meter times the time since the reading before, from "
+        "power_measurement_start on, times conversion_eff; then the share of it that falls into "
+        "the time to train, which is assumed to be all of it here",
+        "ours uses the trapezoid rule, applies no efficiency, and leaves a gap where two readings "
+        "are more than 5 s and ten usual intervals apart"};
+  }
+
+  OldFile read() {
+    std::string_view line;
+    while (lines_.next(line))
+      if (const std::size_t at = line.find(mark); at != line.npos)
+        event(line.substr(at + mark.size()));
+    sort(powers_);
+    const std::size_t all = powers_.size();
+    std::erase_if(powers_, [&](const Power& power) {
+      return (begin_ && power.at < *begin_) || (end_ && power.at > *end_);
+    });
+    const auto values =
+        std::ranges::count_if(powers_, [](const Power& p) { return bool(p.watts); });
+    if (values < 2) throw nothing_in(content_, "pair of power readings", file_.bad);
+    const std::int64_t start = begin_.value_or(powers_.front().at);
+    OldRun run{.name = content_.stem(), .started_utc = utc_of(start)};
+    run.nodes.push_back(unknown_node(0));
+    set(run, scope_key, whole_nodes);
+    run.sources.push_back(meter_of("the node, as its MLPerf power log has it"));
+    add_readings(run, powers_, start);
+    if (!status_.empty() && status_ != "success") {
+      run.state = store::State::failed;
+      run.why = "MLPerf has " + store::valid_utf8(base::shown(status_));
+    }
+    if (efficiency_) set(run, "mlperf.conversion_eff", fmt::format("{}", *efficiency_));
+    const auto note = [&](store::Severity severity, std::string text) {
+      run.notes.push_back({.seconds = Seconds(0), .severity = severity, .text = std::move(text)});
+    };
+    if (begin_) {
+      const Joules energy = theirs(*begin_);
+      run.theirs = {{.source = 0, .energy = energy}, {.energy = energy}};
+    } else {
+      note(store::Severity::warning,
+           "the log has no power_measurement_start: MLPerf would count nothing");
+    }
+    if (all > powers_.size())
+      note(store::Severity::note, fmt::format("{} readings before power_measurement_start or after "
+                                              "power_measurement_stop are ignored",
+                                              all - powers_.size()));
+    file_.runs.push_back(std::move(run));
+    return std::move(file_);
+  }
+
+ private:
+  /// A number that stands alone or as `{"value": 1.5}`.
+  static std::optional<double> number_in(const nlohmann::json& json) {
+    const nlohmann::json* value = &json;
+    if (value->is_object()) {
+      if (!value->contains("value")) return {};
+      value = &json["value"];
+    }
+    if (!value->is_number()) return {};
+    const double number = value->get<double>();
+    return std::isfinite(number) ? std::optional(number) : std::nullopt;
+  }
+
+  void bad(std::string what) { file_.bad.push_back({lines_.number(), std::move(what)}); }
+
+  /// `success` in the metadata of run_stop, or why not (mlcommons/logging,
+  /// mlperf_logging/compliance_checker/README.md).
+  static std::string status_in(const nlohmann::json& event) {
+    const auto metadata = event.find("metadata");
+    for (const nlohmann::json* place : {metadata == event.end() ? &event : &*metadata, &event}) {
+      if (!place->is_object()) continue;
+      for (const char* key : {"status", "value"})
+        if (const auto status = place->find(key); status != place->end() && status->is_string())
+          return status->get<std::string>();
+    }
+    return "";
+  }
+
+  void event(std::string_view text) {
+    const auto json = nlohmann::json::parse(text, nullptr, false);
+    if (json.is_discarded() || !json.is_object() || !json.contains("key") ||
+        !json["key"].is_string())
+      return bad("is not an event in JSON");
+    const std::string key = json["key"].get<std::string>();
+    if (key == "run_start") status_ = "no run_stop";
+    if (key == "run_stop") status_ = status_in(json);
+    if (!key.starts_with("power_") && key != "conversion_eff") return;
+    const auto value = json.contains("value") ? number_in(json["value"]) : std::nullopt;
+    if (key == "conversion_eff") {
+      if (!value || !(*value > 0) || *value > 1)
+        return bad("conversion_eff is not a number from 0 to 1");
+      efficiency_ = *value;
+      return;
+    }
+    const auto time = json.contains("time_ms") ? number_in(json["time_ms"]) : std::nullopt;
+    if (!time || *time < 0 || *time > most_milliseconds) return bad("an event without time_ms");
+    const std::int64_t at = std::int64_t(std::llround(*time * 1e3)) * (millisecond / 1000);
+    if (key == "power_measurement_start" && !begin_) begin_ = at;
+    if (key == "power_measurement_stop") end_ = at;
+    if (key != "power_reading") return;
+    const bool sound = value && *value >= 0 && *value < 1e12;
+    if (!sound) bad("a power_reading without watts");
+    powers_.push_back({at, sound ? value : std::nullopt, lines_.number()});
+  }
+
+  Joules theirs(std::int64_t begin) const {
+    Joules sum;
+    std::int64_t before = begin;
+    for (const Power& power : powers_) {
+      if (!power.watts) continue;
+      sum += base::Watts{*power.watts} * Seconds(double(power.at - before) * 1e-9);
+      before = power.at;
+    }
+    return sum * efficiency_.value_or(1);
+  }
+
+  const Content& content_;
+  Lines lines_;
+  OldFile file_;
+  std::vector<Power> powers_;
+  std::optional<std::int64_t> begin_, end_;
+  std::optional<double> efficiency_;
+  std::string status_;  ///< of the run; empty: the log does not tell
+};
+
+/// Splits a line of PTDaemon, whichever separator a spreadsheet gave it. False: it is none.
+bool split_sample(std::string_view line, std::vector<std::string_view>& cells) {
+  const std::size_t first = line.find_first_of(",;\t");
+  split(line, first == line.npos ? ',' : line[first], cells);
+  return column(cells, "Time") == 0 && column(cells, "Watts") && cells[1].find(':') != line.npos;
+}
+
+/// `950,5` and `1,000.5` too. A spreadsheet that takes the point of `22.950000` for a thousands
+/// separator writes `22.950.000`, which is refused, as is the ambiguous `1,000`.
+std::optional<double> watts_in(std::string_view cell) {
+  if (cell.find(',') == cell.npos) return number_of(cell);
+  const auto comma = tables::written_number(cell, tables::DecimalMark::comma, "W");
+  const auto point = tables::written_number(cell, tables::DecimalMark::point, "W");
+  if (comma) return point ? std::nullopt : number_of(*comma);
+  return point && cell.find('.') != cell.npos ? number_of(*point) : std::nullopt;
+}
+
+/// Lines of PTDaemon: names and values in turn. Each mark is a run.
+class Inference {
+ public:
+  explicit Inference(const Content& content) : content_(content), lines_(content.bytes) {
+    file_.definition = {
+        "MLPerf Inference",
+        "the mean of all samples of the power analyzer, times the time from the first to the last",
+        "ours uses the trapezoid rule, so that each sample counts for the time around it, and "
+        "leaves a gap where two samples are more than 5 s and ten usual intervals apart"};
+  }
+
+  OldFile read() {
+    std::string_view line;
+    while (lines_.next(line)) row(line);
+    for (auto& [name, powers] : runs_) add_run(name, powers);
+    if (file_.runs.empty()) throw nothing_in(content_, "pair of power readings", file_.bad);
+    return std::move(file_);
+  }
+
+ private:
+  void row(std::string_view line) {
+    split_sample(line, cells_);
+    const auto value = [&](std::string_view name) {
+      for (std::size_t i = 0; i + 1 < cells_.size(); i += 2)
+        if (cells_[i] == name) return cells_[i + 1];
+      return std::string_view();
+    };
+    const auto bad = [&](std::string what) {
+      file_.bad.push_back({lines_.number(), std::move(what)});
+    };
+    const auto moment = moment_of(value("Time"));
+    if (!moment) return bad(fmt::format("'{}' is not a time", base::shown(value("Time"))));
+    auto watts = watts_in(value("Watts"));
+    if (!watts || *watts < 0 || *watts > 1e12) {
+      bad(fmt::format("'{}' is not a power in watts", base::shown(value("Watts"))));
+      watts.reset();
+    }
+    std::string name = store::valid_utf8(value("Mark"));
+    if (name == "notset") name.clear();
+    runs_[name].push_back({moment->nanoseconds, watts, lines_.number()});
+  }
+
+  void add_run(const std::string& name, std::vector<Power>& powers) {
+    sort(powers);
+    double sum = 0;
+    std::size_t values = 0;
+    for (const Power& power : powers)
+      if (power.watts) {
+        sum += *power.watts;
+        ++values;
+      }
+    if (values < 2) {
+      file_.bad.push_back({0, fmt::format("mark '{}' has fewer than two powers", name)});
+      return;
+    }
+    const std::int64_t start = powers.front().at;
+    OldRun run{.name = name.empty() ? content_.stem() : name,
+               .started_utc = utc_of(start - std::int64_t(content_.assumed_zone() * 1e9))};
+    run.nodes.push_back(unknown_node(0));
+    set(run, scope_key, whole_nodes);
+    run.sources.push_back(
+        meter_of("the whole node at the wall, by the analyzer that SPEC's "
+                 "PTDaemon reads"));
+    add_readings(run, powers, start);
+    const Seconds length(double(powers.back().at - start) * 1e-9);
+    const Joules energy = base::Watts{sum / double(values)} * length;
+    run.theirs = {{.source = 0, .energy = energy}, {.energy = energy}};
+    file_.runs.push_back(std::move(run));
+  }
+
+  const Content& content_;
+  Lines lines_;
+  OldFile file_;
+  std::vector<std::string_view> cells_;
+  std::map<std::string, std::vector<Power>> runs_;
+};
+
+bool is_training(std::string_view head) {
+  const std::size_t at = head.find(mark);
+  return at != head.npos && head.find("\"power_", at) != head.npos;
+}
+
+}  // namespace
+
+bool is_mlperf(std::string_view head) {
+  if (is_training(head)) return true;
+  Lines lines(head);
+  std::string_view line;
+  std::vector<std::string_view> cells;
+  while (lines.next(line))
+    if (split_sample(line, cells)) return true;
+  return false;
+}
+
+OldFile read_mlperf(const Content& content) {
+  constexpr std::size_t enough = 64 << 10;
+  if (is_training(content.bytes.substr(0, enough))) return Training(content).read();
+  return Inference(content).read();
+}
+
+}  // namespace parajoule::foreign

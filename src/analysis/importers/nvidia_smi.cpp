@@ -1,0 +1,393 @@
+#include "analysis/importers/nvidia_smi.h"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "analysis/importers/log_nodes.h"
+#include "analysis/importers/nvidia_smi_columns.h"
+#include "analysis/importers/nvidia_smi_names.h"
+#include "analysis/importers/rounds.h"
+#include "analysis/importers/sensors.h"
+#include "analysis/importers/text.h"
+#include "base/error.h"
+#include "base/text.h"
+
+namespace parajoule::foreign {
+namespace {
+
+using base::Seconds;
+
+constexpr std::size_t first_lines = 10'000;  // enough to see how many come at a time
+
+struct Gpu {
+  int first_source;
+  std::string title;
+  std::int64_t shift = 0;                 ///< nanoseconds that the clock went back, all together
+  std::optional<std::int64_t> last = {};  ///< when it was read last, shifted
+  std::int64_t usual = 0;                 ///< nanoseconds between the two readings before
+  double last_watts = 0;
+  std::optional<Seconds> last_power = {};
+  double joules = 0;  ///< the trapezoid over all its lines
+  std::size_t readings = 0;
+};
+
+class NvidiaSmiReader {
+ public:
+  explicit NvidiaSmiReader(const Content& content) : content_(content), lines_(content.bytes) {
+    file_.definition = {
+        "nvidia-smi",
+        "only power, no energy. The first column is what is usually computed from such a log: the "
+        "trapezoid rule over all readings at their times in the log, however far apart they are",
+        "ours shifts readings back by half the time over which the board averages (if the log "
+        "names the GPU), extends the ends by as much, and leaves a gap where two readings are more "
+        "than 5 s and ten usual intervals apart"};
+  }
+
+  /// `line`: the head; empty if the file has it.
+  OldFile read(std::string_view line) {
+    if (line.empty())
+      while (lines_.next(line) && !is_nvidia_smi(line)) {
+      }
+    head(line);
+    find_rounds();
+    while (lines_.next(line)) row(line);
+    if (gpus_.empty()) throw nothing_in(content_, "line", file_.bad);
+    finish();
+    return std::move(file_);
+  }
+
+ private:
+  struct Kept {
+    std::size_t column;
+    const Role* role;
+  };
+
+  void head(std::string_view line) {
+    head_line_ = line;
+    split(line, ',', head_);
+    for (std::string_view& cell : head_) cell = without_unit(cell);
+    const auto time = column(head_, "timestamp");
+    if (!time)
+      throw base::Error(base::Fault::input,
+                        fmt::format("{}, line {}: has no column 'timestamp': add it to the query",
+                                    content_.path, lines_.number()));
+    time_ = *time;
+    for (const char* name :
+         {"uuid", "gpu_uuid", "pci.bus_id", "gpu_bus_id", "index", "serial", "gpu_serial"})
+      if (!key_) key_ = column(head_, name);
+    for (const char* name : {"hostname", "host", "node", "nodename", "host_name", "node_name"})
+      if (!host_) host_ = column(head_, name);
+    index_ = column(head_, "index");
+    if (!index_) index_ = renamed_index(head_, lines_);
+    if (!key_) key_ = index_;
+    name_ = column(head_, "name");
+    if (!name_) name_ = column(head_, "gpu_name");
+    driver_ = column(head_, "driver_version");
+    for (const Role& role : roles)
+      if (const auto place = column(head_, role.column)) kept_.push_back({*place, &role});
+    if (const auto place = renamed_power(head_); place && !first_power())
+      kept_.insert(kept_.begin(), Kept{*place, &roles[0]});
+    if (!first_power())
+      throw base::Error(base::Fault::input,
+                        fmt::format("{}, line {}: has no column 'power.draw': add it to the query",
+                                    content_.path, lines_.number()));
+  }
+
+  /// How lines of one moment are told from those of the next.
+  void find_rounds() {
+    std::vector<std::int64_t> moments;
+    Lines lines = lines_;
+    std::string_view line;
+    while (moments.size() < first_lines && lines.next(line)) {
+      split(line, ',', cells_);
+      if (cells_.size() != head_.size()) continue;
+      if (const auto moment = moment_of(cells_[time_])) moments.push_back(moment->nanoseconds);
+    }
+    within_a_round_ = longest_within_a_round(moments);
+  }
+
+  /// What tells the GPU of this line from others: what the file says of it, else its place among
+  /// the lines of a moment.
+  std::string_view key_of(std::int64_t nanoseconds, std::string_view host) {
+    const std::int64_t passed = nanoseconds - std::exchange(line_before_, nanoseconds);
+    const bool same_round = within_a_round_ && passed >= 0 && passed <= *within_a_round_;
+    place_ = std::exchange(host_before_, host) == host && same_round ? place_ + 1 : 0;
+    if (key_ && !says_nothing(cells_[*key_])) return cells_[*key_];
+    by_place_ = true;
+    place_text_ = std::to_string(place_);
+    return place_text_;
+  }
+
+  void bad(std::string what) { file_.bad.push_back({lines_.number(), std::move(what)}); }
+
+  void row(std::string_view line) {
+    if (line == head_line_) return nodes_.head();
+    split(line, ',', cells_);
+    if (cells_.size() != head_.size()) return bad(wrong_count(cells_.size(), head_.size()));
+    const auto moment = moment_of(cells_[time_]);
+    if (!moment) return bad(fmt::format("'{}' is not a time", base::shown(cells_[time_])));
+    const std::int64_t read =
+        moment->nanoseconds - (moment->zoned ? 0 : std::int64_t(content_.assumed_zone() * 1e9));
+    const std::string_view host = host_ ? cells_[*host_] : "";
+    if (nodes_.line(read, host) && start_)
+      note(store::Severity::warning, std::max(read, *start_),
+           fmt::format("line {}: another log of the same time begins here; its GPUs are taken as "
+                       "those of another node",
+                       lines_.number()));
+    Gpu& gpu = gpu_of(nodes_.key(key_of(read, host)));
+    if (!is_near(gpu, read))
+      return bad(
+          fmt::format("'{}' is years away from the lines before", base::shown(cells_[time_])));
+    const Seconds at = moment_on(gpu, read);
+    if (gpu.first_source == 0 && first_gpu_.size() < first_lines) first_gpu_.push_back(read);
+    for (std::size_t i = 0; i < kept_.size(); ++i)
+      keep(gpu, gpu.first_source + int(i), kept_[i], at);
+  }
+
+  std::string cell(std::optional<std::size_t> place) const {
+    return place && !says_nothing(cells_[*place]) ? std::string(cells_[*place]) : "";
+  }
+
+  Gpu& gpu_of(std::string_view key) {
+    if (latest_ && latest_->first == key) return latest_->second;
+    auto found = gpus_.find(key);
+    if (found == gpus_.end()) found = gpus_.emplace(std::string(key), described()).first;
+    latest_ = &*found;
+    return found->second;
+  }
+
+  /// The sources of the GPU of this line.
+  Gpu described() {
+    const std::string index = cell(index_), name = cell(name_), key = cell(key_);
+    const LogNodes::Place place = nodes_.add(key.empty() ? "" : index);
+    const std::string number = index.empty() ? std::to_string(place.before) : index;
+    Gpu entry{.first_source = int(run_.sources.size()), .title = "GPU " + number};
+    for (const Kept& kept : kept_) {
+      const Role& role = *kept.role;
+      store::Source source{
+          {.device = entry.title,
+           .device_kind = "gpu",
+           .quantity = role.quantity,
+           .unit = std::string(role.unit),
+           .label = store::Label::measured,
+           .covers = fmt::format("{}{} ({}), {} of nvidia-smi", entry.title,
+                                 name.empty() ? "" : " " + name,
+                                 key.empty() ? "which one is not told" : key, role.column)},
+          int(run_.sources.size()),
+          place.node};
+      if (role.quantity == store::Quantity::power) {
+        source.resolution = 0.01;
+        describe_power({name, cell(driver_)}, role.column, source);
+      }
+      run_.sources.push_back(std::move(source));
+    }
+    return entry;
+  }
+
+  /// A clock that jumps by years tells nothing, and sums of such jumps would not fit.
+  bool is_near(const Gpu& gpu, std::int64_t nanoseconds) const {
+    constexpr double ten_years = 3.2e17;
+    constexpr double latest = 4e18;  // 2096
+    const double own = double(nanoseconds), shifted = own + double(gpu.shift);
+    const double start = start_ ? double(*start_) : own;
+    return own >= 0 && shifted < latest && std::abs(own - start) < ten_years &&
+           std::abs(shifted - start) < ten_years;
+  }
+
+  /// Seconds since the first line, by a clock that never goes back.
+  Seconds moment_on(Gpu& gpu, std::int64_t nanoseconds) {
+    if (!start_) start_ = nanoseconds;
+    std::int64_t at = nanoseconds + gpu.shift;
+    if (gpu.last && at < *gpu.last) {
+      const std::int64_t back = *gpu.last - at;
+      at = *gpu.last + gpu.usual;
+      gpu.shift = at - nanoseconds;
+      note(store::Severity::warning, at,
+           fmt::format("{}: the clock went back by {:.3f} s at line {}; the time since the line "
+                       "before is assumed to be {:.3f} s, as usual",
+                       gpu.title, double(back) * 1e-9, lines_.number(), double(gpu.usual) * 1e-9));
+    } else if (gpu.last) {
+      const std::int64_t passed = at - *gpu.last;
+      if (gpu.usual > 0 && passed > std::max(10 * gpu.usual, std::int64_t(5'000'000'000)))
+        leap(gpu, passed);
+      else if (passed > 0)
+        gpu.usual = passed;
+    }
+    gpu.last = at;
+    return seconds(at);
+  }
+
+  Seconds seconds(std::int64_t at) const { return Seconds(double(at - *start_) * 1e-9); }
+
+  void leap(Gpu& gpu, std::int64_t passed) {
+    const std::string why =
+        fmt::format("nothing was read for {:.3f} s before line {}, or the clock was set",
+                    double(passed) * 1e-9, lines_.number());
+    note(store::Severity::warning, *gpu.last + passed, gpu.title + ": " + why);
+    for (std::size_t i = 0; i < kept_.size(); ++i)
+      add_gap(run_, gpu.first_source + int(i), seconds(*gpu.last + gpu.usual), "late: " + why);
+  }
+
+  void note(store::Severity severity, std::int64_t at, std::string text) {
+    run_.notes.push_back({.seconds = seconds(at), .severity = severity, .text = std::move(text)});
+  }
+
+  void keep(Gpu& gpu, int source, const Kept& kept, Seconds at) {
+    const std::string_view whole = cells_[kept.column];
+    std::string_view text = whole;
+    const std::string_view unit = kept.role->theirs;
+    if (!unit.empty() && text.ends_with(unit))
+      text = base::trimmed(text.substr(0, text.size() - unit.size()));
+    const auto number = number_of(text);
+    if (number && (*number >= 0 || kept.role->quantity == store::Quantity::temperature)) {
+      add_value(run_, source, at, *number * kept.role->factor);
+      if (&kept == first_power()) add_up(gpu, at, *number);
+      return;
+    }
+    const bool told = says_nothing(whole);
+    std::string why =
+        told ? fmt::format("nvidia-smi says {}", whole.empty() ? "nothing" : whole)
+             : fmt::format("'{}' is no number of {}", base::shown(whole), kept.role->column);
+    if (!told) bad(why);
+    add_gap(run_, source, at, "failed: " + why);
+  }
+
+  const Kept* first_power() const {
+    for (const Kept& kept : kept_)
+      if (kept.role->quantity == store::Quantity::power) return &kept;
+    return nullptr;
+  }
+
+  static void add_up(Gpu& gpu, Seconds at, double watts) {
+    if (gpu.last_power) gpu.joules += (watts + gpu.last_watts) / 2 * (at - *gpu.last_power).count();
+    gpu.last_power = at;
+    gpu.last_watts = watts;
+    ++gpu.readings;
+  }
+
+  /// A GPU that is in the log no more, or has no power any more, while others go on.
+  void tell_loss(const Gpu& gpu) {
+    std::int64_t end = 0;
+    for (const auto& [key, each] : gpus_) end = std::max(end, each.last.value_or(0));
+    const Seconds since = gpu.last_power.value_or(Seconds(0)), whole = seconds(end);
+    const Seconds usual(double(gpu.usual) * 1e-9);
+    if (whole - since <= std::max(10 * usual, Seconds(5))) return;
+    const std::string why =
+        fmt::format("no power of it in the last {:.3f} s of the log", (whole - since).count());
+    note(store::Severity::warning, end,
+         fmt::format("{}: {}: the sum lacks its energy of that time", gpu.title, why));
+    if (gpu.last && *gpu.last < end)
+      for (std::size_t i = 0; i < kept_.size(); ++i)
+        add_gap(run_, gpu.first_source + int(i), std::min(seconds(*gpu.last) + usual, whole),
+                "failed: " + why);
+  }
+
+  /// A GPU that never tells its power would halve what an hour of the others took.
+  void count_devices() {
+    std::string silent;
+    std::size_t metered = 0;
+    for (const auto& [key, gpu] : gpus_)
+      if (gpu.readings > 0)
+        ++metered;
+      else
+        silent += (silent.empty() ? "" : ", ") + gpu.title;
+    set(run_, "devices", std::to_string(metered > 0 ? metered : gpus_.size()));
+    if (metered > 0 && !silent.empty())
+      note(store::Severity::warning, *start_,
+           fmt::format("no power of {} in this log: not counted as used", silent));
+  }
+
+  /// `srun nvidia-smi -l 1 > log`: nothing says whether its tasks ran on one node or on several.
+  void tell_writers() {
+    if (key_ && (head_[*key_].ends_with("uuid") || head_[*key_].ends_with("serial"))) return;
+    if (const std::size_t writers = host_ ? 1 : writers_of(first_gpu_); writers > 1)
+      add_doubt(run_,
+                fmt::format(
+                    "{0} programs seem to have written this log at once; if they read "
+                    "different GPUs, the energy is about {0} times as high: add uuid to the query",
+                    writers));
+  }
+
+  void finish() {
+    run_.name = content_.stem();
+    run_.started_utc = utc_of(*start_);
+    run_.nodes = nodes_.nodes();
+    tell_writers();
+    count_devices();
+    base::Joules sum;
+    bool any = false;
+    const auto power = std::size_t(first_power() - kept_.data());
+    for (const auto& [key, gpu] : gpus_) {
+      if (gpu.readings < 2) continue;
+      any = true;
+      sum += base::Joules{gpu.joules};
+      run_.theirs.push_back(
+          {.source = gpu.first_source + int(power), .energy = base::Joules{gpu.joules}});
+    }
+    if (any) run_.theirs.push_back({.energy = sum});
+    for (const auto& [key, gpu] : gpus_) tell_loss(gpu);
+    std::string passed_over;
+    for (std::size_t i = 0; i < head_.size(); ++i)
+      if (i != time_ && i != key_ && i != index_ && i != name_ && i != driver_ && i != host_ &&
+          std::ranges::find(kept_, i, &Kept::column) == kept_.end())
+        passed_over += (passed_over.empty() ? "" : ", ") + std::string(head_[i]);
+    if (!passed_over.empty())
+      note(store::Severity::note, *start_, "ignored columns: " + passed_over);
+    if (by_place_)
+      note(store::Severity::warning, *start_,
+           fmt::format("no column says which GPU a line is from; by their order at each moment, "
+                       "the lines are taken as those of {} GPU(s); add index or uuid to the query",
+                       gpus_.size()));
+    file_.runs.push_back(std::move(run_));
+  }
+
+  const Content& content_;
+  Lines lines_;
+  OldFile file_;
+  OldRun run_;
+  std::string_view head_line_;
+  std::vector<std::string_view> head_, cells_;
+  std::size_t time_ = 0;
+  std::optional<std::size_t> key_, index_, name_, driver_, host_;
+  std::vector<Kept> kept_;
+  std::map<std::string, Gpu, std::less<>> gpus_;
+  std::pair<const std::string, Gpu>* latest_ = nullptr;
+  std::optional<std::int64_t> start_;
+  std::optional<std::int64_t> within_a_round_;  ///< nanoseconds between lines of one moment
+  std::int64_t line_before_ = 0;
+  std::size_t place_ = 0;
+  std::string place_text_;
+  bool by_place_ = false;
+  std::string_view host_before_;
+  LogNodes nodes_;
+  std::vector<std::int64_t> first_gpu_;  ///< when it was read, in nanoseconds
+};
+
+}  // namespace
+
+bool is_nvidia_smi(std::string_view head) {
+  Lines lines(head);
+  std::string_view line;
+  std::vector<std::string_view> cells;
+  while (lines.next(line)) {
+    if (line.find("--query-gpu") != line.npos) continue;  // the command, as a shell shows it
+    split(line, ',', cells);
+    if (renamed_power(cells)) return true;
+    for (std::string_view cell : cells)
+      if (without_unit(cell).starts_with("power.draw")) return true;
+  }
+  return false;
+}
+
+OldFile read_nvidia_smi(const Content& content) { return NvidiaSmiReader(content).read(""); }
+
+OldFile read_nvidia_smi_as(const Content& content, std::string_view head) {
+  return NvidiaSmiReader(content).read(head);
+}
+
+}  // namespace parajoule::foreign

@@ -1,0 +1,62 @@
+#include "analysis/importers/old_run.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace parajoule::foreign {
+
+std::string Content::stem() const { return std::filesystem::path(path).stem().string(); }
+
+base::Error nothing_in(const Content& content, std::string_view what,
+                       const std::vector<BadLine>& bad) {
+  std::string first;
+  if (!bad.empty())
+    first = bad.front().line == 0
+                ? "; " + bad.front().what
+                : fmt::format("; line {}: {}", bad.front().line, bad.front().what);
+  return {base::Fault::input, fmt::format("{}: has no readable {}{}", content.path, what, first)};
+}
+
+store::Node unknown_node(int number, const std::string& host) {
+  return {.node = number, .boot_id = "", .host = host, .cpus = 0, .memory_bytes = 0};
+}
+
+void add_value(OldRun& run, int source, base::Seconds at, double value) {
+  store::Reading& reading = run.readings.emplace_back();
+  reading.source = source;
+  reading.seconds = at;
+  reading.value = value;
+}
+
+void add_gap(OldRun& run, int source, base::Seconds at, std::string why) {
+  store::Reading& reading = run.readings.emplace_back();
+  reading.source = source;
+  reading.seconds = at;
+  reading.gap = std::move(why);
+}
+
+void add_total(OldRun& run, store::Source source, base::Seconds length, base::Joules energy) {
+  const int number = source.source;
+  run.sources.push_back(std::move(source));
+  add_value(run, number, base::Seconds(0), 0);
+  add_value(run, number, length, energy.value);
+}
+
+void add_doubt(OldRun& run, const std::string& text) {
+  run.notes.push_back(
+      {.seconds = base::Seconds(0), .severity = store::Severity::warning, .text = text});
+  const auto other = std::ranges::find(run.settings, "import.doubt", &store::Setting::key);
+  if (other == run.settings.end())
+    set(run, "import.doubt", text);
+  else
+    other->value += "; " + text;
+}
+
+void set(OldRun& run, const std::string& key, const std::string& value) {
+  if (!value.empty()) run.settings.push_back({key, value, "import"});
+}
+
+}  // namespace parajoule::foreign

@@ -1,0 +1,101 @@
+#pragma once
+
+// A run as another tool's file tells it, in the rows of our record; and what that tool says of its
+// energy, which is counted otherwise than ours.
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/error.h"
+#include "base/quantity.h"
+#include "metering/store/rows.h"
+
+namespace parajoule::foreign {
+
+/// An energy as the tool counts it.
+struct Theirs {
+  std::optional<int> source = {};  ///< of the record; none: of the whole run
+  std::optional<base::Joules>
+      energy;  ///< by the tool's definition, from what the file holds; none: no number
+  std::optional<base::Joules> told = {};  ///< the number in the file, where it has one beside it
+};
+
+struct OldRun {
+  std::string name;
+  std::string started_utc = {};  ///< 2025-11-30T10:11:12.123Z; empty: the file does not tell
+  store::State state = store::State::done;
+  std::string why = {};     ///< it ended so, in the tool's words
+  std::string id_key = {};  ///< the setting by which the tool knows this run from its others
+  std::vector<store::Setting> settings = {};
+  std::vector<store::Node> nodes = {};
+  std::vector<store::Source> sources = {};
+  std::vector<store::Reading> readings = {};
+  std::vector<store::Phase> phases = {};
+  std::vector<store::Epoch> epochs = {};
+  std::vector<store::Note> notes = {};
+  std::vector<Theirs> theirs = {};
+};
+
+/// A line, or a part of a file, that could not be read; what is left of it is a gap.
+struct BadLine {
+  std::size_t line;  ///< from 1; 0: the file has no lines
+  std::string what;
+};
+
+/// What a tool counts, in sentences for the reader of a record.
+struct Definition {
+  std::string tool;     ///< as it is called: `perun`
+  std::string counts;   ///< what its energy is
+  std::string differs;  ///< why ours is another number
+};
+
+struct OldFile {
+  Definition definition;
+  std::vector<OldRun> runs = {};
+  std::vector<BadLine> bad = {};
+};
+
+/// What a reader is given.
+struct Content {
+  std::string_view bytes;
+  std::string path;  ///< as errors name it
+  double zone = 0;   ///< seconds east of Greenwich, of times that do not say
+  mutable bool zone_used = false;
+
+  /// `zone`, for a time that needs it.
+  double assumed_zone() const {
+    zone_used = true;
+    return zone;
+  }
+
+  /// The file's own name without its ending: what a run is called that has no name.
+  std::string stem() const;
+};
+
+/// Of a file without any `what` that can be read: names the first that could not be.
+base::Error nothing_in(const Content& content, std::string_view what,
+                       const std::vector<BadLine>& bad);
+
+/// Set where the energy is that of whole nodes: another log of the same time may have parts of it.
+inline constexpr const char* scope_key = "import.scope";
+inline constexpr const char* whole_nodes = "nodes";
+
+/// The machine of a file that says nothing of it.
+store::Node unknown_node(int number, const std::string& host = "not told");
+
+/// A reading of the run.
+void add_value(OldRun& run, int source, base::Seconds at, double value);
+void add_gap(OldRun& run, int source, base::Seconds at, std::string why);
+
+/// A counter that shows nothing at the start and this at the end.
+void add_total(OldRun& run, store::Source source, base::Seconds length, base::Joules energy);
+
+/// Why the run's energy may be far off: a warning, which reports repeat.
+void add_doubt(OldRun& run, const std::string& text);
+
+/// A counted number of the run, `devices` or `samples`, as settings keep it.
+void set(OldRun& run, const std::string& key, const std::string& value);
+
+}  // namespace parajoule::foreign

@@ -1,0 +1,374 @@
+#include "analysis/metrics/report_input.h"
+
+#include <algorithm>
+#include <cstring>
+#include <fstream>
+#include <span>
+#include <sstream>
+
+#include <fmt/format.h>
+
+#include "analysis/metrics/report_point.h"
+#include "analysis/metrics/report_staleness.h"
+#include "analysis/metrics/report_traced.h"
+#include "analysis/metrics/run_series.h"
+#include "analysis/report/page.h"
+#include "analysis/report/study_csv.h"
+#include "base/error.h"
+#include "base/plain_file.h"
+#include "metering/store/batch.h"
+#include "metering/store/folder.h"
+#include "metering/store/reader.h"
+#include "runs/study/runs.h"
+#include "runs/study/study.h"
+
+namespace parajoule::account {
+namespace {
+
+namespace fs = std::filesystem;
+using report::Point;
+
+constexpr std::size_t most_profiles = 12;
+constexpr std::size_t most_named = 5;
+
+/// The series that the run stands in: those that a sweep has written into its record, each after a
+/// semicolon, else the experiment it is a run of. None if its study has other settings by now.
+std::vector<std::string> series_names(const store::Reader& record) {
+  const auto told = record.setting("study.regime");
+  if (!told) return {record.run().name};
+  std::vector<std::string> names;
+  std::istringstream words(*told);
+  for (std::string word; std::getline(words >> std::ws, word, ';');) names.push_back(word);
+  return names;
+}
+
+/// What somebody could have set otherwise, of a run of ours.
+std::map<std::string, std::string> settings_of(const store::Reader& record) {
+  constexpr std::string_view told[] = {"default", "recipe", "file", "command line", "given"};
+  constexpr std::string_view apart[] = {"name", "records", "checkpoints", "seed", "prediction"};
+  std::map<std::string, std::string> settings;
+  for (const store::Setting& setting : record.rows<store::Setting>())
+    if ((std::ranges::find(told, setting.origin) != std::end(told) &&
+         std::ranges::find(apart, setting.key) == std::end(apart)) ||
+        (setting.origin == "rehearsal" && setting.key == "model"))
+      settings[setting.key] = setting.value;
+  return settings;
+}
+
+void add_file(const fs::path& file, ReportInput& input) {
+  try {
+    add_record(store::Reader(file), input);
+  } catch (const base::Error& error) {
+    if (error.fault == base::Fault::bug) throw;
+    input.left_out[error.what()];
+  }
+}
+
+/// A sweep runs its configurations in random order; who reads of them looks for 32 before 128.
+void put_in_order(std::span<report::Point> rows) {
+  std::ranges::stable_sort(rows, [](const report::Point& a, const report::Point& b) {
+    const int names = strverscmp(a.series.c_str(), b.series.c_str());
+    return names != 0 ? names < 0
+                      : std::pair(a.devices, a.global_batch) < std::pair(b.devices, b.global_batch);
+  });
+}
+
+void add_folder(const fs::path& folder, ReportInput& input) {
+  std::set<fs::path> folders = {folder};
+  std::error_code failed;
+  for (fs::recursive_directory_iterator at(folder, failed), end; !failed && at != end;
+       at.increment(failed)) {
+    std::error_code gone;
+    if (at->path().filename().string().starts_with(store::hidden_name))
+      at.disable_recursion_pending();  // an import is at work there, or was interrupted
+    else if (at->is_directory(gone))
+      folders.insert(at->path());
+  }
+  if (failed)
+    throw base::Error(base::Fault::environment, fmt::format("cannot read the folder '{}': {}",
+                                                            folder.string(), failed.message()));
+  std::vector<fs::path> files;
+  for (const fs::path& each : folders)
+    for (const fs::path& file : store::records_in(each)) files.push_back(file);
+  std::ranges::sort(files);
+  for (const fs::path& file : files) add_file(file, input);
+}
+
+/// By the first bytes of every SQLite file (sqlite.org/fileformat2.html, 1.3).
+bool is_record(const fs::path& path) {
+  constexpr std::string_view magic("SQLite format 3\0", 16);
+  std::string begin(magic.size(), ' ');
+  std::error_code failed;
+  return fs::is_regular_file(path, failed) &&
+         std::ifstream(path, std::ios::binary).read(begin.data(), std::streamsize(begin.size())) &&
+         begin == magic;
+}
+
+/// By its ending, or by the entry that every study has.
+bool is_study(const fs::path& path, std::string_view text) {
+  if (path.extension() == ".toml" || path.extension() == ".TOML") return true;
+  return text.find("\nexperiment = ") != text.npos || text.find("\n[experiment]") != text.npos;
+}
+
+void add_study(const fs::path& path, ReportInput& input) {
+  const std::size_t before = input.rows.size();
+  for (const fs::path& record : study::records_of(study::read_study(path).folder))
+    add_file(record, input);
+  put_in_order(std::span(input.rows).subspan(before));
+}
+
+/// Devices that stopped answering: the energy of the run lacks a part, and so does a mean with it.
+void tell_partial(const energy::Totals& totals, const std::string& who, ReportInput& input) {
+  const auto tell = [&](const auto& total) {
+    for (const std::string& device : total->partial())  // "GPU 1: 301.00 s of 599.00 s"
+      input
+          .lacking[fmt::format("its energy is too low, because {} was not metered all the time",
+                               device.substr(0, device.rfind(": ")))]
+          .push_back(who);
+  };
+  if (totals.measured)
+    tell(totals.measured);
+  else if (totals.modelled)
+    tell(totals.modelled);
+}
+
+int rank_of(const std::string& label) {
+  constexpr std::string_view order[] = {"measured", "modelled", "simulated"};
+  return int(std::ranges::find(order, label) - std::begin(order));
+}
+constexpr int unknown = 3;
+
+/// Slurm's accounting and a log of GPUs tell of one run.
+void keep_one_row_of_a_job(ReportInput& input) {
+  const JoinedLogs joined = join_logs(input.logs, input.rows);
+  for (const std::string& run : joined.of_failed) {
+    input.left_out["left out, because it is a log of a job that failed or was stopped"].push_back(
+        "run " + run);
+    const std::string id = "(" + run.substr(0, run.find(' ')) + ")";
+    std::erase_if(input.profiles, [&](const auto& profile) { return profile.run.ends_with(id); });
+  }
+  for (const std::string& run : joined.ambiguous)
+    input
+        .lacking
+            ["a row of its own, because several jobs of that time can be its job; a log that "
+             "has its job's number in its name is put together with it"]
+        .push_back("run " + run);
+}
+
+/// Different commands of one program are no repeats.
+void add_commands(ReportInput& input) {
+  std::map<std::string, std::vector<Point*>> measured;  // by series
+  const auto command_of = [&](const Point& row) {
+    return row.behind.empty() ? input.commands.end() : input.commands.find(row.behind[0]);
+  };
+  for (Point& row : input.rows)
+    if (command_of(row) != input.commands.end()) measured[row.series].push_back(&row);
+  for (const auto& [series, rows] : measured) {
+    std::vector<Arguments> commands;
+    for (const Point* row : rows) commands.push_back(command_of(*row)->second);
+    const std::vector<std::string> own = differences(commands);
+    for (std::size_t i = 0; i < rows.size(); ++i) rows[i]->variant += own[i];
+  }
+}
+
+/// Runs that nothing tells apart but their settings get series of their own, named after these.
+void add_variants(ReportInput& input) {
+  std::map<std::string, std::vector<Point*>> alike;     // by configuration
+  std::map<std::string, std::set<std::string>> differ;  // keys, by series
+  for (Point& row : input.rows) alike[report::anchor_of(row)].push_back(&row);
+  const auto settings = [&](const Point& row) -> const auto& {
+    static const std::map<std::string, std::string> none;
+    const auto found =
+        row.behind.empty() ? input.settings.end() : input.settings.find(row.behind[0]);
+    return found == input.settings.end() ? none : found->second;
+  };
+  for (const auto& [configuration, rows] : alike)
+    for (const Point* row : rows)
+      for (const auto& [key, value] : settings(*row)) {
+        const auto& first = settings(*rows.front());
+        const auto there = first.find(key);
+        if (there != first.end() && there->second != value) differ[row->series].insert(key);
+      }
+  for (Point& row : input.rows)
+    for (const std::string& key : differ[row.series]) {
+      const auto& own = settings(row);
+      if (const auto value = own.find(key); value != own.end())
+        row.variant += fmt::format(", {} {}", key, value->second);
+    }
+  for (Point& row : input.rows) row.series += row.variant;
+}
+
+/// What is told of a series is told against its first row, which must be of the same hardware.
+void keep_hardware_apart(ReportInput& input) {
+  std::map<std::string, std::set<std::string>> kinds;
+  for (const Point& row : input.rows) kinds[row.series].insert(row.hardware);
+  for (Point& row : input.rows)
+    if (kinds[row.series].size() > 1 && !row.hardware.empty()) row.series += ", " + row.hardware;
+}
+
+/// Beside runs the times of a rehearsal would pass for theirs.
+void keep_rehearsals_apart(ReportInput& input) {
+  const auto rehearsed = [](const Point& row) { return row.label == "simulated"; };
+  if (std::ranges::all_of(input.rows, rehearsed)) return;
+  std::set<std::string> left_out;
+  for (const Point& row : input.rows)
+    if (rehearsed(row)) left_out.insert("run " + row.behind.front());
+  std::erase_if(input.rows, rehearsed);
+  if (!left_out.empty())
+    input.left_out["left out, because it is a rehearsal and not a run"] = {left_out.begin(),
+                                                                           left_out.end()};
+}
+
+void keep_one_label(ReportInput& input) {
+  std::string best;
+  for (const Point& row : input.rows)
+    if (rank_of(row.label) < rank_of(best)) best = row.label;
+  if (best.empty()) return;
+  std::set<std::string> kept, others;  // runs; one may stand in several series
+  for (const Point& row : input.rows)
+    if (!row.behind.empty() && row.label == best) kept.insert(row.behind.front());
+  std::set<std::string> without;
+  std::erase_if(input.rows, [&](Point& row) {
+    if (rank_of(row.label) == unknown || row.label == best) return false;
+    if (kept.contains(row.behind.front())) return true;
+    others.insert(row.behind.front());
+    if (!without.insert(row.series + '\n' + row.behind.front()).second) return true;
+    if (row.label == "modelled") row.modelled_kwh = row.energy_kwh;
+    row.energy_kwh.reset();  // its time is known all the same
+    row.label.clear();
+    return false;
+  });
+  for (const std::string& who : others)
+    input.lacking[fmt::format("no {} energy", best)].push_back("run " + who);
+}
+
+/// Also those that are in no row: a planned run may have been interrupted and resumed.
+void keep_for_predictions(const store::Reader& record, ReportInput& input) {
+  if (record.standing() != store::Standing::done) return;
+  const auto [id, kind] = std::pair(record.run().id, record.run().kind);
+  if (kind == store::Kind::rehearsal) input.rehearsals.emplace(id, record.path());
+  if (kind != store::Kind::run) return;
+  input.trainings.emplace(id, record.path());
+  if (!record.setting("prediction").value_or("").empty()) input.planned.emplace(id, record.path());
+}
+
+/// Whether a run is in no row, and why.
+bool is_left_out(const store::Reader& record, ReportInput& input) {
+  const std::string who = "run " + run_name(record);
+  const store::Standing standing = record.standing();
+  if (standing == store::Standing::done || record.setting("import.scope"))
+    input.logs[run_name(record)] = log_of(record);
+  std::string why;
+  if (standing != store::Standing::done) {
+    input.running += standing == store::Standing::running;
+    why = fmt::format("{}, so it is left out", store::word_for(standing));
+  } else if (record.setting("continues")) {
+    why =
+        "left out, because it is only the last part of a training (it continues an earlier record)";
+  } else if (!input.counted.insert(record.setting("import.identity").value_or(record.run().id))
+                  .second) {
+    why = "given more than once, but counted once";
+  } else if (series_names(record).empty()) {
+    why = "left out, because the study file now has other settings";
+  }
+  if (!why.empty()) input.left_out[why].push_back(who);
+  return !why.empty();
+}
+
+}  // namespace
+
+void add_record(const store::Reader& record, ReportInput& input) {
+  keep_for_predictions(record, input);
+  if (is_left_out(record, input)) return;
+  const std::string who = "run " + run_name(record);
+  const auto [account, series] = account_with_series(record);
+  const Point run = point_of(record, account, series);
+  // Commands, and what other tools log, need not use any devices.
+  const store::Kind kind = record.run().kind;
+  const bool without = kind == store::Kind::measure ||
+                       (kind == store::Kind::import && !record.setting("import.scope"));
+  if (!run.device_hours && (run.devices > 0 || !without))
+    input
+        .lacking[run.devices == 0 ? "the record does not say how many GPUs or ranks took part"
+                                  : "duration unknown, so no device hours"]
+        .push_back(who);
+  std::string configuration = report::anchor_of(run);
+  const bool command = record.run().kind == store::Kind::measure;
+  if (command)
+    for (const auto& [key, text] : input.commands[run.behind.front()] = arguments_of(record))
+      configuration += '\n' + text;
+  const auto& settings = input.settings[run.behind.front()] =
+      command ? std::map<std::string, std::string>() : settings_of(record);
+  for (const auto& [key, value] : settings) configuration += '\n' + key + ' ' + value;
+  const bool first = input.configurations.insert(configuration).second;
+  if (auto uses = uses_in(record, account, series)) {
+    uses->first = first;
+    uses->configuration = configuration;
+    input.uses.push_back(std::move(*uses));
+  }
+  if (first && run.label != "simulated" && input.profiles.size() < most_profiles)
+    if (auto profile = profile_in(account, series, record)) {
+      profile->hardware = run.hardware;
+      if (run.devices > 0 && !run.hardware.empty())
+        profile->run = fmt::format("{} × {} ({})", run.devices, run.hardware, record.run().id);
+      input.profiles.push_back(std::move(*profile));
+    }
+  if (auto stale = first ? staleness_in(record) : std::nullopt) input.staleness.push_back(*stale);
+  tell_partial(account.whole.totals, who, input);
+  if (const auto doubt = record.setting("import.doubt")) input.lacking[*doubt].push_back(who);
+  std::vector<Point> rows = with_energies(record, account, run);
+  if (rows.empty()) {
+    input.lacking["no energy"].push_back(who);
+    rows.push_back(run);
+  }
+  for (const std::string& name : series_names(record))
+    for (Point row : rows) {
+      row.series = name;
+      input.rows.push_back(std::move(row));
+    }
+}
+
+void add_path(const fs::path& path, ReportInput& input) {
+  std::error_code failed;
+  if (fs::is_directory(path, failed)) return add_folder(path, input);
+  if (!fs::exists(path, failed))
+    throw base::Error(base::Fault::input,
+                      fmt::format("'{}' does not exist: give studies (.toml), records (.db), "
+                                  "folders of records or CSV files of runs",
+                                  path.string()));
+  if (path.extension() == ".db" || is_record(path)) return add_file(path, input);
+  constexpr std::size_t most_bytes = 1 << 30;
+  const std::string bytes = base::plain_text(path, most_bytes);
+  if (is_study(path, bytes)) return add_study(path, input);
+  if (!input.counted.insert(fs::weakly_canonical(path, failed)).second) return;
+  report::FromCsv read = report::read_csv(bytes, path.filename().string(), input.notation);
+  input.rows.insert(input.rows.end(), read.rows.begin(), read.rows.end());
+  input.missing.insert(input.missing.end(), read.missing.begin(), read.missing.end());
+}
+
+void complete(ReportInput& input) {
+  keep_rehearsals_apart(input);
+  keep_one_label(input);
+  keep_one_row_of_a_job(input);
+  add_commands(input);
+  add_variants(input);
+  keep_hardware_apart(input);
+}
+
+std::vector<std::string> told(const ReportInput::Causes& causes) {
+  std::vector<std::string> lines;
+  for (const auto& [cause, runs] : causes) {
+    if (runs.size() < 2) {
+      lines.push_back(runs.empty() ? cause : runs.front() + ": " + cause);
+      continue;
+    }
+    std::string line = fmt::format("{} runs: {}: ", runs.size(), cause);
+    for (std::size_t i = 0; i < std::min(runs.size(), most_named); ++i)
+      line += (i == 0 ? "" : ", ") + runs[i].substr(runs[i].find(' ') + 1);
+    if (runs.size() > most_named) line += " ...";
+    lines.push_back(std::move(line));
+  }
+  return lines;
+}
+
+}  // namespace parajoule::account

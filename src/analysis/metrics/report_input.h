@@ -1,0 +1,72 @@
+#pragma once
+
+// Runs for a report: out of records, folders of records, and tables.
+
+#include <filesystem>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "analysis/metrics/report_command.h"
+#include "analysis/metrics/report_join.h"
+#include "analysis/report/point.h"
+#include "analysis/report/predicted.h"
+#include "analysis/report/profile.h"
+#include "analysis/report/staleness.h"
+#include "analysis/report/uses.h"
+#include "base/tables/notation.h"
+#include "metering/store/reader.h"
+
+namespace parajoule::account {
+
+struct ReportInput {
+  /// Runs by what was wrong with them.
+  using Causes = std::map<std::string, std::vector<std::string>>;
+
+  tables::Notation notation = {};  ///< of tables
+  std::vector<report::Point> rows = {};
+  std::vector<report::RunUses> uses = {};
+  std::vector<report::Profiled> profiles = {};       ///< of the first run of some configurations
+  std::vector<report::RunStaleness> staleness = {};  ///< likewise
+  std::vector<std::string> missing = {};             ///< lines of tables that could not be used
+  Causes left_out = {};                              ///< runs that are in no row
+  Causes lacking = {};                               ///< runs in a row that lacks a number
+  int running = 0;                                   ///< of those left out, runs that are going on
+  report::Predictions predictions = {};              ///< `plan/` finds them in the records below
+
+  /// Records by the ids of their runs, each once.
+  using Records = std::map<std::string, std::filesystem::path>;
+  Records planned = {};     ///< of trainings that keep a prediction
+  Records trainings = {};   ///< of all trainings that ended
+  Records rehearsals = {};  ///< of trainings
+
+  std::map<std::string, std::map<std::string, std::string>> settings = {};  ///< by run
+  std::map<std::string, Arguments> commands = {};  ///< that were measured, by run
+  Logs logs = {};
+  std::set<std::string> configurations = {};  ///< that a profile was looked for of
+  std::set<std::string> counted = {};         ///< runs and tables: a copy is no repeat
+};
+
+/// A row for each label (measured, modelled, simulated) that the record has an energy of; one
+/// without energy if there is none. A run of a sweep stands in each regime that the sweep names.
+/// Leaves out a run that did not end as done, that is a part of a longer training, or that is there
+/// already.
+void add_record(const store::Reader& record, ReportInput& input);
+
+/// A record, a table of runs, a study, whatever they are called; or a folder: its records, and
+/// those of its folders. Records that cannot be read are left out. Throws Error{input} for a path
+/// that is not there or is none of these.
+void add_path(const std::filesystem::path& path, ReportInput& input);
+
+/// Once all runs are there. Rehearsals are left out if anything else is there. Keeps the rows of
+/// one label where runs have several: what is measured before what is modelled before what is
+/// simulated; tells which runs have none of it. Rows of tables stay. Logs of one job become one
+/// row. Runs that look alike and differ in a setting, or in the command that was measured, become
+/// variants of their series.
+void complete(ReportInput& input);
+
+/// A line for each cause, with the first runs it holds for.
+std::vector<std::string> told(const ReportInput::Causes& causes);
+
+}  // namespace parajoule::account

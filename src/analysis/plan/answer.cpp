@@ -1,0 +1,285 @@
+#include "analysis/plan/answer.h"
+
+#include <algorithm>
+#include <cmath>
+#include <set>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "analysis/plan/interval.h"
+
+namespace parajoule::plan {
+namespace {
+
+using Align = text::Table::Align;
+
+constexpr std::size_t most_rows = 7;
+
+std::string cap_text(const std::optional<double>& cap) {
+  return cap ? fmt::format("{} W", *cap) : "-";
+}
+
+double most_joules(const std::vector<Choice>& choices) {
+  double most = 0;
+  for (const Choice& choice : choices) most = std::max(most, choice.joules.value);
+  return most;
+}
+
+std::string table_text(const Answer& answer, text::Look look) {
+  const bool methods = answer.known.methods.size() > 1;
+  const bool caps = std::ranges::any_of(
+      answer.known.methods, [](const Method& each) { return !each.model.pilots().caps.empty(); });
+  const bool limits = answer.question.limits.any();
+  std::vector<text::Table::Column> columns = {{.heading = "run", .align = Align::right},
+                                              {.heading = "nodes", .align = Align::right},
+                                              {.heading = "ranks", .align = Align::right},
+                                              {.heading = "batch", .align = Align::right}};
+  if (methods) columns.push_back({.heading = "method", .most = answer.known.programs ? 200U : 32U});
+  if (caps) columns.push_back({.heading = "cap", .align = Align::right});
+  columns.push_back({.heading = "time"});
+  columns.push_back({.heading = "energy"});
+  columns.push_back({.heading = "kWh/device h", .align = Align::right});
+  if (limits)
+    columns.push_back({.heading = answer.question.limits.deadline ? "in time" : "within"});
+  text::Table table(std::move(columns));
+  const EnergyUnitOfTable unit = unit_of(most_joules(answer.table));
+  for (std::size_t i = 0; i < answer.table.size(); ++i) {
+    const Choice& choice = answer.table[i];
+    std::vector<std::string> cells = {fmt::format("{}{}", i == answer.best ? "* " : "", i + 1),
+                                      fmt::format("{}", choice.setup.nodes),
+                                      fmt::format("{}", choice.devices),
+                                      fmt::format("{}", choice.setup.batch)};
+    if (methods) cells.push_back(answer.known.methods[choice.method].name);
+    if (caps) cells.push_back(cap_text(choice.setup.cap));
+    cells.push_back(time_text(choice.seconds));
+    cells.push_back(energy_text(choice.joules, unit));
+    cells.push_back(three_digits(choice.joules.value / 3.6e6 / choice.device_hours()));
+    if (limits) cells.emplace_back(choice.sure ? "sure" : "likely");
+    table.add(cells);
+  }
+  return table.text(look);
+}
+
+/// "3.4 % more" or "as much".
+std::string compared(double there, double here) {
+  const double percent = 100 * (there / here - 1);
+  if (std::abs(percent) < 0.5) return "as much energy";
+  return fmt::format("{:.0f} % {} energy", std::abs(percent), percent > 0 ? "more" : "less");
+}
+
+/// What twice the nodes would cost and save.
+std::string next_doubling(const Answer& answer) {
+  const Choice& now = answer.table[answer.best.value_or(0)];
+  const Choice* twice = nullptr;
+  for (const Choice& choice : answer.explored.choices)
+    if (choice.method == now.method && choice.setup.nodes == 2 * now.setup.nodes &&
+        (!twice || choice.joules.value < twice->joules.value))
+      twice = &choice;
+  if (!twice) return {};
+  return fmt::format("{} nodes instead of {}: {} instead of {}, and {}.", twice->setup.nodes,
+                     now.setup.nodes, time_text(twice->seconds.value), time_text(now.seconds.value),
+                     compared(twice->joules.value, now.joules.value));
+}
+
+std::string verdict(const Answer& answer) {
+  const Limits& limits = answer.question.limits;
+  if (!answer.best)
+    return fmt::format("No run is sure to stay {}; the ones above are only likely to.",
+                       limits_text(limits));
+  const std::size_t row = *answer.best + 1;
+  if (!limits.any()) return fmt::format("* Run {} takes the least energy.", row);
+  return fmt::format("* Run {} is the {} that is sure to stay {}.", row,
+                     limits.deadline ? "cheapest" : "fastest", limits_text(limits));
+}
+
+/// Why a run that is not sure is of interest.
+std::string attraction(const Answer& answer, std::size_t row) {
+  const Limits& limits = answer.question.limits;
+  const Choice& choice = answer.table[row];
+  if (!answer.best)
+    return fmt::format("Run {} is the safest: its interval exceeds the limit by {} %.", row + 1,
+                       three_digits(100 * (share_of_limits(limits, choice, &Value::high) - 1)));
+  const Choice& best = answer.table[*answer.best];
+  if (limits.fastest_is_best())
+    return fmt::format("Run {} would take {} instead of {}, but may exceed the limits.", row + 1,
+                       time_text(choice.seconds.value), time_text(best.seconds.value));
+  const bool only_time = !limits.energy && !limits.node_hours;
+  return fmt::format("Run {} would take {} than run {}, but may {}.", row + 1,
+                     compared(choice.joules.value, best.joules.value), *answer.best + 1,
+                     only_time ? "be late" : "exceed the limits");
+}
+
+std::string undecided_text(const Answer& answer) {
+  const auto other = undecided(answer);
+  if (!other) return {};
+  const std::string text = attraction(answer, other->row);
+  return other->pilot.empty()
+             ? text
+             : text + fmt::format(" To decide it, make a pilot run on {}.", other->pilot);
+}
+
+/// Else it would seem that they were not compared.
+std::string unlisted_text(const Answer& answer) {
+  std::string names;
+  for (std::size_t method = 0; method < answer.known.methods.size(); ++method)
+    if (std::ranges::count(answer.table, method, &Choice::method) == 0)
+      names += (names.empty() ? "" : "; ") + text::shown(answer.known.methods[method].name);
+  return names.empty() ? names : "Also compared, but not in the table: " + names + ".";
+}
+
+void add_lines(std::string& text, const std::string& heading,
+               const std::vector<std::string>& lines) {
+  if (lines.empty()) return;
+  text += "\n" + heading + "\n";
+  constexpr std::size_t columns = 98;
+  for (const std::string& line : lines) {
+    bool first = true;
+    for (const std::string& part : text::wrapped(text::shown(line), columns)) {
+      text += (first ? "  " : "    ") + part + "\n";
+      first = false;
+    }
+  }
+}
+
+}  // namespace
+
+std::string limits_text(const Limits& limits) {
+  std::vector<std::string> all;
+  if (limits.deadline) all.push_back(exact_time_text(limits.deadline->count()));
+  if (limits.energy) {
+    const EnergyUnitOfTable unit = unit_of(limits.energy->value);
+    all.push_back(fmt::format("{:.10g} {}", limits.energy->value / unit.joules, unit.name));
+  }
+  if (limits.node_hours) all.push_back(fmt::format("{:.10g} node hours", *limits.node_hours));
+  std::string text;
+  for (std::size_t i = 0; i < all.size(); ++i)
+    text += (i == 0 ? "within " : i + 1 == all.size() ? " and " : ", ") + all[i];
+  return text;
+}
+
+Answer answer_to(std::string name, Question question, Known known) {
+  if (known.limit) std::erase(question.caps, known.limit);  // it is the run without a cap
+  Answer answer{
+      .name = std::move(name), .question = std::move(question), .known = std::move(known)};
+  answer.explored = explore(answer.known.methods, answer.question);
+  const Limits& limits = answer.question.limits;
+  answer.table = at_most(worth_it(answer.explored.choices, limits), most_rows, limits);
+  answer.best = best(answer.table, limits);
+  return answer;
+}
+
+std::optional<Unknown> untold(const Answer& answer) {
+  if (!answer.table.empty()) return {};
+  const bool all_unknown = answer.explored.too_much == 0;
+  for (const Unpredicted& each : answer.explored.unpredicted) {
+    // A cap saves no time, and more nodes save neither energy nor node hours.
+    const bool in_vain = (each.capped && !answer.question.limits.energy) ||
+                         (each.more_nodes && !answer.explored.affordable);
+    if (all_unknown || !in_vain) return each.unknown;
+  }
+  return {};
+}
+
+std::optional<Undecided> undecided(const Answer& answer) {
+  if (answer.table.empty()) return {};
+  const Limits& limits = answer.question.limits;
+  const auto cost = [&](std::size_t row) {
+    const Choice& choice = answer.table[row];
+    if (!answer.best) return share_of_limits(limits, choice, &Value::high);
+    return limits.fastest_is_best() ? choice.seconds.value : choice.joules.value;
+  };
+  std::size_t least = answer.best.value_or(0);
+  for (std::size_t row = 0; row < answer.table.size(); ++row)
+    if (!answer.table[row].sure && cost(row) < cost(least)) least = row;
+  if (least == answer.best) return {};
+  const Choice& choice = answer.table[least];
+  return Undecided{
+      .row = least,
+      .pilot = answer.known.methods[choice.method].model.narrowing_pilot(choice.setup)};
+}
+
+std::vector<std::string> assumptions(const Answer& answer) {
+  std::vector<std::string> lines;
+  std::int64_t most = 0;
+  for (const Choice& choice : answer.table) most = std::max(most, choice.global_batch());
+  lines.push_back(fmt::format(
+      "{:.0f} samples are enough, and training still learns with {} samples in an update "
+      "(--largest-global-batch sets another limit)",
+      answer.question.samples, most));
+  if (answer.known.machine.empty())
+    lines.emplace_back("all nodes are like those of the pilot runs, and nobody else uses them");
+  else
+    lines.push_back(
+        fmt::format("all nodes are like those of the pilot runs ({}), and nobody else "
+                    "uses them",
+                    answer.known.machine));
+  if (!answer.known.unread_columns.empty())
+    lines.push_back(
+        fmt::format("the unknown columns of the pilot runs do not matter; they are ignored: {}",
+                    fmt::join(answer.known.unread_columns, ", ")));
+  if (answer.known.limit)
+    lines.push_back(fmt::format("without a cap, devices may draw {} W each, as in the pilot runs",
+                                *answer.known.limit));
+  if (std::ranges::any_of(answer.table, [](const Choice& each) { return each.setup.nodes > 1; }))
+    lines.emplace_back("data reach many nodes as fast as one");
+  if (std::ranges::any_of(answer.known.methods, [](const Method& method) {
+        return method.model.pilots().waiting_guessed;
+      }))
+    lines.emplace_back(
+        "an idle node draws 30 % of its power under load: a guess, because no idle node was "
+        "metered; `parajoule measure --idle 60s -- true` does it");
+  double variation = 0;
+  for (const Method& method : answer.known.methods)
+    if (method.model.unsteady()) variation = std::max(variation, method.model.pilots().variation);
+  if (variation > 0)
+    lines.push_back(
+        fmt::format("the speed varies by up to {:.0f} %, as it did in the pilot runs; the "
+                    "intervals include that",
+                    100 * std::expm1(variation)));
+  if (answer.known.programs)
+    lines.emplace_back(
+        "the program evaluates and saves checkpoints as often as between the steps of the pilot "
+        "runs, and never if they did not");
+  if (answer.known.pretended)
+    lines.emplace_back(
+        "the nodes are parts of one machine (ranks_per_node), but each is counted with "
+        "the power of all of it");
+  if (answer.known.label == energy::Label::modelled)
+    lines.emplace_back(
+        "the energy of the pilot runs is modelled, not measured; so the intervals "
+        "of energy lack the error of that model");
+  return lines;
+}
+
+std::vector<std::string> unpredicted(const Answer& answer) {
+  std::vector<std::string> lines;
+  for (const Unpredicted& each : answer.explored.unpredicted) {
+    const std::string method =
+        answer.known.methods.size() > 1 ? fmt::format("{}: ", each.method) : "";
+    lines.push_back(
+        fmt::format("{}{} run{}: {}; a pilot run on {} would tell{}", method, each.runs,
+                    each.runs == 1 ? "" : "s", each.unknown.why, each.unknown.pilot,
+                    each.told < each.runs ? fmt::format(" of {} of them", each.told) : ""));
+  }
+  return lines;
+}
+
+std::string answer_text(const Answer& answer, text::Look look) {
+  std::string text =
+      fmt::format("{}: {:.0f} samples; simulated from {} pilot run{}, with 95 % intervals\n\n",
+                  text::shown(answer.name), answer.question.samples, answer.known.sources.size(),
+                  answer.known.sources.size() == 1 ? "" : "s");
+  text += table_text(answer, look) + "\n";
+  for (const std::string& line :
+       {verdict(answer), next_doubling(answer), undecided_text(answer), unlisted_text(answer)})
+    for (const std::string& part : text::wrapped(line, 100))
+      if (!part.empty()) text += part + "\n";
+  add_lines(text, "assumed", assumptions(answer));
+  add_lines(text, "not predicted", unpredicted(answer));
+  add_lines(text, "pilot runs that were left out", answer.known.left_out);
+  return text;
+}
+
+}  // namespace parajoule::plan

@@ -1,0 +1,124 @@
+#include "analysis/plan/kept.h"
+
+#include <charconv>
+#include <sstream>
+
+#include <fmt/format.h>
+
+#include "base/text.h"
+#include "base/toml.h"
+
+namespace parajoule::plan {
+namespace {
+
+constexpr std::string_view form = "seconds {} {} {} joules {} {} {} {}";
+
+/// Takes a word from the front.
+std::string_view next_word(std::string_view& text) {
+  text = base::trimmed(text);
+  const std::string_view word = text.substr(0, text.find(' '));
+  text.remove_prefix(word.size());
+  return word;
+}
+
+bool take_value(std::string_view name, std::string_view& text, Value& value) {
+  if (next_word(text) != name) return false;
+  for (double* number : {&value.value, &value.low, &value.high}) {
+    const std::string_view word = next_word(text);
+    const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), *number);
+    if (error != std::errc() || end != word.data() + word.size()) return false;
+  }
+  return true;
+}
+
+/// A value as a record has it: of a word the quotes are missing.
+void set(toml::table& table, const std::string& key, const std::string& value) {
+  toml::table one;
+  try {
+    one = base::toml_in("value = " + value, key, base::Fault::input);
+  } catch (const base::Error&) {
+    one.insert_or_assign("value", value);
+  }
+  toml::table* place = &table;
+  std::string last = key;
+  if (const std::size_t dot = key.find('.'); dot != key.npos) {
+    last = key.substr(dot + 1);
+    place = table.emplace<toml::table>(key.substr(0, dot)).first->second.as_table();
+  }
+  if (place) place->insert_or_assign(last, *one.get("value"));
+}
+
+std::string heading(const Answer& answer, std::size_t row) {
+  const Choice& choice = answer.table.at(row);
+  std::string text = fmt::format(
+      "# Written by `parajoule plan`: {} node{} with {} ranks in all. Its learning rate is that "
+      "of\n"
+      "# the experiment it was made from: see `reference_batch_size`.\n",
+      choice.setup.nodes, choice.setup.nodes == 1 ? "" : "s", choice.devices);
+  for (const std::string& line : left_to_do(answer, row))
+    text += fmt::format("# The prediction is for {}\n", line);
+  return text;
+}
+
+}  // namespace
+
+std::vector<std::string> left_to_do(const Answer& answer, std::size_t row) {
+  const Choice& choice = answer.table.at(row);
+  const Method& method = answer.known.methods[choice.method];
+  std::vector<std::string> lines;
+  if (choice.setup.cap)
+    lines.push_back(fmt::format("devices limited to {0} W: nvidia-smi -pl {0}", *choice.setup.cap));
+  // A table has only the name of a method, and options only as a part of that.
+  const bool options = method.name.find(',') != std::string::npos;
+  if (!method.name.empty() && method.settings.size() < (options ? 2 : 1))
+    lines.push_back(fmt::format("the method '{}' of the table: set it in the experiment",
+                                base::shown(method.name)));
+  return lines;
+}
+
+std::string written(const Prediction& prediction) {
+  const Value &time = prediction.seconds, &energy = prediction.joules;
+  return fmt::format(form, time.value, time.low, time.high, energy.value, energy.low, energy.high,
+                     energy::name_of(prediction.label));
+}
+
+std::optional<Prediction> prediction_in(std::string_view text) {
+  Prediction prediction{.seconds = {}, .joules = {}, .label = energy::Label::measured};
+  if (!take_value("seconds", text, prediction.seconds) ||
+      !take_value("joules", text, prediction.joules))
+    return {};
+  const std::string_view label = next_word(text);
+  if (label == energy::name_of(energy::Label::modelled))
+    prediction.label = energy::Label::modelled;
+  else if (label != energy::name_of(energy::Label::measured))
+    return {};
+  return prediction;
+}
+
+std::string planned_experiment(const Experiment& experiment, const Answer& answer,
+                               std::size_t row) {
+  const Choice& choice = answer.table.at(row);
+  toml::table table = base::toml_in(experiment.text, experiment.path, base::Fault::usage);
+  const auto& settings = answer.known.methods[choice.method].settings;
+  for (const auto& [key, value] : settings) {
+    const auto now = experiment.settings.find(key);
+    if (now != experiment.settings.end() && now->second == value) continue;
+    set(table, key, value);
+    // Methods that sum no gradients during the backward pass refuse it.
+    if (key == "strategy" && !settings.contains("overlap")) table.erase("overlap");
+  }
+  table.erase("global_batch_size");
+  const auto& epochs = answer.question.epochs;
+  if (epochs) table.insert_or_assign("epochs", *epochs);
+  if (epochs || table.contains("steps")) table.insert_or_assign("steps", choice.steps);
+  table.insert_or_assign("ranks", choice.devices);
+  table.insert_or_assign("local_batch_size", choice.setup.batch);
+  table.insert_or_assign(
+      "prediction",
+      written({.seconds = choice.seconds, .joules = choice.joules, .label = answer.known.label}));
+  std::ostringstream out;
+  out << heading(answer, row) << table << '\n';
+  return out.str();
+}
+
+}  // namespace parajoule::plan

@@ -1,0 +1,270 @@
+#include "analysis/plan/model.h"
+
+#include <algorithm>
+#include <cmath>
+#include <iterator>
+#include <limits>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/error.h"
+
+namespace parajoule::plan {
+namespace {
+
+/// Of a step's time with each doubling of the nodes beyond those measured.
+constexpr double growth = 1.015;
+/// Part of the work of a step with the largest batch that every batch costs.
+constexpr double fixed_work = 0.02;
+/// Public runs have shown no more doublings of the nodes.
+constexpr int farthest = 6;
+/// Gradients may take this part of a step before a run on one node says nothing of several.
+constexpr double most_of_step = 0.1;
+/// A step on several nodes takes at least this part of the same step on one.
+constexpr double least_of_one_node = 2. / 3;
+
+// Exponents of factors that hold for 95 % of the public runs.
+constexpr double repeat = 0.02;                  ///< a run against its repeat
+constexpr double faster = 0.045, slower = 0.17;  ///< one doubling of the nodes
+constexpr double between_batches = 0.06;         ///< one doubling between the measured batches
+constexpr double other_nodes = 0.05;             ///< joules at a given time, nodes of one kind
+constexpr double guessed_waiting = 0.06;         ///< power where that of a waiting node is a guess
+
+/// Both bounds further out by an independent exponent.
+Value widened(const Value& value, double unsure) {
+  return {.value = value.value,
+          .low = value.value * std::exp(-std::hypot(std::log(value.value / value.low), unsure)),
+          .high = value.value * std::exp(std::hypot(std::log(value.high / value.value), unsure))};
+}
+
+template <class Number>
+std::map<double, double> points(const std::map<std::int64_t, MeasuredStep>& steps, Number number) {
+  base::ensure(!steps.empty(), "there is a pilot run on one full node");
+  std::map<double, double> points;
+  for (const auto& [batch, step] : steps) points.emplace(double(batch), number(step));
+  return points;
+}
+
+double doublings(double from, double to) { return std::log2(to / from); }
+
+/// The entry whose batch is the fewest doublings away.
+template <class Entry>
+const std::pair<const std::int64_t, Entry>& nearest(const std::map<std::int64_t, Entry>& all,
+                                                    std::int64_t batch) {
+  return *std::ranges::min_element(all, {}, [&](const auto& entry) {
+    return std::abs(doublings(double(entry.first), double(batch)));
+  });
+}
+
+}  // namespace
+
+Model::Model(Pilots pilots)
+    : pilots_(std::move(pilots)),
+      seconds_(points(pilots_.full, [](const MeasuredStep& step) { return step.time.count(); })),
+      work_(points(pilots_.full, [this](const MeasuredStep& step) {
+        return ((step.power - pilots_.waiting) * step.time).value;
+      })) {
+  // A cap is known by what it changes, so its batch must have been run without one as well.
+  for (auto& [cap, steps] : pilots_.caps)
+    std::erase_if(steps, [&](const auto& step) { return !pilots_.full.contains(step.first); });
+  std::erase_if(pilots_.caps, [](const auto& cap) { return cap.second.empty(); });
+  std::erase_if(pilots_.wide,
+                [&](const auto& step) { return !seconds_.reaches(double(step.first)); });
+  if (pilots_.wide.empty()) pilots_.nodes = 1;
+  for (auto& [nodes, steps] : std::exchange(pilots_.narrower, {})) {
+    Pilots fewer = pilots_;
+    fewer.nodes = nodes;
+    fewer.wide = std::move(steps);
+    if (Model model(std::move(fewer)); model.pilots_.nodes > 1)
+      narrower_.push_back(std::move(model));
+  }
+}
+
+std::optional<Unknown> Model::unknown(const Setup& setup) const {
+  if (!seconds_.reaches(double(setup.batch)))
+    return Unknown{
+        .why = fmt::format("a local batch of {} is outside of the measured ones, {} to {}",
+                           setup.batch, pilots_.full.begin()->first, pilots_.full.rbegin()->first),
+        .pilot = fmt::format("one full node with a local batch of {}", setup.batch),
+        .kind = setup.batch < pilots_.full.begin()->first ? "smaller batch" : "larger batch",
+        .distance = std::abs(doublings(double(pilots_.full.begin()->first), double(setup.batch)))};
+  if (setup.cap && !pilots_.caps.contains(*setup.cap))
+    return Unknown{
+        .why = fmt::format("no pilot run had a power cap of {} W", *setup.cap),
+        .pilot = fmt::format("one full node with a cap of {} W, with a local batch that was run "
+                             "without a cap too",
+                             *setup.cap),
+        .kind = "cap"};
+  return unknown_network(setup);
+}
+
+std::optional<Unknown> Model::unknown_network(const Setup& setup) const {
+  if (doublings(pilots_.nodes, setup.nodes) > farthest)
+    return Unknown{
+        .why = fmt::format("{} nodes are more than {} times the {} of the largest pilot "
+                           "run",
+                           setup.nodes, 1 << farthest, pilots_.nodes),
+        .pilot = fmt::format("{} nodes", (setup.nodes + (1 << farthest) - 1) >> farthest),
+        .kind = "nodes",
+        .distance = doublings(pilots_.nodes, setup.nodes)};
+  if (setup.nodes == 1) return {};
+  for (const auto& [size, time] : pilots_.wide)
+    if (time.count() < least_of_one_node * seconds_.at(double(size)))
+      return Unknown{
+          .why = fmt::format("a step with a local batch of {} was much faster on {} nodes than on "
+                             "one, so the pilot runs differ in something else",
+                             size, pilots_.nodes),
+          .pilot = "one full node again"};
+  if (pilots_.nodes > 1) return {};
+  const std::int64_t batch = pilots_.full.rbegin()->first;
+  const std::string pilot = fmt::format("two nodes with a local batch of {}", batch);
+  if (!pilots_.sum)
+    return Unknown{.why =
+                       "no pilot run had several nodes, and the speed of their network or the "
+                       "size of the gradients is not known",
+                   .pilot = pilot};
+  const double sum = pilots_.sum->count() * (1 - 1.0 / setup.nodes);
+  if (sum > most_of_step * seconds_.at(double(setup.batch)))
+    return Unknown{.why = fmt::format("a sum of the gradients takes at least {:.2g} s on this "
+                                      "network, and no pilot run had several nodes",
+                                      sum),
+                   .pilot = pilot};
+  return {};
+}
+
+/// What a ring of all devices moves, as a part of what it moves over very many.
+double Model::ring(int nodes) const {
+  return nodes > 1 ? 1 - 1 / (double(nodes) * pilots_.devices) : 0;
+}
+
+Model::OnOneNode Model::on_one_node(const Setup& setup) const {
+  const double batch = double(setup.batch);
+  OnOneNode step{.seconds = seconds_.at(batch),
+                 .work = work_.at(batch),
+                 .unsure = between_batches * seconds_.gap(batch)};
+  if (!setup.cap) return step;
+  const auto& [at, capped] = nearest(pilots_.caps.at(*setup.cap), setup.batch);
+  const MeasuredStep& free = pilots_.full.at(at);
+  const double waiting = pilots_.waiting.value;
+  const double power = (waiting + step.work / step.seconds) * (capped.power / free.power);
+  step.seconds *= capped.time / free.time;
+  step.work = (power - waiting) * step.seconds;
+  step.unsure = std::hypot(step.unsure, between_batches * std::abs(doublings(double(at), batch)));
+  return step;
+}
+
+/// Exposed communication on the nodes of the largest pilot runs. On a slow network it depends on
+/// the batch, because a longer pass hides more: at best all the time that it takes longer, at worst
+/// none.
+Value Model::exposed(std::int64_t batch) const {
+  const auto pass = [&](std::int64_t size) { return seconds_.at(double(size)); };
+  const auto measured = [&](const auto& run) { return run.second.count() - pass(run.first); };
+  const auto slow = [&](const auto& run) { return measured(run) > most_of_step * pass(run.first); };
+  const auto& near = nearest(pilots_.wide, batch);
+  double value = measured(near);
+  if (value < 0) value *= std::min(1.0, pass(batch) / pass(near.first));  // noise is relative
+  if (near.first == batch || std::ranges::none_of(pilots_.wide, slow)) return {value, value, value};
+
+  const auto above = pilots_.wide.upper_bound(batch);
+  const auto as_long_as = [&](const auto& run) { return run.second.count() - pass(batch); };
+  double low = 0, high = std::numeric_limits<double>::infinity();
+  if (above != pilots_.wide.end()) {
+    low = std::max(0.0, measured(*above));
+    high = as_long_as(*above);
+  }
+  if (above != pilots_.wide.begin()) {
+    const auto& below = *std::prev(above);
+    low = std::max(low, as_long_as(below));
+    high = std::min(high, measured(below));
+    if (above != pilots_.wide.end())
+      value = std::lerp(measured(below), measured(*above),
+                        double(batch - below.first) / double(above->first - below.first));
+  }
+  const auto [least, most] = std::minmax({value, low, high});  // noise may swap the bounds
+  return {value, least, most};
+}
+
+Value Model::on_many_nodes(const Setup& setup, double seconds) const {
+  Value step{seconds, seconds, seconds};
+  if (setup.nodes > 1 && pilots_.nodes > 1) {
+    Value added = exposed(setup.batch);
+    double share = ring(setup.nodes) / ring(pilots_.nodes);
+    // Communication makes no step faster. A large gain is chance: it neither grows nor is certain.
+    if (added.value < -most_of_step * seconds_.at(double(setup.batch)) && !ran_on_several(setup)) {
+      share = std::min(share, 1.0);
+      added.high = std::max(added.high, 0.0);
+    }
+    step = added.times(share).plus(seconds);
+  }
+  return step.times(std::pow(growth, std::max(0.0, doublings(pilots_.nodes, setup.nodes))));
+}
+
+bool Model::ran_on_several(const Setup& setup) const {
+  const auto ran = [&](const Model& model) {
+    return model.pilots_.nodes == setup.nodes && model.pilots_.wide.contains(setup.batch);
+  };
+  return ran(*this) || std::ranges::any_of(narrower_, ran);
+}
+
+std::string Model::narrowing_pilot(const Setup& setup) const {
+  const std::string batch = fmt::format("a local batch of {}", setup.batch);
+  if (!pilots_.full.contains(setup.batch))
+    return setup.cap ? fmt::format("one full node with {}, with and without a cap of {} W", batch,
+                                   *setup.cap)
+                     : "one full node with " + batch;
+  if (setup.cap && !pilots_.caps.at(*setup.cap).contains(setup.batch))
+    return fmt::format("one full node with {} and a cap of {} W", batch, *setup.cap);
+  if (setup.nodes == 1 || ran_on_several(setup)) return {};
+  // Caps are measured on one node.
+  return fmt::format("{} nodes with {}{}", setup.nodes, batch, setup.cap ? ", without a cap" : "");
+}
+
+bool Model::unsteady() const { return pilots_.variation > repeat; }
+
+std::variant<PredictedStep, Unknown> Model::step(const Setup& setup) const {
+  const auto enough = std::ranges::find_if(
+      narrower_, [&](const Model& model) { return model.pilots_.nodes >= setup.nodes; });
+  const Model& network = enough == narrower_.end() ? *this : *enough;
+  if (auto why = network.unknown(setup)) return std::move(*why);
+  const OnOneNode one = on_one_node(setup);
+  Value seconds = network.on_many_nodes(setup, one.seconds);
+  if (enough != narrower_.begin() &&
+      setup.nodes < network.pilots_.nodes) {  // between two pilot runs
+    const Value fewer = std::prev(enough)->on_many_nodes(setup, one.seconds);
+    if (fewer.low > 0) seconds.low = std::min(seconds.low, fewer.low);
+    seconds.high = std::max(seconds.high, fewer.high);
+  }
+  const double again = std::max(repeat, pilots_.variation);
+  const double further = std::sqrt(std::max(0.0, doublings(network.pilots_.nodes, setup.nodes)));
+  const Value time{.value = seconds.value,
+                   .low = seconds.low * std::exp(-std::hypot(again, faster * further)),
+                   .high = seconds.high * std::exp(std::hypot(again, slower * further))};
+  const double waiting = pilots_.waiting.value;
+  const auto joules = [&](double t) { return waiting * t + one.work; };
+  const auto watts = [&](double t) { return waiting + one.work / t; };
+  const double both =
+      std::hypot(other_nodes, one.unsure, pilots_.waiting_guessed ? guessed_waiting : 0);
+  return PredictedStep{
+      .seconds = widened(time, one.unsure),
+      .joules = widened({joules(time.value), joules(time.low), joules(time.high)}, both),
+      .watts = widened({watts(time.value), watts(time.high), watts(time.low)}, both)};
+}
+
+std::variant<Value, Unknown> Model::watts(std::int64_t batch, base::Seconds time) const {
+  const std::int64_t least = pilots_.full.begin()->first, most = pilots_.full.rbegin()->first;
+  if (batch > most) return *unknown({.nodes = 1, .batch = batch});
+  const double waiting = pilots_.waiting.value;
+  double work = 0, guess = 0;
+  if (batch < least) {
+    const double fixed = fixed_work * work_.at(double(most)), part = double(batch) / double(least);
+    work = fixed + (work_.at(double(least)) - fixed) * part;
+    guess = fixed * (1 - part) / (waiting * time.count() + work);
+  } else {
+    work = work_.at(double(batch));
+  }
+  const double value = waiting + work / time.count();
+  return widened({value, value, value}, std::hypot(other_nodes, guess));
+}
+
+}  // namespace parajoule::plan

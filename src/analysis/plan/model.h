@@ -1,0 +1,104 @@
+#pragma once
+
+// Time and energy of a training step on many nodes, from measured steps on one or two. Nothing is
+// fitted: every formula and every interval is in docs/plan.md.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "analysis/plan/curve.h"
+#include "analysis/plan/value.h"
+#include "base/quantity.h"
+
+namespace parajoule::plan {
+
+/// A step as pilot runs measured it.
+struct MeasuredStep {
+  base::Seconds time{0};
+  base::Watts power = {};  ///< of a node, its mean over the step
+};
+
+/// What the pilot runs of one method say. Batches are samples of a device in a step.
+struct Pilots {
+  int devices = 1;                                  ///< of a node, that train
+  base::Watts waiting = {};                         ///< of a node whose processes wait
+  bool waiting_guessed = false;                     ///< nobody measured it
+  std::map<std::int64_t, MeasuredStep> full = {};   ///< by batch: one full node without a cap
+  int nodes = 1;                                    ///< of the runs on most nodes
+  std::map<std::int64_t, base::Seconds> wide = {};  ///< by batch: steps on `nodes`, if several
+  /// By watts of the cap and by batch: steps on one full node.
+  std::map<double, std::map<std::int64_t, MeasuredStep>> caps = {};
+  /// What a sum of the gradients over very many nodes takes by their network's speed alone. Only
+  /// asked for if there is no run on several nodes; none: not known.
+  std::optional<base::Seconds> sum = {};
+  /// By nodes, between 1 and `nodes`: the same as `wide`.
+  std::map<int, std::map<std::int64_t, base::Seconds>> narrower = {};
+  double variation = 0;  ///< exponent of the factor by which their own times vary
+};
+
+/// How a run is set up.
+struct Setup {
+  int nodes = 1;
+  std::int64_t batch = 1;
+  std::optional<double> cap = {};  ///< watts a device
+};
+
+/// Why there is no prediction, and the pilot run that would give one.
+struct Unknown {
+  std::string why;
+  std::string pilot;
+  std::string kind = {};  ///< if not empty, the farthest of this kind stands for all in a list
+  double distance = 0;    ///< from what was measured: its pilot run also tells of nearer runs
+};
+
+struct PredictedStep {
+  Value seconds;
+  Value joules;  ///< of a node
+  Value watts;   ///< of a node
+};
+
+class Model {
+ public:
+  /// `pilots` must have a step on one full node.
+  explicit Model(Pilots pilots);
+
+  const Pilots& pilots() const { return pilots_; }
+
+  /// Whether the pilot runs vary more than published runs do, which makes intervals wider.
+  bool unsteady() const;
+
+  std::variant<PredictedStep, Unknown> step(const Setup& setup) const;
+
+  /// The pilot run that would narrow the intervals of a predicted run. Empty: it was made already.
+  std::string narrowing_pilot(const Setup& setup) const;
+
+  /// Of a node whose steps take `time`, as is known, without a cap; also for batches smaller than
+  /// all measured ones.
+  std::variant<Value, Unknown> watts(std::int64_t batch, base::Seconds time) const;
+
+ private:
+  /// A step on one full node, and the exponent of how unsure it is.
+  struct OnOneNode {
+    double seconds;
+    double work;  ///< joules beyond those of a waiting node
+    double unsure;
+  };
+  std::optional<Unknown> unknown(const Setup& setup) const;
+  std::optional<Unknown> unknown_network(const Setup& setup) const;
+  OnOneNode on_one_node(const Setup& setup) const;
+  Value exposed(std::int64_t batch) const;
+  Value on_many_nodes(const Setup& setup, double seconds) const;
+  double ring(int nodes) const;
+  bool ran_on_several(const Setup& setup) const;
+
+  Pilots pilots_;
+  Curve seconds_;
+  Curve work_;
+  std::vector<Model> narrower_;  ///< one for each of Pilots::narrower, fewest nodes first
+};
+
+}  // namespace parajoule::plan

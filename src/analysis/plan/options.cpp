@@ -1,0 +1,104 @@
+#include "analysis/plan/options.h"
+
+#include <chrono>
+
+#include <CLI/Config.hpp>
+#include <CLI/Formatter.hpp>
+
+namespace parajoule::plan {
+namespace {
+
+template <class To>
+CLI::Option* add(CLI::App& command, const char* option, To& to, const char* type,
+                 const char* help) {
+  return command.add_option(option, to, help)->type_name(type);
+}
+
+void add_limits(CLI::App& command, Request& request) {
+  add(command, "--nodes", request.nodes, "N..M", "numbers of nodes: 1..64 by doubling, or 1,3,6");
+  add(command, "--deadline", request.deadline, "TIME",
+      "longest time that the run may take, such as 12h");
+  add(command, "--most-kwh", request.most_kwh, "KWH", "energy budget");
+  add(command, "--most-node-hours", request.most_node_hours, "H", "budget of node hours");
+  add(command, "--largest-global-batch", request.largest_global_batch, "N",
+      "largest global batch size at which training still converges");
+  add(command, "--batches", request.batches, "N,N",
+      "local batch sizes; default: from the pilot runs");
+  add(command, "--caps", request.caps, "W,W",
+      "power caps of a device; default: from the pilot runs");
+  add(command, "--samples", request.samples, "N",
+      "samples to train on; default: from the experiment");
+  add(command, "--network", request.network, "GB/S",
+      "speed of a node's network, if no pilot run had several nodes");
+}
+
+}  // namespace
+
+void add_options(CLI::App& command, Options& options) {
+  add(command, "experiment", options.file, "FILE", "experiment file, or a study with [slurm]");
+  add(command, "--pilots", options.pilots, "PATH",
+      "records of small runs, folders of them, or a table: docs/plan.md")
+      ->allow_extra_args(false);
+  add_limits(command, options.request);
+  add(command, "--price", options.price, "MONEY|FILE",
+      "price per kWh, or a table of them by the hour: also say when to start");
+  add(command, "--carbon", options.carbon, "G|FILE", "like --price, for grams of CO2 per kWh");
+  add(command, "--start", options.start, "TIME", "when the run could start; default: now");
+  command.add_flag("--run-pilots", options.run_pilots, "start the pilot runs first");
+  add(command, "--pilot-time", options.pilot_time, "TIME",
+      "duration of each pilot run (default: 2min)");
+  constexpr int most_repeats = 100;
+  add(command, "--pilot-repeats", options.pilot_repeats, "N",
+      "repeat each pilot run N times, for a machine whose speed varies")
+      ->check(CLI::Range(1, most_repeats).description(""));
+  add(command, "--method", options.methods, "NAME", "plan for this method; repeatable")
+      ->allow_extra_args(false);
+  command.add_flag("--here", options.here, "make pilot runs on this machine, in spite of [slurm]");
+  command.add_flag("--json", options.json, "print all runs as JSON");
+  constexpr int most_rows = 7;
+  add(command, "--write", options.write, "RUN", "write this run of the table as an experiment")
+      ->check(CLI::Range(1, most_rows).description(""));
+}
+
+std::vector<std::string> pilot_words(const Options& options) {
+  std::vector<std::string> words = {"plan",
+                                    options.file,
+                                    "--run-pilots",
+                                    "--here",
+                                    "--nodes=" + options.request.nodes,
+                                    "--pilot-time=" + options.pilot_time,
+                                    "--pilot-repeats=" + std::to_string(options.pilot_repeats)};
+  if (!options.request.batches.empty()) words.push_back("--batches=" + options.request.batches);
+  for (const std::string& method : options.methods) words.push_back("--method=" + method);
+  return words;
+}
+
+Costs::Costs(const Options& options) {
+  if (!options.price.empty())
+    price_ = Tariff::told(Tariff::Of::price, "--price", options.price, options.notation);
+  if (!options.carbon.empty())
+    carbon_ = Tariff::told(Tariff::Of::carbon, "--carbon", options.carbon, options.notation);
+  if (!options.start.empty()) start_ = moment_in("--start", options.start);
+}
+
+Moment Costs::earliest() const {
+  const std::chrono::duration<double> now = std::chrono::system_clock::now().time_since_epoch();
+  return start_.value_or(now.count());
+}
+
+Starts Costs::starts(const Answer& answer) const {
+  Starts starts;
+  if (answer.table.empty()) return starts;
+  if (price_) starts["price"] = best_start(answer, *price_, earliest());
+  if (carbon_) starts["carbon"] = best_start(answer, *carbon_, earliest());
+  return starts;
+}
+
+std::string Costs::text(const Answer& answer) const {
+  std::string text;
+  if (price_) text += start_text(answer, *price_, Tariff::Of::price, earliest());
+  if (carbon_) text += start_text(answer, *carbon_, Tariff::Of::carbon, earliest());
+  return text.empty() ? text : "\n" + text;
+}
+
+}  // namespace parajoule::plan

@@ -1,0 +1,346 @@
+#include "analysis/plan/pilot.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "analysis/plan/program_run.h"
+#include "metering/energy/account.h"
+#include "metering/measure/account.h"
+#include "metering/measure/series.h"
+#include "metering/store/summary.h"
+
+namespace parajoule::plan {
+namespace {
+
+using base::Seconds;
+using energy::Span;
+using SeriesOfNodes = std::map<int, std::vector<energy::Series>>;
+
+constexpr int least_steps = 5;
+
+std::optional<double> number_of(const std::map<std::string, std::string>& settings,
+                                const std::string& key) {
+  const auto found = settings.find(key);
+  if (found == settings.end()) return {};
+  const std::string& text = found->second;
+  double number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  const bool whole = error == std::errc() && end == text.data() + text.size();
+  return whole ? std::optional(number) : std::nullopt;
+}
+
+/// Mean power of a node over some spans.
+Power power_in(const SeriesOfNodes& nodes, const std::vector<Span>& spans) {
+  std::map<energy::Label, base::Joules> joules;
+  Seconds time{0};
+  const auto add = [&](energy::Label label, const auto& total) {
+    if (total) joules[label] += total->energy();
+  };
+  for (const Span& span : spans) {
+    if (span.length() <= Seconds(0)) continue;
+    time += span.length();
+    for (const auto& [node, series] : nodes) {
+      const energy::Totals totals = energy::account(series, span).totals;
+      add(energy::Label::measured, totals.measured);
+      add(energy::Label::modelled, totals.modelled);
+    }
+  }
+  Power power;
+  for (const auto& [label, energy] : joules)
+    if (energy.value > 0) power[label] = energy / time / double(nodes.size());
+  return power;
+}
+
+/// The part of a run that speaks for a longer one.
+struct Settled {
+  Seconds begin{0};
+  Seconds end{0};
+  double samples = 0;
+  double sent_bytes = 0;
+  int steps = 0;             ///< of the rank that took most
+  std::set<int> ranks = {};  ///< that trained
+};
+
+/// When the first steps are over: the moment at which the last rank had done them.
+Seconds settled_from(const std::vector<store::Step>& steps, double settling_steps) {
+  const auto [first, last] = std::ranges::minmax(steps, {}, &store::Step::seconds);
+  const Seconds early = first.seconds + std::min(Seconds(60), (last.seconds - first.seconds) / 3);
+  std::int64_t number = first.step + std::int64_t(settling_steps) - 1;
+  if (settling_steps <= 0) {
+    number = last.step;
+    for (const store::Step& step : steps)
+      if (step.seconds >= early) number = std::min(number, step.step);
+  }
+  Seconds from = first.seconds;
+  for (const store::Step& step : steps)
+    if (step.step <= number) from = std::max(from, step.seconds);
+  return from;
+}
+
+Settled settled_part(const std::vector<store::Step>& steps, double settling_steps) {
+  Settled part{.begin = settled_from(steps, settling_steps)};
+  part.end = part.begin;
+  std::map<int, int> taken;
+  for (const store::Step& step : steps) {
+    if (step.samples > 0) part.ranks.insert(step.rank);
+    if (step.seconds <= part.begin) continue;
+    part.end = std::max(part.end, step.seconds);
+    part.samples += double(step.samples);
+    part.sent_bytes += double(step.sent_bytes);
+    part.steps = std::max(part.steps, ++taken[step.rank]);
+  }
+  return part;
+}
+
+/// Spans of one rank in which it evaluated, or wrote a checkpoint.
+std::vector<Span> spans_of(const std::vector<store::Phase>& phases, int rank,
+                           std::initializer_list<std::string_view> names) {
+  std::vector<Span> spans;
+  for (const store::Phase& phase : phases)
+    if (phase.rank == rank && std::ranges::find(names, phase.name) != names.end())
+      spans.push_back({phase.begin, phase.end});
+  std::ranges::sort(spans, {}, &Span::begin);
+  return spans;
+}
+
+/// What is left of `whole`.
+std::vector<Span> without(const Span& whole, const std::vector<Span>& pauses) {
+  std::vector<Span> rest;
+  Seconds at = whole.begin;
+  for (const Span& pause : pauses) {
+    if (pause.end <= at || pause.begin >= whole.end) continue;
+    if (pause.begin > at) rest.push_back({at, pause.begin});
+    at = pause.end;
+  }
+  if (at < whole.end) rest.push_back({at, whole.end});
+  return rest;
+}
+
+Seconds length_of(const std::vector<Span>& spans) {
+  Seconds length{0};
+  for (const Span& span : spans) length += span.length();
+  return length;
+}
+
+/// The time of a step of `batch` samples in each quarter of a rank's steps after `begin`.
+std::vector<Seconds> quarters_of(std::vector<store::Step> steps, int rank, Seconds begin,
+                                 const std::vector<Span>& pauses, std::int64_t batch) {
+  std::erase_if(steps,
+                [&](const auto& step) { return step.rank != rank || step.seconds <= begin; });
+  std::ranges::sort(steps, {}, &store::Step::seconds);
+  const std::size_t each = steps.size() / 4;
+  std::vector<Seconds> quarters;
+  if (each < least_steps) return quarters;
+  for (std::size_t first = 0; first < 4 * each; first += each) {
+    double samples = 0;
+    for (std::size_t i = first; i < first + each; ++i) samples += double(steps[i].samples);
+    const Seconds end = steps[first + each - 1].seconds;
+    const Seconds time = length_of(without({begin, end}, pauses));
+    if (time > Seconds(0)) quarters.push_back(time * (double(batch) / samples));
+    begin = end;
+  }
+  return quarters;
+}
+
+/// Built into a node that says it has `bytes`: kernels keep up to 3 % for themselves, and not the
+/// same on all nodes of a kind.
+double gibibytes_built_in(std::int64_t bytes) {
+  if (bytes <= 0) return 0;
+  constexpr double gibibyte = 1 << 30;
+  const double said = double(bytes) / gibibyte;
+  const double module = std::exp2(std::ceil(std::log2(said)) - 4);
+  return std::ceil(said / module) * module;
+}
+
+/// "2 processors, 24 GiB" with the kinds of its GPUs.
+std::string machine_of(const store::Reader& record) {
+  const auto nodes = record.rows<store::Node>();
+  if (nodes.empty() || nodes.front().cpus <= 0) return {};
+  std::string text = fmt::format("{} processors, {} GiB", nodes.front().cpus,
+                                 gibibytes_built_in(nodes.front().memory_bytes));
+  std::map<std::string, int> gpus;
+  for (const store::Source& source : record.rows<store::Source>()) {
+    if (source.device_kind != "gpu" || source.node != nodes.front().node) continue;
+    if (!energy::energetic(source)) continue;
+    // "GPU 0 NVIDIA H200 (GPU-...), ...": what stands between the number and the identity.
+    const std::size_t from = source.covers.find(' ', source.covers.find(' ') + 1);
+    const std::size_t to = source.covers.find(" (");
+    const bool named = from != std::string::npos && to != std::string::npos && from + 1 < to;
+    gpus[named ? source.covers.substr(from + 1, to - from - 1) : "GPU"] = 1;
+  }
+  for (const auto& [name, one] : gpus) text += ", " + name;
+  return text;
+}
+
+/// The method with the options that somebody set.
+std::string method_of(const std::vector<store::Setting>& settings) {
+  std::string method, options;
+  for (const store::Setting& setting : settings)
+    if (setting.key == "strategy") method = setting.value;
+  for (const store::Setting& setting : settings)
+    if (setting.key.starts_with(method + ".") && setting.origin != "default")
+      options += fmt::format(", {} {}", setting.key.substr(method.size() + 1), setting.value);
+  return method + options;
+}
+
+/// Of GPUs with different limits the lowest one holds up the others.
+std::optional<double> limit_of(const store::Reader& record,
+                               const std::map<std::string, std::string>& settings) {
+  std::optional<double> lowest;
+  for (const store::Source& source : record.rows<store::Source>()) {
+    if (source.device_kind != "gpu") continue;
+    const auto limit = number_of(settings, fmt::format("limit_watts.{}", source.source));
+    if (limit && (!lowest || *limit < *lowest)) lowest = limit;
+  }
+  return lowest;
+}
+
+/// The idle power that a sweep metered before the run.
+Power waiting_before(const std::map<std::string, std::string>& settings) {
+  Power power;
+  for (const energy::Label label : {energy::Label::measured, energy::Label::modelled})
+    if (const auto watts =
+            number_of(settings, fmt::format("study.idle_watts.{}", energy::name_of(label))))
+      power[label] = base::Watts{*watts};
+  return power;
+}
+
+/// Of a node, before the command; empty without `--idle`.
+Power idle_power(const measure::Account& account, const SeriesOfNodes& series) {
+  Power idle;
+  int nodes = 0;
+  for (const measure::NodeEnergy& node : account.nodes) {
+    const auto own = series.find(node.node.node);
+    if (!node.idle || own == series.end()) continue;
+    ++nodes;
+    for (const auto& [label, power] : power_in({*own}, {*node.idle})) idle[label] += power;
+  }
+  for (auto& [label, power] : idle) power = power / nodes;
+  return idle;
+}
+
+/// Nodes and their devices; none if ranks only serve, or are spread unevenly.
+std::optional<std::string> place_ranks(const store::Reader& record, const Settled& part,
+                                       Pilot& pilot) {
+  const int ranks = int(number_of(pilot.settings, "ranks").value_or(double(part.ranks.size())));
+  const int training = int(part.ranks.size());
+  if (training < ranks)
+    return fmt::format(
+        "{} of its {} ranks only serve the others, and with more of those a run "
+        "gets faster by as much as no small run tells",
+        ranks - training, ranks);
+  pilot.nodes = std::max(1, int(record.rows<store::Node>().size()));
+  const int pretended = int(number_of(pilot.settings, "ranks_per_node").value_or(0));
+  if (pretended > 0) pilot.nodes = (ranks + pretended - 1) / pretended;
+  const bool uneven = pretended > 0 && pilot.nodes > 1 && ranks % pretended != 0;
+  if (uneven || training % pilot.nodes != 0)
+    return std::string("its nodes have different numbers of ranks");
+  pilot.devices = training / pilot.nodes;
+  return {};
+}
+
+void add_evaluations(const store::Reader& record, const SeriesOfNodes& series,
+                     const std::vector<Span>& spans, Pilot& pilot) {
+  std::set<std::int64_t> epochs;
+  for (const store::Epoch& row : record.rows<store::Epoch>()) epochs.insert(row.epoch);
+  if (epochs.empty() || spans.empty()) return;
+  pilot.evaluations.number = int(epochs.size());
+  pilot.evaluations.each = length_of(spans) * pilot.nodes / double(epochs.size());
+  pilot.evaluations.power = power_in(series, spans);
+}
+
+std::vector<store::Step> steps_with_samples(const store::Reader& record) {
+  auto steps = record.rows<store::Step>();
+  std::erase_if(steps, [](const store::Step& step) { return step.samples == 0; });
+  return steps;
+}
+
+std::string too_few(const Settled& part) {
+  return fmt::format("has {} steps after the first ones; at least {} are needed", part.steps,
+                     least_steps);
+}
+
+/// Time and power of a step of the pilot run's batch.
+void add_steps(const store::Reader& record, const SeriesOfNodes& series, const Settled& part,
+               Pilot& pilot) {
+  const int rank = *part.ranks.begin();
+  // Nobody tells how often a program evaluates and saves, so that counts towards its steps.
+  const auto pauses =
+      of_program(pilot) ? std::vector<Span>()
+                        : spans_of(record.rows<store::Phase>(), rank, {"evaluation", "checkpoint"});
+  const auto training = without({part.begin, part.end}, pauses);
+  pilot.quarters = quarters_of(steps_with_samples(record), rank, part.begin, pauses, pilot.batch);
+  const double update = double(pilot.batch) * double(part.ranks.size());
+  pilot.step = length_of(training) * (update / part.samples);
+  pilot.power = power_in(series, training);
+  pilot.limit = limit_of(record, pilot.settings);
+}
+
+/// What is left of `time` beside the steps for so many samples.
+Seconds beside_steps(Seconds time, std::int64_t samples, const Pilot& pilot) {
+  const double update = double(pilot.batch) * pilot.nodes * pilot.devices;
+  return std::max(Seconds(0), time - pilot.step * (double(samples) / update));
+}
+
+/// Of `parajoule measure`: a program that trained, or else an idle node.
+std::variant<Pilot, std::string> command_pilot(const store::Reader& record, Pilot pilot) {
+  const measure::Account account = measure::account_of(record);
+  const SeriesOfNodes series = measure::series_of(record);
+  pilot.waiting = idle_power(account, series);
+  if (!account.training) {
+    if (!pilot.waiting.empty()) return pilot;
+    return account.setting("torch") ? "--torch saw no training"
+                                    : "was measured without --torch or --idle";
+  }
+  if (!account.status) return "is of a run that did not come to its end";
+  const auto steps = steps_with_samples(record);
+  if (auto why = describe_program(account, steps, pilot)) return *why;
+  const Settled part = settled_part(steps, 0);
+  if (part.steps < least_steps) return too_few(part);
+  add_steps(record, series, part, pilot);
+  // A command that was ended from outside may have hung after its last step.
+  const Seconds time =
+      account.status == 0 ? account.wall : part.end - account.nodes.front().command.span.begin;
+  pilot.once = beside_steps(time, account.training->samples(), pilot);
+  return pilot;
+}
+
+}  // namespace
+
+std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
+  Pilot pilot{.source = record.path().string()};
+  const auto settings = record.rows<store::Setting>();
+  for (const store::Setting& setting : settings) pilot.settings[setting.key] = setting.value;
+  pilot.machine = machine_of(record);
+  if (record.run().kind == store::Kind::measure) return command_pilot(record, std::move(pilot));
+  if (record.run().kind != store::Kind::run) return "is not of a run that was measured";
+  if (record.standing() != store::Standing::done) return "is of a run that did not come to its end";
+  const auto steps = steps_with_samples(record);
+  if (steps.empty()) return "has no steps";
+  const Settled part = settled_part(steps, number_of(pilot.settings, "settling_steps").value_or(0));
+  if (part.steps < least_steps) return too_few(part);
+  if (auto why = place_ranks(record, part, pilot)) return *why;
+
+  pilot.method = method_of(settings);
+  pilot.batch = std::int64_t(number_of(pilot.settings, "local_batch_size").value_or(0));
+  if (pilot.batch == 0) return "does not say its local batch size";
+  const SeriesOfNodes series = measure::series_of(record);
+  add_steps(record, series, part, pilot);
+  pilot.waiting = waiting_before(pilot.settings);
+  const auto evaluating =
+      spans_of(record.rows<store::Phase>(), *part.ranks.begin(), {"evaluation"});
+  add_evaluations(record, series, evaluating, pilot);
+  const store::Stretch whole = store::summarise(record).whole;
+  pilot.once = beside_steps(whole.length() - length_of(evaluating), whole.samples, pilot);
+  if (const double ranks = double(part.ranks.size()); ranks > 1)
+    pilot.traffic = part.sent_bytes / (part.samples / double(pilot.batch)) / (1 - 1 / ranks);
+  return pilot;
+}
+
+}  // namespace parajoule::plan

@@ -1,0 +1,51 @@
+#pragma once
+
+// A pilot run as its record tells it.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "analysis/plan/choices.h"
+#include "metering/energy/reading.h"
+#include "metering/store/reader.h"
+
+namespace parajoule::plan {
+
+/// By label: measured and modelled power are never added.
+using Power = std::map<energy::Label, base::Watts>;
+
+/// Evaluations of a run.
+struct Evaluations {
+  int number = 0;
+  base::Seconds each{0};  ///< of a single node
+  Power power = {};       ///< of a node meanwhile
+};
+
+struct Pilot {
+  std::string source = {};                           ///< its record, or a line of a table
+  std::map<std::string, std::string> settings = {};  ///< that held; empty: not known
+  std::string method = {};                           ///< with the options that were set for it
+  std::string machine = {};                          ///< kind of its nodes; empty: not known
+  int nodes = 1;
+  int devices = 1;                   ///< of a node, that train
+  std::int64_t batch = 0;            ///< of a device; 0: the node only waited
+  std::optional<double> limit = {};  ///< watts that a device may draw, if it says so
+  base::Seconds step{0};
+  std::vector<base::Seconds> quarters = {};  ///< the same in each quarter of its settled steps
+  Power power = {};                          ///< of a node that trains
+  Power waiting = {};                        ///< of a node that waits, if that was metered
+  base::Seconds once{0};                     ///< all that was neither a step nor an evaluation
+  Evaluations evaluations = {};
+  double traffic = 0;  ///< bytes that a ring over very many devices moves in a step
+  std::vector<std::string> unread_columns = {};  ///< of its table, in which it has a value
+};
+
+/// What a record tells, or why it tells nothing. Its first steps are left out: `settling_steps`, or
+/// without those the first minute, but no more than a third. Throws Error{input} as `Reader`.
+std::variant<Pilot, std::string> pilot_of(const store::Reader& record);
+
+}  // namespace parajoule::plan

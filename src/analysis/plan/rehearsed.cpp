@@ -1,0 +1,138 @@
+// Which training a rehearsal was one of.
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "analysis/plan/pilot.h"
+#include "analysis/plan/predictions.h"
+#include "metering/store/reader.h"
+
+namespace parajoule::plan {
+namespace {
+
+using Settings = std::map<std::string, std::string>;
+
+struct Rehearsal {
+  std::string id;
+  Settings settings;
+  std::string device_kind;
+  int cores = 0;  ///< of a node
+
+  std::string word(const std::string& key) const {
+    const auto found = settings.find(key);
+    return found == settings.end() ? "" : found->second;
+  }
+  double number(const std::string& key) const {
+    const std::string text = word(key);
+    double number = 0;
+    std::from_chars(text.data(), text.data() + text.size(), number);
+    return number;
+  }
+};
+
+Settings settings_of(const store::Reader& record) {
+  Settings settings;
+  for (const store::Setting& row : record.rows<store::Setting>()) settings[row.key] = row.value;
+  return settings;
+}
+
+Rehearsal rehearsal_in(const store::Reader& record) {
+  Rehearsal rehearsal{.id = record.run().id, .settings = settings_of(record), .device_kind = {}};
+  for (const store::Source& source : record.rows<store::Source>())
+    if (source.device == "devices") rehearsal.device_kind = source.device_kind;
+  for (const store::Node& node : record.rows<store::Node>()) rehearsal.cores = node.cpus;
+  return rehearsal;
+}
+
+/// Whether both did the same in a step, as far as their settings say it.
+bool same_step(const Settings& rehearsal, const Settings& run) {
+  const auto equal = [&](const std::string& key, const std::string& value) {
+    const auto own = run.find(key);
+    return own == run.end() || own->second == value;
+  };
+  for (const char* key : {"model", "precision", "strategy", "overlap", "sum", "optimizer"}) {
+    const auto choice = rehearsal.find(key);
+    if (choice == rehearsal.end()) continue;
+    if (!equal(key, choice->second)) return false;
+    for (const auto& [option, value] : rehearsal)
+      if (option.starts_with(choice->second + ".") && !equal(option, value)) return false;
+  }
+  return true;
+}
+
+/// Without a profile of its own, a rehearsal has the layers of a model with its default options.
+bool has_usual_model(const store::Reader& record) {
+  const std::string options = record.setting("model").value_or("") + ".";
+  return std::ranges::none_of(record.rows<store::Setting>(), [&](const store::Setting& row) {
+    return row.key.starts_with(options) && row.origin != "default";
+  });
+}
+
+/// A machine's file has its cores, and a record the processors, of which a core may have two.
+bool same_machine(const Rehearsal& rehearsal, const store::Reader& run) {
+  const auto nodes = run.rows<store::Node>();
+  return rehearsal.device_kind == "cpu" && !nodes.empty() &&
+         std::ranges::all_of(nodes, [&](const store::Node& node) {
+           return node.cpus == rehearsal.cores || node.cpus == 2 * rehearsal.cores;
+         });
+}
+
+bool same_size(const Rehearsal& rehearsal, const Pilot& run) {
+  const double ranks = rehearsal.number("rehearsal.ranks"),
+               per_node = std::min(ranks, rehearsal.number("rehearsal.ranks_per_node")),
+               samples = double(run.nodes) * run.devices * double(run.batch);
+  return per_node == run.devices && ranks == run.nodes * run.devices &&
+         std::abs(rehearsal.number("rehearsal.samples_per_step") - samples) < 0.5;
+}
+
+/// None if no rehearsal was one of this training, or if they differ.
+std::optional<Rehearsed> rehearsed(const store::Reader& record, const std::vector<Rehearsal>& all) {
+  const Settings settings = settings_of(record);
+  std::vector<const Rehearsal*> alike;
+  for (const Rehearsal& each : all)
+    if (same_step(each.settings, settings) && same_machine(each, record)) alike.push_back(&each);
+  if (!has_usual_model(record))
+    std::erase_if(alike,
+                  [](const Rehearsal* each) { return each->word("rehearsal.profile").empty(); });
+  if (alike.empty()) return {};
+  const auto answer = pilot_of(record);
+  const auto* run = std::get_if<Pilot>(&answer);
+  if (!run) return {};
+  std::erase_if(alike, [&](const Rehearsal* each) { return !same_size(*each, *run); });
+  if (alike.empty()) return {};
+  const double simulated = alike.front()->number("rehearsal.seconds_per_step");
+  Rehearsed found{.rehearsals = {},
+                  .step = {.run = fmt::format("{} ({})", record.run().name, record.run().id),
+                           .machine = alike.front()->word("machine"),
+                           .simulated = simulated,
+                           .measured = run->step.count(),
+                           .difference_percent = 100 * (simulated / run->step.count() - 1)}};
+  for (const Rehearsal* each : alike) {
+    if (each->number("rehearsal.seconds_per_step") != simulated) return {};
+    found.rehearsals.push_back(each->id);
+  }
+  return found;
+}
+
+}  // namespace
+
+std::vector<Rehearsed> rehearsed(const account::ReportInput::Records& trainings,
+                                 const account::ReportInput::Records& rehearsals) {
+  std::vector<Rehearsal> all;
+  for (const auto& path : by_start(rehearsals)) {
+    all.push_back(rehearsal_in(store::Reader(path)));
+    if (all.back().word("rehearsal.slow_devices") == "true") all.pop_back();
+  }
+  std::vector<Rehearsed> found;
+  if (all.empty()) return found;
+  for (const auto& path : by_start(trainings))
+    if (auto one = rehearsed(store::Reader(path), all)) found.push_back(std::move(*one));
+  return found;
+}
+
+}  // namespace parajoule::plan

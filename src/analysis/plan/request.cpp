@@ -1,0 +1,159 @@
+#include "analysis/plan/request.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+
+#include <fmt/format.h>
+
+#include "analysis/plan/interval.h"
+#include "analysis/plan/words.h"
+#include "base/error.h"
+
+namespace parajoule::plan {
+namespace {
+
+double number_in(const Planned& planned, const std::string& key, double otherwise) {
+  const auto found = planned.settings.find(key);
+  if (found == planned.settings.end()) return otherwise;
+  double number = otherwise;
+  const std::string& text = found->second;
+  std::from_chars(text.data(), text.data() + text.size(), number);
+  return number;
+}
+
+/// Over all epochs, or until the steps are over.
+double samples_of(const Planned& planned) {
+  if (planned.training_set == 0)
+    throw base::Error(base::Fault::usage,
+                      "--samples is missing: how many samples the run trains on, over all epochs");
+  const double all = double(planned.training_set) * number_in(planned, "epochs", 1);
+  const double steps = number_in(planned, "steps", 0);
+  return steps > 0 ? std::min(all, steps * number_in(planned, "global_batch_size", 1)) : all;
+}
+
+void require_positive(const char* option, const std::optional<double>& value) {
+  if (value && !(*value > 0 && *value < 1e18))
+    throw base::Error(base::Fault::usage, fmt::format("{} {}: must be above 0", option, *value));
+}
+
+std::string amount_text(double kwh, double each, Tariff::Of of, const std::string& currency) {
+  if (of == Tariff::Of::price)
+    return fmt::format("{}{}{}", three_digits(kwh * each), currency.empty() ? "" : " ", currency);
+  const double grams = kwh * each;
+  return grams < 1000 ? fmt::format("{} g CO2", three_digits(grams))
+                      : fmt::format("{} kg CO2", three_digits(grams / 1000));
+}
+
+Moment latest_end(const Answer& answer, const Tariff& tariff, Moment earliest) {
+  const Value& seconds = answer.table.at(answer.best.value_or(0)).seconds;
+  const auto& deadline = answer.question.limits.deadline;
+  // What the run may take longer than is likely must still fit.
+  return deadline ? earliest + deadline->count() - (seconds.high - seconds.value) : tariff.last();
+}
+
+}  // namespace
+
+Question question_of(const Request& request, const Planned& planned) {
+  require_positive("--samples", request.samples);
+  if (request.samples && *request.samples < 1)
+    throw base::Error(base::Fault::usage,
+                      fmt::format("--samples {}: must be at least 1", *request.samples));
+  require_positive("--most-kwh", request.most_kwh);
+  require_positive("--most-node-hours", request.most_node_hours);
+  require_positive("--largest-global-batch", std::optional<double>(request.largest_global_batch));
+  Question question{.samples = request.samples ? *request.samples : samples_of(planned)};
+  if (request.samples && planned.training_set > 0)
+    question.epochs = std::int64_t(std::ceil(*request.samples / double(planned.training_set)));
+  for (const std::int64_t nodes : counts_in("--nodes", request.nodes)) {
+    constexpr std::int64_t most = 1'000'000;
+    if (nodes > most)
+      throw base::Error(base::Fault::usage,
+                        fmt::format("--nodes {}: must be at most {}", request.nodes, most));
+    question.nodes.push_back(int(nodes));
+  }
+  if (!request.batches.empty()) question.batches = counts_in("--batches", request.batches);
+  if (!request.caps.empty()) {
+    question.caps = {std::nullopt};
+    for (const double watts : watts_in("--caps", request.caps)) question.caps.emplace_back(watts);
+  }
+  Limits& limits = question.limits;
+  if (!request.deadline.empty()) limits.deadline = time_in("--deadline", request.deadline);
+  if (request.most_kwh) limits.energy = base::Joules{*request.most_kwh * 3.6e6};
+  limits.node_hours = request.most_node_hours;
+  if (request.largest_global_batch) limits.global_batch = *request.largest_global_batch;
+  return question;
+}
+
+Wanted wanted_of(const Request& request, const Planned& planned) {
+  require_positive("--network", request.network);
+  Wanted wanted{.settings = planned.settings};
+  if (planned.training_set > 0) {
+    const double samples = request.samples ? *request.samples : samples_of(planned);
+    wanted.evaluations = int(std::ceil(samples / double(planned.training_set)));
+  }
+  if (request.network) wanted.network = *request.network * 1e9;
+  return wanted;
+}
+
+std::string cannot_tell(const Unknown& unknown) {
+  return fmt::format("cannot tell: {}; to settle it, make a pilot run on {}", unknown.why,
+                     unknown.pilot);
+}
+
+std::string nothing_left(const Answer& answer) {
+  const auto& nearest = answer.explored.nearest;
+  if (!nearest) return "no run has a global batch as small as --largest-global-batch";
+  const Limits& limits = answer.question.limits;
+  const bool only_time = !limits.energy && !limits.node_hours;
+  const bool only_energy = !limits.deadline && !limits.node_hours;
+  const int nodes = nearest->setup.nodes;
+  std::string text = fmt::format(
+      "no run is likely to stay {}; the {} takes {} and {} on {} node{}", limits_text(limits),
+      only_time     ? "fastest"
+      : only_energy ? "cheapest"
+                    : "nearest",
+      time_text(nearest->seconds), energy_text(nearest->joules, unit_of(nearest->joules.value)),
+      nodes, nodes == 1 ? "" : "s");
+  if (limits.node_hours)
+    text += fmt::format(", {} node hours", three_digits(nodes * nearest->seconds.value / 3600));
+  if (answer.explored.affordable && answer.question.nodes.back() == 1)
+    text += "; --nodes 1..64 tries more nodes";
+  return text;
+}
+
+std::optional<Start> best_start(const Answer& answer, const Tariff& tariff, Moment earliest) {
+  if (const auto always = tariff.always()) return Start{earliest, *always, always};
+  const double seconds = answer.table.at(answer.best.value_or(0)).seconds.value;
+  return cheapest_start(tariff, seconds, earliest,
+                        std::max(latest_end(answer, tariff, earliest), earliest + seconds));
+}
+
+std::string start_text(const Answer& answer, const Tariff& tariff, Tariff::Of of, Moment earliest) {
+  const std::size_t row = answer.best.value_or(0);
+  const Choice& choice = answer.table.at(row);
+  const double kwh = choice.joules.value / 3.6e6;
+  const auto amount = [&](double each) { return amount_text(kwh, each, of, tariff.currency()); };
+  if (const auto always = tariff.always())
+    return fmt::format("Run {} costs {}.\n", row + 1, amount(*always));
+  const Moment latest = latest_end(answer, tariff, earliest);
+  const auto start = best_start(answer, tariff, earliest);
+  if (!start)
+    return fmt::format(
+        "The table of {} covers {} to {}, which is not enough for run {} from {} on.\n",
+        of == Tariff::Of::price ? "prices" : "carbon", moment_text(tariff.first()),
+        moment_text(tariff.last()), row + 1, moment_text(earliest));
+  std::string text = fmt::format("Run {} costs least if it starts at {}: {}", row + 1,
+                                 moment_text(start->at), amount(start->mean));
+  if (start->at_once && start->at != earliest)
+    text += fmt::format(" instead of {} at once, {} less", amount(*start->at_once),
+                        amount(*start->at_once - start->mean));
+  text += ".\n";
+  constexpr double minute = 60;
+  if (latest > tariff.last() + minute)
+    text += fmt::format("Later starts are not compared: the table ends at {}.\n",
+                        moment_text(tariff.last()));
+  return text;
+}
+
+}  // namespace parajoule::plan

@@ -1,0 +1,50 @@
+#pragma once
+
+// What is asked of `parajoule plan`, as it is typed.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "analysis/plan/answer.h"
+#include "analysis/plan/tariff.h"
+
+namespace parajoule::plan {
+
+struct Request {
+  std::string nodes = "1";
+  std::string batches = {};   ///< empty: those of the pilot runs, and half way between
+  std::string caps = {};      ///< the same
+  std::string deadline = {};  ///< empty: none
+  std::optional<double> most_kwh = {};
+  std::optional<double> most_node_hours = {};
+  std::optional<std::int64_t> largest_global_batch = {};
+  std::optional<double> samples = {};  ///< none: those of the experiment
+  std::optional<double> network = {};  ///< GB a second of a node
+};
+
+/// What an experiment says of itself.
+struct Planned {
+  std::string name = "plan";
+  std::map<std::string, std::string> settings = {};  ///< that hold; empty: there is no experiment
+  std::int64_t training_set = 0;                     ///< samples that are used; 0: not known
+};
+
+/// Throws Error{usage} that names the option.
+Question question_of(const Request& request, const Planned& planned);
+Wanted wanted_of(const Request& request, const Planned& planned);
+
+/// Why nothing can be told, or why no run is left, in one line.
+std::string cannot_tell(const Unknown& unknown);
+std::string nothing_left(const Answer& answer);
+
+/// Of the best run, or the first one. None if the table covers no start.
+std::optional<Start> best_start(const Answer& answer, const Tariff& tariff, Moment earliest);
+
+/// When the best run, or the first one, costs least: a line for each tariff that changes, else its
+/// cost. `earliest`: when it could begin.
+std::string start_text(const Answer& answer, const Tariff& tariff, Tariff::Of of, Moment earliest);
+
+}  // namespace parajoule::plan

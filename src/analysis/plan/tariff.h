@@ -1,0 +1,87 @@
+#pragma once
+
+// What a kilowatt hour costs, in money or in grams of CO2: always the same, or by the hour.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/tables/notation.h"
+#include "metering/store/reader.h"
+
+namespace parajoule::plan {
+
+/// Seconds since 1970.
+using Moment = double;
+
+class Tariff {
+ public:
+  enum class Of : std::uint8_t { carbon, price };
+
+  explicit Tariff(double always) : always_(always) {}
+
+  /// A number, or the name of a file: an export of Electricity Maps (carbon) or of ENTSO-E's
+  /// Transparency Platform (day-ahead prices), or a table with the columns `time` and
+  /// `grams_per_kwh` or `price_per_kwh`. Throws Error{usage} or Error{input} in one line.
+  static Tariff told(Of of, std::string_view option, const std::string& words,
+                     const tables::Notation& notation = {});
+  static Tariff in_table(Of of, std::string_view bytes, const std::string& name,
+                         const tables::Notation& notation = {});
+
+  /// Whether it is the same at all times.
+  std::optional<double> always() const { return always_; }
+
+  /// Of a kilowatt hour that is drawn evenly; none if the table does not cover the time.
+  std::optional<double> mean(Moment begin, Moment end) const;
+
+  /// The moments within (after, until) at which it changes.
+  std::vector<Moment> changes(Moment after, Moment until) const;
+
+  Moment first() const { return slots_.front().begin; }
+  Moment last() const { return slots_.back().end; }
+  const std::string& currency() const { return currency_; }  ///< EUR; empty: not told
+
+ private:
+  struct Slot {
+    Moment begin;
+    Moment end;  ///< until all have one: `begin`, if the table does not say it
+    double value;
+  };
+  Tariff() = default;
+  void close_slots(const std::string& name);
+
+  std::optional<double> always_;
+  std::vector<Slot> slots_;
+  std::string currency_;
+};
+
+/// The mean over a run that is over, each hour with the energy it took. None if the table does not
+/// cover the run, or it has no energy.
+std::optional<double> mean_over(const Tariff& tariff, const store::Reader& record);
+
+/// What a kilowatt hour of a run costs by the words of `--carbon` or `--price`; none without words.
+/// Without a record, only what is the same at all times. Throws as `Tariff::told`, and Error{input}
+/// for a table that does not cover the run.
+std::optional<double> factor_of(Tariff::Of of, const std::string& words,
+                                const tables::Notation& notation,
+                                const store::Reader* record = nullptr);
+
+/// When a run that takes `seconds`, begins at `earliest` or later and ends by `latest_end` costs
+/// least. None if the table does not cover a single such time.
+struct Start {
+  Moment at;
+  double mean;                         ///< of a kilowatt hour
+  std::optional<double> at_once = {};  ///< the same if it begins at `earliest`
+};
+std::optional<Start> cheapest_start(const Tariff& tariff, double seconds, Moment earliest,
+                                    Moment latest_end);
+
+/// 2026-12-24 02:00 UTC
+std::string moment_text(Moment moment);
+
+/// `2026-12-24T02:00+01:00`, with its time zone. Throws Error{usage} that names the option.
+Moment moment_in(std::string_view option, std::string_view text);
+
+}  // namespace parajoule::plan

@@ -1,0 +1,193 @@
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "analysis/metrics/run_account.h"
+#include "analysis/plan/interval.h"
+#include "analysis/plan/kept.h"
+#include "analysis/summary/whole_training.h"
+#include "base/error.h"
+#include "metering/store/folder.h"
+
+namespace parajoule::plan {
+namespace {
+
+namespace fs = std::filesystem;
+
+std::optional<base::Joules> energy_of(const energy::Totals& totals, energy::Label label) {
+  if (label == energy::Label::measured)
+    return totals.measured ? std::optional(totals.measured->energy()) : std::nullopt;
+  return totals.modelled ? std::optional(totals.modelled->energy()) : std::nullopt;
+}
+
+bool changes_work(const std::string& key) {
+  static const std::set<std::string> keys = {
+      "data",  "data_fraction", "epochs", "global_batch_size", "local_batch_size",
+      "model", "precision",     "steps",  "strategy",          "threads"};
+  return keys.contains(key);
+}
+
+/// Goes through records that may tell of one training together, or be copies.
+class Validator {
+ public:
+  void add(const fs::path& file) {
+    const store::Reader record(file);
+    const auto text = record.setting("prediction");
+    // A rehearsal of a planned run simulates a few steps of it.
+    if (!text || text->empty() || record.run().kind != store::Kind::run) return;
+    if (!seen_.insert(record.run().id).second) return;
+    const auto prediction = prediction_in(*text);
+    if (!prediction) return leave_out(record, "its prediction cannot be read");
+    if (record.standing() != store::Standing::done)
+      return leave_out(record, "did not come to its end");
+    for (const store::Setting& setting : record.rows<store::Setting>())
+      if (setting.origin == "command line" && changes_work(setting.key))
+        return leave_out(record,
+                         setting.key + " was set on the command line, after the prediction");
+    add(record, *prediction);
+  }
+
+  void leave_out(std::string why) { validation_.left_out.push_back(std::move(why)); }
+
+  Validation all() && {
+    for (const auto& [id, line] : left_out_)
+      if (!continued_.contains(id)) leave_out(line);
+    return std::move(validation_);
+  }
+
+ private:
+  void leave_out(const store::Reader& record, std::string_view why) {
+    left_out_.emplace_back(record.run().id,
+                           fmt::format("{}: {}", record.path().filename().string(), why));
+  }
+
+  void add(const store::Reader& record, const Prediction& prediction) {
+    Validated run{.name = record.run().name, .id = record.run().id, .predicted = prediction};
+    // One that was stopped and went on took what all its starts took.
+    if (const auto whole = show::whole_training(record)) {
+      if (whole->missing) return leave_out(record, "went on from a run whose record is missing");
+      run.time = whole->wall();
+      run.energy = energy_of(whole->totals(), prediction.label);
+      for (const auto& start : whole->starts) continued_.insert(start.id);
+    } else {
+      const account::RunAccount account = account::account_of(record);
+      run.time = account.summary.whole.length();
+      run.energy = energy_of(account.whole.totals, prediction.label);
+    }
+    validation_.runs.push_back(std::move(run));
+  }
+
+  Validation validation_;
+  std::set<std::string> seen_;
+  std::set<std::string> continued_;  ///< ids of starts of a whole training
+  std::vector<std::pair<std::string, std::string>> left_out_;  ///< ids, and what is said of them
+};
+
+struct Held {
+  int time = 0;
+  int energy = 0;
+  int with_energy = 0;
+};
+
+Held held(const Validation& validation) {
+  Held held;
+  for (const Validated& run : validation.runs) {
+    held.time += run.predicted.seconds.covers(run.time.count());
+    held.with_energy += run.energy.has_value();
+    held.energy += run.energy && run.predicted.joules.covers(run.energy->value);
+  }
+  return held;
+}
+
+std::string error_text(const Value& predicted, double measured) {
+  return fmt::format("{:+.1f} %{}", error_percent(predicted, measured),
+                     predicted.covers(measured) ? "" : ", outside");
+}
+
+}  // namespace
+
+double error_percent(const Value& predicted, double measured) {
+  return 100 * (predicted.value / measured - 1);
+}
+
+Validation validate(const std::vector<fs::path>& paths) {
+  Validator validator;
+  for (const fs::path& path : paths) {
+    std::error_code failed;
+    if (!fs::is_directory(path, failed)) {
+      validator.add(path);
+      continue;
+    }
+    auto files = store::records_of_all(path);
+    std::ranges::reverse(files);  // the oldest first
+    for (const fs::path& file : files) {
+      try {
+        validator.add(file);
+      } catch (const base::Error& error) {
+        if (error.fault != base::Fault::input) throw;
+        validator.leave_out(error.what());
+      }
+    }
+  }
+  return std::move(validator).all();
+}
+
+std::string validation_text(const Validation& validation, text::Look look) {
+  using Align = text::Table::Align;
+  text::Table table({{.heading = "run", .most = 24},
+                     {.heading = "id"},
+                     {.heading = "time predicted"},
+                     {.heading = "took", .align = Align::right},
+                     {.heading = "error"},
+                     {.heading = "energy predicted"},
+                     {.heading = "took", .align = Align::right},
+                     {.heading = "error"}});
+  for (const Validated& run : validation.runs) {
+    const EnergyUnitOfTable unit = unit_of(run.predicted.joules.value);
+    const double seconds = run.time.count();
+    table.add({run.name, run.id, time_text(run.predicted.seconds), time_text(seconds),
+               error_text(run.predicted.seconds, seconds), energy_text(run.predicted.joules, unit),
+               run.energy ? energy_text(run.energy->value, unit) : "-",
+               run.energy ? error_text(run.predicted.joules, run.energy->value) : "-"});
+  }
+  std::string text;
+  if (!validation.runs.empty()) {
+    const Held all = held(validation);
+    text = table.text(look);
+    text += fmt::format(
+        "\n{} of {} intervals of time hold, and {} of {} of energy; 95 % are expected to.\n",
+        all.time, validation.runs.size(), all.energy, all.with_energy);
+  }
+  for (const std::string& line : validation.left_out)
+    text += fmt::format("left out: {}\n", text::shown(line));
+  return text;
+}
+
+std::string validation_json(const Validation& validation) {
+  using nlohmann::json;
+  const auto json_of = [](const Value& value) {
+    return json{{"value", value.value}, {"low", value.low}, {"high", value.high}};
+  };
+  const Held all = held(validation);
+  json text = {{"format", "parajoule validate"},
+               {"version", 1},
+               {"runs", json::array()},
+               {"time_intervals_that_hold", all.time},
+               {"energy_intervals_that_hold", all.energy},
+               {"runs_with_energy", all.with_energy},
+               {"left_out", validation.left_out}};
+  for (const Validated& run : validation.runs)
+    text["runs"].push_back({{"name", run.name},
+                            {"id", run.id},
+                            {"predicted_seconds", json_of(run.predicted.seconds)},
+                            {"seconds", run.time.count()},
+                            {"predicted_joules", json_of(run.predicted.joules)},
+                            {"joules", run.energy ? json(run.energy->value) : json(nullptr)},
+                            {"label", energy::name_of(run.predicted.label)}});
+  return text.dump(2, ' ', false, json::error_handler_t::replace) + "\n";
+}
+
+}  // namespace parajoule::plan

@@ -1,0 +1,124 @@
+#include "analysis/report/derived.h"
+
+#include <cmath>
+#include <vector>
+
+#include "analysis/report/bootstrap.h"
+
+namespace parajoule::report {
+namespace {
+
+double power_of(double base, int exponent) { return exponent == 0 ? 1 : std::pow(base, exponent); }
+
+/// Relative, of a product of powers of numbers that are independent.
+std::optional<double> relative_deviation(const Point& point, Powers powers) {
+  double squares = 0;
+  const auto add = [&](const std::optional<Measured>& number, int power) {
+    if (power == 0) return true;
+    if (!number->deviation) return false;
+    const double relative = power * *number->deviation / number->mean;
+    squares += relative * relative;
+    return true;
+  };
+  if (!add(point.energy_kwh, powers.energy) || !add(point.device_hours, powers.hours)) return {};
+  return std::sqrt(squares);
+}
+
+/// Of each repeat, where all are known; else empty.
+std::vector<double> of_singles(const Point& point, double factor, Powers powers) {
+  std::vector<double> values;
+  if (int(point.singles.size()) != point.repeats || point.repeats < 2) return values;
+  for (const Single& run : point.singles)
+    values.push_back(factor * power_of(run.energy_kwh, powers.energy) *
+                     power_of(run.device_hours, powers.hours));
+  return values;
+}
+
+}  // namespace
+
+std::optional<Derived> derived(const Point& point, double factor, Powers powers) {
+  if (powers.energy != 0 && !point.energy_kwh) return {};
+  if (powers.hours != 0 && !point.device_hours) return {};
+  double value = factor, open = 0;
+  const auto take = [&](const std::optional<Measured>& number, int power) {
+    if (power == 0) return;
+    value *= power_of(number->mean, power);
+    open += std::abs(power) * number->half_unit / number->mean;
+  };
+  take(point.energy_kwh, powers.energy);
+  take(point.device_hours, powers.hours);
+  if (!std::isfinite(value)) return {};
+  Derived result{.value = value, .half_unit = value * open};
+  if (const auto values = of_singles(point, factor, powers); !values.empty()) {
+    result.deviation = sample_of(values)->deviation;
+    const Interval interval = interval_of_mean(values)->interval;
+    result.half_width = (interval.high - interval.low) / 2;
+  } else if (const auto relative = relative_deviation(point, powers)) {
+    result.deviation = *relative * value;
+    result.half_width = half_width({value, result.deviation, point.repeats});
+  }
+  return result;
+}
+
+std::optional<Derived> energy_kwh(const Point& point) { return derived(point, 1, {1, 0}); }
+std::optional<Derived> device_hours(const Point& point) { return derived(point, 1, {0, 1}); }
+
+std::optional<Derived> wall_minutes(const Point& point) {
+  if (point.wall) {
+    Derived minutes{60 * point.wall->mean, 60 * point.wall->half_unit};
+    if (point.wall->deviation) minutes.deviation = 60 * *point.wall->deviation;
+    minutes.half_width = half_width({minutes.value, minutes.deviation, point.repeats});
+    return minutes;
+  }
+  if (point.devices < 1) return {};
+  return derived(point, 60.0 / point.devices, {0, 1});
+}
+
+std::optional<Derived> energy_per_device_hour(const Point& point) {
+  return derived(point, 1, {1, -1});
+}
+
+std::optional<Derived> millions_of_samples_per_device_hour(const Point& point) {
+  if (!point.samples) return {};
+  return derived(point, *point.samples / 1e6, {0, -1});
+}
+
+std::optional<Derived> samples_per_second_and_device(const Point& point) {
+  if (!point.samples) return {};
+  return derived(point, *point.samples / 3600, {0, -1});
+}
+
+std::optional<Derived> passes_per_device_hour(const Point& point) {
+  if (!point.passes) return {};
+  return derived(point, *point.passes, {0, -1});
+}
+
+std::optional<Derived> wh_per_1000_samples(const Point& point) {
+  if (!point.samples || *point.samples <= 0) return {};
+  return derived(point, 1e6 / *point.samples, {1, 0});
+}
+
+std::optional<Derived> energy_per_node(const Point& point) {
+  const auto nodes = point.nodes();
+  if (!nodes) return {};
+  return derived(point, 1 / *nodes, {1, 0});
+}
+
+std::optional<Derived> speed_up(const Point& first, const Point& point, double ideal) {
+  const auto base = samples_per_second_and_device(first),
+             own = samples_per_second_and_device(point);
+  if (!base || !own) return {};
+  Derived result{.value = own->value / base->value * ideal, .half_unit = 0};
+  result.half_unit = result.value * (own->half_unit / own->value + base->half_unit / base->value);
+  if (first.behind != point.behind && own->half_width && base->half_width)
+    result.half_width =
+        result.value * std::hypot(*own->half_width / own->value, *base->half_width / base->value);
+  return result;
+}
+
+std::optional<Derived> energy_delay(const Point& point) {
+  if (point.devices < 1) return {};
+  return derived(point, 1.0 / point.devices, {1, 1});
+}
+
+}  // namespace parajoule::report

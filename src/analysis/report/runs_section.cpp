@@ -1,0 +1,194 @@
+// All runs in one table, a row a configuration: what each took, and what came of it. Where methods
+// are compared, a row a method.
+
+#include <algorithm>
+#include <functional>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "analysis/report/sections.h"
+
+namespace parajoule::report {
+namespace {
+
+constexpr std::size_t before_configuration = 2;  // energy and time: what a phone has room for
+
+struct Shown {
+  Column column;
+  std::function<std::optional<Derived>(const Point&)> of;
+};
+
+std::optional<Derived> final_error(const Point& point) {
+  if (!point.error) return {};
+  const Sample sample{point.error->mean, point.error->deviation, point.repeats};
+  return Derived{sample.mean, point.error->half_unit, half_width(sample), sample.deviation};
+}
+
+/// Beside measured ones, with which it is never compared.
+std::optional<Derived> modelled_energy(const Point& point) {
+  if (!point.modelled_kwh) return {};
+  return Derived{point.modelled_kwh->mean, point.modelled_kwh->mean * 0.005};
+}
+
+/// Where other devices are in the run's energy too.
+std::optional<Derived> energy_of_gpus(const Point& point) {
+  const auto gpus = point.kinds.find("gpu");
+  if (gpus == point.kinds.end() || point.kinds.size() < 2) return {};
+  return Derived{gpus->second, gpus->second * 0.0005};
+}
+
+std::string name_of_error(const std::vector<Point>& points) {
+  for (const Point& point : points)
+    if (point.error && !point.error_name.empty()) return point.error_name;
+  return "error";
+}
+
+/// Of points of series in which the number of devices varies: samples a second and device, against
+/// the fewest devices.
+std::function<std::optional<Derived>(const Point&)> efficiency_in(
+    const std::vector<Point>& points) {
+  std::map<std::string, Point> first;  // of the series in which it varies
+  for (const Series& series : series_of(points))
+    if (series.points.front().devices != series.points.back().devices)
+      first.emplace(series.name, series.points.front());
+  return [first = std::move(first)](const Point& point) -> std::optional<Derived> {
+    const auto own = first.find(point.series);
+    return own == first.end() ? std::nullopt : speed_up(own->second, point, 1);
+  };
+}
+
+std::vector<Shown> numbers_of(const Request& request) {
+  const Unit &energy = request.units.energy, &power = request.units.power,
+             &time = request.units.time;
+  const auto plain = [](std::optional<double> Point::*value, double factor, double half_unit) {
+    return [value, factor, half_unit](const Point& point) -> std::optional<Derived> {
+      if (!(point.*value)) return {};
+      return Derived{*(point.*value) * factor, half_unit};
+    };
+  };
+  constexpr double giga = 1e9;
+  const std::string error = name_of_error(request.points);
+  return {
+      {{"energy, " + energy.name, "energy_kwh", true},
+       [&energy](const Point& point) { return in(energy, energy_kwh(point)); }},
+      {{"time, " + time.name, "wall_minutes", true},
+       [&time](const Point& point) { return in(time, wall_minutes(point)); }},
+      {{fmt::format("{}h per {} hour", power.name, request.device), "kwh_per_device_hour", true},
+       [&power](const Point& point) { return in(power, energy_per_device_hour(point)); }},
+      {{error, "error", true},
+       [error](const Point& point) {  // never two metrics in one column
+         const bool same = point.error_name.empty() || point.error_name == error;
+         return same ? final_error(point) : std::nullopt;
+       }},
+      {{"sent, GB", "sent_gigabytes"}, plain(&Point::sent_bytes, 1 / giga, 0)},
+      {{"waiting for other ranks, %", "waiting_percent"}, plain(&Point::waiting, 100, 0.05)},
+      {{.heading = request.device + " hours", .csv = "device_hours", .spread = true, .aside = true},
+       device_hours},
+      {{"efficiency", "efficiency", true}, efficiency_in(request.points)},
+      {{"Wh per 1000 samples", "wh_per_1000_samples", true}, wh_per_1000_samples},
+      {{.heading = "GPUs alone, " + energy.name,
+        .csv = "gpu_kwh",
+        .aside = request.relation.scaled},
+       [&energy](const Point& point) { return in(energy, energy_of_gpus(point)); }},
+      {{"modelled, not measured, " + energy.name, "modelled_kwh"},
+       [&energy](const Point& point) { return in(energy, modelled_energy(point)); }}};
+}
+
+/// What its energy covers.
+std::string coverage_of(const Point& point) {
+  if (!point.energy_kwh) return "";
+  std::string parts(metered_parts(point));
+  if (point.partial.empty()) return parts;
+  return parts + (parts.empty() ? "" : ", ") + "part of the time";
+}
+
+/// Whether the energies of a column cover different things.
+bool is_mixed(const std::vector<Point>& points) {
+  std::set<std::string> kinds;
+  for (const Point& point : points) kinds.insert(coverage_of(point));
+  kinds.erase("");
+  return kinds.size() > 1;
+}
+
+/// How each series was laid out, and what its efficiency refers to.
+void explain_series(const Request& request, const std::vector<Series>& all, Table& table) {
+  const std::vector<std::string> names = short_names(all);
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (all[i].points.size() < 2) continue;
+    const auto elsewhere =
+        std::ranges::count(request.points, all[i].name, &Point::series) - std::ssize(all[i].points);
+    table.notes.push_back(fmt::format(
+        "{}: {}{}.", names[i], regime_of(all[i].points),
+        elsewhere > 0 ? fmt::format("; {} of its configurations {} listed under another series",
+                                    elsewhere, elsewhere == 1 ? "is" : "are")
+                      : ""));
+  }
+  const auto efficiency = efficiency_in(request.points);
+  if (std::ranges::any_of(request.points,
+                          [&](const Point& point) { return efficiency(point).has_value(); }))
+    table.notes.push_back(fmt::format(
+        "Efficiency is the speed per {0}, relative to the series' run on the fewest {0}s.",
+        request.device));
+}
+
+}  // namespace
+
+std::map<std::string, std::string> names_by_run(const Request& request) {
+  const std::vector<Series> all = series_of(distinct(request.points));
+  const std::vector<std::string> names = short_names(all);
+  std::map<std::string, std::string> found;
+  for (std::size_t i = 0; i < all.size(); ++i)
+    for (const Point& point : all[i].points)
+      for (const std::string& record : point.behind)
+        found[record.substr(0, record.find(' '))] =
+            all[i].points.size() == 1 ? names[i] : fmt::format("{}, {}", names[i], name_of(point));
+  return found;
+}
+
+std::string name_in(const std::map<std::string, std::string>& names, const std::string& run) {
+  const std::size_t open = run.rfind('(');
+  if (open == std::string::npos || !run.ends_with(')')) return run;
+  const auto found = names.find(run.substr(open + 1, run.size() - open - 2));
+  return found == names.end() ? run : found->second;
+}
+
+void add_runs(const Request& request, Page& page) {
+  const auto once = distinct(request.points);
+  const std::vector<Series> all = series_of(once);
+  const std::vector<std::string> names = short_names(all);
+  const std::vector<Shown> numbers = numbers_of(request);
+  Table table{.id = "runs",
+              .title = once.size() == 1 ? "The run" : "All runs",
+              .columns = {{"run", "run"}}};
+  for (std::size_t i = 0; i < numbers.size(); ++i) {
+    if (i == before_configuration)
+      for (const Column& column : configuration_columns()) table.columns.push_back(column);
+    table.columns.push_back(numbers[i].column);
+  }
+  table.columns.push_back({.heading = "energy of", .csv = "energy_of", .aside = !is_mixed(once)});
+  for (std::size_t i = 0; i < all.size(); ++i)
+    for (const Point& point : all[i].points) {
+      std::vector<Cell> cells = {{.text = names[i], .link = anchor_of(point)}};
+      for (std::size_t k = 0; k < numbers.size(); ++k) {
+        if (k == before_configuration)
+          for (Cell& cell : configuration_cells(point)) {
+            cell.link.clear();  // the name has it
+            cells.push_back(std::move(cell));
+          }
+        cells.push_back(cell_of(numbers[k].of(point)));
+      }
+      const std::string covered = coverage_of(point);
+      cells.push_back({covered.empty() ? "-" : covered});
+      table.rows.push_back(std::move(cells));
+    }
+  const bool repeated =
+      std::ranges::any_of(once, [](const Point& point) { return !point.preliminary(); });
+  if (repeated) table.notes = {"± is half of the 95 % interval of the mean over the repeats."};
+  if (request.relation.scaled) explain_series(request, all, table);
+  Section section{.id = "runs", .title = "What did each run take?"};
+  section.parts.emplace_back(std::move(table));
+  page.sections.push_back(std::move(section));
+}
+
+}  // namespace parajoule::report

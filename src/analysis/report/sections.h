@@ -1,0 +1,55 @@
+#pragma once
+
+// The sections of a page of results, one question and one file each.
+//
+// A new one is a file with a function like these, and its place in the table below. It adds a
+// section to the page, and to `page.supported` what a reader should know first, or to
+// `page.not_supported` what to keep in mind. Where the runs cannot answer its question, it says
+// nothing. Tables and figures that only programs want are `aside`.
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "analysis/report/page.h"
+#include "analysis/report/study_page.h"
+
+namespace parajoule::report {
+
+void add_answer(const Request& request, Page& page);       // answer.cpp
+void add_runs(const Request& request, Page& page);         // runs_section.cpp
+void add_scaling(const Request& request, Page& page);      // scaling.cpp
+void add_energy_line(const Request& request, Page& page);  // energy_line.cpp
+void add_intensity(const Request& request, Page& page);    // intensity.cpp
+void add_profiles(const Request& request, Page& page);     // power_section.cpp
+void add_node_model(const Request& request, Page& page);   // node_model.cpp
+void add_hardware(const Request& request, Page& page);     // hardware.cpp
+void add_coverage(const Request& request, Page& page);     // coverage.cpp
+void add_cost(const Request& request, Page& page);         // cost.cpp
+void add_predictions(const Request& request, Page& page);  // predictions.cpp
+void add_staleness(const Request& request, Page& page);    // staleness_section.cpp
+void add_uses(const Request& request, Page& page);         // uses_section.cpp
+void add_inputs(const Request& request, Page& page);       // inputs.cpp
+
+/// In the order of the page.
+inline constexpr void (*sections[])(const Request&, Page&) = {
+    add_answer,  add_runs,        add_predictions, add_uses,       add_staleness,
+    add_scaling, add_energy_line, add_intensity,   add_node_model, add_hardware,
+    add_cost,    add_profiles,    add_coverage,    add_inputs};
+
+/// The columns that say which configuration a row is of.
+std::vector<Column> configuration_columns();
+std::vector<Cell> configuration_cells(const Point& point);
+
+/// What a table or a legend calls a run: by its series, and with devices and local batch, as in
+/// `a, 4 × 256`, where the series has several configurations. By the id that `Point::behind` begins
+/// with.
+std::map<std::string, std::string> names_by_run(const Request& request);
+/// That of "resnet50 (abcdefgh)", which is its name beside its id; unchanged if nobody knows it.
+std::string name_in(const std::map<std::string, std::string>& names, const std::string& run);
+
+/// How a set of points was laid out, in words: constant data set or constant samples a device;
+/// constant local or global batch.
+std::string regime_of(const std::vector<Point>& points);
+
+}  // namespace parajoule::report

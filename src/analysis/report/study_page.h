@@ -1,0 +1,54 @@
+#pragma once
+
+// The page of a study: every question with its table, figure and answer.
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "analysis/report/page.h"
+#include "analysis/report/point.h"
+#include "analysis/report/predicted.h"
+#include "analysis/report/profile.h"
+#include "analysis/report/relation.h"
+#include "analysis/report/staleness.h"
+#include "analysis/report/units.h"
+#include "analysis/report/uses.h"
+
+namespace parajoule::report {
+
+/// What is assumed of a part that nobody metered, from the least to the most.
+struct Band {
+  double low;
+  double high;
+};
+
+struct Assumptions {
+  double devices_per_node = 4;   ///< of a file that does not say
+  Band node_watts{0, 110};       ///< network, board, disks, fans: of a node, while the run goes on
+  Band supply_loss{0.04, 0.10};  ///< of the power supplies, relative to what they give
+  Band cooling{1.05, 1.5};       ///< power usage effectiveness of the building
+};
+
+struct Request {
+  std::vector<Point> points;                 ///< grouped
+  std::vector<std::string> missing = {};     ///< what of the input could not be used
+  std::vector<RunUses> uses = {};            ///< of runs whose energy is known moment by moment
+  std::vector<Profiled> profiles = {};       ///< of some of them
+  Predictions predictions = {};              ///< of some of them, too
+  std::vector<RunStaleness> staleness = {};  ///< of the first run of some configurations
+  Assumptions assumed = {};
+  std::optional<double> target_error = {};  ///< none: the worst that a configuration ended with
+  bool population = false;  ///< show deviations as the population's, under that name
+
+  // What follows from these: `study_pages` fills it.
+  Units units = {};
+  Relation relation = {};
+  std::string device = "device";  ///< what a device hour is an hour of: GPU, rank
+  bool nodes_assumed = false;     ///< devices in a node are assumed for some points
+};
+
+/// In the request's units, and in those that fit its points.
+Pages study_pages(Request request);
+
+}  // namespace parajoule::report

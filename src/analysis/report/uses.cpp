@@ -1,0 +1,230 @@
+#include "analysis/report/uses.h"
+
+#include <algorithm>
+#include <functional>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "analysis/report/chance.h"
+
+namespace parajoule::report {
+namespace {
+
+using base::Joules;
+using base::Seconds;
+
+/// The energy of each phase, over all ranks.
+struct Spent {
+  std::map<std::string, Joules> phases = {};
+  Joules start = {};  ///< before a rank's first phase
+};
+
+Spent spent_by(const Traced& run, const std::set<int>& ranks) {
+  Spent spent;
+  const double share = 1.0 / double(ranks.size());
+  std::map<int, Seconds> first;
+  for (const store::Phase& phase : run.phases) {
+    if (!ranks.contains(phase.rank)) continue;
+    const Seconds begin = std::clamp(phase.begin, run.begin, run.end),
+                  end = std::clamp(phase.end, run.begin, run.end);
+    spent.phases[phase.name] += run.energy.between(begin, end) * share;
+    const auto known = first.emplace(phase.rank, begin).first;
+    known->second = std::min(known->second, begin);
+  }
+  // Of a rank without phases all is "other".
+  for (const auto& [rank, begin] : first)
+    if (begin < run.end) spent.start += run.energy.between(run.begin, begin) * share;
+  return spent;
+}
+
+/// Time that ranks waited because another was slow.
+struct Stragglers {
+  Seconds waited{0};          ///< of all ranks, beyond the one that waits least
+  Seconds delay{0};           ///< of the run: the most that any waited so, step by step
+  Seconds all{0};             ///< waited for whatever reason
+  std::optional<int> rank{};  ///< that is slow by itself, and not by chance
+  double share = 0;           ///< of the steps in which it is the slowest
+};
+
+Stragglers stragglers_of(const std::vector<store::Step>& rows, const std::set<int>& ranks) {
+  std::map<std::int64_t, std::vector<const store::Step*>> steps;
+  for (const store::Step& row : rows)
+    if (ranks.contains(row.rank)) steps[row.step].push_back(&row);
+  Stragglers found;
+  std::map<int, int> slowest;  // how often each rank waits least
+  int together = 0;
+  for (const auto& [step, all] : steps) {
+    for (const store::Step* row : all) found.all += row->waited;
+    if (all.size() < ranks.size() || all.size() < 2) continue;
+    const auto by_wait = [](const store::Step* row) { return row->waited; };
+    const store::Step* least = *std::ranges::min_element(all, {}, by_wait);
+    const store::Step* most = *std::ranges::max_element(all, {}, by_wait);
+    for (const store::Step* row : all) found.waited += row->waited - least->waited;
+    found.delay += most->waited - least->waited;
+    ++slowest[least->rank];
+    ++together;
+  }
+  const auto most = std::ranges::max_element(slowest, {}, [](auto& each) { return each.second; });
+  if (most == slowest.end() || !is_often_slowest(most->second, together, int(ranks.size())))
+    return found;
+  found.rank = most->first;
+  found.share = double(most->second) / together;
+  return found;
+}
+
+/// What to do about a use; empty if no setting changes it.
+std::string change_for(const std::string& use, bool training_set, const Stragglers& late) {
+  if (use == "evaluation" && training_set)
+    return "The training set is evaluated after every epoch; evaluate_training_set = false turns "
+           "that off.";
+  if (use == "evaluation")
+    return "Evaluation takes long; try a larger evaluation_batch_size, or longer epochs.";
+  if (use == "data wait") return "The ranks wait for data; try more loader_threads.";
+  if (use == "exposed communication")
+    return "The ranks wait for communication; try a method that exchanges less often, or "
+           "overlap = \"layer\" if the method is synchronous.";
+  if (use == "checkpoints")
+    return "Writing checkpoints takes long; try a larger checkpoint_every_steps.";
+  if (use != "waiting for stragglers") return {};
+  if (late.rank)
+    return fmt::format("Rank {} was slowest in {:.0f} % of the steps; try other cores for it.",
+                       *late.rank, 100 * late.share);
+  return "The ranks wait for each other, in each step for another one; try a method that exchanges "
+         "less often.";
+}
+
+/// The same for a program that trains with PyTorch.
+std::string change_in_pytorch(const std::string& use, const Stragglers& late) {
+  if (use == "evaluation")
+    return "Evaluation takes long; try a larger batch size for it, or evaluate less often.";
+  if (use == "data wait") return "The ranks wait for data; try more num_workers in the DataLoader.";
+  if (use == "exposed communication")
+    return "The ranks wait for communication; try several batches for each update within "
+           "no_sync(), or a method that exchanges less often.";
+  if (use == "checkpoints") return "Writing checkpoints takes long; try to write them less often.";
+  return change_for(use, false, late);
+}
+
+void add_suggestions(Uses& uses, const Traced& run, const Stragglers& late) {
+  const auto& training_set = run.evaluation_of_training_set;
+  for (const Use& use : uses.uses) {
+    std::string change = run.of_pytorch ? change_in_pytorch(use.name, late)
+                                        : change_for(use.name, training_set.has_value(), late);
+    if (change.empty()) continue;
+    const Joules saving =
+        *use.if_removed * (use.name == "evaluation" ? training_set.value_or(1) : 1);
+    uses.suggestions.push_back({use.name, std::move(change), saving, saving * run.uncertainty});
+  }
+  std::ranges::stable_sort(uses.suggestions, std::greater<>(), &Suggestion::saving);
+}
+
+/// When each epoch ended, with its evaluation: by the phases of one rank, in the order of time.
+std::vector<Seconds> ends_of_epochs(const std::vector<const store::Phase*>& phases) {
+  std::vector<Seconds> ends;
+  const store::Phase* evaluation = nullptr;
+  for (const store::Phase* phase : phases) {
+    if (phase->name == "evaluation") evaluation = phase;
+    if (phase->name != "forward" || !evaluation) continue;
+    ends.push_back(evaluation->end);
+    evaluation = nullptr;
+  }
+  return ends;
+}
+
+/// Where a run is cut: into 5 to 20 parts of whole epochs, or into ten equal ones.
+std::vector<Seconds> cuts_of(const Traced& run) {
+  constexpr std::size_t fewest = 5, most = 20, otherwise = 10;
+  std::vector<const store::Phase*> own;
+  for (const store::Phase& phase : run.phases)
+    if (phase.rank == run.phases.front().rank) own.push_back(&phase);
+  if (own.empty()) return {};
+  std::ranges::sort(own, {}, &store::Phase::begin);
+  const std::vector<Seconds> ends = ends_of_epochs(own);
+  std::vector<Seconds> cuts = {own.front()->begin};
+  if (ends.size() + 1 >= fewest) {
+    const std::size_t together = ends.size() / most + 1;
+    for (std::size_t i = together; i <= ends.size(); i += together) cuts.push_back(ends[i - 1]);
+    cuts.push_back(own.back()->end);
+    return cuts;
+  }
+  const Seconds length = own.back()->end - own.front()->begin;
+  for (std::size_t i = 1; i <= otherwise; ++i)
+    cuts.push_back(own.front()->begin + length * (double(i) / double(otherwise)));
+  return cuts;
+}
+
+}  // namespace
+
+std::optional<Uses> uses_of(const Traced& run) {
+  std::set<int> ranks;
+  for (const store::Step& step : run.steps)
+    if (step.samples > 0) ranks.insert(step.rank);
+  Uses uses{.total = run.energy.between(run.begin, run.end), .uses = {}};
+  if (ranks.empty() || !(uses.total.value > 0)) return {};
+
+  Spent spent = spent_by(run, ranks);
+  const Joules exposed = spent.phases["exposed_communication"];
+  const Stragglers late = stragglers_of(run.steps, ranks);
+  const double part = late.all.count() > 0 ? late.waited / late.all : 0;
+  const Joules waiting = exposed * part;
+  // Without the slowest rank's delay every rank would have been that much shorter, its own time
+  // too.
+  const double for_all =
+      late.waited.count() > 0 ? double(ranks.size()) * (late.delay / late.waited) : 1;
+  uses.uses = {{"useful training",
+                spent.phases["forward"] + spent.phases["backward"] + spent.phases["update"]}};
+  const auto add = [&](const char* name, Joules energy) {
+    uses.uses.push_back({name, energy, energy});
+  };
+  add("evaluation", spent.phases["evaluation"]);
+  add("data wait", spent.phases["data_wait"]);
+  add("exposed communication", exposed - waiting);
+  uses.uses.push_back({"waiting for stragglers", waiting, waiting * for_all});
+  add("checkpoints", spent.phases["checkpoint"]);
+  add("start-up", spent.start);
+  Joules named = {};
+  for (const Use& use : uses.uses) named += use.energy;
+  uses.uses.push_back({"idle and other", uses.total - named});
+  add_suggestions(uses, run, late);
+  return uses;
+}
+
+Savings savings_of(const Uses& uses) {
+  Savings savings;
+  for (const Suggestion& suggestion : uses.suggestions)
+    savings[suggestion.use] = suggestion.saving / uses.total;
+  return savings;
+}
+
+std::vector<Savings> savings_by_epoch(const Traced& run) {
+  if (run.phases.empty()) return {};
+  const std::vector<Seconds> cuts = cuts_of(run);
+  if (cuts.size() < 2) return {};
+  std::vector<Traced> parts;
+  for (std::size_t i = 1; i < cuts.size(); ++i) {
+    Traced part{.run = {},
+                .begin = cuts[i - 1],
+                .end = cuts[i],
+                .energy = run.energy,
+                .label = {},
+                .phases = {},
+                .steps = {}};
+    part.evaluation_of_training_set = run.evaluation_of_training_set;
+    part.of_pytorch = run.of_pytorch;
+    parts.push_back(std::move(part));
+  }
+  const auto part_at = [&](Seconds at) {
+    const auto after = std::ranges::upper_bound(cuts, at) - cuts.begin();
+    return std::size_t(std::clamp<std::ptrdiff_t>(after - 1, 0, std::ptrdiff_t(parts.size()) - 1));
+  };
+  for (const store::Phase& phase : run.phases)
+    parts[part_at(phase.begin + (phase.end - phase.begin) / 2)].phases.push_back(phase);
+  for (const store::Step& step : run.steps) parts[part_at(step.seconds)].steps.push_back(step);
+  std::vector<Savings> all;
+  for (const Traced& part : parts)
+    if (const auto uses = uses_of(part)) all.push_back(savings_of(*uses));
+  return all;
+}
+
+}  // namespace parajoule::report

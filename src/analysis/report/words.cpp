@@ -1,0 +1,59 @@
+#include "analysis/report/words.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include <fmt/format.h>
+
+namespace parajoule::report {
+std::string to_digits(double value, int digits) {
+  const int places = value == 0 ? 1 : int(std::floor(std::log10(std::fabs(value)))) + 1;
+  return fmt::format("{:.{}f}", value, std::clamp(digits - places, 0, 17));
+}
+
+std::string percent_text(double percent) {
+  if (percent < 0.1) return "less than 0.1 %";
+  return fmt::format("{} %", percent >= 1 ? fmt::format("{:.0f}", percent) : to_digits(percent, 1));
+}
+
+std::string percent_text(double percent, double half_width) {
+  constexpr int most_decimals = 3;
+  for (int decimals = half_width >= 2 ? 0 : half_width >= 0.2 ? 1 : 2;; ++decimals) {
+    const double unit = std::pow(10.0, -decimals);
+    // An interval is never told smaller than it is, nor rounded until it reaches zero.
+    const double units = std::max(1.0, std::ceil(half_width / unit - 1e-9));
+    const bool reaches_zero = percent > half_width && std::nearbyint(percent / unit) <= units;
+    if (!reaches_zero || decimals == most_decimals)
+      return fmt::format("{:.{}f} ± {:.{}f} %", percent, decimals, units * unit, decimals);
+  }
+}
+
+std::string energy_text(double kilowatt_hours) {
+  constexpr double joules = 3.6e6;
+  if (kilowatt_hours >= 1000) return to_digits(kilowatt_hours / 1000, 3) + " MWh";
+  if (kilowatt_hours >= 0.1) return to_digits(kilowatt_hours, 3) + " kWh";
+  if (kilowatt_hours >= 1e-4) return to_digits(kilowatt_hours * 1000, 3) + " Wh";
+  return to_digits(kilowatt_hours * joules, 3) + " J";
+}
+
+std::string time_text(double hours) {
+  const double seconds = hours * 3600, minutes = hours * 60;
+  if (seconds < 120) return to_digits(seconds, 3) + " s";
+  if (minutes < 120) return to_digits(minutes, 3) + " min";
+  const auto whole = std::lround(minutes);
+  return fmt::format("{} h {} min", whole / 60, whole % 60);
+}
+
+std::string p_text(double p) { return p < 1e-4 ? "< 0.0001" : fmt::format("= {:.2g}", p); }
+
+std::string p_cell(double p) { return p < 1e-4 ? "< 0.0001" : fmt::format("{:.4f}", p); }
+
+std::string range_text(double least, double most) {
+  const std::string low = to_digits(least, 2);
+  const auto point = low.find('.');
+  const std::string high =
+      fmt::format("{:.{}f}", most, point == std::string::npos ? 0 : low.size() - point - 1);
+  return low == high ? low : low + " to " + high;
+}
+
+}  // namespace parajoule::report

@@ -1,0 +1,26 @@
+#pragma once
+
+// An experiment as it is rehearsed.
+
+#include <string>
+#include <vector>
+
+#include "analysis/simulate/rehearsal.h"
+#include "analysis/simulate/whole_run.h"
+#include "metering/store/rows.h"
+#include "parallel/methods/stages.h"
+
+namespace parajoule::rehearse {
+
+struct Experiment {
+  Rehearsal rehearsal;
+  strategy::Course course = {};
+  Length length = {};
+  std::string name;
+  std::string model;
+  std::string records;  ///< folder
+  std::vector<store::Setting> settings;
+  std::vector<std::string> remarks;  ///< what stands in the file and is not looked at
+};
+
+}  // namespace parajoule::rehearse

@@ -1,0 +1,141 @@
+#include "analysis/simulate/machine.h"
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <sstream>
+#include <string_view>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/nearest.h"
+#include "base/text.h"
+#include "base/toml.h"
+#include "base/toml_table.h"
+
+namespace parajoule::rehearse {
+namespace {
+
+// Above these no machine is meant, and below them time and energy stay numbers.
+constexpr double most_seconds = 1e6, most_watts = 1e9;
+
+constexpr std::array<std::string_view, 2> kinds{"cpu", "gpu"};
+
+simulate::Link link_in(base::TomlTable table) {
+  simulate::Link link{.latency = base::Seconds(table.number("latency_seconds", 0, most_seconds)),
+                      .bytes_per_second = table.number("bytes_per_second", 1),
+                      .shared_by = table.count("shared_by", 1),
+                      .half_duplex = table.flag_or("half_duplex", false)};
+  link.eager_bytes = std::size_t(table.whole_or("eager_bytes", 0, 0));
+  table.finish();
+  return link;
+}
+
+void take_device(Machine& machine, base::TomlTable table) {
+  machine.device_kind = table.word("kind");
+  if (std::ranges::find(kinds, machine.device_kind) == kinds.end())
+    table.refuse("kind", fmt::format("unknown kind \"{}\"{}", base::shown(machine.device_kind),
+                                     base::hint(machine.device_kind, kinds)));
+  base::TomlTable flops = table.table("flops_per_second");
+  for (const std::string& precision : flops.keys())
+    machine.flops_per_second[precision] = flops.number(precision, 1);
+  machine.memory_bytes = table.number("memory_bytes", 1);
+  machine.device = {.memory_bytes_per_second = table.number("memory_bytes_per_second", 1),
+                    .idle = {table.number("idle_watts", 0, most_watts)},
+                    .compute = {table.number("compute_watts", 0, most_watts)},
+                    .communicate = {table.number("communicate_watts", 0, most_watts)}};
+  if (const auto limit = table.number_if_given("limit_watts", machine.device.compute.value))
+    machine.device.limit = base::Watts{*limit};
+  if (machine.device.idle > machine.device.compute)
+    table.refuse("idle_watts",
+                 fmt::format("{} is more than compute_watts, {}: computing would "
+                             "save energy",
+                             machine.device.idle.value, machine.device.compute.value));
+  table.finish();
+}
+
+bool has(const base::TomlTable& table, std::string_view key) {
+  return std::ranges::count(table.keys(), key) > 0;
+}
+
+void take_links(Machine& machine, base::TomlTable table) {
+  constexpr std::array<std::string_view, 2> links{"node", "network"};
+  table.allow_only(links);
+  if (has(table, "node")) machine.node = link_in(table.table("node"));
+  if (has(table, "network")) machine.network = link_in(table.table("network"));
+}
+
+Machine machine_of(base::TomlTable file) {
+  constexpr std::array<std::string_view, 6> tables{"version", "name", "source",
+                                                   "device",  "node", "link"};
+  file.allow_only(tables);
+  Machine machine;
+  machine.name = file.word("name");
+  machine.source = file.word("source");
+  take_device(machine, file.table("device"));
+  base::TomlTable node = file.table("node");
+  machine.devices = node.count("devices");
+  machine.cores = node.count("cores");
+  if (has(node, "host_watts")) machine.host = {node.number("host_watts", 0, most_watts)};
+  node.finish();
+  if (has(file, "link")) take_links(machine, file.table("link"));
+  file.finish();
+  return machine;
+}
+
+/// With as many digits as it takes to read the same.
+std::string written(double number) {
+  constexpr int few = 6, enough = 17;
+  for (int digits = few;; ++digits) {
+    std::string text = fmt::format("{:.{}g}", number, digits);
+    if (digits == enough || std::strtod(text.c_str(), nullptr) == number) return text;
+  }
+}
+
+std::string written(const std::string& text) {
+  using Formatter = toml::toml_formatter;
+  std::ostringstream quoted;
+  quoted << Formatter(toml::value<std::string>(text),
+                      Formatter::default_flags & ~toml::format_flags::allow_literal_strings);
+  return quoted.str();
+}
+
+std::string written(std::string_view name, const std::optional<simulate::Link>& link) {
+  if (!link) return "";
+  std::string text = fmt::format(
+      "\n[link.{}]\nlatency_seconds = {}\nbytes_per_second = {}\nshared_by = {}\n", name,
+      written(link->latency.count()), written(link->bytes_per_second.value()), link->shared_by);
+  if (link->half_duplex)
+    text += fmt::format("half_duplex = true\neager_bytes = {}\n", link->eager_bytes);
+  return text;
+}
+
+}  // namespace
+
+std::string written(const Machine& machine) {
+  std::vector<std::string> flops;
+  for (const auto& [precision, rate] : machine.flops_per_second)
+    flops.push_back(fmt::format("{} = {}", precision, written(rate)));
+  const simulate::Device& device = machine.device;
+  std::string text = fmt::format(
+      "version = 1\nname = {}\nsource = {}\n\n[device]\nkind = {}\nflops_per_second = {{{}}}\n"
+      "memory_bytes_per_second = {}\nmemory_bytes = {}\nidle_watts = {}\ncompute_watts = {}\n"
+      "communicate_watts = {}\n",
+      written(machine.name), written(machine.source), written(machine.device_kind),
+      fmt::join(flops, ", "), written(device.memory_bytes_per_second.value()),
+      written(machine.memory_bytes), written(device.idle.value), written(device.compute.value),
+      written(device.communicate.value));
+  if (device.limit) text += fmt::format("limit_watts = {}\n", written(device.limit->value));
+  text += fmt::format("\n[node]\ndevices = {}\ncores = {}\n", machine.devices, machine.cores);
+  if (machine.host) text += fmt::format("host_watts = {}\n", written(machine.host->value));
+  return text + written("node", machine.node) + written("network", machine.network);
+}
+
+Machine read_machine(const std::string& path) { return machine_of(base::TomlTable::of_file(path)); }
+Machine machine_in(const std::string& text, const std::string& path) {
+  return machine_of(base::TomlTable::of_text(text, path));
+}
+
+}  // namespace parajoule::rehearse

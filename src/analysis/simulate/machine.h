@@ -1,0 +1,36 @@
+#pragma once
+
+// A machine as a file describes it: machines/*.toml.
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "base/quantity.h"
+#include "parallel/virtual_time/options.h"
+
+namespace parajoule::rehearse {
+
+struct Machine {
+  std::string name;
+  std::string source;  ///< where each number is from
+  std::string device_kind;
+  std::map<std::string, double> flops_per_second;  ///< by precision: float32, tf32, bfloat16 ...
+  double memory_bytes = 0;                         ///< of a device
+  simulate::Device device;
+  int devices = 1;  ///< of a node
+  int cores = 1;    ///< of a node
+  // What is not known may be left out:
+  std::optional<base::Watts> host = {};        ///< of a node, beside its devices
+  std::optional<simulate::Link> node = {};     ///< between devices of a node
+  std::optional<simulate::Link> network = {};  ///< between nodes
+};
+
+/// The text of such a file.
+std::string written(const Machine& machine);
+
+/// Throws Error{input} that names file, line and key.
+Machine read_machine(const std::string& path);
+Machine machine_in(const std::string& text, const std::string& path);
+
+}  // namespace parajoule::rehearse

@@ -1,0 +1,36 @@
+#pragma once
+
+// What a rehearsal found, as text and as a record.
+
+#include <filesystem>
+#include <string>
+
+#include "analysis/simulate/experiment.h"
+
+namespace parajoule::rehearse {
+
+/// Up to how many ranks rehearsals were ever compared with measurements of the same run. Raised
+/// together with docs/rehearsal.md, which says how far off they were.
+inline constexpr int checked_ranks = 4;
+
+/// One line: whether so many ranks were ever checked.
+std::string trust_in(int ranks);
+
+/// Of a step, with four digits: 9 ms, 12.5 µs.
+std::string step_time(base::Seconds time);
+
+std::string outcome_text(const Experiment& experiment, const Outcome& outcome);
+
+/// Where a record is written, and what it says of the program.
+struct Recorded {
+  std::string folder;
+  std::string version;
+  std::string command;
+};
+
+/// Writes the record of kind `rehearsal`, whose every number is labelled simulated; its path.
+/// Throws Error{environment} if it cannot be written.
+std::filesystem::path write_record(const Experiment& experiment, const Outcome& outcome,
+                                   const Recorded& recorded);
+
+}  // namespace parajoule::rehearse

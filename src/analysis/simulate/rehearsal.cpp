@@ -1,0 +1,285 @@
+#include "analysis/simulate/rehearsal.h"
+
+#include <algorithm>
+#include <cmath>
+#include <numeric>
+#include <optional>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "analysis/simulate/counted.h"
+#include "analysis/simulate/worker.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/methods/rounds.h"
+
+namespace parajoule::rehearse {
+namespace {
+
+comm::Nodes nodes_of(int ranks, int per_node) {
+  comm::Nodes nodes;
+  for (int rank = 0; rank < ranks; ++rank) nodes.node.push_back(rank / per_node);
+  return nodes;
+}
+
+/// What one run notes down while it goes.
+struct Notes {
+  explicit Notes(int ranks) : firsts(std::size_t(ranks)), lasts(std::size_t(ranks)) {}
+  std::vector<base::Seconds> firsts;  ///< when each rank came to the first step that counts
+  std::vector<base::Seconds> lasts;   ///< and when it had taken the last of them
+  Counted counted;                    ///< of all ranks, in these steps
+  base::Seconds exposed{0};           ///< what the ranks that train waited in them
+  Counted steps;                      ///< in all steps
+  Counted end;                        ///< and after them
+};
+
+class Run {
+ public:
+  Run(const Rehearsal& rehearsal, simulate::World& world, Outcome& outcome)
+      : rehearsal_(rehearsal),
+        world_(world),
+        outcome_(outcome),
+        method_(strategy::method(rehearsal.strategy)),
+        nodes_(nodes_of(rehearsal.ranks, rehearsal.ranks_per_node)),
+        notes_(rehearsal.ranks) {
+    outcome_.steps.resize(std::size_t(std::min(rehearsal.ranks, Outcome::most_recorded)));
+    std::vector<strategy::Part> parts;
+    for (int rank = 0; rank < rehearsal.ranks; ++rank)
+      parts.push_back(method_.part(rank, rehearsal.ranks, nodes_, rehearsal.options));
+    rounds_ = strategy::rounds_of(parts);
+    training_ = rehearsal.ranks - std::ranges::count(rounds_.steps, 0);
+    // The first step is another than the rest: nothing of an earlier one is under way.
+    const std::int64_t steps = rehearsal.plan.steps;
+    const std::int64_t round = std::lcm(rehearsal.round, rounds_.length);
+    first_ = steps > 1 ? 1 : 0;
+    end_ = steps - first_ >= round ? first_ + (steps - first_) / round * round : steps;
+  }
+
+  std::int64_t training() const { return training_; }
+
+  void rank(comm::Communicator& group, const Plan& plan) {
+    const auto strategy = method_.make(group, rehearsal_.options);
+    Worker worker(world_, group, plan);
+    if (trains(group.rank()))
+      train(*strategy, worker, group.rank());
+    else
+      serve(*strategy, worker);
+    const simulate::Account before = world_.so_far();
+    outcome_.steps_end = std::max(outcome_.steps_end, world_.now());
+    notes_.steps.add({}, before);
+    strategy->finish(worker);
+    notes_.end.add(before, world_.so_far());
+    const double held = worker.bytes_held() +
+                        rehearsal_.plan.state_vectors * double(worker.weights().bytes()) +
+                        rehearsal_.plan.activation_bytes;
+    outcome_.memory_bytes = std::max(outcome_.memory_bytes, held);
+  }
+
+  void sum_up() {
+    const simulate::Device& device = rehearsal_.machine.device;
+    const auto steps = double(end_ - first_);
+    const auto ranks = double(rehearsal_.ranks);
+    outcome_.ranks_that_train = training();
+    base::Seconds first{0}, last{0};
+    for (int rank = 0; rank < rehearsal_.ranks; ++rank) {
+      outcome_.span = std::max(outcome_.span, outcome_.accounts[std::size_t(rank)].finished);
+      if (!trains(rank)) continue;
+      const double pace = double(rounds_.steps[std::size_t(rank)]) / double(rounds_.length);
+      outcome_.samples_per_step += pace * double(rehearsal_.plan.local_batch_size);
+      if (pace < 1) continue;
+      first = std::max(first, notes_.firsts[std::size_t(rank)]);
+      last = std::max(last, notes_.lasts[std::size_t(rank)]);
+    }
+    outcome_.per_step = (last - first) / steps;
+    outcome_.bytes_per_step = notes_.counted.bytes / steps / ranks;
+    outcome_.messages_per_step = notes_.counted.messages / steps / ranks;
+    outcome_.exposed = notes_.exposed / steps / double(training());
+    outcome_.device_per_step =
+        notes_.counted.energy(device, rehearsal_.ranks, last - first) / steps / ranks;
+    outcome_.bytes_at_end = notes_.end.bytes / ranks;
+    outcome_.devices = notes_.steps.energy(device, rehearsal_.ranks, outcome_.steps_end);
+    outcome_.hosts = power_of_hosts(rehearsal_).value_or(base::Watts{0}) * outcome_.steps_end;
+  }
+
+ private:
+  bool trains(int rank) const { return rounds_.steps[std::size_t(rank)] > 0; }
+
+  void train(strategy::Strategy& strategy, Worker& worker, int rank) {
+    const bool recorded = std::size_t(rank) < outcome_.steps.size();
+    const std::int64_t steps = rounds_.taken(rank, rehearsal_.plan.steps);
+    const std::int64_t first = rounds_.taken(rank, first_), end = rounds_.taken(rank, end_);
+    simulate::Account counted_from;
+    strategy.enter(worker);
+    for (std::int64_t step = 0; step < steps; ++step) {
+      const simulate::Account before = world_.so_far();
+      if (step == first) {
+        notes_.firsts[std::size_t(rank)] = world_.now();
+        counted_from = before;
+      }
+      worker.await_batch();
+      worker.begin_step(step);
+      strategy.step(worker);
+      if (step + 1 == end) {
+        notes_.lasts[std::size_t(rank)] = world_.now();
+        notes_.counted.add(counted_from, world_.so_far());
+        notes_.exposed += world_.so_far().waited - counted_from.waited;
+      }
+      if (rank == 0 && rehearsal_.on_step) rehearsal_.on_step(double(step + 1) / double(steps));
+      if (!recorded) continue;
+      const simulate::Account& after = world_.so_far();
+      outcome_.steps[std::size_t(rank)].push_back(
+          {.end = world_.now(),
+           .waited = after.waited - before.waited,
+           .sent_bytes = after.traffic.bytes - before.traffic.bytes});
+    }
+    strategy.leave(worker);
+  }
+
+  /// It counts no steps: those that count have their part of all it does.
+  void serve(strategy::Strategy& strategy, Worker& worker) {
+    strategy.serve(worker);
+    notes_.counted.add({}, world_.so_far(), double(end_ - first_) / double(rehearsal_.plan.steps));
+  }
+
+  const Rehearsal& rehearsal_;
+  simulate::World& world_;
+  Outcome& outcome_;
+  const strategy::Method& method_;
+  comm::Nodes nodes_;
+  strategy::Rounds rounds_;
+  std::int64_t first_ = 0, end_ = 1;  ///< steps that count, of the ranks with the largest share
+  std::int64_t training_ = 0;  ///< ranks that train: counted once, for there may be a million
+  Notes notes_;
+};
+
+/// `needed`: a rank has others at the end of this link.
+simulate::Link link_of(const std::string& machine, std::string_view name,
+                       const std::optional<simulate::Link>& link, bool needed) {
+  if (link || !needed) return link.value_or(simulate::Link());
+  throw base::Error(
+      base::Fault::input,
+      fmt::format("the file of machine {0} has no [link.{1}], which this many ranks need; add it, "
+                  "or measure it: `parajoule machine --help` says how",
+                  base::shown(machine), name));
+}
+
+}  // namespace
+
+std::optional<base::Watts> power_of_hosts(const Rehearsal& rehearsal) {
+  if (!rehearsal.machine.host) return {};
+  const int nodes = (rehearsal.ranks + rehearsal.ranks_per_node - 1) / rehearsal.ranks_per_node;
+  return double(nodes) * *rehearsal.machine.host;
+}
+
+simulate::Options options_of(const Rehearsal& rehearsal) {
+  const Machine& machine = rehearsal.machine;
+  const int per_node = rehearsal.ranks_per_node;
+  return {
+      .ranks_per_node = per_node,
+      .node = link_of(machine.name, "node", machine.node, std::min(rehearsal.ranks, per_node) > 1),
+      .network = link_of(machine.name, "network", machine.network, rehearsal.ranks > per_node),
+      .device = rehearsal.machine.device,
+      .sum = rehearsal.sum,
+      .expand = rehearsal.expand,
+      .numbers = simulate::Options::Numbers::none,
+      .on_span = rehearsal.on_span};
+}
+
+Outcome run(const Rehearsal& rehearsal) {
+  base::ensure(rehearsal.plan.steps > 0, "a rehearsal has at least one step");
+  simulate::World world(rehearsal.ranks, options_of(rehearsal));
+  Outcome outcome;
+  Run run(rehearsal, world, outcome);
+  Plan plan = rehearsal.plan;
+  plan.ranks_that_train = run.training();
+  world.run([&](comm::Communicator& group) { run.rank(group, plan); });
+  outcome.accounts = world.accounts();
+  outcome.pass = plan.pass();
+  run.sum_up();
+  return outcome;
+}
+
+namespace {
+
+/// Every number of `one` counts by the stage's share; steps of the recorded ranks are means too,
+/// for all stages have equally many.
+void add(Outcome& sum, const Outcome& one, double share) {
+  const auto mean = [&](auto Outcome::*number) { sum.*number += share * one.*number; };
+  for (auto time : {&Outcome::span, &Outcome::steps_end, &Outcome::per_step, &Outcome::exposed})
+    mean(time);
+  for (auto count :
+       {&Outcome::samples_per_step, &Outcome::bytes_per_step, &Outcome::messages_per_step})
+    mean(count);
+  for (auto energy : {&Outcome::device_per_step, &Outcome::devices, &Outcome::hosts}) mean(energy);
+  for (std::size_t rank = 0; rank < one.steps.size(); ++rank)
+    for (std::size_t step = 0; step < one.steps[rank].size(); ++step) {
+      Step& row = sum.steps[rank][step];
+      const Step& more = one.steps[rank][step];
+      row.end += share * more.end;
+      row.waited += share * more.waited;
+      row.sent_bytes += std::uint64_t(std::llround(share * double(more.sent_bytes)));
+    }
+}
+
+/// Nothing of `one` but its shape.
+Outcome nothing_like(const Outcome& one) {
+  Outcome nothing{
+      .ranks_that_train = one.ranks_that_train, .pass = one.pass, .accounts = {}, .steps = {}};
+  for (const std::vector<Step>& steps : one.steps) nothing.steps.emplace_back(steps.size());
+  return nothing;
+}
+
+std::int64_t round_of(const std::vector<strategy::Stage>& stages) {
+  std::int64_t round = 1;
+  for (const strategy::Stage& stage : stages) round = std::lcm(round, stage.round);
+  return round;
+}
+
+std::vector<strategy::Stage> stages_of(const Rehearsal& rehearsal, const strategy::Course& course) {
+  return strategy::stages_of(strategy::method(rehearsal.strategy), rehearsal.options, course);
+}
+
+}  // namespace
+
+std::int64_t usual_steps(const Rehearsal& rehearsal, const strategy::Course& course) {
+  constexpr std::int64_t few = 9;  // after the first
+  const std::int64_t round = round_of(stages_of(rehearsal, course));
+  return 1 + (few + round - 1) / round * round;
+}
+
+Outcome run(const Rehearsal& rehearsal, const strategy::Course& course) {
+  const strategy::Method& method = strategy::method(rehearsal.strategy);
+  const auto stages = stages_of(rehearsal, course);
+  std::optional<Outcome> sum;
+  base::Seconds begin{0};
+  double done = 0;
+  for (const strategy::Stage& stage : stages) {
+    Rehearsal part = rehearsal;
+    part.options = strategy::options_in(stage, method, rehearsal.options);
+    part.round = stage.round;
+    if (rehearsal.on_span)
+      part.on_span = [&](simulate::Span span) {
+        span.begin += begin;
+        span.end += begin;
+        rehearsal.on_span(span);
+      };
+    if (rehearsal.on_step)
+      part.on_step = [&](double of_stage) {
+        rehearsal.on_step((done + of_stage) / double(stages.size()));
+      };
+    Outcome one = run(part);
+    begin += one.span;
+    ++done;
+    if (!sum) sum = nothing_like(one);
+    add(*sum, one, stage.share);
+    // What is left at the end is that of the last stage.
+    sum->bytes_at_end = one.bytes_at_end;
+    sum->memory_bytes = std::max(sum->memory_bytes, one.memory_bytes);
+    sum->accounts = std::move(one.accounts);
+  }
+  return *std::move(sum);
+}
+
+}  // namespace parajoule::rehearse

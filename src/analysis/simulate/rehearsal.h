@@ -1,0 +1,80 @@
+#pragma once
+
+// A run in virtual time: the method of a training run, with the costs of a machine.
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "analysis/simulate/machine.h"
+#include "analysis/simulate/plan.h"
+#include "base/settings.h"
+#include "parallel/methods/stages.h"
+#include "parallel/virtual_time/world.h"
+
+namespace parajoule::rehearse {
+
+struct Rehearsal {
+  int ranks = 1;
+  int ranks_per_node = 1;
+  std::string strategy;
+  base::Settings options;  ///< of the strategy
+  simulate::Sum sum = simulate::Sum::automatic;
+  bool expand = false;  ///< sums run their messages
+  Machine machine;
+  Plan plan;
+  /// Steps after which the method begins anew: only whole rounds of them count, if there are any.
+  std::int64_t round = 1;
+  std::function<void(const simulate::Span&)> on_span = {};  ///< for a picture
+  std::function<void(double part)> on_step = {};  ///< after each step of the first rank: part done
+};
+
+/// One step of one rank.
+struct Step {
+  base::Seconds end{0};
+  base::Seconds waited{0};
+  std::uint64_t sent_bytes = 0;
+};
+
+/// All of it simulated. A step is one of the ranks with the largest share of the samples: those
+/// with a smaller one take it now and then. What is said of a step is a mean over whole rounds of
+/// the method, without the first step and without what the method does at the end of training.
+struct Outcome {
+  base::Seconds span{0};       ///< until the last rank is through, with what `finish` does
+  base::Seconds steps_end{0};  ///< until the last rank has taken its last step
+  std::int64_t ranks_that_train = 0;
+  base::Seconds per_step{0};    ///< of the rank that takes all and was last
+  double samples_per_step = 0;  ///< of all ranks that train, mean
+  base::Seconds pass{0};        ///< of one batch on a device that is not slow
+  base::Seconds exposed{0};     ///< waiting a step, mean over the ranks that train
+  double bytes_per_step = 0;    ///< sent by a rank, mean over all ranks
+  double messages_per_step = 0;
+  base::Joules device_per_step{0};  ///< mean over the devices
+  double bytes_at_end = 0;  ///< sent by a rank once, when training ends, mean over all ranks
+  double memory_bytes = 0;  ///< that a device needs at least
+  base::Joules devices{0};  ///< all of them, until `steps_end`
+  base::Joules hosts{0};    ///< all nodes beside their devices, until then
+  std::vector<simulate::Account> accounts;  ///< of each rank
+  std::vector<std::vector<Step>> steps;     ///< of the first ranks, `most_recorded` of them
+  static constexpr int most_recorded = 64;
+};
+
+/// Of all nodes beside their devices, if the machine's file says what they draw.
+std::optional<base::Watts> power_of_hosts(const Rehearsal& rehearsal);
+
+/// The machine's ranks: one on each device. Throws Error{input} if they need a link that the
+/// machine's file leaves out.
+simulate::Options options_of(const Rehearsal& rehearsal);
+
+/// Throws what the method or the world throws: Error{usage} for what the method refuses.
+Outcome run(const Rehearsal& rehearsal);
+
+/// A whole run of `course`: each of the method's stages is rehearsed by itself for so many steps as
+/// the plan has, one after the other, and counts by its share.
+Outcome run(const Rehearsal& rehearsal, const strategy::Course& course);
+
+/// A few, among them whole rounds of each stage.
+std::int64_t usual_steps(const Rehearsal& rehearsal, const strategy::Course& course);
+
+}  // namespace parajoule::rehearse

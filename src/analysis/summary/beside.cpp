@@ -1,0 +1,146 @@
+#include "analysis/summary/beside.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <map>
+
+#include <fmt/format.h>
+
+#include "analysis/summary/energy_text.h"
+#include "metering/store/tables.h"
+#include "runs/terminal/numbers.h"
+
+namespace parajoule::show {
+namespace {
+
+using base::Joules;
+
+constexpr double notable = 1e-6;  // single precision, in which some tools count
+
+/// Our account of each source, by its number in the record.
+std::map<int, const energy::SourceAccount*> accounts_of(const std::vector<store::Source>& sources,
+                                                        const account::RunAccount& account) {
+  std::map<int, std::vector<int>> nodes;
+  for (const store::Source& source : sources) nodes[source.node].push_back(source.source);
+  std::map<int, const energy::SourceAccount*> accounts;
+  std::size_t place = 0;
+  for (const auto& [node, numbers] : nodes) {
+    if (place == account.whole.nodes.size()) break;
+    const auto& own = account.whole.nodes[place++].sources;
+    for (std::size_t i = 0; i < std::min(numbers.size(), own.size()); ++i)
+      accounts[numbers[i]] = &own[i];
+  }
+  return accounts;
+}
+
+template <energy::Label label>
+void add_total(const std::optional<energy::Total<label>>& total, const Beside& whole,
+               std::vector<Beside>& all) {
+  if (!total) return;
+  Beside row = whole;
+  row.ours = total->energy();
+  row.uncertainty = total->uncertainty();
+  row.label = energy::name_of(label);
+  all.push_back(std::move(row));
+}
+
+std::string cell(const std::optional<Joules>& energy) {
+  return energy ? joules_text(*energy) : "-";
+}
+
+/// Where the file's number is not what its readings give by the tool's own rule.
+std::string told_text(const std::vector<Beside>& rows) {
+  std::string text;
+  for (const Beside& row : rows)
+    if (row.told && row.theirs && std::abs(row.told->value / row.theirs->value - 1) > notable)
+      text +=
+          indented(fmt::format("{}: the file says {}, but its readings give {} by the same rule",
+                               row.what, joules_text(*row.told), joules_text(*row.theirs)));
+  return text;
+}
+
+}  // namespace
+
+std::optional<double> Beside::difference() const {
+  if (!ours || !theirs || !(theirs->value > 0)) return {};
+  return *ours / *theirs - 1;
+}
+
+std::vector<Beside> beside(const store::Reader& record, const account::RunAccount& account) {
+  if (!record.setting("import.tool")) return {};
+  const auto sources = record.rows<store::Source>();
+  const auto accounts = accounts_of(sources, account);
+  std::vector<Beside> rows;
+  for (const store::Source& source : sources) {
+    if (source.quantity != store::Quantity::energy && source.quantity != store::Quantity::power)
+      continue;
+    Beside row{
+        .what = source.device,
+        .theirs = account::joules_setting(record, fmt::format("theirs.{}.joules", source.source)),
+        .told =
+            account::joules_setting(record, fmt::format("theirs.{}.told_joules", source.source)),
+        .label = store::text_of(source.label)};
+    if (const auto found = accounts.find(source.source); found != accounts.end()) {
+      row.ours = found->second->energy;
+      row.uncertainty = found->second->uncertainty;
+    }
+    rows.push_back(std::move(row));
+  }
+  const Beside whole{.what = "whole run",
+                     .theirs = account::joules_setting(record, "theirs.joules"),
+                     .told = account::joules_setting(record, "theirs.told_joules")};
+  const std::size_t before = rows.size();
+  add_total(account.whole.totals.measured, whole, rows);
+  add_total(account.whole.totals.modelled, whole, rows);
+  add_total(account.whole.totals.simulated, whole, rows);
+  if (rows.size() == before) rows.push_back(whole);
+  return rows;
+}
+
+std::string joules_text(Joules energy) {
+  const double size = std::abs(energy.value);
+  const int digits = size > 0 ? int(std::floor(std::log10(size))) + 1 : 1;
+  return fmt::format("{:.{}f} J", energy.value, std::clamp(7 - digits, 0, 9));
+}
+
+std::string definitions_text(const store::Reader& record) {
+  const std::string tool = record.setting("import.tool").value_or("");
+  std::string text;
+  const auto add = [&](const std::string& what, const std::string& key) {
+    if (const auto said = record.setting("theirs." + key))
+      text += indented(fmt::format("{}: {}", what, *said));
+  };
+  add(tool + " counts", "counts");
+  add("why they differ", "differs");
+  return text;
+}
+
+std::string beside_text(const store::Reader& record, const account::RunAccount& account,
+                        text::Look look) {
+  const std::vector<Beside> rows = beside(record, account);
+  if (rows.empty()) return {};
+  text::Table table(
+      {{},
+       {.heading = record.setting("import.tool").value_or(""), .align = text::Table::Align::right},
+       {.heading = "ours", .align = text::Table::Align::right},
+       {.heading = ""},
+       {.heading = "difference", .align = text::Table::Align::right}});
+  const bool labels = rows.size() > 1 && rows[rows.size() - 2].what == rows.back().what;
+  for (const Beside& row : rows) {
+    const auto difference = row.difference();
+    const bool sum = labels && row.what == rows.back().what;
+    std::string ours = cell(row.ours);
+    if (row.ours && row.uncertainty.whole().value > 0)
+      ours += fmt::format(" ± {}", text::rounded(row.uncertainty.whole().value));
+    table.add({row.what, cell(row.theirs), ours, std::string(row.label),
+               difference && !sum ? fmt::format("{:+.4f} %", 100 * *difference) : "-"});
+  }
+  std::string text = table.text(look) + told_text(rows);
+  if (const auto energy = account::profile_energy(record))
+    text += fmt::format("with --profile {}, the energy of the run is {}\n",
+                        record.setting("meter_profile").value_or(""), joules_text(*energy));
+  return text + definitions_text(record);
+}
+
+}  // namespace parajoule::show

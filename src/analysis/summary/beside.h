@@ -1,0 +1,42 @@
+#pragma once
+
+// The energies of an imported run by its tool's definition and by ours, side by side.
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "analysis/metrics/run_account.h"
+#include "metering/store/reader.h"
+#include "runs/terminal/table.h"
+
+namespace parajoule::show {
+
+/// One number by both definitions. Ours is of one label.
+struct Beside {
+  std::string what;
+  std::optional<base::Joules> theirs = {};
+  std::optional<base::Joules> told = {};  ///< in the tool's own file
+  std::optional<base::Joules> ours = {};
+  energy::Uncertainty uncertainty = {};
+  std::string_view label = {};
+
+  /// (ours - theirs) / theirs.
+  std::optional<double> difference() const;
+};
+
+/// Every source with a number of either, then the whole run: once for each label that ours has.
+/// Empty for a record that was not imported.
+std::vector<Beside> beside(const store::Reader& record, const account::RunAccount& account);
+
+/// As a table with the two definitions and why they differ below; empty without numbers.
+std::string beside_text(const store::Reader& record, const account::RunAccount& account,
+                        text::Look look);
+
+/// The definitions alone.
+std::string definitions_text(const store::Reader& record);
+
+/// Seven digits: 262543.0 J.
+std::string joules_text(base::Joules energy);
+
+}  // namespace parajoule::show

@@ -1,0 +1,280 @@
+#include "analysis/summary/perun.h"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <map>
+#include <numeric>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "analysis/metrics/run_account.h"
+#include "analysis/summary/energy_text.h"
+#include "analysis/summary/perun_file.h"
+#include "metering/measure/series.h"
+#include "metering/store/utf8.h"
+#include "runs/terminal/output_file.h"
+
+namespace parajoule::show {
+namespace {
+
+using base::Joules;
+using energy::Quantity;
+
+/// perun's kinds of groups, by their numbers.
+enum class Kind { application = 1, runs, run, node, devices, sensor };
+
+/// A group with the two that each of perun's has.
+struct Place {
+  Place(const Hdf5Object& in, const std::string& name, Kind kind)
+      : group(in.group(name)), metrics(group.group("metrics")), nodes(group.group("nodes")) {
+    group.whole("type", std::int64_t(kind));
+  }
+  Hdf5Object group;
+  Hdf5Object metrics;
+  Hdf5Object nodes;
+};
+
+void describe(const Hdf5Object& object, const std::string& unit) {
+  object.text("unit", unit);
+  object.number("mag", 1);
+  object.text("dtype", "float64");
+  object.number("valid_min", 0);
+  object.number("valid_max", std::numeric_limits<double>::max());
+  object.number("fill", -1);
+}
+
+struct Metric {
+  const char* name;  ///< of its group
+  const char* type;  ///< perun's word
+  const char* unit;
+  const char* over;  ///< how it is put together from its parts
+};
+constexpr Metric energy_metric{"ENERGY", "energy", "J", "sum"};
+constexpr Metric power{"POWER", "power", "W", "mean"};
+constexpr Metric run_time{"RUNTIME", "runtime", "s", "max"};
+constexpr Metric runs{"N_RUNS", "n_runs", "", "sum"};
+
+void add(const Hdf5Object& metrics, const Metric& metric, double value) {
+  const Hdf5Object group = metrics.group(metric.name);
+  describe(group, metric.unit);
+  group.text("type", metric.type);
+  group.text("agg_type", metric.over);
+  group.number("value", value);
+}
+
+void add_statistics(const Hdf5Object& metrics, const Metric& metric,
+                    const std::vector<double>& values) {
+  const Hdf5Object group = metrics.group(metric.name);
+  describe(group, metric.unit);
+  group.text("type", metric.type);
+  const double sum = std::accumulate(values.begin(), values.end(), 0.0);
+  const double mean = sum / double(values.size());
+  double squares = 0;
+  for (double value : values) squares += (value - mean) * (value - mean);
+  group.number("sum", sum);
+  group.number("mean", mean);
+  group.number("min", std::ranges::min(values));
+  group.number("max", std::ranges::max(values));
+  group.number("std", std::sqrt(squares / double(values.size())));
+}
+
+void add_measured(const Hdf5Object& metrics, const energy::Totals& totals, base::Seconds wall) {
+  add(metrics, run_time, wall.count());
+  if (!totals.measured) return;
+  add(metrics, energy_metric, totals.measured->energy().value);
+  if (wall > base::Seconds(0)) add(metrics, power, (totals.measured->energy() / wall).value);
+}
+
+/// What `perun export` looks for (its io/io.py, text_report.py and bench.py): when the runs were,
+/// and the part of its configuration that says how to show them. Without a time zone, as Python's
+/// `datetime.min` has none and is compared with them.
+void add_metadata(const Hdf5Object& application, const Hdf5Object& runs, const store::Run& run) {
+  const std::string start = run.started_utc.substr(0, run.started_utc.find('Z'));
+  application.text("creation_dt", start);
+  application.text("last_execution_dt", start);
+  runs.text("execution_dt", start);
+  runs.text("n_runs", "1");
+  for (const auto& [key, value] : {std::pair("post-processing.price_unit", "€"),
+                                   {"post-processing.power_overhead", "0"},
+                                   {"post-processing.pue", "1.0"},
+                                   {"benchmarking.metrics", "runtime,energy,power"},
+                                   {"benchmarking.region_metrics", "runtime,power"},
+                                   {"benchmarking.units.joule", "k"},
+                                   {"benchmarking.units.second", ""},
+                                   {"benchmarking.units.watt", ""},
+                                   {"benchmarking.units.percent", ""},
+                                   {"benchmarking.units.byte", "G"}})
+    runs.text(key, value);
+}
+
+/// Of the only run. The application has no such numbers: with an energy there, perun asks for its
+/// price and emissions too.
+void add_over_runs(const Hdf5Object& metrics, const energy::Totals& totals, base::Seconds wall) {
+  add_statistics(metrics, run_time, {wall.count()});
+  if (!totals.measured) return;
+  add_statistics(metrics, energy_metric, {totals.measured->energy().value});
+  if (wall > base::Seconds(0))
+    add_statistics(metrics, power, {(totals.measured->energy() / wall).value});
+}
+
+std::string device_type(const std::string& kind) {
+  if (kind == "cpu" || kind == "gpu" || kind == "node") return kind;
+  if (kind == "memory") return "ram";
+  return kind == "outlet" ? "rack" : "other";
+}
+
+/// perun's sign for the unit of a source, and what of it one of ours is; none: it has none.
+struct Unit {
+  std::string sign;
+  double factor = 1;
+};
+std::optional<Unit> unit_of(const energy::Description& description) {
+  if (description.unit == "joules") return Unit{"J"};
+  if (description.unit == "watts") return Unit{"W"};
+  if (description.unit == "bytes") return Unit{"B"};
+  if (description.unit == "hertz") return Unit{"Hz"};
+  if (description.unit == "fraction") return Unit{"%", 100};
+  return {};
+}
+
+void add_readings(const Hdf5Object& sensor, const energy::Series& series, const Unit& unit) {
+  std::vector<double> times, values;
+  for (const energy::Row& row : series.rows) {
+    const double* value = std::get_if<double>(&row.reading);
+    if (!value) continue;
+    times.push_back(row.at.count());
+    values.push_back(*value * unit.factor);
+  }
+  const Hdf5Object raw = sensor.group("raw_data");
+  describe(raw.row("timesteps", times), "s");
+  describe(raw.row("values", values), unit.sign);
+}
+
+void add_sensor(const Hdf5Object& devices, const std::string& name,
+                const energy::SourceAccount& source, const energy::Series& series,
+                const Unit& unit) {
+  const Place sensor(devices, name, Kind::sensor);
+  const energy::Description& description = source.description;
+  sensor.group.text("device_type", device_type(description.device_kind));
+  sensor.group.text("label", std::string(energy::name_of(description.label)));
+  sensor.group.text("device", store::valid_utf8(description.device));
+  sensor.group.text("device_kind", description.device_kind);
+  sensor.group.text("covers", store::valid_utf8(description.covers));
+  if (description.part_of) sensor.group.text("part_of", store::valid_utf8(*description.part_of));
+  if (description.formula) sensor.group.text("formula", store::valid_utf8(*description.formula));
+  const auto add_number = [&](const char* key, const std::optional<double>& number) {
+    if (number) sensor.group.number(key, *number);
+  };
+  const auto seconds = [](const std::optional<base::Seconds>& time) {
+    return time ? std::optional(time->count()) : std::nullopt;
+  };
+  add_number("bias_relative", description.bias_relative);
+  add_number("resolution", description.resolution);
+  add_number("update_period_seconds", seconds(description.update_period));
+  add_number("window_seconds", seconds(description.window));
+  if (source.energy) {
+    add(sensor.metrics, energy_metric, source.energy->value);
+    sensor.group.number("uncertainty_joules", source.uncertainty.whole().value);
+  }
+  if (source.mean_power) add(sensor.metrics, power, source.mean_power->value);
+  add_readings(sensor.group, series, unit);
+}
+
+/// Sources of one device have names of their own.
+class Names {
+ public:
+  std::string of(const energy::Description& description) {
+    const std::string name = fmt::format("{}_{}", store::valid_utf8(description.device),
+                                         energy::name_of(description.quantity));
+    const int number = ++used_[name];
+    return number == 1 ? name : fmt::format("{}_{}", name, number);
+  }
+
+ private:
+  std::map<std::string, int> used_;
+};
+
+void add_node(const Hdf5Object& run, const std::string& name, const energy::NodeAccount& account,
+              const std::vector<energy::Series>& series) {
+  const Place node(run, name, Kind::node);
+  add_measured(node.metrics, account.totals, account.span.length());
+  std::map<std::string, Place> groups;
+  Names names;
+  for (std::size_t i = 0; i < std::min(account.sources.size(), series.size()); ++i) {
+    const energy::SourceAccount& source = account.sources[i];
+    const auto unit = unit_of(source.description);
+    if (!unit) continue;
+    const std::string type = device_type(source.description.device_kind);
+    auto group = groups.find(type);
+    if (group == groups.end()) {
+      group = groups.try_emplace(type, node.nodes, type, Kind::devices).first;
+      group->second.group.text("device_type", type);
+    }
+    add_sensor(group->second.nodes, names.of(source.description), source, series[i], *unit);
+  }
+}
+
+/// The times of each process in each region, begin and end in turn.
+void add_regions(const Hdf5Object& run, const store::Reader& record) {
+  std::map<std::string, std::map<int, std::vector<double>>> regions;
+  record.each<store::Phase>([&](const store::Phase& phase) {
+    auto& times = regions[phase.name][phase.rank];
+    times.push_back(phase.begin.count());
+    times.push_back(phase.end.count());
+  });
+  if (regions.empty()) return;
+  const Hdf5Object all = run.group("regions");
+  for (const auto& [name, ranks] : regions) {
+    const Hdf5Object region = all.group(store::valid_utf8(name));
+    region.text("id", store::valid_utf8(name));
+    region.whole("processed", 1);
+    region.whole("world_size", std::int64_t(ranks.size()));
+    const Hdf5Object raw = region.group("raw_data");
+    std::vector<double> counts, lengths;
+    for (const auto& [rank, times] : ranks) {
+      raw.row(std::to_string(rank), times);
+      counts.push_back(double(times.size()) / 2);
+      for (std::size_t i = 0; i < times.size(); i += 2) lengths.push_back(times[i + 1] - times[i]);
+    }
+    add_statistics(region, runs, counts);
+    add_statistics(region.group("metrics"), run_time, lengths);
+  }
+}
+
+}  // namespace
+
+void write_perun(const store::Reader& record, const std::filesystem::path& file,
+                 const std::string& library) {
+  const account::RunAccount account = account::account_of(record);
+  auto series = measure::series_of(record);
+  const Hdf5Object root = new_hdf5(library);
+  const store::Run& run = record.run();
+  const Place application(root, run.name.empty() ? "parajoule" : store::valid_utf8(run.name),
+                          Kind::application);
+  const Place multi(application.nodes, run.started_utc, Kind::runs);
+  const Place one(multi.nodes, "0", Kind::run);
+  for (const auto& [key, value] : {std::pair("parajoule", run.version),
+                                   {"id", run.id},
+                                   {"command", run.command},
+                                   {"started_utc", run.started_utc}})
+    one.group.text(key, store::valid_utf8(value));
+  const store::Stretch& whole = account.summary.whole;
+  add_metadata(application.group, multi.group, run);
+  add_measured(one.metrics, account.whole.totals, whole.end - whole.begin);
+  add_over_runs(multi.metrics, account.whole.totals, whole.end - whole.begin);
+  std::size_t place = 0;
+  for (const store::Node& node : record.rows<store::Node>()) {
+    const auto own = series.find(node.node);
+    while (place < account.whole.nodes.size() && account.whole.nodes[place].sources.empty())
+      ++place;
+    if (own == series.end() || place == account.whole.nodes.size()) continue;
+    add_node(one.nodes, fmt::format("{}_{}", node.node, store::valid_utf8(node.host)),
+             account.whole.nodes[place++], own->second);
+  }
+  if (run.kind == store::Kind::measure) add_regions(one.group, record);
+  text::write_file(file, root.whole_file());
+}
+
+}  // namespace parajoule::show

@@ -1,0 +1,190 @@
+#include "analysis/summary/told.h"
+
+#include <algorithm>
+#include <cmath>
+#include <map>
+
+#include <fmt/format.h>
+
+#include "analysis/metrics/run_account.h"
+#include "analysis/summary/energy_text.h"
+#include "base/error.h"
+#include "metering/measure/settings.h"
+#include "metering/store/amend.h"
+#include "runs/terminal/energy_unit.h"
+
+namespace parajoule::show {
+namespace {
+
+using base::Joules;
+using Align = text::Table::Align;
+
+std::string key_of(int source, std::string_view what) {
+  return fmt::format("told.{}.{}", source, what);
+}
+
+constexpr std::string_view energy_word = "joules";
+constexpr std::string_view uncertainty = "uncertainty_joules";
+
+/// The sources of a record node by node, as accounts have them.
+std::vector<store::Source> in_order(const store::Reader& record) {
+  std::vector<store::Source> sources = record.rows<store::Source>();
+  std::ranges::stable_sort(sources, {}, &store::Source::node);
+  return sources;
+}
+
+/// The accounts of `nodes` in that order.
+std::vector<energy::SourceAccount> all_of(std::span<const energy::NodeAccount> nodes) {
+  std::vector<energy::SourceAccount> all;
+  for (const energy::NodeAccount& node : nodes)
+    all.insert(all.end(), node.sources.begin(), node.sources.end());
+  return all;
+}
+
+bool apart(Joules a, Joules b) {
+  constexpr double digits = 1e-9;
+  // Never near what is no number.
+  return !(std::abs((a - b).value) <= digits * std::max(std::abs(a.value), std::abs(b.value)));
+}
+
+struct Count {
+  std::size_t readings = 0;
+  std::size_t gaps = 0;
+};
+
+std::map<int, Count> counted(const store::Reader& record) {
+  std::map<int, Count> counts;
+  record.each<store::Reading>([&](const store::Reading& reading) {
+    ++(reading.value ? counts[reading.source].readings : counts[reading.source].gaps);
+  });
+  return counts;
+}
+
+std::string change_of(const Recomputed& source, const text::EnergyUnit& unit) {
+  if (!source.told && !source.now.energy) return "no number";
+  if (!source.told) return "none was saved";
+  if (!source.now.energy) return "no number now";
+  if (!source.differs()) return "none";
+  const Joules more = *source.now.energy - *source.told;
+  return fmt::format("{}{} ({:+.3g} %)", more.value > 0 ? "+" : "", unit.text(more),
+                     100 * more.value / source.told->value);
+}
+
+text::EnergyUnit unit_of(std::span<const Recomputed> sources) {
+  Joules most{};
+  for (const Recomputed& source : sources)
+    most = std::max({most, source.told.value_or(most), source.now.energy.value_or(most)});
+  return text::unit_for(most);
+}
+
+std::string verdict(std::span<const Recomputed> sources) {
+  const auto different = std::ranges::count_if(sources, &Recomputed::differs);
+  switch (recount_of(sources)) {
+    case Recount::unknown:
+      return "No energies were saved for this run, so there is nothing to compare with.\n";
+    case Recount::differs:
+      return fmt::format(
+          "{} of {} numbers differ from the saved ones: the readings, the description of their "
+          "sensors or the calculation changed.\n",
+          different, sources.size());
+    case Recount::same:
+      break;
+  }
+  if (std::ranges::any_of(sources, &Recomputed::uncertainty_differs))
+    return "All energies are equal to the saved ones; their uncertainties are calculated "
+           "differently now.\n";
+  return "All numbers are equal to the saved ones.\n";
+}
+
+}  // namespace
+
+bool Recomputed::differs() const {
+  if (told.has_value() != now.energy.has_value()) return true;
+  return told && apart(*told, *now.energy);
+}
+
+bool Recomputed::uncertainty_differs() const {
+  return told_uncertainty && now.energy && apart(*told_uncertainty, now.uncertainty.whole());
+}
+
+void keep_told(const std::filesystem::path& file, std::span<const energy::NodeAccount> nodes) {
+  const std::vector<store::Source> sources = in_order(store::Reader(file));
+  const std::vector<energy::SourceAccount> accounts = all_of(nodes);
+  store::Amendment told;
+  for (std::size_t i = 0; i < std::min(sources.size(), accounts.size()); ++i) {
+    if (!accounts[i].energy) continue;
+    const auto add = [&](std::string_view what, Joules value) {
+      told.settings.push_back(
+          {key_of(sources[i].source, what), fmt::format("{}", value.value), "told"});
+    };
+    add(energy_word, *accounts[i].energy);
+    add(uncertainty, accounts[i].uncertainty.whole());
+  }
+  if (!told.settings.empty()) store::amend(file, told);
+}
+
+std::string keep_told(const std::filesystem::path& file) {
+  try {
+    keep_told(file, account::account_of(store::Reader(file)).whole.nodes);
+    return {};
+  } catch (const base::Error& error) {
+    return fmt::format("cannot save the energies in the record: {}", error.what());
+  }
+}
+
+std::vector<Recomputed> recomputed(const store::Reader& record) {
+  const std::vector<store::Source> sources = in_order(record);
+  const std::vector<energy::SourceAccount> accounts =
+      all_of(account::account_of(record).whole.nodes);
+  const auto settings = record.rows<store::Setting>();
+  auto counts = counted(record);
+  std::vector<Recomputed> all;
+  for (std::size_t i = 0; i < std::min(sources.size(), accounts.size()); ++i) {
+    if (!energy::energetic(accounts[i].description)) continue;
+    const int source = sources[i].source;
+    Recomputed one{.source = source,
+                   .node = sources[i].node,
+                   .now = accounts[i],
+                   .readings = counts[source].readings,
+                   .gaps = counts[source].gaps};
+    if (const auto told = measure::number_in<double>(settings, key_of(source, energy_word)))
+      one.told = Joules{*told};
+    if (const auto told = measure::number_in<double>(settings, key_of(source, uncertainty)))
+      one.told_uncertainty = Joules{*told};
+    all.push_back(std::move(one));
+  }
+  return all;
+}
+
+Recount recount_of(std::span<const Recomputed> sources) {
+  if (std::ranges::none_of(sources, [](const Recomputed& one) { return one.told.has_value(); }))
+    return Recount::unknown;
+  return std::ranges::any_of(sources, &Recomputed::differs) ? Recount::differs : Recount::same;
+}
+
+std::string recomputed_text(const store::Reader& record, std::span<const Recomputed> sources,
+                            text::Look look) {
+  const text::EnergyUnit unit = unit_of(sources);
+  std::string text = fmt::format("{} ({})\n\n", text::shown(record.run().name), record.run().id);
+  text::Table table({{.heading = "node", .align = Align::right},
+                     {.heading = "device", .most = 16},
+                     {.heading = "label"},
+                     {.heading = "readings", .align = Align::right},
+                     {.heading = "gaps", .align = Align::right},
+                     {.heading = "saved", .align = Align::right},
+                     {.heading = "recomputed", .align = Align::right},
+                     {.heading = "difference"}});
+  for (const Recomputed& one : sources) {
+    const auto shown_energy = [&](const std::optional<Joules>& energy) {
+      return energy ? unit.text(*energy) : std::string("-");
+    };
+    table.add({std::to_string(one.node), one.now.description.device,
+               std::string(energy::name_of(one.now.description.label)),
+               std::to_string(one.readings), std::to_string(one.gaps), shown_energy(one.told),
+               shown_energy(one.now.energy), change_of(one, unit)});
+  }
+  if (table.empty()) return text + "The record has no sensor of energy or power.\n";
+  return text + table.text(look) + "\n" + verdict(sources);
+}
+
+}  // namespace parajoule::show

@@ -1,0 +1,30 @@
+#pragma once
+
+// The training that a PyTorch program did in a measured command, for people and for programs.
+
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "analysis/summary/measure_text.h"
+#include "metering/measure/account.h"
+#include "runs/terminal/energy_unit.h"
+
+namespace parajoule::show {
+
+/// A row a phase; empty without a training.
+std::string training_table(const measure::Account& account, const text::EnergyUnit& unit,
+                           const TextOptions& options);
+
+/// What a step and a sample took, and which rank is slow.
+struct NamedLine {
+  std::string name;
+  std::string text;
+};
+std::vector<NamedLine> training_lines(const measure::Account& account);
+
+/// All of it, with the times of each rank; null without a training.
+nlohmann::json training_json(const measure::Account& account);
+
+}  // namespace parajoule::show

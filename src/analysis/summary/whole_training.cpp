@@ -1,0 +1,112 @@
+#include "analysis/summary/whole_training.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "analysis/metrics/run_account.h"
+#include "analysis/summary/energy_text.h"
+#include "analysis/summary/summary.h"
+#include "base/error.h"
+#include "metering/store/folder.h"
+#include "metering/store/reader.h"
+#include "runs/launch/run_folder.h"
+#include "runs/terminal/numbers.h"
+
+namespace parajoule::show {
+namespace {
+
+namespace fs = std::filesystem;
+using Align = text::Table::Align;
+
+constexpr std::string_view earlier = "continues";
+
+WholeTraining::Start start_of(const store::Reader& record) {
+  const account::RunAccount account = account::account_of(record);
+  return {.id = record.run().id,
+          .standing = account.summary.standing,
+          .wall = account.whole.work.length(),
+          .totals = account.whole.totals,
+          .ranks = record.setting("ranks").value_or("?")};
+}
+
+}  // namespace
+
+base::Seconds WholeTraining::wall() const {
+  base::Seconds sum{0};
+  for (const Start& start : starts) sum += start.wall;
+  return sum;
+}
+
+energy::Totals WholeTraining::totals() const {
+  energy::Totals sum;
+  for (const Start& start : starts) sum += start.totals;
+  return sum;
+}
+
+std::optional<WholeTraining> whole_training(const store::Reader& record) {
+  std::optional<std::string> before = record.setting(earlier);
+  if (!before) return {};
+  WholeTraining training{.starts = {start_of(record)}};
+  std::set<std::string> seen = {record.run().id};
+  const fs::path folder = record.path().parent_path();
+  while (before && seen.insert(*before).second) {
+    try {
+      const store::Reader found(store::find_record(folder, *before));
+      training.starts.push_back(start_of(found));
+      before = found.setting(earlier);
+    } catch (const base::Error&) {
+      training.missing = before;
+      break;
+    }
+  }
+  std::ranges::reverse(training.starts);
+  return training;
+}
+
+std::string whole_training_text(const std::optional<WholeTraining>& training, text::Look look) {
+  if (!training) return {};
+  text::Table table({{.heading = "start"},
+                     {.heading = ""},
+                     {.heading = "wall time", .align = Align::right},
+                     {.heading = "measured", .align = Align::right},
+                     {.heading = "modelled", .align = Align::right}});
+  const auto add = [&](const std::string& name, std::string_view state, base::Seconds wall,
+                       const energy::Totals& totals) {
+    table.add({name, std::string(state), text::spoken(wall), total_text(totals.measured),
+               total_text(totals.modelled)});
+  };
+  const bool changed = std::ranges::any_of(training->starts, [&](const auto& start) {
+    return start.ranks != training->starts.front().ranks;
+  });
+  for (const auto& start : training->starts) {
+    const std::string ranks = start.ranks == "1" ? ", 1 rank" : ", " + start.ranks + " ranks";
+    add(start.id, std::string(store::word_for(start.standing)) + (changed ? ranks : ""), start.wall,
+        start.totals);
+  }
+  add("together", "", training->wall(), training->totals());
+  std::string text = table.text(look);
+  if (training->missing)
+    text += indented(
+        fmt::format("not included: the record {} and those before it, which are not in this folder",
+                    *training->missing));
+  return text;
+}
+
+std::vector<std::string> checkpoint_of(const store::Reader& record) {
+  const auto folder = record.setting("run_folder");
+  if (!folder) return {};
+  const auto newest = launch::newest_checkpoint(*folder);
+  if (!newest) return {};
+  std::error_code unreadable;
+  std::vector<std::string> lines = {newest->string()};
+  if (const fs::path best = fs::path(*folder) / "best.ckpt"; fs::exists(best, unreadable))
+    lines.push_back(best.string() + ": from the epoch with the lowest validation loss");
+  lines.emplace_back(
+      "to use it: parajoule evaluate, parajoule predict, or PyTorch (docs/checkpoint.md)");
+  return lines;
+}
+
+}  // namespace parajoule::show

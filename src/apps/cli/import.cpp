@@ -1,0 +1,227 @@
+// parajoule import: files of other tools as records, with both energies beside each other.
+
+#include <chrono>
+#include <iostream>
+#include <memory>
+
+#include <CLI/App.hpp>
+#include <CLI/Config.hpp>
+#include <CLI/Formatter.hpp>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "analysis/importers/formats.h"
+#include "analysis/importers/keep.h"
+#include "analysis/importers/text.h"
+#include "analysis/summary/beside.h"
+#include "analysis/summary/energy_text.h"
+#include "apps/cli/commands.h"
+#include "apps/cli/measure_options.h"
+#include "apps/cli/notation.h"
+#include "base/error.h"
+#include "base/nearest.h"
+#include "base/text.h"
+#include "metering/store/folder.h"
+#include "runs/launch/exit_status.h"
+
+namespace parajoule::cli {
+namespace {
+
+constexpr std::size_t most_told = 5;    // lines of a file that could not be read
+constexpr std::size_t most_shown = 20;  // runs of a file
+
+struct ImportArguments {
+  std::vector<std::string> files;
+  std::string records;
+  std::string profile;
+  std::string zone;  ///< empty: UTC, which is said
+  NotationArguments notation;
+};
+
+double zone_in(const std::string& text) {
+  if (text.empty()) return 0;
+  if (const auto zone = foreign::zone_of(text)) return *zone;
+  throw base::Error(
+      base::Fault::usage,
+      fmt::format("--zone '{}' is not a time zone; write UTC or an offset such as +01:00", text));
+}
+
+void require_profile(const std::string& profile) {
+  std::vector<std::string_view> names;
+  for (const foreign::Format& format : foreign::formats()) names.push_back(format.name);
+  if (profile.empty() || std::ranges::find(names, profile) != names.end()) return;
+  throw base::Error(base::Fault::usage,
+                    fmt::format("no profile '{}'{}", profile, base::hint(profile, names)));
+}
+
+/// To standard error: the first lines that could not be read; all stand in the record's notes.
+void tell_bad(const std::string& file, const std::vector<foreign::BadLine>& bad) {
+  for (std::size_t i = 0; i < std::min(bad.size(), most_told); ++i)
+    std::cerr << fmt::format(
+        "parajoule: {}\n",
+        base::one_line(bad[i].line == 0
+                           ? fmt::format("{}: {}", file, bad[i].what)
+                           : fmt::format("{}, line {}: {}", file, bad[i].line, bad[i].what)));
+  if (bad.size() > most_told)
+    std::cerr << fmt::format(
+        "parajoule: {}: {} more line{} could not be read; the run's record lists all of them\n",
+        base::one_line(file), bad.size() - most_told, bad.size() - most_told == 1 ? "" : "s");
+}
+
+/// A line in a terminal that says how far a long import is.
+class ImportProgress {
+ public:
+  ImportProgress(std::string file, std::size_t runs) : file_(std::move(file)), runs_(runs) {}
+  ~ImportProgress() {
+    if (is_shown_) std::cerr << "\r\033[K" << std::flush;
+  }
+  ImportProgress(const ImportProgress&) = delete;
+  ImportProgress& operator=(const ImportProgress&) = delete;
+
+  void show(std::size_t done) {
+    const auto now = std::chrono::steady_clock::now();
+    if (!is_terminal_ || now - last_ < between_frames) return;
+    last_ = now;
+    is_shown_ = true;
+    std::cerr << fmt::format("\r\033[K{}: {} of {} runs", base::one_line(file_), done, runs_)
+              << std::flush;
+  }
+
+ private:
+  static constexpr std::chrono::milliseconds between_frames{200};
+  std::string file_;
+  std::size_t runs_;
+  bool is_terminal_ = isatty(STDERR_FILENO) == 1;
+  bool is_shown_ = false;
+  std::chrono::steady_clock::time_point last_ = std::chrono::steady_clock::now();
+};
+
+/// A line for each of the first of many runs.
+std::string runs_text(const std::vector<std::filesystem::path>& records) {
+  text::Table table({{.heading = "run", .most = 8},
+                     {.heading = "name", .most = 30},
+                     {.heading = "theirs", .align = text::Table::Align::right},
+                     {.heading = "ours", .align = text::Table::Align::right},
+                     {.heading = ""},
+                     {.heading = "difference", .align = text::Table::Align::right}});
+  for (std::size_t i = 0; i < std::min(records.size(), most_shown); ++i) {
+    const store::Reader record(records[i]);
+    for (const show::Beside& row : show::beside(record, account::account_of(record))) {
+      if (row.what != "whole run") continue;
+      const auto difference = row.difference();
+      table.add({record.run().id, record.run().name,
+                 row.theirs ? show::joules_text(*row.theirs) : "-",
+                 row.ours ? show::joules_text(*row.ours) : "-", std::string(row.label),
+                 difference ? fmt::format("{:+.4f} %", 100 * *difference) : "-"});
+    }
+  }
+  std::string more;
+  if (records.size() > most_shown)
+    more =
+        fmt::format("and {} more: `parajoule runs list` shows all\n", records.size() - most_shown);
+  return table.text(text::look_of(STDOUT_FILENO)) + more +
+         show::definitions_text(store::Reader(records.front()));
+}
+
+/// The energies of a single one.
+std::string run_text(const std::filesystem::path& file) {
+  const store::Reader record(file);
+  return fmt::format("run {} ({}): {}\n", base::one_line(record.run().name), record.run().id,
+                     file.string()) +
+         show::beside_text(record, account::account_of(record), text::look_of(STDOUT_FILENO));
+}
+
+/// What a reader of the numbers should know, of the first runs that have anything of the kind.
+void tell_warnings(const std::vector<foreign::OldRun>& runs) {
+  std::size_t told = 0;
+  for (const foreign::OldRun& run : runs)
+    for (const store::Note& note : run.notes)
+      if (note.severity == store::Severity::warning && told++ < most_told)
+        std::cout << show::indented(base::one_line(fmt::format("{}: {}", run.name, note.text)));
+  if (told > most_told)
+    std::cout << fmt::format("and {} more remarks: `parajoule runs show` has those of each run\n",
+                             told - most_told);
+}
+
+void import_file(const std::string& file, const ImportArguments& arguments,
+                 foreign::Keeper& keeper) {
+  const foreign::Imported imported = foreign::read(
+      std::filesystem::path(file), zone_in(arguments.zone), notation_of(arguments.notation));
+  if (!arguments.profile.empty() && arguments.profile != imported.format->name)
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format(
+            "--profile {} does not fit this file: '{}' is {}; leave it out or use --profile {}",
+            arguments.profile, file, imported.format->what, imported.format->name));
+  tell_bad(file, imported.file.bad);
+  foreign::Kept kept;
+  {
+    ImportProgress progress(file, imported.file.runs.size());
+    kept = keeper.keep(imported, file, [&](std::size_t done) { progress.show(done); });
+  }
+  const std::vector<std::filesystem::path>& records = kept.records;
+  std::cout << fmt::format("{}: {}, {} run(s)\n", base::one_line(file), imported.format->what,
+                           records.size());
+  if (kept.there > 0)
+    std::cout << fmt::format("{} run(s) of it had been imported before\n", kept.there);
+  if (kept.replaced > 0)
+    std::cout << fmt::format(
+        "{} of them replaced earlier records: the file has grown since, was read otherwise by an "
+        "earlier version, or --profile is another one\n",
+        kept.replaced);
+  if (records.empty()) return;
+  std::cout << (records.size() > 1 ? runs_text(records) : run_text(records.front()));
+  tell_warnings(imported.file.runs);
+  if (imported.zone_used && arguments.zone.empty())
+    std::cout << "times without a time zone were read as UTC; --zone +01:00 sets another\n";
+}
+
+/// One that cannot be read keeps no other from being imported.
+int import_files(const ImportArguments& arguments) {
+  require_profile(arguments.profile);
+  zone_in(arguments.zone);  // or each file would tell what is wrong with it
+  notation_of(arguments.notation);
+  foreign::Keeper keeper({.folder = store::records_folder(arguments.records),
+                          .version = PARAJOULE_VERSION,
+                          .profile = arguments.profile});
+  int status = launch::done;
+  for (const std::string& file : arguments.files) try {
+      import_file(file, arguments, keeper);
+    } catch (const base::Error& error) {
+      if (launch::status_of(error.fault) != launch::wrong_usage) throw;
+      std::cout << std::flush;
+      std::cerr << fmt::format("parajoule: {}\n", base::one_line(error.what())) << std::flush;
+      status = launch::wrong_usage;
+    }
+  return status;
+}
+
+}  // namespace
+
+void add_import(CLI::App& app, Chosen& chosen) {
+  const auto arguments = std::make_shared<ImportArguments>();
+  CLI::App* command = app.add_subcommand(
+      "import", "import runs that other tools logged, and compare both tools' energy");
+  command
+      ->add_option("files", arguments->files,
+                   "logs of perun, nvidia-smi, Zeus, CodeCarbon, sacct or MLPerf; CSV of runs")
+      ->required()
+      ->type_name("FILE...");
+  command
+      ->add_option("--records", arguments->records,
+                   "folder of the records (default: PARAJOULE_RECORDS, else records)")
+      ->type_name("DIR");
+  command
+      ->add_option("--profile", arguments->profile,
+                   "take each run's energy as this tool computes it: perun, nvidia-smi, zeus ...")
+      ->type_name("TOOL");
+  command
+      ->add_option("--zone", arguments->zone,
+                   "time zone of files that do not name one, such as +01:00 (default: UTC)")
+      ->type_name("ZONE");
+  add_notation(*command, arguments->notation);
+  command->callback(
+      [&chosen, arguments] { chosen = [arguments] { return import_files(*arguments); }; });
+}
+
+}  // namespace parajoule::cli

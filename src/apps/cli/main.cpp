@@ -1,0 +1,150 @@
+// parajoule: the commands that need neither torch nor MPI, and the launcher of those that do.
+
+#include <algorithm>
+#include <csignal>
+#include <exception>
+#include <iostream>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <CLI/App.hpp>
+#include <CLI/Config.hpp>
+#include <CLI/Formatter.hpp>
+#include <fmt/format.h>
+
+#include "apps/cli/commands.h"
+#include "base/environment.h"
+#include "base/error.h"
+#include "base/nearest.h"
+#include "base/text.h"
+#include "runs/launch/cause.h"
+#include "runs/launch/exit_status.h"
+#include "runs/launch/standard_streams.h"
+#include "training/experiment/guesses.h"
+
+namespace {
+
+using namespace parajoule;
+
+/// CLI11 would only say that a command is missing.
+void refuse_unknown_command(const CLI::App& app, std::string_view word) {
+  std::vector<std::string> names;
+  for (const CLI::App* command : app.get_subcommands(nullptr)) names.push_back(command->get_name());
+  if (word.starts_with('-') || std::ranges::find(names, word) != names.end()) return;
+  const std::vector<std::string_view> known(names.begin(), names.end());
+  throw base::Error(base::Fault::usage,
+                    fmt::format("no command '{}'{}", base::shown(word), base::hint(word, known)));
+}
+
+/// The last command that was read: `check` of `parajoule data check`.
+const CLI::App& last_read(const CLI::App& app) {
+  return app.get_subcommands().empty() ? app : last_read(*app.get_subcommands().front());
+}
+
+/// "parajoule data check", as far as commands were read.
+std::string command_read(const CLI::App& app) {
+  const std::string own = app.get_name();
+  return app.get_subcommands().empty() ? own
+                                       : own + ' ' + command_read(*app.get_subcommands().front());
+}
+
+/// The option that was meant by the first word that is none; CLI11 only repeats the word.
+std::string meant_option(const CLI::App& app) {
+  const CLI::App& command = last_read(app);
+  std::vector<std::string> names;
+  for (const CLI::Option* option : command.get_options())
+    for (const std::string& name : option->get_lnames()) names.push_back("--" + name);
+  const std::vector<std::string_view> known(names.begin(), names.end());
+  for (const std::string& word : app.remaining(true)) {
+    if (!word.starts_with("--")) continue;
+    if (command.get_option_no_throw("experiment"))
+      if (const std::string set = experiment::as_setting(word); !set.empty()) return set;
+    if (const auto meant = base::nearest(word.substr(0, word.find('=')), known))
+      return fmt::format("; did you mean '{}'?", *meant);
+  }
+  return {};
+}
+
+/// What a command cannot do without, in the words of its help; CLI11 only gives its name.
+std::string missing(const CLI::App& app) {
+  for (const CLI::Option* option : last_read(app).get_options())
+    if (option->get_required() && option->count() == 0)
+      return fmt::format("{} needs {}: {}", command_read(*app.get_subcommands().front()),
+                         option->get_type_name(), option->get_description());
+  return {};
+}
+
+/// The words with `~` as a shell reads it, which leaves `--output=~/page` as it is.
+std::vector<std::string> from_home(int count, char** words) {
+  std::vector<std::string> read(words, words + count);
+  for (std::string& word : read) {
+    const std::size_t equals = word.starts_with("--") ? word.find('=') : word.npos;
+    const std::size_t begin = equals == word.npos ? 0 : equals + 1;
+    if (word.compare(begin, 2, "~/") == 0 || word.substr(begin) == "~")
+      word = word.substr(0, begin) + base::from_home(word.substr(begin));
+  }
+  return read;
+}
+
+/// Fills `chosen`, or gives the status to end with at once.
+std::optional<int> parse(int count, char** words, cli::Chosen& chosen) {
+  CLI::App app("Trains neural networks in parallel and meters the energy of every device.",
+               "parajoule");
+  app.set_version_flag("--version", "parajoule " PARAJOULE_VERSION);
+  app.require_subcommand(1);
+  std::vector<std::string> command;
+  cli::add_train(app, chosen);
+  const CLI::App& measure = cli::add_measure(app, chosen, command);
+  for (const auto add :
+       {cli::add_sweep,    cli::add_plan,       cli::add_validate, cli::add_rehearse,
+        cli::add_machine,  cli::add_models,     cli::add_data,     cli::add_runs,
+        cli::add_report,   cli::add_import,     cli::add_evaluate, cli::add_predict,
+        cli::add_forecast, cli::add_sensors,    cli::add_doctor,   cli::add_serve,
+        cli::add_trace,    cli::add_strategies, cli::add_sums,     cli::add_optimizers}) {
+    add(app, chosen);
+  }
+  if (count <= 1) {
+    std::cerr << app.help();
+    return int(launch::wrong_usage);
+  }
+  int own = count;
+  if (words[1] == measure.get_name()) {
+    own = cli::words_before_command(measure, count, words);
+    const bool separated = own < count && words[own] == std::string_view("--");
+    command.assign(words + own + (separated ? 1 : 0), words + count);
+  } else {
+    // Whoever started us may ignore the ends of children: then we could not wait for ours. What
+    // `measure` starts is to be given the same, so it sees to it itself.
+    std::signal(SIGCHLD, SIG_DFL);
+  }
+  refuse_unknown_command(app, words[1]);
+  const std::vector<std::string> read = from_home(own, words);
+  std::vector<const char*> given;
+  for (const std::string& word : read) given.push_back(word.c_str());
+  try {
+    app.parse(own, given.data());
+    return {};
+  } catch (const CLI::Success& help) {
+    return app.exit(help);
+  } catch (const CLI::ParseError& error) {
+    std::string why = dynamic_cast<const CLI::RequiredError*>(&error) ? missing(app) : "";
+    if (why.empty()) why = base::shown(error.what(), 300) + meant_option(app);
+    std::cerr << fmt::format("parajoule: {}; see `{} --help`\n", why, command_read(app));
+    return int(launch::wrong_usage);
+  }
+}
+
+}  // namespace
+
+int main(int count, char** words) {
+  launch::open_missing_streams();
+  try {
+    cli::Chosen chosen;
+    const auto status = parse(count, words, chosen);
+    return launch::with_output_written(status ? *status : chosen());
+  } catch (...) {
+    return launch::tell_failure(std::current_exception());
+  }
+}

@@ -1,0 +1,180 @@
+#include "apps/cli/measure_options.h"
+
+#include <algorithm>
+#include <cctype>
+#include <charconv>
+#include <filesystem>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "analysis/plan/tariff.h"
+#include "analysis/summary/measure_parts.h"
+#include "base/error.h"
+#include "base/shell.h"
+#include "metering/store/folder.h"
+#include "runs/terminal/output_file.h"
+
+namespace parajoule::cli {
+namespace {
+
+/// A number and the word behind it in small letters.
+struct Amount {
+  double number;
+  std::string unit;
+};
+
+std::optional<Amount> amount_in(std::string_view text) {
+  Amount amount{};
+  const char* end = text.data() + text.size();
+  const auto [rest, error] = std::from_chars(text.data(), end, amount.number);
+  if (error != std::errc()) return {};
+  for (const char* sign = rest; sign != end; ++sign)
+    if (*sign != ' ') amount.unit += char(std::tolower(static_cast<unsigned char>(*sign)));
+  return amount;
+}
+
+base::Error refused(std::string_view option, std::string_view text, std::string_view expected) {
+  return {base::Fault::usage, fmt::format("{} {}: {}", option, text, expected)};
+}
+
+void require_positive(std::string_view option, const std::optional<double>& value, double least) {
+  if (value && !(*value >= least && *value < 1e9))
+    throw refused(option, fmt::format("{}", *value),
+                  fmt::format("must be a number from {} to 1e9", least));
+}
+
+/// One would take the other's place.
+void require_files_of_their_own(const MeasureArguments& arguments) {
+  const std::pair<std::string_view, const std::string&> files[] = {
+      {"--output", arguments.output},
+      {"--json", arguments.json},
+      {"--csv", arguments.csv},
+      {"--prometheus", arguments.prometheus}};
+  for (const auto& [option, file] : files)
+    for (const auto& [other, taken] : files)
+      if (option < other && !file.empty() && !taken.empty() && text::same_output(file, taken))
+        throw base::Error(base::Fault::usage, fmt::format("{} and {} both write '{}': name another "
+                                                          "file for one of them",
+                                                          option, other, file));
+}
+
+base::Watts power_cap_in(std::string_view text) {
+  const auto amount = amount_in(text);
+  if (!amount || !(amount->unit.empty() || amount->unit == "w") ||
+      !(amount->number > 0 && amount->number < 1e6))
+    throw refused("--power-cap", text, "must be the watts of one GPU, such as 250");
+  return {amount->number};
+}
+
+void set(store::Setting& setting, std::string key, std::string value, bool given) {
+  setting = {std::move(key), std::move(value), given ? "command line" : "default"};
+}
+
+}  // namespace
+
+void add_options(CLI::App& app, MeasureArguments& arguments) {
+  const auto add = [&](const char* option, std::string& to, const char* type, const char* help) {
+    app.add_option(option, to, help)->type_name(type);
+  };
+  add("--rate", arguments.rate, "RATE", "readings per second, up to 1000hz (default: 10hz)");
+  add("--idle", arguments.idle, "TIME",
+      "measure idle power for this time before the command starts, such as 10s, and also report "
+      "the energy above idle");
+  app.add_option_function<std::string>(
+         "--power-cap", [&arguments](const std::string& watts) { arguments.power_cap = watts; },
+         "limit the power of each NVIDIA GPU of the command while it runs; needs root")
+      ->type_name("WATTS");
+  const auto add_file = [&](const char* option, std::string& to, const char* help) {
+    app.add_option(option, to, help)->type_name("FILE")->check(text::wrong_name);
+  };
+  add_file("--output", arguments.output,
+           "write the table to this file instead of standard error; -: standard output");
+  add_file("--json", arguments.json, "write the results to this file as JSON");
+  add_file("--csv", arguments.csv, "append a row for each device to this CSV file");
+  add_file("--prometheus", arguments.prometheus,
+           "write energy counters to this file, for node_exporter's textfile collector");
+  app.add_flag("--quiet", arguments.quiet, "do not print the table");
+  app.add_flag("--torch", arguments.torch,
+               "also report the time and energy of each phase of training in PyTorch programs");
+  add("--name", arguments.name, "NAME", "name of the record (default: the program's)");
+  add("--records", arguments.records, "DIR",
+      "folder of the records (default: PARAJOULE_RECORDS, else records)");
+  app.add_option(
+         "--pue", arguments.pue,
+         "also report the energy times this PUE: energy of the building / energy of its machines")
+      ->type_name("RATIO");
+  add("--carbon", arguments.carbon, "G|FILE",
+      "also report CO2, at this many grams per kWh, or by a table of them by the hour");
+  add("--price", arguments.price, "MONEY|FILE",
+      "also report the cost, at this price per kWh, or by a table of prices by the hour");
+  add_notation(app, arguments.notation);
+  add_other_meters(app, arguments.meters, WallFiles::taken);
+}
+
+double rate_in(std::string_view text) {
+  const auto amount = amount_in(text);
+  const double hertz = !amount                                      ? -1
+                       : amount->unit == "" || amount->unit == "hz" ? amount->number
+                       : amount->unit == "khz"                      ? amount->number * 1000
+                                                                    : -1;
+  if (!(hertz > 0 && hertz <= 1000))
+    throw refused("--rate", text, "must be a rate above 0 and at most 1khz, such as 10hz");
+  return hertz;
+}
+
+base::Seconds duration_in(std::string_view text) {
+  const auto amount = amount_in(text);
+  const double seconds = !amount                                        ? -1
+                         : amount->unit == "" || amount->unit == "s"    ? amount->number
+                         : amount->unit == "ms"                         ? amount->number / 1000
+                         : amount->unit == "min" || amount->unit == "m" ? amount->number * 60
+                                                                        : -1;
+  if (!(seconds >= 0 && seconds <= 86400))
+    throw refused("--idle", text, "must be a time of at most a day, such as 10s, 500ms or 2min");
+  return base::Seconds(seconds);
+}
+
+measure::Measurement options_of(const MeasureArguments& arguments) {
+  if (arguments.command.empty())
+    throw base::Error(base::Fault::usage,
+                      "measure needs a command: parajoule measure [options] -- COMMAND...");
+  require_positive("--pue", arguments.pue, 1);
+  const tables::Notation notation = notation_of(arguments.notation);
+  const show::Conversions conversions{
+      .pue = arguments.pue,
+      .carbon = plan::factor_of(plan::Tariff::Of::carbon, arguments.carbon, notation),
+      .price = plan::factor_of(plan::Tariff::Of::price, arguments.price, notation)};
+  require_files_of_their_own(arguments);
+  measure::Measurement measurement{.command = arguments.command};
+  measurement.idle = duration_in(arguments.idle);
+  measurement.phases_of_torch = arguments.torch;
+  if (arguments.power_cap) measurement.power_cap = power_cap_in(*arguments.power_cap);
+  for (const std::string& file :
+       {arguments.output, arguments.json, arguments.csv, arguments.prometheus})
+    if (const auto given = text::given_open(file)) measurement.kept_files.push_back(*given);
+  measurement.meter.hertz = rate_in(arguments.rate);
+  NamedMeters named = named_meters(arguments.meters);
+  measurement.meter.sources = std::move(named.sources);
+  measurement.meter.wall = std::move(named.wall);
+  const std::string program = std::filesystem::path(arguments.command[0]).filename();
+  measurement.meter.record = {.folder = store::records_folder(arguments.records),
+                              .name = arguments.name.empty() ? program : arguments.name,
+                              .kind = store::Kind::measure,
+                              .version = PARAJOULE_VERSION,
+                              .command = base::shell_command(arguments.command)};
+  measurement.meter.settings.resize(2);
+  set(measurement.meter.settings[0], "sampling_hertz", fmt::format("{}", measurement.meter.hertz),
+      arguments.rate != MeasureArguments().rate);
+  set(measurement.meter.settings[1], "idle_seconds", fmt::format("{}", measurement.idle.count()),
+      measurement.idle > base::Seconds(0));
+  if (arguments.torch) measurement.meter.settings.push_back({"torch", "true", "command line"});
+  if (const auto cap = measurement.power_cap)
+    measurement.meter.settings.push_back(
+        {"power_cap_watts", fmt::format("{}", cap->value), "command line"});
+  for (store::Setting& setting : show::settings_of(conversions))
+    measurement.meter.settings.push_back(std::move(setting));
+  return measurement;
+}
+
+}  // namespace parajoule::cli

@@ -1,0 +1,177 @@
+// parajoule plan: which run to take, by a few small ones; parajoule validate: how near it came.
+
+#include <iostream>
+#include <memory>
+
+#include <CLI/App.hpp>
+#include <CLI/Config.hpp>
+#include <CLI/Formatter.hpp>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "analysis/plan/kept.h"
+#include "analysis/plan/options.h"
+#include "analysis/plan/words.h"
+#include "apps/cli/commands.h"
+#include "apps/cli/notation.h"
+#include "apps/cli/plan_pilots.h"
+#include "apps/cli/sweep_ask.h"
+#include "apps/cli/sweep_jobs.h"
+#include "base/error.h"
+#include "base/shell.h"
+#include "metering/store/folder.h"
+#include "parallel/methods/catalog.h"
+#include "runs/launch/exit_status.h"
+#include "runs/launch/process.h"
+#include "runs/study/slurm.h"
+#include "runs/terminal/output_file.h"
+
+namespace parajoule::cli {
+namespace {
+
+namespace fs = std::filesystem;
+
+plan::Planned planned(const study::Study& study) {
+  const study::Examined one = examined(study, {{.set = {}, .series = {}}}).at(0);
+  if (!one.refused.empty()) throw base::Error(base::Fault::usage, one.refused);
+  plan::Planned planned{.name = study.name, .training_set = one.samples};
+  for (const auto& [key, held] : one.settings) planned.settings[key] = held.value;
+  return planned;
+}
+
+PilotRuns pilots_wanted(const plan::Options& options) {
+  PilotRuns wanted{.methods = options.methods,
+                   .each = plan::time_in("--pilot-time", options.pilot_time),
+                   .repeats = options.pilot_repeats,
+                   .several_nodes = plan::counts_in("--nodes", options.request.nodes).back() > 1,
+                   .here = options.here};
+  if (!options.request.batches.empty())
+    wanted.batches = plan::counts_in("--batches", options.request.batches);
+  wanted.again = plan::pilot_words(options);
+  wanted.again.insert(wanted.again.begin(), launch::own_program());
+  return wanted;
+}
+
+plan::Wanted run_wanted(const plan::Options& options, const plan::Planned& planned) {
+  plan::Wanted wanted = plan::wanted_of(options.request, planned);
+  wanted.methods = options.methods;
+  wanted.with_servers = {"parameter_server"};
+  for (const strategy::Method& method : strategy::methods()) {
+    wanted.strategies.emplace_back(method.name);
+    if (method.has_servers) wanted.with_servers.emplace_back(method.name);
+  }
+  return wanted;
+}
+
+/// The row as an experiment, and with [slurm] as a job, in a folder of its own.
+void write(const study::Study& study, const plan::Planned& planned, const plan::Answer& answer,
+           std::size_t row) {
+  if (row > answer.table.size())
+    throw base::Error(base::Fault::usage, fmt::format("--write {}: the table ends with run {}", row,
+                                                      answer.table.size()));
+  const fs::path folder = pilots_folder(study).parent_path() / fmt::format("run-{}", row);
+  std::error_code failed;
+  fs::create_directories(folder, failed);
+  const fs::path file = folder / "experiment.toml";
+  text::write_file(file, plan::planned_experiment({.text = experiment_of(study),
+                                                   .path = study.experiment.string(),
+                                                   .settings = planned.settings},
+                                                  answer, row - 1));
+  std::string start = base::shell_command({"parajoule", "train", file.string()});
+  if (study.slurm) {
+    study::Slurm slurm = *study.slurm;
+    choose_mpi(slurm);
+    const std::vector<std::string> train = {launch::own_program(), "train", file.string()};
+    const fs::path job = folder / "job";
+    text::write_file(job, study::job_script(slurm, {.study = study.name,
+                                                    .start_in = fs::current_path(),
+                                                    .folder = fs::absolute(folder),
+                                                    .ranks = answer.table[row - 1].devices,
+                                                    .train = base::shell_command(train),
+                                                    .resume = study.resume}));
+    start = base::shell_command({"sbatch", job.string()});
+  }
+  std::cerr << fmt::format("run {} is written; to start it: {}\n", row, start);
+  for (const std::string& line : plan::left_to_do(answer, row - 1))
+    std::cerr << fmt::format("its prediction is for {}\n", line);
+}
+
+int say_why(const std::string& why, launch::Status status) {
+  std::cerr << "parajoule: " << why << '\n';
+  return status;
+}
+
+int plan_runs(const plan::Options& options) {
+  std::optional<study::Study> study;
+  if (!options.file.empty()) study = study_around(options.file);
+  if (!study && (options.run_pilots || options.write > 0))
+    throw base::Error(base::Fault::usage,
+                      "name an experiment file: --run-pilots and --write need one");
+  const plan::Planned known = study ? planned(*study) : plan::Planned{};
+  const plan::Question question = plan::question_of(options.request, known);
+  const plan::Costs costs(options);
+  if (options.run_pilots)
+    if (const auto status = run_pilots(*study, pilots_wanted(options))) return *status;
+  const bool own = options.run_pilots || options.pilots.empty();
+  const plan::Gathered gathered =
+      plan::gathered(options.pilots, study && own ? pilots_folder(*study) : fs::path(),
+                     store::records_folder(""), options.notation);
+  auto pilots = plan::known_by(gathered, run_wanted(options, known));
+  if (const auto* unknown = std::get_if<plan::Unknown>(&pilots))
+    return say_why(plan::cannot_tell(*unknown), launch::cannot_tell);
+  const plan::Answer answer =
+      plan::answer_to(known.name, question, std::get<plan::Known>(std::move(pilots)));
+  if (const auto unknown = plan::untold(answer))
+    return say_why(plan::cannot_tell(*unknown), launch::cannot_tell);
+  if (options.json) std::cout << plan::answer_json(answer, costs.starts(answer));
+  if (answer.table.empty()) return say_why(plan::nothing_left(answer), launch::worse);
+  if (!options.json)
+    std::cout << plan::answer_text(answer, text::look_of(STDOUT_FILENO)) << costs.text(answer);
+  if (options.write > 0 && study) write(*study, known, answer, options.write);
+  return launch::done;
+}
+
+}  // namespace
+
+void add_plan(CLI::App& app, Chosen& chosen) {
+  const auto options = std::make_shared<plan::Options>();
+  CLI::App* command =
+      app.add_subcommand("plan", "choose nodes and batch size of a large run by a few small ones");
+  plan::add_options(*command, *options);
+  const auto notation = std::make_shared<NotationArguments>();
+  add_notation(*command, *notation);
+  command->callback([options, notation, &chosen] {
+    chosen = [options, notation] {
+      options->notation = notation_of(*notation);
+      return plan_runs(*options);
+    };
+  });
+}
+
+void add_validate(CLI::App& app, Chosen& chosen) {
+  struct Arguments {
+    std::vector<std::string> paths;
+    bool json = false;
+  };
+  const auto arguments = std::make_shared<Arguments>();
+  CLI::App* command =
+      app.add_subcommand("validate", "compare runs with what `parajoule plan` predicted for them");
+  command->add_option("records", arguments->paths, "records and folders (default: records)")
+      ->type_name("PATH");
+  command->add_flag("--json", arguments->json, "print JSON");
+  command->callback([arguments, &chosen] {
+    chosen = [arguments] {
+      std::vector<fs::path> paths(arguments->paths.begin(), arguments->paths.end());
+      if (paths.empty()) paths = {store::records_folder("")};
+      const plan::Validation validation = plan::validate(paths);
+      std::cout << (arguments->json
+                        ? plan::validation_json(validation)
+                        : plan::validation_text(validation, text::look_of(STDOUT_FILENO)));
+      if (!validation.runs.empty()) return int(launch::done);
+      return say_why("no run there has a prediction: parajoule plan --write makes runs that do",
+                     launch::cannot_tell);
+    };
+  });
+}
+
+}  // namespace parajoule::cli

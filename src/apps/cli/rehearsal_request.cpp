@@ -1,0 +1,364 @@
+#include "apps/cli/rehearsal_request.h"
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <filesystem>
+#include <limits>
+#include <memory>
+#include <set>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "analysis/simulate/profile_file.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "metering/store/folder.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/optimize/catalog.h"
+#include "parallel/optimize/learning_rate.h"
+#include "runs/launch/process.h"
+#include "training/data/known_size.h"
+#include "training/data/subset.h"
+#include "training/experiment/alternatives.h"
+#include "training/experiment/collected.h"
+#include "training/experiment/method_settings.h"
+#include "training/experiment/top_settings.h"
+#include "training/experiment/wishes.h"
+
+namespace parajoule::cli {
+namespace {
+
+namespace fs = std::filesystem;
+using base::Option;
+
+constexpr double most_factor = 1e6;  // with which times stay numbers
+
+/// What takes no time that we count: known to parajoule-train alone.
+constexpr std::array elsewhere{"model", "data"};
+bool is_elsewhere(std::string_view key) {
+  return std::ranges::find(elsewhere, key) != elsewhere.end();
+}
+
+const std::vector<Option> slow_options{{.name = "rank",
+                                        .kind = Option::Kind::whole,
+                                        .fallback = "-1",
+                                        .help = "the rank whose device is always slow",
+                                        .least = 0},
+                                       {.name = "factor",
+                                        .kind = Option::Kind::number,
+                                        .fallback = "1",
+                                        .help = "how many times longer it computes",
+                                        .least = 1,
+                                        .most = most_factor}};
+const std::vector<Option> random_options{{.name = "probability",
+                                          .kind = Option::Kind::number,
+                                          .fallback = "0",
+                                          .help = "probability that a step of a rank is slow",
+                                          .least = 0,
+                                          .most = 1},
+                                         {.name = "factor",
+                                          .kind = Option::Kind::number,
+                                          .fallback = "1",
+                                          .help = "how many times longer it computes",
+                                          .least = 1,
+                                          .most = most_factor},
+                                         {.name = "seed",
+                                          .kind = Option::Kind::whole,
+                                          .fallback = "0",
+                                          .help = "seed of the random numbers",
+                                          .least = 0,
+                                          .most = std::numeric_limits<double>::infinity()}};
+
+/// The names of this half of the program, and the slowness of devices beside them.
+experiment::Vocabulary vocabulary() {
+  std::vector<experiment::ChoiceKey> choices = experiment::method_choices();
+  choices.push_back({"slow",
+                     "slow",
+                     "slow devices",
+                     {{"slow", "", "", slow_options}, {"slow.random", "", "", random_options}}});
+  return {.choices = std::move(choices), .recipes = experiment::recipes()};
+}
+
+/// Wishes that a rehearsal has no use for are put aside.
+class Sorted {
+ public:
+  explicit Sorted(const experiment::Vocabulary& vocabulary) : vocabulary_(vocabulary) {}
+
+  void take(std::vector<experiment::Wish> wishes) {
+    for (experiment::Wish& wish : wishes) {
+      const bool top = wish.table.empty();
+      if (top && is_elsewhere(wish.key))
+        keep_word(wish.key, base::written(wish.value));
+      else if (top || vocabulary_.alternative(wish.table))
+        file.push_back(std::move(wish));
+      else
+        unused_.insert(fmt::format("[{}]", wish.table));
+    }
+  }
+  void take(const std::vector<std::string>& assignments) {
+    for (const std::string& argument : assignments) {
+      const experiment::Assignment assignment = experiment::assignment_in(argument);
+      if (assignment.table.empty() && is_elsewhere(assignment.key))
+        keep_word(assignment.key, assignment.value);
+      else if (assignment.table.empty() || vocabulary_.alternative(assignment.table))
+        set.push_back(argument);
+      else
+        unused_.insert(fmt::format("[{}]", assignment.table));
+    }
+  }
+  /// `profiled`: the layers are of a file that was named.
+  std::vector<std::string> remarks(bool profiled) const {
+    std::vector<std::string> lines;
+    std::set<std::string> unused = unused_;
+    if (data::known_size(data_set) == 0) unused.insert("data");
+    if (!unused.empty())
+      lines.push_back(fmt::format("a rehearsal ignores {}", fmt::join(unused, ", ")));
+    if (!profiled && unused_.contains(fmt::format("[{}]", model)))
+      lines.push_back(
+          fmt::format("the layers are those of {0} with its default options, not with [{0}]; for "
+                      "these write a profile with `parajoule models {0} --profile --set KEY=VALUE` "
+                      "and name it with --profile",
+                      base::shown(model)));
+    return lines;
+  }
+
+  std::vector<experiment::Wish> file;
+  std::vector<std::string> set;
+  std::string model{experiment::usual_model};
+  std::string data_set{data::usual_data};
+
+ private:
+  void keep_word(std::string_view key, const std::string& value) {
+    (key == "model" ? model : data_set) = value;
+  }
+
+  const experiment::Vocabulary& vocabulary_;
+  std::set<std::string> unused_;
+};
+
+/// Where a profile may lie: here, beside an installed program, in the tree a program was built in.
+std::string profile_of_model(const std::string& model) {
+  const fs::path file = fs::path("models") / (model + ".toml");
+  const fs::path bin = fs::path(launch::own_program()).parent_path();
+  const fs::path places[] = {file, bin / "../share/parajoule" / file, bin / "../../.." / file};
+  for (const fs::path& place : places) {
+    std::error_code error;
+    if (fs::exists(place, error)) return place.lexically_normal().string();
+  }
+  throw base::Error(
+      base::Fault::input,
+      fmt::format(
+          "model = {0}: {1}, the file with the cost of its layers, is missing; write one with "
+          "`parajoule models {0} --profile > {0}.toml` and name it with --profile FILE",
+          base::shown(model), base::shown(file.string())));
+}
+
+/// How many vectors the optimizer keeps, by making one of a single number.
+double state_vectors(const std::string& name, const base::Settings& settings) {
+  schedule::Layout layout;
+  layout.parameters.push_back({.name = "w", .shape = {1, 1}, .range = {0, 1}});
+  int vectors = 0;
+  std::vector<double> numbers(16, 0.0);
+  optimize::optimizer(name).make(settings, layout, [&](std::size_t count) {
+    ++vectors;
+    return base::Vector(numbers.data(), std::min(count, numbers.size()), base::Element::float64);
+  });
+  return vectors;
+}
+
+rehearse::Slow slow_of(const experiment::Collected& collected, int ranks) {
+  const base::Settings always("slow", slow_options, collected.values("slow"));
+  const base::Settings now("slow.random", random_options, collected.values("slow.random"));
+  rehearse::Slow slow;
+  if (!collected.table("slow").empty()) {
+    if (!always.entries().at("rank").given)
+      throw base::Error(base::Fault::usage,
+                        "slow.factor: also say which rank is slow: slow.rank = 0");
+    slow.rank = int(std::min<std::int64_t>(always.whole("rank"), ranks));
+    slow.factor = always.number("factor");
+  }
+  if (slow.rank && *slow.rank >= ranks)
+    throw base::Error(base::Fault::usage, fmt::format("slow.rank = {}: the last of {} ranks is {}",
+                                                      always.whole("rank"), ranks, ranks - 1));
+  if (!collected.table("slow.random").empty())
+    slow.random = {now.number("probability"), now.number("factor"),
+                   std::uint64_t(now.whole("seed"))};
+  return slow;
+}
+
+/// The formula of two levels is that of halving and doubling among the nodes.
+void check_leaders(const base::Settings& sum) {
+  const auto leaders = sum.entries().find("leaders");
+  if (leaders == sum.entries().end()) return;
+  const std::string name = base::written(leaders->second.value);
+  if (name != "halving_doubling")
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format(
+            "hierarchical.leaders = {}: a rehearsal supports only halving_doubling between nodes",
+            name));
+}
+
+void add_settings(std::vector<store::Setting>& rows, const std::string& table,
+                  const base::Settings& settings) {
+  for (const auto& [key, entry] : settings.entries()) {
+    if (table.empty() && key == "slow") continue;
+    rows.push_back({.key = table.empty() ? key : table + "." + key,
+                    .value = base::written(entry.value),
+                    .origin = entry.given ? "given" : "default"});
+  }
+}
+
+/// The learning rate of a training in which the loss does not fall, by the position in epochs.
+class Rates {
+ public:
+  Rates(std::string name, base::Settings settings, const optimize::LearningRate::Options& options)
+      : name_(std::move(name)), settings_(std::move(settings)), options_(options) {}
+
+  /// Quick for positions that come one after the other.
+  double operator()(double position) {
+    constexpr std::int64_t samples = 1'000'000;  // of an epoch: any will do
+    const auto epoch = std::int64_t(position);
+    if (!rate_ || epoch < ended_) {
+      rate_ = std::make_shared<optimize::LearningRate>(name_, settings_, options_);
+      ended_ = 0;
+    }
+    for (; ended_ < epoch; ++ended_) rate_->epoch_ended(ended_, 0);
+    return rate_->at({.epochs = epoch,
+                      .samples = std::llround((position - double(epoch)) * double(samples)),
+                      .of = samples});
+  }
+
+ private:
+  std::string name_;
+  base::Settings settings_;
+  optimize::LearningRate::Options options_;
+  std::shared_ptr<optimize::LearningRate> rate_;
+  std::int64_t ended_ = 0;  ///< epochs
+};
+
+strategy::Course course_of(const experiment::Collected& collected,
+                           const experiment::Vocabulary& words, const base::Settings& top,
+                           std::int64_t global_batch_size) {
+  const std::string name = collected.chosen("schedule");
+  Rates rates(
+      name, {name, words.alternative(name)->options, collected.values(name)},
+      {.learning_rate = top.number("learning_rate"),
+       .reference_batch_size =
+           experiment::whole_if_given(top, "reference_batch_size").value_or(global_batch_size),
+       .global_batch_size = global_batch_size,
+       .epochs = top.whole("epochs")});
+  rates(0);  // what its options do not allow is said before anything starts
+  return {.epochs = top.whole("epochs"), .learning_rate = std::move(rates)};
+}
+
+std::int64_t training_ranks(const rehearse::Rehearsal& rehearsal) {
+  comm::Nodes nodes;
+  for (int rank = 0; rank < rehearsal.ranks; ++rank)
+    nodes.node.push_back(rank / rehearsal.ranks_per_node);
+  std::int64_t training = 0;
+  for (int rank = 0; rank < rehearsal.ranks; ++rank) {
+    const auto part =
+        strategy::method(rehearsal.strategy).part(rank, rehearsal.ranks, nodes, rehearsal.options);
+    if (part.trains) ++training;
+  }
+  return training;
+}
+
+/// 0: nobody said, and the data set would have to be read.
+std::int64_t samples_of_epoch(const RehearsalRequest& request, const std::string& data_set,
+                              double fraction) {
+  if (request.samples > 0) return data::part_of(request.samples, fraction);
+  const std::int64_t known = data::known_size(data_set);
+  return double(known) * fraction < 1 ? 0 : data::part_of(known, fraction);
+}
+
+/// Also notes after how many steps the run ends, if the experiment says so.
+experiment::Collected collected_of(const RehearsalRequest& request, Sorted& sorted,
+                                   const experiment::Vocabulary& words, rehearse::Length& length) {
+  sorted.take(experiment::read_wishes(request.experiment));
+  sorted.take(request.set);
+  experiment::Collected collected(words);
+  collected.add(sorted.file);
+  collected.add(sorted.set);
+  // `--steps` is not about the run, but about how much of it is rehearsed.
+  const auto& top = collected.table("");
+  if (const auto steps = top.find("steps"); steps != top.end())
+    length.steps = std::get<std::int64_t>(steps->second.value);
+  if (request.ranks) collected.add_option("ranks", *request.ranks);
+  if (request.steps) collected.add_option("steps", *request.steps);
+  collected.add_recipe();
+  return collected;
+}
+
+void use_measured_times(const RehearsalRequest& request, rehearse::Plan& plan) {
+  if (request.pass_seconds) rehearse::stretch(plan.layers, base::Seconds(*request.pass_seconds));
+  plan.load = base::Seconds(request.load_seconds.value_or(0));
+}
+
+}  // namespace
+
+rehearse::Experiment rehearsal_of(const RehearsalRequest& request) {
+  const experiment::Vocabulary words = vocabulary();
+  Sorted sorted(words);
+  rehearse::Length length;
+  const experiment::Collected collected = collected_of(request, sorted, words, length);
+  const base::Settings top = experiment::top_settings(collected, words);
+
+  length.epochs = top.whole("epochs");
+  length.samples = samples_of_epoch(request, sorted.data_set, top.number("data_fraction"));
+  rehearse::Experiment result{.rehearsal = {},
+                              .length = length,
+                              .name = top.word("name"),
+                              .model = sorted.model,
+                              .records = collected.table("").contains("records")
+                                             ? top.word("records")
+                                             : store::records_folder("").string(),
+                              .settings = {},
+                              .remarks = sorted.remarks(request.profile.has_value())};
+  rehearse::Rehearsal& r = result.rehearsal;
+  r.machine = rehearse::read_machine(request.machine);
+  r.ranks = int(top.whole("ranks"));
+  r.ranks_per_node =
+      int(experiment::whole_if_given(top, "ranks_per_node").value_or(r.machine.devices));
+  r.strategy = collected.chosen("strategy");
+  r.options = experiment::method_settings(collected, r.strategy, collected.chosen("overlap"));
+  const std::string sum = collected.chosen("sum");
+  r.sum = simulate::sum_named(sum);
+  r.expand = request.expand;
+  check_leaders(base::Settings(sum, words.alternative(sum)->options, collected.values(sum)));
+
+  const std::string optimizer = collected.chosen("optimizer");
+  const base::Settings rule(optimizer, words.alternative(optimizer)->options,
+                            collected.values(optimizer));
+  experiment::check_optimizer(r.strategy, optimizer, rule);
+  const experiment::BatchSizes batches = experiment::batch_sizes(collected, top, training_ranks(r));
+  const auto profile =
+      rehearse::read_profile(request.profile ? *request.profile : profile_of_model(sorted.model));
+  r.plan = {
+      .layers = rehearse::layer_times(profile, r.machine, top.word("precision"), batches.local),
+      .layout = rehearse::layout_of(profile),
+      .memory_bytes_per_second = *r.machine.device.memory_bytes_per_second,
+      .state_vectors = state_vectors(optimizer, rule),
+      .activation_bytes = rehearse::activation_bytes(profile, top.word("precision"), batches.local),
+      .momentum = optimize::momentum(rule),
+      .learning_rate = top.number("learning_rate"),
+      .local_batch_size = batches.local,
+      .samples = data::part_of(request.samples, top.number("data_fraction")),
+      .seed = std::uint64_t(top.whole("seed")),
+      .slow = slow_of(collected, r.ranks)};
+  result.course = course_of(collected, words, top, batches.global);
+  r.plan.steps =
+      experiment::whole_if_given(top, "steps").value_or(rehearse::usual_steps(r, result.course));
+  use_measured_times(request, r.plan);
+  if (request.profile)
+    result.settings.push_back({"rehearsal.profile", *request.profile, "rehearsal"});
+  add_settings(result.settings, "", top);
+  add_settings(result.settings, r.strategy, r.options);
+  add_settings(result.settings, optimizer, rule);
+  return result;
+}
+
+}  // namespace parajoule::cli

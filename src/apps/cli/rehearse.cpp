@@ -1,0 +1,209 @@
+// parajoule rehearse: what a run would take, in virtual time.
+
+#include <chrono>
+#include <iostream>
+#include <memory>
+#include <optional>
+
+#include <fmt/format.h>
+
+#include "analysis/simulate/output.h"
+#include "analysis/simulate/why.h"
+#include "analysis/summary/timeline.h"
+#include "apps/cli/commands.h"
+#include "apps/cli/measure_options.h"
+#include "apps/cli/rehearsal_request.h"
+#include "base/error.h"
+#include "base/shell.h"
+#include "runs/launch/exit_status.h"
+#include "runs/terminal/live.h"
+#include "runs/terminal/numbers.h"
+#include "runs/terminal/output_file.h"
+
+namespace parajoule::cli {
+namespace {
+
+constexpr std::int64_t most_samples = 1'000'000'000;
+
+struct RehearseArguments {
+  RehearsalRequest request;
+  std::string timeline;
+  std::optional<std::string> records;
+  bool no_record = false;
+  bool why = false;
+};
+
+/// The measured times that are given, each with its option.
+std::vector<std::pair<std::string, double>> times_of(const RehearsalRequest& request) {
+  std::vector<std::pair<std::string, double>> times;
+  if (request.pass_seconds) times.emplace_back("--pass-seconds", *request.pass_seconds);
+  if (request.load_seconds) times.emplace_back("--load-seconds", *request.load_seconds);
+  return times;
+}
+
+std::string typed(const RehearseArguments& arguments) {
+  std::vector<std::string> words{"parajoule", "rehearse", arguments.request.experiment, "--machine",
+                                 arguments.request.machine};
+  if (arguments.request.ranks)
+    words.insert(words.end(), {"--ranks", fmt::format("{}", *arguments.request.ranks)});
+  if (arguments.request.steps)
+    words.insert(words.end(), {"--steps", fmt::format("{}", *arguments.request.steps)});
+  if (arguments.request.samples > 0)
+    words.insert(words.end(), {"--samples", fmt::format("{}", arguments.request.samples)});
+  for (const auto& [option, seconds] : times_of(arguments.request))
+    words.insert(words.end(), {option, fmt::format("{}", seconds)});
+  for (const std::string& set : arguments.request.set) words.insert(words.end(), {"--set", set});
+  return base::shell_command(words);
+}
+
+void check(const RehearsalRequest& request) {
+  const auto refuse = [](const std::string& what) { throw base::Error(base::Fault::usage, what); };
+  if (request.machine.empty())
+    refuse("rehearse needs --machine FILE, such as machines/a100-hdr.toml");
+  constexpr double most_seconds = 1e6;
+  for (const auto& [option, seconds] : times_of(request))
+    if (!(seconds > 0 && seconds <= most_seconds))
+      refuse(fmt::format("{} {}: must be above 0 and at most {}", option, seconds, most_seconds));
+}
+
+/// Messages that run one by one take their time, which the formulas tell at once.
+void warn_of_messages(const rehearse::Experiment& plan) {
+  constexpr base::Seconds a_message{1e-5};
+  constexpr double many = 1e6;
+  rehearse::Rehearsal formulas = plan.rehearsal;
+  formulas.expand = false;
+  const double messages = rehearse::run(formulas, plan.course).messages_per_step *
+                          double(formulas.ranks) * double(formulas.plan.steps);
+  if (messages < many) return;
+  std::cerr
+      << fmt::format(
+             "parajoule: --expand simulates {:.0f} million messages one by one, which takes {} or "
+             "more; use fewer --ranks or --steps, or leave --expand out: the formulas are fast\n",
+             messages / 1e6, text::spoken(messages * a_message))
+      << std::flush;
+}
+
+/// Says how far a long rehearsal is, and how large its picture will be.
+class Progress {
+ public:
+  explicit Progress(const std::optional<show::Timeline>& timeline) : timeline_(timeline) {}
+
+  void operator()(double part) {
+    const auto now = std::chrono::steady_clock::now();
+    if (now - said_ < text::Live::between_lines || part == 1) return;
+    said_ = now;
+    const base::Seconds left = (now - begun_) * ((1 - part) / part);
+    std::cerr << fmt::format("parajoule: {} simulated, {} left", text::percent(part),
+                             text::spoken(left));
+    if (timeline_)
+      std::cerr << fmt::format("; the timeline will have {:.0f} MB",
+                               timeline_->bytes() / part / 1e6);
+    std::cerr << '\n' << std::flush;
+  }
+
+ private:
+  const std::optional<show::Timeline>& timeline_;
+  std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now(), said_ = begun_;
+};
+
+int rehearse(const RehearseArguments& arguments) {
+  check(arguments.request);
+  rehearse::Experiment plan = rehearsal_of(arguments.request);
+  for (const std::string& remark : plan.remarks) std::cerr << "parajoule: " << remark << '\n';
+  if (plan.rehearsal.expand) warn_of_messages(plan);
+  std::optional<show::Timeline> timeline;
+  if (!arguments.timeline.empty()) {
+    timeline.emplace(arguments.timeline);
+    plan.rehearsal.on_span = [&](const simulate::Span& span) {
+      timeline->span(span.rank,
+                     span.lane == simulate::Span::Lane::device ? show::Timeline::Lane::device
+                                                               : show::Timeline::Lane::link,
+                     span.what, span.begin, span.end);
+    };
+  }
+  plan.rehearsal.on_step = Progress(timeline);
+  const rehearse::Outcome outcome = rehearse::run(plan.rehearsal, plan.course);
+  if (timeline) timeline->finish();
+  std::ostream& table = arguments.timeline == text::standard_output_name ? std::cerr : std::cout;
+  table << rehearse::outcome_text(plan, outcome);
+  if (arguments.why) table << '\n' << rehearse::why_text(plan.rehearsal, outcome);
+  if (arguments.no_record) return launch::done;
+  const auto path = rehearse::write_record(plan, outcome,
+                                           {.folder = arguments.records.value_or(plan.records),
+                                            .version = PARAJOULE_VERSION,
+                                            .command = typed(arguments)});
+  table << "record " << path.string() << '\n';
+  return launch::done;
+}
+
+void add_times(CLI::App& command, RehearsalRequest& request) {
+  command
+      .add_option("--pass-seconds", request.pass_seconds,
+                  "measured time of the forward and backward pass of one batch, instead of the "
+                  "data sheet's")
+      ->type_name("SECONDS");
+  command
+      .add_option("--load-seconds", request.load_seconds,
+                  "time that a rank's loader takes for one batch (default: loading takes no time)")
+      ->type_name("SECONDS");
+}
+
+}  // namespace
+
+void add_rehearse(CLI::App& app, Chosen& chosen) {
+  auto* command =
+      app.add_subcommand("rehearse", "simulate a run to predict its time, traffic and energy");
+  auto arguments = std::make_shared<RehearseArguments>();
+  RehearsalRequest& request = arguments->request;
+  command->add_option("experiment", request.experiment, "experiment file of the run")
+      ->type_name("FILE")
+      ->required();
+  command
+      ->add_option("--machine", request.machine,
+                   "file that describes the machine: machines/a100-hdr.toml")
+      ->type_name("FILE");
+  command->add_option("--ranks", request.ranks, "number of ranks, instead of the file's")
+      ->type_name("N");
+  command
+      ->add_option("--steps", request.steps,
+                   "steps of each rank (default: those of the experiment, or 10)")
+      ->type_name("N");
+  command
+      ->add_option("--set", request.set,
+                   "override a key of the file: steps=20, slow.rank=3; may be repeated")
+      ->type_name("KEY=VALUE")
+      ->allow_extra_args(false);
+  command->add_flag("--why", arguments->why,
+                    "explain what bounds a step: computing, communication or loading");
+  command->add_flag(
+      "--expand", request.expand,
+      "simulate each message of an all-reduce instead of using its formula; for few ranks");
+  command
+      ->add_option("--profile", request.profile,
+                   "file with the cost of the model's layers (default: models/MODEL.toml)")
+      ->type_name("FILE");
+  add_times(*command, request);
+  command
+      ->add_option("--samples", request.samples,
+                   "size of the training set: for the time of the whole run, and for methods that "
+                   "choose their samples")
+      ->type_name("N")
+      ->check(CLI::Range(std::int64_t(1), most_samples).description(""));
+  command
+      ->add_option("--timeline", arguments->timeline,
+                   "write a timeline of all ranks, for Perfetto or chrome://tracing")
+      ->type_name("FILE")
+      ->check(text::wrong_name);
+  command
+      ->add_option("--records", arguments->records,
+                   "folder of the record (default: PARAJOULE_RECORDS, else records)")
+      ->type_name("DIR");
+  command->add_flag("--no-record", arguments->no_record, "do not write a record");
+  command->footer(
+      "All numbers are simulated from the machine's file: nothing is measured, nothing is trained, "
+      "and\nthe losses are zero.");
+  command->callback(
+      [arguments, &chosen] { chosen = [arguments] { return rehearse(*arguments); }; });
+}
+
+}  // namespace parajoule::cli

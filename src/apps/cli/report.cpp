@@ -1,0 +1,238 @@
+// parajoule report: a page of a study, from records and tables of runs alone.
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <csignal>
+#include <filesystem>
+#include <iostream>
+#include <limits>
+#include <memory>
+
+#include <CLI/App.hpp>
+#include <CLI/Config.hpp>
+#include <CLI/Formatter.hpp>
+#include <fmt/format.h>
+
+#include "analysis/metrics/report_input.h"
+#include "analysis/plan/predictions.h"
+#include "analysis/report/study_page.h"
+#include "analysis/report/write_page.h"
+#include "apps/cli/commands.h"
+#include "apps/cli/notation.h"
+#include "base/error.h"
+#include "base/text.h"
+#include "runs/study/runs.h"
+#include "runs/study/study.h"
+#include "runs/terminal/number_range.h"
+#include "runs/terminal/output_file.h"
+
+namespace parajoule::cli {
+namespace {
+
+struct ReportArguments {
+  std::vector<std::string> inputs;
+  std::string to = "report";
+  report::Assumptions assumed = {};
+  NotationArguments notation = {};
+  double bias = 0;
+  double target_error = 0;  ///< none given
+  bool population = false;
+  bool watch = false;
+};
+
+report::Request request_of(const ReportArguments& arguments, account::ReportInput input) {
+  std::vector<std::string> missing = account::told(input.left_out);
+  for (const auto& lines : {account::told(input.lacking), input.missing})
+    missing.insert(missing.end(), lines.begin(), lines.end());
+  if (input.rows.empty())
+    throw base::Error(base::Fault::input,
+                      missing.empty() ? "nothing to report: the given paths contain no runs"
+                                      : fmt::format("nothing to report: {}{}", missing.front(),
+                                                    missing.size() > 1 ? "; and others" : ""));
+  for (report::Point& row : input.rows)
+    if (!row.bias && arguments.bias > 0) row.bias = arguments.bias;
+  report::Request request{.points = report::grouped(input.rows),
+                          .missing = std::move(missing),
+                          .uses = std::move(input.uses),
+                          .profiles = std::move(input.profiles),
+                          .predictions = std::move(input.predictions),
+                          .staleness = std::move(input.staleness),
+                          .assumed = arguments.assumed,
+                          .population = arguments.population};
+  if (arguments.target_error > 0) request.target_error = arguments.target_error;
+  return request;
+}
+
+/// Gives the line that is said of it.
+std::string make(const ReportArguments& arguments, int refresh_seconds) {
+  account::ReportInput input{.notation = notation_of(arguments.notation)};
+  for (const std::string& path : arguments.inputs) add_path(path, input);
+  account::complete(input);
+  plan::add_predictions(input);
+  const int running = input.running;
+  report::Request request = request_of(arguments, std::move(input));
+  const std::size_t missing = request.missing.size(), count = request.points.size();
+  report::Pages pages = report::study_pages(std::move(request));
+  pages.shown.refresh_seconds = refresh_seconds;
+  const std::string left_out = report::write_page(std::move(pages), arguments.to);
+  std::string said = fmt::format("{} configuration{}: {}\n", count, count == 1 ? "" : "s",
+                                 (std::filesystem::path(arguments.to) / "index.html").string());
+  if (running > 0)
+    said += fmt::format("{} not ended yet\n",
+                        running == 1 ? "1 run has" : fmt::format("{} runs have", running));
+  if (missing > 0)
+    said +=
+        missing == 1
+            ? "1 thing could not be used; the end of the page says why\n"
+            : fmt::format("{} things could not be used; the end of the page lists them\n", missing);
+  if (!left_out.empty()) std::cerr << fmt::format("parajoule: {}\n", base::one_line(left_out));
+  return said;
+}
+
+/// Names, sizes and times of the records that nobody writes to, and of other files given.
+std::string finished_files(const std::vector<std::string>& inputs) {
+  namespace fs = std::filesystem;
+  std::string all;
+  std::error_code failed;
+  const auto add = [&](const fs::path& file) {
+    if (fs::exists(file.string() + "-wal", failed)) return;
+    all += fmt::format("{} {} {}\n", file.string(), fs::file_size(file, failed),
+                       fs::last_write_time(file, failed).time_since_epoch().count());
+  };
+  const auto add_runs_of = [&](const fs::path& study) {
+    try {
+      std::ranges::for_each(study::records_of(study::read_study(study).folder), add);
+    } catch (const base::Error&) {  // the page says what is wrong with it
+    }
+  };
+  for (const std::string& input : inputs) {
+    if (!fs::is_directory(input, failed)) add(input);
+    if (fs::path(input).extension() == ".toml") add_runs_of(input);
+    for (fs::recursive_directory_iterator at(input, failed), end; !failed && at != end;
+         at.increment(failed))
+      if (at->path().extension() == ".db") add(at->path());
+  }
+  return all;
+}
+
+/// Makes the page again whenever a run has ended, until it is interrupted. It takes at most a tenth
+/// of the time: the sweep needs the processors.
+int watch(const ReportArguments& arguments) {
+  constexpr int refresh_seconds = 10;
+  sigset_t ends;
+  sigemptyset(&ends);
+  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) sigaddset(&ends, signal);
+  pthread_sigmask(SIG_BLOCK, &ends, nullptr);
+  std::string before, said;
+  const auto make_again = [&](int refresh) {
+    try {
+      said = make(arguments, refresh);
+    } catch (const base::Error& error) {
+      if (error.fault != base::Fault::input) throw;
+      said = fmt::format("no page yet: {}\n", base::one_line(error.what()));
+    }
+  };
+  for (;;) {
+    const auto begun = std::chrono::steady_clock::now();
+    if (const std::string now = finished_files(arguments.inputs); now != before) {
+      before = now;
+      const std::string last = said;
+      make_again(refresh_seconds);
+      if (said != last) std::cout << said << std::flush;
+    }
+    const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begun;
+    const timespec pause{.tv_sec = std::max(2L, std::lround(10 * took.count())), .tv_nsec = 0};
+    if (sigtimedwait(&ends, nullptr, &pause) < 0) continue;
+    make_again(0);  // a page that stays as it is
+    std::cout << said;
+    return 0;
+  }
+}
+
+/// What a band can be, and how to write one that is not: 4:10 are no fractions.
+struct Allowed {
+  report::Band within{0, std::numeric_limits<double>::max()};
+  std::string remedy = {};
+};
+
+/// LOW:HIGH.
+void add_band(CLI::App& app, const std::string& name, report::Band& band, const std::string& help,
+              const Allowed& allowed = {}) {
+  app.add_option_function<std::string>(
+         name,
+         [&band, name, allowed](const std::string& text) {
+           const std::size_t colon = text.find(':');
+           char* end = nullptr;
+           const double low = std::strtod(text.c_str(), &end);
+           const bool first = colon != std::string::npos && end == text.c_str() + colon;
+           const double high = first ? std::strtod(text.c_str() + colon + 1, &end) : 0;
+           if (!first || end != text.c_str() + text.size() || !(low >= 0) || !(high >= low) ||
+               std::isinf(high))
+             throw base::Error(
+                 base::Fault::usage,
+                 fmt::format("{} must be LOW:HIGH, two numbers of at least 0, not '{}'", name,
+                             text));
+           if (low < allowed.within.low || high > allowed.within.high)
+             throw base::Error(base::Fault::usage,
+                               fmt::format("{} {}: {}", name, text, allowed.remedy));
+           band = {low, high};
+         },
+         help)
+      ->type_name("LOW:HIGH");
+}
+
+}  // namespace
+
+void add_report(CLI::App& app, Chosen& chosen) {
+  constexpr double least_error = 1e-9;
+  const auto arguments = std::make_shared<ReportArguments>();
+  CLI::App* command =
+      app.add_subcommand("report", "make one page of tables and figures from recorded runs");
+  command
+      ->add_option("inputs", arguments->inputs,
+                   "records, folders of records, CSV of runs (docs/report.md)")
+      ->required()
+      ->type_name("PATH...");
+  command->add_option("-o,--to", arguments->to, "folder for the page (default: report)")
+      ->type_name("DIR")
+      ->check(text::wrong_folder);
+  command
+      ->add_option("--devices-per-node", arguments->assumed.devices_per_node,
+                   "devices per node, where the input does not say (default: 4)")
+      ->check(CLI::Range(1, 1000).description(""))
+      ->type_name("N");
+  command
+      ->add_option("--bias", arguments->bias,
+                   "bias of the sensors, where the input does not say: 0.057 is 5.7 %")
+      ->check(text::within(0, 1))
+      ->type_name("X");
+  command->add_flag("--population-deviation", arguments->population,
+                    "divide by n in standard deviations, as Huber et al. do, not by n - 1");
+  command
+      ->add_option("--target-error", arguments->target_error,
+                   "compare the energy that runs need to this top-1 error in percent (default: the "
+                   "lowest that all reach)")
+      ->check(text::within(least_error, 1e9))
+      ->type_name("X");
+  add_notation(*command, arguments->notation);
+  command->add_flag("--watch", arguments->watch,
+                    "make the page again whenever a run ends, until interrupted");
+  add_band(*command, "--node-watts", arguments->assumed.node_watts,
+           "power of a node's network, board, disks and fans in watts (default: 0:110)");
+  add_band(*command, "--supply-loss", arguments->assumed.supply_loss,
+           "fraction of the energy that power supplies lose (default: 0.04:0.10)",
+           {{0, 1}, "must be fractions from 0 to 1; write 0.04:0.10 for 4 to 10 %"});
+  add_band(*command, "--cooling", arguments->assumed.cooling,
+           "PUE, energy of the building / energy of its machines (default: 1.05:1.5)",
+           {{1, 100}, "a PUE is at least 1, because the building takes what its machines take"});
+  command->callback([&chosen, arguments] {
+    chosen = [arguments] {
+      if (arguments->watch) return watch(*arguments);
+      std::cout << make(*arguments, 0);
+      return 0;
+    };
+  });
+}
+
+}  // namespace parajoule::cli

@@ -1,0 +1,356 @@
+// parajoule runs: lists, shows, exports, merges, recomputes and compares the records of runs.
+
+#include <algorithm>
+#include <iostream>
+#include <memory>
+#include <optional>
+
+#include <CLI/App.hpp>
+#include <CLI/Config.hpp>
+#include <CLI/Formatter.hpp>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "analysis/summary/beside.h"
+#include "analysis/summary/energy_text.h"
+#include "analysis/summary/measure_parts.h"
+#include "analysis/summary/measure_text.h"
+#include "analysis/summary/perun.h"
+#include "analysis/summary/rehearsal_summary.h"
+#include "analysis/summary/run_text.h"
+#include "analysis/summary/runs_list.h"
+#include "analysis/summary/summary.h"
+#include "analysis/summary/timeline.h"
+#include "analysis/summary/told.h"
+#include "analysis/summary/whole_training.h"
+#include "apps/cli/commands.h"
+#include "apps/cli/notation.h"
+#include "apps/cli/runs_compare.h"
+#include "base/error.h"
+#include "base/nearest.h"
+#include "base/shell.h"
+#include "base/text.h"
+#include "metering/measure/account.h"
+#include "metering/measure/join.h"
+#include "metering/measure/merge.h"
+#include "metering/store/export.h"
+#include "metering/store/folder.h"
+#include "runs/launch/exit_status.h"
+#include "runs/terminal/live.h"
+#include "runs/terminal/output_file.h"
+
+namespace parajoule::cli {
+namespace {
+
+using std::filesystem::path;
+
+struct Arguments {
+  std::string records;
+  std::string run = "last";
+  std::size_t newest = 20;
+  bool all = false;
+  bool csv = false;
+  bool json = false;
+  std::string table;
+  std::string to;
+  std::vector<std::string> files;
+  std::string wall;
+  NotationArguments notation;
+  int node = 0;
+  std::string perun;
+  std::string timeline;
+  std::vector<std::string> sides;
+  std::vector<std::string> limits;
+};
+
+/// Of the terminal that is written to.
+std::size_t own_columns() { return text::standard_output().columns().value_or(show::most_columns); }
+
+/// Studies of the current folder keep their runs beside the other records: where to find them.
+std::string studies_beside(const path& folder) {
+  std::string told;
+  std::error_code failed;
+  for (const auto& study : std::filesystem::directory_iterator("studies", failed)) {
+    std::error_code same;
+    if (!study.is_directory(same) || std::filesystem::equivalent(study.path(), folder, same))
+      continue;
+    std::size_t count = 0;
+    try {
+      count = store::records_of_all(study.path()).size();
+    } catch (const base::Error&) {  // only a hint: whoever may not read it does without
+    }
+    if (count > 0)
+      told +=
+          fmt::format("{} more run{} in a study: parajoule runs list --records {}\n", count,
+                      count == 1 ? "" : "s", text::shown(base::shell_word(study.path().string())));
+  }
+  return told;
+}
+
+int list(const Arguments& arguments) {
+  const path folder = store::records_folder(arguments.records);
+  const std::vector<path> files = store::records_of_all(folder);
+  const std::string elsewhere = arguments.records.empty() ? studies_beside(folder) : "";
+  if (files.empty()) {
+    std::cout << fmt::format("no records in the folder '{}'\n", text::shown(folder.string()))
+              << elsewhere;
+    return 0;
+  }
+  const std::size_t count = arguments.all ? files.size() : std::min(files.size(), arguments.newest);
+  std::cout << show::list_text(std::span(files).first(count), text::look_of(STDOUT_FILENO),
+                               own_columns());
+  if (count < files.size())
+    std::cout << fmt::format("the newest {} of {} runs; --all lists all\n", count, files.size());
+  std::cout << elsewhere;
+  return 0;
+}
+
+int show(const Arguments& arguments) {
+  const path file = named_record(arguments.records, arguments.run);
+  std::cout << show::run_text(file, text::look_of(STDOUT_FILENO), own_columns());
+  return 0;
+}
+
+void export_tables(const store::Reader& record, const path& folder) {
+  std::error_code failed;
+  std::filesystem::create_directories(folder, failed);
+  if (failed)
+    throw base::Error(base::Fault::environment,
+                      fmt::format("cannot make the folder '{}': {}; name another place with --to",
+                                  folder.string(), failed.message()));
+  for (const std::string_view table : store::tables()) {
+    text::OutputFile out(folder / fmt::format("{}.csv", table));
+    store::export_csv(record, table, out.text());
+    out.end();
+  }
+}
+
+/// The forms that are named with their file.
+int export_one_file(const Arguments& arguments) {
+  if (!arguments.table.empty() || !arguments.to.empty())
+    throw base::Error(base::Fault::usage,
+                      fmt::format("runs export --{} writes one file: leave out --table and --to",
+                                  arguments.perun.empty() ? "timeline" : "perun"));
+  const store::Reader record(named_record(arguments.records, arguments.run));
+  if (arguments.perun.empty())
+    show::write_timeline(record, arguments.timeline);
+  else
+    show::write_perun(record, arguments.perun);
+  return launch::done;
+}
+
+int export_record(const Arguments& arguments) {
+  const bool one_file = !arguments.perun.empty() || !arguments.timeline.empty();
+  if (int(arguments.csv) + int(arguments.json) + int(!arguments.perun.empty()) +
+          int(!arguments.timeline.empty()) !=
+      1)
+    throw base::Error(base::Fault::usage,
+                      "runs export needs one of --csv, --json, --perun FILE and --timeline FILE");
+  if (one_file) return export_one_file(arguments);
+  const std::string to =
+      arguments.to.empty() ? std::string(text::standard_output_name) : arguments.to;
+  const bool to_folder = arguments.csv && to != text::standard_output_name;
+  if (arguments.csv && arguments.table.empty() != to_folder)
+    throw base::Error(base::Fault::usage,
+                      "runs export --csv needs either --table NAME, to write one table to standard "
+                      "output, or --to FOLDER, to write a file for each table");
+  if (arguments.json && !arguments.table.empty())
+    throw base::Error(base::Fault::usage,
+                      "runs export --json writes all tables; leave out --table");
+  const store::Reader record(named_record(arguments.records, arguments.run));
+  if (to_folder) {
+    export_tables(record, to);
+    return launch::done;
+  }
+  text::OutputFile out(to);
+  if (arguments.csv)
+    store::export_csv(record, arguments.table, out.text());
+  else
+    store::export_json(record, out.text());
+  out.end();
+  return launch::done;
+}
+
+int merge_records(const Arguments& arguments) {
+  std::vector<path> files;
+  for (const std::string& word : arguments.files) {
+    files.push_back(std::filesystem::exists(word) ? path(word)
+                                                  : named_record(arguments.records, word));
+    for (std::size_t i = 0; i + 1 < files.size(); ++i)
+      if (std::error_code unknown; std::filesystem::equivalent(files[i], files.back(), unknown))
+        throw base::Error(base::Fault::usage,
+                          fmt::format("runs merge: '{}' is named twice", files.back().string()));
+  }
+  const auto file = measure::merge(files, store::records_folder(arguments.records));
+  if (!file)
+    throw base::Error(
+        base::Fault::usage,
+        "these records have been merged before, and the folder of records has the result");
+  std::cout << show::run_text(*file, text::look_of(STDOUT_FILENO), own_columns());
+  if (const std::string why = show::keep_told(*file); !why.empty())
+    throw base::Error(base::Fault::environment, why);
+  return 0;
+}
+
+int join_later(const Arguments& arguments) {
+  const path file = named_record(arguments.records, arguments.run);
+  if (arguments.wall.empty()) {
+    measure::join_slurm(file);
+    std::cout << show::run_text(file, text::look_of(STDOUT_FILENO), own_columns());
+    return launch::done;
+  }
+  for (const std::string& remark :
+       measure::join(file, arguments.wall, arguments.node, notation_of(arguments.notation)))
+    std::cerr << fmt::format("parajoule: {}\n", base::one_line(remark));
+  std::cout << show::run_text(file, text::look_of(STDOUT_FILENO), own_columns());
+  if (const std::string why = show::keep_told(file); !why.empty())
+    throw base::Error(base::Fault::environment, why);
+  return launch::done;
+}
+
+int recompute(const Arguments& arguments) {
+  const store::Reader record(named_record(arguments.records, arguments.run));
+  const std::vector<show::Recomputed> sources = show::recomputed(record);
+  std::cout << show::recomputed_text(record, sources, text::look_of(STDOUT_FILENO));
+  switch (show::recount_of(sources)) {
+    case show::Recount::differs:
+      return launch::worse;
+    case show::Recount::unknown:
+      return launch::cannot_tell;
+    case show::Recount::same:
+      break;
+  }
+  return launch::done;
+}
+
+int compare(const Arguments& arguments) {
+  return compare_runs(arguments.records, arguments.sides, arguments.limits,
+                      arguments.json ? For::programs : For::people);
+}
+
+using Action = int (*)(const Arguments&);
+
+void refuse_unknown(const std::vector<std::string>& words) {
+  static constexpr std::string_view known[] = {"list",      "show", "export", "merge",
+                                               "recompute", "join", "compare"};
+  if (!words.empty())
+    throw base::Error(base::Fault::usage, fmt::format("no command 'runs {}'{}", words.front(),
+                                                      base::hint(words.front(), known)));
+}
+
+void add_export_options(CLI::App& exporting, Arguments& arguments, const std::string& which) {
+  exporting.add_option("run", arguments.run, which)->type_name("RUN");
+  exporting.add_flag("--csv", arguments.csv,
+                     "write one table to standard output, or all tables to files, as CSV");
+  exporting.add_flag("--json", arguments.json, "write all tables as one JSON text");
+  exporting.add_option("--perun", arguments.perun, "write an HDF5 file in perun's format")
+      ->type_name("FILE")
+      ->check(text::wrong_name);
+  exporting
+      .add_option("--timeline", arguments.timeline,
+                  "write a timeline of what each rank did and each node's power, for Perfetto or "
+                  "chrome://tracing")
+      ->type_name("FILE")
+      ->check(text::wrong_name);
+  exporting.add_option("--table", arguments.table, "the table that --csv writes")
+      ->type_name("NAME");
+  exporting
+      .add_option("--to", arguments.to,
+                  "folder for --csv, file for --json, instead of standard output")
+      ->type_name("PATH")
+      ->check(text::wrong_name);
+}
+
+void add_compare_options(CLI::App& comparing, Arguments& arguments) {
+  comparing.add_option("sides", arguments.sides, "records, ids, folders of records, CSV of runs")
+      ->required()
+      ->expected(2)
+      ->type_name("FIRST SECOND");
+  comparing
+      .add_option("--fail-if", arguments.limits,
+                  "a limit, \"energy_joules>+3%\": exit status 1 if it is exceeded, 7 if the runs "
+                  "cannot tell; may be repeated")
+      ->expected(1)
+      ->take_all()
+      ->type_name("LIMIT");
+  comparing.add_flag("--json", arguments.json,
+                     "print JSON, for programs: docs/compare.schema.json");
+}
+
+void add_join_options(CLI::App& joining, Arguments& arguments, const std::string& which) {
+  joining.add_option("run", arguments.run, which)->type_name("RUN");
+  joining
+      .add_option("--wall", arguments.wall,
+                  "file that the wall meter wrote (default: ask Slurm's accounting)")
+      ->type_name("FILE");
+  joining
+      .add_option("--node", arguments.node,
+                  "number of the node that the meter measures (default: 0)")
+      ->check(CLI::Range(0, 1'000'000).description(""))
+      ->type_name("N");
+  add_notation(joining, arguments.notation);
+}
+
+}  // namespace
+
+void add_runs(CLI::App& app, Chosen& chosen) {
+  CLI::App* runs =
+      app.add_subcommand("runs", "list, show, compare, export and merge recorded runs");
+  runs->require_subcommand(0, 1);
+  runs->allow_extras();  // to say what is wrong with them
+  const auto arguments = std::make_shared<Arguments>();
+  runs->callback([runs, &chosen, arguments] {
+    if (!runs->get_subcommands().empty()) return;
+    refuse_unknown(runs->remaining());
+    chosen = [arguments] { return list(*arguments); };
+  });
+  const auto add = [&](const std::string& name, const std::string& help, Action action) {
+    CLI::App* command = runs->add_subcommand(name, help)->allow_extras(false);
+    command
+        ->add_option("--records", arguments->records,
+                     "folder of the records (default: PARAJOULE_RECORDS, else records)")
+        ->type_name("DIR");
+    command->callback([&chosen, arguments, action] {
+      chosen = [arguments, action] { return action(*arguments); };
+    });
+    return command;
+  };
+  CLI::App* listing = add("list", "list runs, one per line, newest first", list);
+  listing
+      ->add_option("--newest", arguments->newest,
+                   "number of runs to list, the newest first (default: 20)")
+      ->check(CLI::Range(std::size_t(1), std::size_t(1'000'000)).description(""))
+      ->type_name("N");
+  listing->add_flag("--all", arguments->all, "list all runs");
+
+  const std::string which =
+      "a record's path, a run's id or its beginning, a name (its last run), or last (the default)";
+  CLI::App* showing = add("show", "show the error, work, energy and time of one run", show);
+  showing->add_option("run", arguments->run, which)->type_name("RUN");
+
+  add_export_options(
+      *add("export", "export the record of one run for other programs", export_record), *arguments,
+      which);
+
+  CLI::App* recomputing =
+      add("recompute",
+          "compute the energy again from the readings, and compare it with what was reported",
+          recompute);
+  recomputing->add_option("run", arguments->run, which)->type_name("RUN");
+
+  add_join_options(
+      *add("join", "add to a record what a wall meter or Slurm counted meanwhile", join_later),
+      *arguments, which);
+
+  add_compare_options(
+      *add("compare", "compare two sets of runs: is the second worse than the first?", compare),
+      *arguments);
+
+  CLI::App* merging = add("merge", "merge the records of a job's nodes into one", merge_records);
+  merging
+      ->add_option("files", arguments->files, "records of `parajoule measure`, one for each node")
+      ->required()
+      ->type_name("FILE...");
+}
+
+}  // namespace parajoule::cli

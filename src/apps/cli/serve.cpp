@@ -1,0 +1,92 @@
+// parajoule serve: the meters of this machine for Prometheus.
+
+#include <array>
+#include <iostream>
+#include <memory>
+
+#include <CLI/App.hpp>
+#include <CLI/Config.hpp>
+#include <CLI/Formatter.hpp>
+#include <fmt/format.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "apps/cli/commands.h"
+#include "apps/cli/measure_options.h"
+#include "apps/cli/other_meters.h"
+#include "base/error.h"
+#include "metering/meter/open.h"
+#include "metering/meter/sampler.h"
+#include "metering/serve/http_server.h"
+#include "metering/serve/prometheus.h"
+#include "metering/store/process.h"
+#include "runs/launch/exit_status.h"
+#include "runs/launch/signals.h"
+
+namespace parajoule::cli {
+namespace {
+
+struct ServeArguments {
+  std::string listen = "127.0.0.1:9109";
+  std::string rate = "10hz";
+  OtherMeters meters;
+};
+
+std::string page_of(const meter::Sampler& sampler, const std::string& node) {
+  const auto descriptions = sampler.descriptions();
+  const auto live = sampler.snapshot();
+  std::vector<serve::Exposed> exposed;
+  for (std::size_t i = 0; i < live.size(); ++i) {
+    exposed.push_back({.description = descriptions[i],
+                       .node = node,
+                       .energy = live[i].energy,
+                       .power = live[i].power,
+                       .value = live[i].value,
+                       .failed = live[i].gap.has_value()});
+  }
+  return serve::prometheus_text(exposed);
+}
+
+/// Until somebody asks for an end.
+int serve(const ServeArguments& arguments) {
+  const serve::Address address = serve::address_in(arguments.listen);
+  launch::Signals signals;
+  meter::Sampler sampler(meter::open_sources(named_meters(arguments.meters).sources).sources,
+                         {.hertz = rate_in(arguments.rate)});
+  const std::string node = store::host_name();
+  serve::Responder responder(address, [&] { return page_of(sampler, node); });
+  std::cerr << fmt::format("parajoule: serving http://{}/metrics\n", responder.where())
+            << std::flush;
+  while (true) {
+    pollfd waited[] = {{.fd = signals.file(), .events = POLLIN, .revents = 0},
+                       {.fd = responder.file(), .events = POLLIN, .revents = 0}};
+    ::poll(waited, 2, responder.patience());
+    if (signals.asked_to_stop()) break;
+    responder.answer();
+  }
+  sampler.stop();
+  return launch::done;
+}
+
+}  // namespace
+
+void add_serve(CLI::App& app, Chosen& chosen) {
+  CLI::App* command =
+      app.add_subcommand("serve", "serve this machine's energy meters to Prometheus");
+  const auto arguments = std::make_shared<ServeArguments>();
+  command
+      ->add_option(
+          "--listen", arguments->listen,
+          "address to listen on (default: 127.0.0.1:9109, which other machines cannot reach)")
+      ->type_name("ADDRESS:PORT");
+  command->add_option("--rate", arguments->rate, "readings per second (default: 10hz)")
+      ->type_name("RATE");
+  add_other_meters(*command, arguments->meters, WallFiles::none);
+  command->footer(
+      "Prometheus finds counters in joules at http://ADDRESS:PORT/metrics, one for each device "
+      "and\n"
+      "label. INT, TERM and HUP end it.");
+  command->callback([&chosen, arguments] { chosen = [arguments] { return serve(*arguments); }; });
+}
+
+}  // namespace parajoule::cli

@@ -1,0 +1,21 @@
+#pragma once
+
+// What the program that trains says of a study's points, before any is run.
+
+#include <vector>
+
+#include "runs/study/plan.h"
+#include "runs/study/settings.h"
+#include "runs/study/study.h"
+
+namespace parajoule::cli {
+
+/// Of each point, in their order; those that are refused already are not asked about. Throws
+/// Error{environment} if there is nobody to ask.
+std::vector<study::Examined> examined(const study::Study& study,
+                                      const std::vector<study::Point>& points);
+
+/// `key=value`.
+std::string assignment(const study::Assignment& said);
+
+}  // namespace parajoule::cli

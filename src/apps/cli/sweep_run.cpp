@@ -1,0 +1,93 @@
+#include "apps/cli/sweep_run.h"
+
+#include <fstream>
+#include <vector>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "apps/cli/sweep_ask.h"
+#include "base/text.h"
+#include "runs/launch/exit_status.h"
+#include "runs/launch/launch.h"
+#include "runs/terminal/live.h"
+#include "runs/terminal/table.h"
+#include "runs/terminal/write_all.h"
+
+namespace parajoule::cli {
+namespace {
+
+/// What the training says: all of it in a file, the last line in a terminal.
+class Output {
+ public:
+  explicit Output(const std::filesystem::path& file)
+      : file_(file, std::ios::binary | std::ios::app),
+        columns_(text::standard_output().columns()) {}
+  ~Output() {
+    if (drawn_) text::write_all(STDOUT_FILENO, "\r\x1b[K");
+  }
+  Output(const Output&) = delete;
+  Output& operator=(const Output&) = delete;
+
+  text::Screen screen() {
+    return {.write = [this](std::string_view text) { return show(text); },
+            .warn =
+                [this](std::string_view text) {
+                  last_warning_ = base::trimmed(text);
+                  show(text);
+                },
+            .columns = [] { return std::nullopt; },
+            .now = text::standard_output().now};
+  }
+
+  const std::string& last_warning() const { return last_warning_; }
+
+ private:
+  bool show(std::string_view text) {
+    file_ << text << std::flush;
+    const std::string line = text::cut(text::shown(base::trimmed(text)), columns_.value_or(1) - 1);
+    if (columns_ && !line.empty()) {
+      text::write_all(STDOUT_FILENO, "\r\x1b[K" + line);
+      drawn_ = true;
+    }
+    return true;
+  }
+
+  std::ofstream file_;
+  std::optional<std::size_t> columns_;
+  std::string last_warning_;
+  bool drawn_ = false;
+};
+
+}  // namespace
+
+std::filesystem::path checkpoints_of(const study::Run& run) { return run.folder / "checkpoints"; }
+
+launch::Command train_command(const study::Study& study, const study::Run& run) {
+  launch::Command command{.words = {launch::own_program(), "train"}};
+  if (!study.resume) command.words.push_back("--fresh");
+  std::vector<study::Assignment> set = run.set;
+  set.push_back({"name", run.study});
+  set.push_back({"records", run.folder.string()});
+  set.push_back({"checkpoints", checkpoints_of(run).string()});
+  for (const study::Assignment& said : set) command.words.push_back("--set=" + assignment(said));
+  command.words.push_back((run.folder / "experiment.toml").string());
+  return command;
+}
+
+Ran run_for(const study::Run& run, const launch::Command& command, launch::Signals& signals) {
+  Output output(run.folder / "output");
+  text::Live live(output.screen());
+  const base::Seconds begin = output.screen().now();
+  const launch::Ended ended = launch::run_ranks(
+      command, {.signals = signals, .live = live, .listening = [] { return true; }});
+  Ran ran{.status = ended.exit.signal ? int(launch::rank_died) : ended.exit.code,
+          .asked = ended.asked,
+          .why = output.last_warning(),
+          .took = output.screen().now() - begin};
+  if (ended.exit.signal && !ended.asked)
+    ran.why = fmt::format("{} was killed by signal {}", command.words[1], *ended.exit.signal);
+  return ran;
+}
+
+}  // namespace parajoule::cli

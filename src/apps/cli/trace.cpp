@@ -1,0 +1,135 @@
+// parajoule trace: a method on a problem that can be checked by hand, step by step.
+
+#include <cerrno>
+#include <iostream>
+#include <memory>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "apps/cli/commands.h"
+#include "apps/cli/tracing.h"
+#include "base/error.h"
+#include "parallel/comm/threads.h"
+#include "parallel/trace/virtual.h"
+#include "runs/launch/exit_status.h"
+#include "runs/launch/launch.h"
+#include "runs/launch/process.h"
+#include "runs/launch/surroundings.h"
+
+namespace parajoule::cli {
+namespace {
+
+constexpr std::int64_t most_steps = 1'000'000'000;
+
+struct TraceArguments {
+  TraceWords words;
+  std::string world = "threads";
+  bool example = false;
+};
+
+std::vector<exact::Line> over_threads(const Tracing& tracing) {
+  std::vector<exact::Line> lines;
+  const comm::Threads threads(tracing.ranks(), {.ranks_per_node = tracing.ranks_per_node()});
+  threads.run([&](comm::Communicator& world) {
+    auto known = tracing.take_part(world, exact::real_clock());
+    if (world.rank() == 0) lines = std::move(known);
+  });
+  return lines;
+}
+
+std::vector<exact::Line> in_virtual_time(const Tracing& tracing) {
+  std::vector<exact::Line> lines;
+  simulate::World virtual_world(
+      tracing.ranks(), exact::virtual_options(tracing.problem(), tracing.ranks_per_node()));
+  virtual_world.run([&](comm::Communicator& world) {
+    auto known = tracing.take_part(world, exact::clock_of(virtual_world));
+    if (world.rank() == 0) lines = std::move(known);
+  });
+  return lines;
+}
+
+/// The ranks are processes of the other program, which reads the same words. What they print is
+/// written here: mpirun would lose it without a word where it cannot be written.
+int over_mpi(const Tracing& tracing, const TraceWords& words) {
+  std::vector<std::string> program = {
+      launch::train_program(), "--trace", "--strategy=" + words.strategy,
+      fmt::format("--steps={}", words.steps), fmt::format("--ranks={}", tracing.ranks())};
+  if (access(program[0].c_str(), X_OK) != 0)  // of which mpirun's status alone would tell
+    throw launch::NotStarted(program[0], errno);
+  for (const std::string& assignment : words.set) program.push_back("--set=" + assignment);
+  program.insert(program.end(), {"--", words.file});
+  if (launch::place_in(base::environment)) launch::become({.words = program});
+  const launch::LaunchFacts facts{.ranks = tracing.ranks(), .ranks_on_node = tracing.ranks()};
+  const launch::Result result = launch::run(launch::starter(facts, program));
+  std::cout << result.output;
+  return result.exit.signal ? 128 + *result.exit.signal : result.exit.code;
+}
+
+/// Under a launcher, its processes are the ranks.
+TraceWords with_started_ranks(TraceWords words) {
+  const auto place = launch::place_in(base::environment);
+  if (!place) return words;
+  if (words.ranks.value_or(place->ranks) != place->ranks)
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("--ranks {}: {} ranks have already been started; leave out --ranks",
+                    *words.ranks, place->ranks));
+  words.ranks = place->ranks;
+  return words;
+}
+
+int trace(const TraceArguments& arguments) {
+  if (arguments.example) {
+    std::cout << exact::example_problem();
+    return launch::done;
+  }
+  if (arguments.words.file.empty())
+    throw base::Error(base::Fault::usage,
+                      "trace needs a problem file; `parajoule trace --example > problem.json` "
+                      "writes one");
+  if (arguments.world == "mpi" || arguments.world == "processes") {
+    const TraceWords words = with_started_ranks(arguments.words);
+    return over_mpi(Tracing(words), words);
+  }
+  const Tracing tracing(arguments.words);
+  print(arguments.world == "virtual" ? in_virtual_time(tracing) : over_threads(tracing));
+  return launch::done;
+}
+
+}  // namespace
+
+void add_trace(CLI::App& app, Chosen& chosen) {
+  auto* command = app.add_subcommand(
+      "trace", "run a method on a tiny exact problem, and print the weights after each step");
+  auto arguments = std::make_shared<TraceArguments>();
+  TraceWords& words = arguments->words;
+  command->add_option("problem", words.file, "problem file; see --example")->type_name("FILE");
+  command->add_option("--strategy", words.strategy, "method; see `parajoule strategies`")
+      ->type_name("NAME");
+  command
+      ->add_option("--set", words.set,
+                   "an option of the method, or sum=ring, ranks_per_node=2; may be repeated")
+      ->type_name("KEY=VALUE")
+      ->allow_extra_args(false);
+  command->add_option("--steps", words.steps, "steps of each rank (default: 10)")
+      ->type_name("N")
+      ->check(CLI::Range(std::int64_t(0), most_steps).description(""));
+  command
+      ->add_option("--ranks", words.ranks,
+                   "number of ranks, including those that only serve others (default: those of the "
+                   "problem, and the method's parameter servers)")
+      ->type_name("N")
+      ->check(CLI::Range(1, most_ranks).description(""));
+  command
+      ->add_option("--world", arguments->world,
+                   "how the ranks run: as threads, in virtual time, or as processes (also: mpi), "
+                   "which mpirun, srun or torchrun may have started (default: threads)")
+      ->type_name("WORLD")
+      ->check(CLI::IsMember({"threads", "virtual", "mpi", "processes"}).description(""));
+  command->add_flag("--example", arguments->example,
+                    "print a problem file with every key explained");
+  command->callback([arguments, &chosen] { chosen = [arguments] { return trace(*arguments); }; });
+}
+
+}  // namespace parajoule::cli

@@ -1,0 +1,27 @@
+# libexec/parajoule/parajoule-train: found by its place beside bin/. What knows no torch is tested
+# under the sanitizers too.
+part(trainer FILES measured_machine.cpp meeting.cpp reporting.cpp
+  USES base comm energy launch simulate virtual_time terminal
+  TESTS measured_machine_test.cpp meeting_test.cpp reporting_test.cpp)
+if(TARGET comm_cluster)
+  part(trainer_contact SEQUENTIAL FILES contact.cpp USES comm_cluster launch TESTS contact_test.cpp)
+endif()
+if(PARAJOULE_TRAIN)
+  # Both are compiled, so that neither can break unnoticed.
+  part(trainer_without_mpi FILES without_mpi.cpp USES comm)
+  set(world trainer_without_mpi)
+  if(PARAJOULE_MPI)
+    part(trainer_with_mpi FILES with_mpi.cpp USES comm_mpi)
+    set(world trainer_with_mpi)
+  endif()
+  add_executable(parajoule-train as_rank.cpp check.cpp cores.cpp data_sets.cpp examine.cpp forecast_page.cpp forecast_run.cpp
+    identity.cpp machine_rank.cpp parts.cpp rank.cpp shown.cpp trace_rank.cpp trainer.cpp vocabulary.cpp weather_files.cpp
+    inference_run.cpp)
+  target_link_libraries(parajoule-train cli data regions nn simulate train trainer trainer_contact
+    ${world})
+  part_headers(parajoule-train TORCH)
+  add_dependencies(with_torch parajoule)  # which starts it
+  set_target_properties(parajoule-train PROPERTIES
+    RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/libexec/parajoule)
+  install(TARGETS parajoule-train DESTINATION libexec/parajoule)
+endif()

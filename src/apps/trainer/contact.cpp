@@ -1,0 +1,137 @@
+#include "apps/trainer/contact.h"
+
+#include <charconv>
+#include <functional>
+#include <optional>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "parallel/comm/rendezvous/sockets.h"
+
+namespace parajoule::trainer {
+namespace {
+
+constexpr int last_port = 65535;
+/// Where the launcher names no port: below those that Linux gives to outgoing connections.
+constexpr int first_chosen_port = 20000;
+constexpr std::size_t chosen_ports = 9000;
+
+template <class Number>
+std::optional<Number> number_between(std::string_view text, Number least, Number most) {
+  Number value = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (error != std::errc() || end != text.data() + text.size()) return {};
+  if (!(least <= value && value <= most)) return {};
+  return value;
+}
+
+template <class Number>
+std::optional<Number> variable_between(const base::Environment& environment, std::string_view name,
+                                       Number least, Number most) {
+  const auto text = environment(name);
+  if (!text) return {};
+  if (const auto value = number_between(*text, least, most)) return value;
+  throw base::Error(base::Fault::environment, fmt::format("{}={}: expected a number from {} to {}",
+                                                          name, *text, least, most));
+}
+
+std::string job_of(const launch::Place& place, const base::Environment& environment) {
+  const auto value = [&](std::string_view name) { return environment(name).value_or(""); };
+  if (place.starter == "torchrun") return value("TORCHELASTIC_RUN_ID");
+  if (place.starter == "srun") return value("SLURM_JOB_ID") + "." + value("SLURM_STEP_ID");
+  if (place.starter == "mpirun") return value("PMIX_NAMESPACE");
+  return "";
+}
+
+std::string host_of(const launch::Place& place, const base::Environment& environment) {
+  if (const auto host = environment("MASTER_ADDR")) return *host;
+  const auto several = [&](std::string_view name) {
+    return environment(name).value_or("1") != "1";
+  };
+  const std::string ranks = std::to_string(place.ranks);
+  const bool by_srun = place.starter == "srun" && several("SLURM_STEP_NUM_NODES");
+  const bool by_mpirun = environment("OMPI_COMM_WORLD_LOCAL_SIZE").value_or(ranks) != ranks;
+  if (!by_srun && !by_mpirun) return "127.0.0.1";
+  if (const auto list = environment(by_srun ? "SLURM_STEP_NODELIST" : "SLURM_JOB_NODELIST"))
+    return first_host(*list);
+  throw base::Error(base::Fault::environment,
+                    fmt::format("{} started ranks on several machines, but does not say where rank "
+                                "0 is; set MASTER_ADDR to its address for all ranks",
+                                place.starter));
+}
+
+int port_of(const launch::Place& place, const base::Environment& environment) {
+  if (const auto port = variable_between(environment, "PARAJOULE_PORT", 1, last_port)) return *port;
+  if (const auto port = variable_between(environment, "MASTER_PORT", 1, last_port)) {
+    if (environment("TORCHELASTIC_USE_AGENT_STORE") != "True") return *port;
+    // torchrun's own store listens there, and the next port is often that of the next job.
+    return first_chosen_port + *port % int(chosen_ports);
+  }
+  const std::string job = place.ranks == 1 ? std::to_string(getpid()) : job_of(place, environment);
+  if (!job.empty()) return first_chosen_port + int(std::hash<std::string>{}(job) % chosen_ports);
+  throw base::Error(base::Fault::environment,
+                    fmt::format("{} names no port at which its ranks could meet; set MASTER_PORT "
+                                "to a free port for all ranks",
+                                place.starter));
+}
+
+comm::Contact with_secret(comm::Contact contact, const base::Environment& environment) {
+  if (const auto seconds = variable_between(environment, "PARAJOULE_CONNECT_SECONDS", 0.1, 1e6))
+    contact.connect = base::Seconds(*seconds);
+  contact.secret = comm::secret_in(environment);
+  return contact;
+}
+
+}  // namespace
+
+comm::Contact contact_of(const launch::Place& place, const base::Environment& environment) {
+  return with_secret({.host = host_of(place, environment),
+                      .port = port_of(place, environment),
+                      .listen = environment("PARAJOULE_LISTEN").value_or(""),
+                      .rank = place.rank,
+                      .ranks = place.ranks,
+                      .job = job_of(place, environment)},
+                     environment);
+}
+
+comm::Contact contact_to_join(std::string_view endpoint, const base::Environment& environment) {
+  const std::size_t colon = endpoint.rfind(':');
+  const auto port = number_between(endpoint.substr(colon + 1), 1, last_port);
+  if (colon == endpoint.npos || colon == 0 || !port)
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("--join {}: expected HOST:PORT, as rank 0 printed it at the start", endpoint));
+  std::string_view host = endpoint.substr(0, colon);
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  return with_secret({.host = std::string(host), .port = *port}, environment);
+}
+
+std::string first_host(std::string_view list) {
+  std::string host;
+  enum { outside, first_number, other_numbers } at = outside;
+  for (const char letter : list) {
+    if (at == outside && letter == ',') break;
+    if (letter == '[' || letter == ']')
+      at = letter == '[' ? first_number : outside;
+    else if (at == first_number && (letter == '-' || letter == ','))
+      at = other_numbers;
+    else if (at != other_numbers)
+      host += letter;
+  }
+  return host;
+}
+
+std::string elastic_remark(const launch::Place& place, const comm::Contact& contact,
+                           const base::Environment& environment) {
+  std::string_view limit;
+  if (place.starter == "torchrun") limit = "; if a rank dies, torchrun ends the others of its node";
+  if (place.starter == "mpiexec") limit = "; if a rank dies, mpiexec may end the others";
+  if (place.starter == "mpirun" && !environment("OMPI_MCA_orte_enable_recovery"))
+    limit = "; if a rank dies, mpirun ends the others, unless it has --enable-recovery";
+  return fmt::format("to add a rank, run the same experiment with --join {}{}",
+                     comm::endpoint_text(contact.host, contact.port), limit);
+}
+
+}  // namespace parajoule::trainer

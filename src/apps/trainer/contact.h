@@ -1,0 +1,29 @@
+#pragma once
+
+// Where ranks meet without MPI, from what their launcher has put into the environment.
+
+#include <string>
+#include <string_view>
+
+#include "base/environment.h"
+#include "parallel/comm/rendezvous/contact.h"
+#include "runs/launch/surroundings.h"
+
+namespace parajoule::trainer {
+
+/// Of a rank that starts with the others. Throws Error{environment} that names the variable that is
+/// wrong or missing.
+comm::Contact contact_of(const launch::Place& place, const base::Environment& environment);
+
+/// Of one that joins the run at `endpoint`, "HOST:PORT". Throws Error{usage} if that is none.
+comm::Contact contact_to_join(std::string_view endpoint, const base::Environment& environment);
+
+/// The first host in one of Slurm's lists: "gpu07" of "gpu[07-09,12],cpu1".
+std::string first_host(std::string_view list);
+
+/// What a person should know when an elastic run starts: how to join, and whether the launcher
+/// lets the other ranks live if one dies.
+std::string elastic_remark(const launch::Place& place, const comm::Contact& contact,
+                           const base::Environment& environment);
+
+}  // namespace parajoule::trainer

@@ -1,0 +1,85 @@
+#include "apps/trainer/contact.h"
+
+#include <map>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "base/error.h"
+#include "parallel/comm/rendezvous/sockets.h"
+
+namespace parajoule::trainer {
+namespace contact_test {
+
+using testing::HasSubstr;
+using testing::StartsWith;
+using Variables = std::map<std::string, std::string>;
+
+base::Environment with(Variables variables) {
+  variables["PARAJOULE_SECRET"] = "known to all of this test";
+  return [variables](std::string_view name) -> std::optional<std::string> {
+    const auto found = variables.find(std::string(name));
+    if (found == variables.end()) return {};
+    return found->second;
+  };
+}
+
+/// Where the ranks meet, or why they cannot.
+std::string where(Variables variables, Variables more = {}) {
+  more.merge(variables);
+  try {
+    const auto environment = with(more);
+    const auto contact =
+        contact_of(launch::place_in(environment).value_or(launch::Place{}), environment);
+    return comm::endpoint_text(contact.host, contact.port);
+  } catch (const base::Error& error) {
+    return error.what();
+  }
+}
+
+TEST(Contact, IsTheMastersUnlessTorchrunListensThere) {
+  const Variables started = {{"RANK", "1"}, {"WORLD_SIZE", "2"}, {"MASTER_PORT", "29500"}};
+  EXPECT_EQ(where(started), "127.0.0.1:29500");
+  EXPECT_EQ(where(started, {{"MASTER_ADDR", "a"}, {"TORCHELASTIC_USE_AGENT_STORE", "False"}}),
+            "a:29500");
+  EXPECT_EQ(where(started, {{"TORCHELASTIC_USE_AGENT_STORE", "True"}}), "127.0.0.1:22500");
+  EXPECT_EQ(where(started, {{"PARAJOULE_PORT", "7"}}), "127.0.0.1:7");
+  EXPECT_THAT(where(started, {{"MASTER_PORT", "70000"}}), StartsWith("MASTER_PORT=70000: "));
+  EXPECT_THAT(where(started, {{"PARAJOULE_CONNECT_SECONDS", "nan"}}), HasSubstr("SECONDS=nan"));
+  EXPECT_THAT(where(started, {{"RANK", "2"}}), HasSubstr("must be from 0 to 1"));
+}
+
+TEST(Contact, OfSrunIsOnItsFirstNodeAndDiffersFromStepToStep) {
+  const Variables step = {{"SLURM_PROCID", "3"},         {"SLURM_JOB_ID", "7"},
+                          {"SLURM_STEP_ID", "0"},        {"SLURM_STEP_NUM_TASKS", "4"},
+                          {"SLURM_STEP_NUM_NODES", "2"}, {"SLURM_STEP_NODELIST", "n[08-09]"}};
+  EXPECT_THAT(where(step), StartsWith("n08:2"));
+  EXPECT_EQ(where(step, {{"SLURM_PROCID", "0"}}), where(step));
+  EXPECT_NE(where(step, {{"SLURM_STEP_ID", "1"}}), where(step));
+  EXPECT_THAT(where(step, {{"SLURM_STEP_NUM_NODES", "1"}}), StartsWith("127.0.0.1:"));
+}
+
+TEST(Contact, OfMpirunOnSeveralHostsHasToBeGiven) {
+  EXPECT_THAT(where({{"OMPI_COMM_WORLD_RANK", "1"},
+                     {"OMPI_COMM_WORLD_SIZE", "4"},
+                     {"OMPI_COMM_WORLD_LOCAL_SIZE", "2"}}),
+              HasSubstr("set MASTER_ADDR"));
+}
+
+TEST(Contact, FirstHostOfAList) {
+  EXPECT_EQ(first_host("a"), "a");
+  EXPECT_EQ(first_host("login-1,b[1-2]"), "login-1");
+  EXPECT_EQ(first_host("gpu[07-09,12],cpu1"), "gpu07");
+  EXPECT_EQ(first_host("r[3,5]-n[10-11]"), "r3-n10");
+}
+
+TEST(Contact, ToJoinIsHostAndPort) {
+  const comm::Contact contact = contact_to_join("[::1]:5", with({}));
+  EXPECT_EQ(contact.host, "::1");
+  EXPECT_EQ(contact.port, 5);
+  for (const char* wrong : {"host", "5", ":5", "host:", "host:0"})
+    EXPECT_THROW(contact_to_join(wrong, with({})), base::Error) << wrong;
+}
+
+}  // namespace contact_test
+}  // namespace parajoule::trainer

@@ -1,0 +1,117 @@
+#include "apps/trainer/examine.h"
+
+#include <algorithm>
+#include <array>
+#include <exception>
+#include <map>
+#include <optional>
+#include <sstream>
+
+#include <fmt/format.h>
+
+#include "apps/trainer/parts.h"
+#include "apps/trainer/vocabulary.h"
+#include "base/error.h"
+#include "runs/launch/surroundings.h"
+#include "training/data/subset.h"
+#include "training/experiment/keys.h"
+
+namespace parajoule::trainer {
+namespace {
+
+/// The data sets and models of many points are few, and take time: each is made once.
+class Made {
+ public:
+  /// Gives the number of samples to train on.
+  std::int64_t check(const experiment::Experiment& experiment) {
+    const std::string of_data = name_of(experiment.data);
+    const DataSets& data = once(data_, of_data, [&] {
+      experiment::Experiment whole = experiment;  // a part of it takes no reading
+      whole.data_fraction = 1;
+      return open_data_sets(whole);
+    });
+    const std::int64_t samples = data::part_of(data.training->size(), experiment.data_fraction);
+    experiment::check_samples(experiment, samples);
+    data::part_of(data.validation->size(), experiment.data_fraction);
+    once(models_, name_of(experiment.model) + of_data, [&] {
+      make_model(experiment.model, *data.training);
+      return true;
+    });
+    return samples;
+  }
+
+ private:
+  /// What was made, or why it could not be.
+  template <class Thing>
+  struct Found {
+    std::optional<Thing> thing;
+    std::exception_ptr refusal;
+  };
+
+  template <class Thing, class Make>
+  static const Thing& once(std::map<std::string, Found<Thing>>& known, const std::string& name,
+                           const Make& make) {
+    const auto [place, fresh] = known.try_emplace(name);
+    Found<Thing>& found = place->second;
+    if (fresh) {
+      try {
+        found.thing = make();
+      } catch (const base::Error&) {
+        found.refusal = std::current_exception();
+      }
+    }
+    if (found.refusal) std::rethrow_exception(found.refusal);
+    return *found.thing;
+  }
+
+  static std::string name_of(const experiment::Choice& choice) {
+    std::string name = choice.name + '\n';
+    for (const auto& [key, entry] : choice.settings.entries())
+      name += fmt::format("{}={}\n", key, base::written(entry.value));
+    return name;
+  }
+
+  std::map<std::string, Found<DataSets>> data_;
+  std::map<std::string, Found<bool>> models_;
+};
+
+study::Examined examine(experiment::Request request, const std::string& point, Made& made) {
+  std::istringstream lines(point);
+  for (std::string line; std::getline(lines, line);)
+    if (!line.empty()) request.set.push_back(line);
+  try {
+    const experiment::Experiment experiment = read_experiment(request, vocabulary());
+    experiment::check_ranks_on_node(experiment,
+                                    launch::most_on_a_node(base::environment, experiment.ranks));
+    check_settings(experiment);
+    const std::int64_t samples = made.check(experiment);
+    return {.settings = settings_of_run(experiment), .samples = samples};
+  } catch (const base::Error& error) {
+    if (error.fault == base::Fault::bug) throw;
+    return {.refused = error.what()};
+  }
+}
+
+}  // namespace
+
+study::Settings settings_of_run(const experiment::Experiment& experiment) {
+  constexpr std::array<std::string_view, 3> asked = {"file", "command line", "recipe"};
+  study::Settings settings;
+  for (const experiment::Setting& setting : experiment.settings) {
+    const bool usual = std::ranges::find(asked, setting.origin) == asked.end();
+    const bool of_machine = setting.key == "threads" && usual;
+    if (!of_machine && !experiment::is(setting.key, experiment::Key::label))
+      settings[setting.key] = {setting.value, usual};
+  }
+  return settings;
+}
+
+std::vector<study::Examined> examine(const experiment::Request& request,
+                                     const std::vector<std::string>& points) {
+  std::vector<study::Examined> all;
+  Made made;
+  for (const std::string& point : points) all.push_back(examine(request, point, made));
+  return all;
+}
+
+}  // namespace parajoule::trainer

@@ -1,0 +1,125 @@
+#include "apps/trainer/inference_run.h"
+
+#include <algorithm>
+#include <iostream>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+#include <unistd.h>
+
+#include "apps/trainer/parts.h"
+#include "apps/trainer/reporting.h"
+#include "apps/trainer/vocabulary.h"
+#include "base/text.h"
+#include "runs/launch/exit_status.h"
+#include "runs/terminal/numbers.h"
+#include "runs/terminal/table.h"
+#include "training/data/image_files.h"
+#include "training/nn/backend.h"
+#include "training/train/inference.h"
+#include "training/train/weights.h"
+
+namespace parajoule::trainer {
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+void print_warning(const std::string& line) {
+  std::cerr << fmt::format("parajoule: {}\n", base::one_line(line));
+}
+
+void print_json(const Json& json) {
+  std::cout << json.dump(1, ' ', false, Json::error_handler_t::replace) << '\n';
+}
+
+/// One process takes the threads of all ranks.
+train::Inference begin_inference(const experiment::Experiment& experiment, int cores,
+                                 const std::string& from, train::Wanted wanted) {
+  nn::use_threads(
+      int(std::min<std::int64_t>(cores, std::int64_t(experiment.threads) * experiment.ranks)));
+  nn::keep_memory();
+  return {.experiment = experiment,
+          .weights =
+              found_weights(from.empty() ? experiment.name : from, experiment.checkpoints, wanted),
+          .warn = print_warning};
+}
+
+void print_table(const train::Inference& inference, const std::string& what,
+                 const text::Table& table) {
+  std::cout << fmt::format("{}, with {}\n\n", what, base::one_line(inference.weights.string()))
+            << table.text(text::look_of(STDOUT_FILENO));
+}
+
+Json images_json(const std::vector<train::Classified>& images) {
+  Json all = Json::array();
+  for (const train::Classified& image : images) {
+    Json classes = Json::array();
+    for (const auto& each : image.classes)
+      classes.push_back(
+          {{"name", each.name}, {"index", each.index}, {"probability", each.probability}});
+    all.push_back({{"file", image.file.string()},
+                   {"classes", classes},
+                   {"error", image.error.empty() ? Json() : Json(image.error)}});
+  }
+  return all;
+}
+
+text::Table images_table(const std::vector<train::Classified>& images) {
+  text::Table table({{"image"}, {"class"}, {"probability", text::Table::Align::right}});
+  for (const train::Classified& image : images)
+    for (const auto& each : image.classes)
+      table.add({&each == image.classes.data() ? image.file.string() : "", each.name,
+                 fmt::format("{:.2f} %", 100 * each.probability)});
+  return table;
+}
+
+}  // namespace
+
+int evaluate_run(const experiment::Request& request, const InferenceWords& words) {
+  const train::Inference inference = begin_inference(
+      read_experiment(request, vocabulary()), request.cores, words.from, train::Wanted::last);
+  const train::Validated found = train::evaluate(inference);
+  if (words.json) {
+    Json metrics = Json::object();
+    for (const train::Metric& metric : found.metrics)
+      metrics[metric.name] = {{"value", metric.value}, {"unit", metric.unit}};
+    print_json({{"version", 1},
+                {"weights", inference.weights.string()},
+                {"samples", found.samples},
+                {"skipped", found.skipped},
+                {"metrics", metrics}});
+    return launch::done;
+  }
+  text::Table table({{"metric"}, {"value", text::Table::Align::right}, {""}});
+  for (const train::Metric& metric : found.metrics)
+    table.add({text::metric_name(metric.name), metric_digits(metric), metric.unit});
+  print_table(inference,
+              fmt::format("{} validation sample{}", found.samples, found.samples == 1 ? "" : "s"),
+              table);
+  return launch::done;
+}
+
+int predict_run(const experiment::Request& request, const InferenceWords& words) {
+  const experiment::Experiment experiment = read_experiment(request, vocabulary());
+  train::need_classifier(experiment);
+  const train::Inference inference =
+      begin_inference(experiment, request.cores, words.from, train::Wanted::best);
+  const data::FoundImages files = data::find_images(words.images);
+  if (!files.others.empty())
+    print_warning(fmt::format("files that are not images are left out: {}, such as {}",
+                              files.others.size(), files.others.front().string()));
+  const auto images = train::classify(inference, files.images, words.top);
+  const auto read =
+      std::ranges::count_if(images, [](const auto& each) { return each.error.empty(); });
+  if (words.json)
+    print_json(
+        {{"version", 1}, {"weights", inference.weights.string()}, {"images", images_json(images)}});
+  else if (read > 0)
+    print_table(inference, fmt::format("{} image{}", read, read == 1 ? "" : "s"),
+                images_table(images));
+  for (const train::Classified& image : images)
+    if (!image.error.empty()) print_warning(image.error);
+  return read == std::ssize(images) ? launch::done : launch::wrong_usage;
+}
+
+}  // namespace parajoule::trainer

@@ -1,0 +1,128 @@
+#include "apps/trainer/parts.h"
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "base/plain_file.h"
+#include "parallel/comm/options.h"
+#include "parallel/optimize/catalog.h"
+#include "parallel/optimize/learning_rate.h"
+#include "runs/launch/run_folder.h"
+#include "training/data/catalog.h"
+#include "training/experiment/read.h"
+#include "training/nn/backend.h"
+#include "training/nn/catalog.h"
+#include "training/nn/precision.h"
+#include "training/train/job.h"
+
+namespace parajoule::trainer {
+namespace {
+
+namespace fs = std::filesystem;
+
+void make_folder(const std::string& folder, std::string_view key) {
+  std::error_code error;
+  fs::create_directories(folder, error);
+  const bool writable = !error && access(folder.c_str(), W_OK | X_OK) == 0;
+  if (writable) return;
+  throw base::Error(base::Fault::environment,
+                    fmt::format("{0} = {1}: cannot be written: {2}; name another folder with the "
+                                "key `{0}`",
+                                key, folder, error ? error.message() : std::strerror(errno)));
+}
+
+/// Of no weights: what its settings allow does not depend on them.
+void make_optimizer(const experiment::Choice& optimizer) {
+  optimize::optimizer(optimizer.name).make(optimizer.settings, {}, [](std::size_t) {
+    return base::Vector();
+  });
+}
+
+void make_rate(const experiment::Experiment& experiment) {
+  optimize::LearningRate(experiment.schedule.name, experiment.schedule.settings,
+                         {.learning_rate = experiment.learning_rate,
+                          .reference_batch_size = experiment.reference_batch_size,
+                          .global_batch_size = experiment.global_batch_size,
+                          .epochs = experiment.epochs});
+}
+
+}  // namespace
+
+void make_parts(const experiment::Experiment& experiment) {
+  check_settings(experiment);
+  const DataSets data = open_data_sets(experiment);
+  experiment::check_samples(experiment, data.training->size());
+  make_model(experiment.model, *data.training);
+}
+
+void check_settings(const experiment::Experiment& experiment) {
+  comm::check({.stall = experiment.stall,
+               .give_up = experiment.give_up,
+               .ranks_per_node = experiment.ranks_per_node});
+  nn::precision(experiment.precision);
+  make_rate(experiment);
+  make_optimizer(experiment.optimizer);
+  if (!experiment.start_from.empty())
+    found_weights(experiment.start_from, experiment.checkpoints, train::Wanted::best);
+}
+
+DataSets open_data_sets(const experiment::Experiment& experiment) {
+  DataSets data{.training = train::open_data(experiment, data::Split::training),
+                .validation = train::open_data(experiment, data::Split::validation)};
+  data::need_alike(*data.training, *data.validation);
+  return data;
+}
+
+void make_model(const experiment::Choice& model, const data::Dataset& training) {
+  const data::Shape shape = training.shape();
+  const nn::Model& known = nn::model(model.name);
+  const bool classes = training.target().element == base::Element::int64;
+  const nn::Output wanted = classes ? nn::Output::classes : nn::Output::fields;
+  if (known.usual.output != wanted)
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("model = {}: its output is {}, but the data set has {}; choose a model for {}: "
+                    "parajoule models",
+                    known.name, nn::word(known.usual.output), nn::word(wanted), nn::word(wanted)));
+  known.make(model.settings, {shape.channels, shape.height, shape.width}, int(training.outputs()));
+}
+
+fs::path found_weights(const std::string& meant, const fs::path& checkpoints,
+                       train::Wanted wanted) {
+  std::error_code error;
+  if (fs::is_regular_file(meant, error)) return meant;
+  if (const auto own = train::weights_in(meant, wanted)) return *own;
+  for (const fs::path& run : launch::runs_of(meant, checkpoints))
+    if (const auto weights = train::weights_in(run, wanted)) return *weights;
+  throw base::Error(
+      base::Fault::input,
+      fmt::format("no weights found for '{}': it is neither a checkpoint nor a run's folder, and "
+                  "no run of that name in {} has saved any; train it first",
+                  meant, checkpoints.string()));
+}
+
+void make_folders(const experiment::Experiment& experiment) {
+  make_folder(experiment.records, "records");
+  make_folder(experiment.checkpoints, "checkpoints");
+}
+
+launch::BackendFacts backend_here() {
+  const nn::Backend backend = nn::backend();
+  return {.torch = backend.torch,
+          .blas = backend.blas,
+          .kernel = backend.kernel,
+          .openmp = launch::openmp_runtimes_in(base::text_if_any("/proc/self/maps"))};
+}
+
+std::optional<launch::BetterKernel> better_kernel_here() {
+  return launch::better_kernel(
+      {.kernel = nn::backend().kernel, .avx2 = __builtin_cpu_supports("avx2") != 0},
+      base::environment);
+}
+
+}  // namespace parajoule::trainer

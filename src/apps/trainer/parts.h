@@ -1,0 +1,44 @@
+#pragma once
+
+// The parts of a run, made once before it begins, so that what cannot be had is told then.
+
+#include <filesystem>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "runs/launch/blas.h"
+#include "training/data/dataset.h"
+#include "training/experiment/experiment.h"
+#include "training/train/weights.h"
+
+namespace parajoule::trainer {
+
+/// The file with the weights that a person means: a checkpoint, the folder of a run, or the name of
+/// an experiment, of which it is the last run below `checkpoints` that has any. Throws
+/// Error{input}.
+std::filesystem::path found_weights(const std::string& meant,
+                                    const std::filesystem::path& checkpoints, train::Wanted wanted);
+
+/// Opens what is to be learnt from, and makes what is to learn it and all that goes with it. Throws
+/// base::Error with the reason why training could not.
+void make_parts(const experiment::Experiment& experiment);
+
+/// Its parts, of which the data set and the model take time.
+void check_settings(const experiment::Experiment& experiment);
+struct DataSets {
+  std::unique_ptr<data::Dataset> training, validation;
+};
+DataSets open_data_sets(const experiment::Experiment& experiment);
+void make_model(const experiment::Choice& model, const data::Dataset& training);
+
+/// Makes the folders that the run will write to. Throws Error{environment} that names the key.
+void make_folders(const experiment::Experiment& experiment);
+
+/// What this process computes with.
+launch::BackendFacts backend_here();
+
+/// The kernel that this process should have been started with.
+std::optional<launch::BetterKernel> better_kernel_here();
+
+}  // namespace parajoule::trainer

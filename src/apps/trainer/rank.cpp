@@ -1,0 +1,385 @@
+#include "apps/trainer/rank.h"
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <exception>
+#include <iostream>
+#include <thread>
+#include <utility>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "analysis/summary/run_text.h"
+#include "analysis/summary/told.h"
+#include "apps/trainer/as_rank.h"
+#include "apps/trainer/contact.h"
+#include "apps/trainer/cores.h"
+#include "apps/trainer/meeting.h"
+#include "apps/trainer/over_mpi.h"
+#include "apps/trainer/parts.h"
+#include "apps/trainer/reporting.h"
+#include "apps/trainer/vocabulary.h"
+#include "base/error.h"
+#include "metering/meter/machine.h"
+#include "parallel/comm/collectives/sums.h"
+#include "parallel/comm/rendezvous/cluster.h"
+#include "parallel/comm/solo.h"
+#include "runs/launch/difference.h"
+#include "runs/launch/exit_status.h"
+#include "runs/launch/notes.h"
+#include "runs/launch/surroundings.h"
+#include "training/nn/backend.h"
+#include "training/train/stop.h"
+#include "training/train/train.h"
+
+namespace parajoule::trainer {
+namespace {
+
+base::Error busy(const std::filesystem::path& folder) {
+  return {base::Fault::environment,
+          fmt::format("{}: the same experiment was started twice at once, and the other start uses "
+                      "this folder; start it again",
+                      folder.string())};
+}
+
+void say(std::string_view line) {
+  if (!line.empty()) std::cerr << fmt::format("parajoule: {}\n", line) << std::flush;
+}
+
+/// This process as one rank: what it knows before and after it has met the others.
+class Rank {
+ public:
+  explicit Rank(const RankOptions& options)
+      : options_(options),
+        place_(options.join ? std::nullopt : launch::place_in(base::environment)),
+        rank_(place_ ? place_->rank : 0) {
+    load(place_ ? place_->ranks : 1);
+    if (!options.folder) return;
+    note_.emplace(launch::notes_in(*options.folder), rank_);
+    note_->listen_for_crashes();
+  }
+
+  int run() {
+    const bool elastic = experiment_.elastic || options_.join;
+    if (!place_ && !elastic) return alone();
+    // MPI's ranks cannot change.
+    if (elastic || !place_->mpi || !built_with_mpi()) return in_cluster();
+    over_mpi(
+        world_options(), [this](comm::Communicator& world) { among(world); },
+        [this] {
+          const launch::Cause cause = told(std::current_exception());
+          if (cause.fault == base::Fault::peer) await_first_cause();
+          return launch::status_of(cause.fault);
+        });
+    return status_;
+  }
+
+ private:
+  void load(int started) {
+    unread_ = nullptr;
+    try {
+      experiment_ = read(started);
+      cli::NamedMeters meters = cli::named_meters(options_.meters);
+      hardware_.meters = std::move(meters.sources);
+      hardware_.wall = std::move(meters.wall);
+    } catch (...) {
+      // Others may have read it, and will wait for this rank.
+      unread_ = std::current_exception();
+    }
+  }
+
+  experiment::Experiment read(int started) const {
+    experiment::Request request = options_.request;
+    request.started = started;
+    experiment::Experiment experiment = read_experiment(request, vocabulary());
+    if (!experiment.start_from.empty())
+      experiment.start_from =
+          found_weights(experiment.start_from, experiment.checkpoints, train::Wanted::best)
+              .string();
+    experiment.command = options_.command;
+    return experiment;
+  }
+
+  /// Whether it was started by itself, so that what rank 0 says is not seen where it runs.
+  bool has_own_terminal() const {
+    return !options_.folder && (options_.join || (place_ && place_->starter == "WORLD_SIZE"));
+  }
+
+  comm::Options world_options() const {
+    return {.stall = experiment_.stall,
+            .give_up = experiment_.give_up,
+            .on_stall =
+                [rank = rank_](const std::string& line) {
+                  std::cerr << fmt::format("rank {}: {}\n", rank, line) << std::flush;
+                },
+            .check_collectives = experiment_.check_collectives,
+            .ranks_per_node = experiment_.ranks_per_node};
+  }
+
+  /// Leaves the cause in a note, or prints it where nobody reads notes. Once.
+  launch::Cause told(const std::exception_ptr& thrown) {
+    const launch::Cause cause = launch::cause_of(thrown);
+    if (told_) return cause;
+    told_ = true;
+    const bool noted = note_ && note_->failed(cause.fault, cause.text);
+    if (!options_.folder || !noted) {
+      std::cerr << fmt::format("rank {}: {}\n", number_.value_or(rank_), cause.text) << std::flush;
+    }
+    return cause;
+  }
+
+  /// What another rank did to this one may not be in that rank's note yet, and whoever aborts takes
+  /// its last word from it. One that was killed leaves none, so there is an end to waiting.
+  void await_first_cause() const {
+    using namespace std::chrono_literals;
+    const auto is_first = [](const std::optional<launch::Note>& note) {
+      return note && note->state == launch::Note::State::failed && note->fault != base::Fault::peer;
+    };
+    for (int round = 0; round < 6; ++round) {
+      if (options_.folder &&
+          std::ranges::any_of(launch::read_notes(launch::notes_in(*options_.folder), place_->ranks),
+                              is_first))
+        return;
+      std::this_thread::sleep_for(500ms);
+    }
+  }
+
+  int alone() {
+    comm::Solo world;
+    try {
+      among(world);
+      return status_;
+    } catch (...) {
+      return launch::status_of(told(std::current_exception()).fault);
+    }
+  }
+
+  int in_cluster() {
+    try {
+      connect();
+      while (take_part()) continue;
+      cluster_->leave();
+      if (handover_ && status_ == launch::done) conclude();
+      return status_;
+    } catch (...) {
+      if (!began_ && stop_.requested()) return stop_early();
+      if (!began_ && unread_ && !options_.join) std::rethrow_exception(unread_);
+      if (!began_ && !options_.folder) throw;  // it may not have a number yet
+      return launch::status_of(told(std::current_exception()).fault);
+    }
+  }
+
+  int stop_early() {
+    if (note_ && note_->stopped("before the ranks had met")) return launch::done;
+    say("stopped before the ranks had met");
+    return launch::stopped;
+  }
+
+  void connect() {
+    const launch::Place place =
+        place_.value_or(launch::Place{.starter = "parajoule", .remedy = ""});
+    comm::Contact contact = options_.join ? contact_to_join(*options_.join, base::environment)
+                                          : contact_of(place, base::environment);
+    contact.give_up = experiment_.give_up;
+    contact.elastic = experiment_.elastic;
+    contact.settings = common_settings(experiment_);
+    contact.stopped = [this] { return stop_.requested(); };
+    contact.on_refusal = say;
+    cluster_ = std::make_unique<comm::Cluster>(contact);
+    const comm::Welcome& welcome = cluster_->welcome();
+    rank_ = welcome.id;
+    if (!welcome.elastic) return;
+    handover_.emplace([this] { return cluster_->goes_on(); });
+    if (rank_ == 0) say(elastic_remark(place, contact, base::environment));
+    if (!welcome.joins()) return;
+    // What cannot work is found out before the run is interrupted for this rank.
+    load(welcome.ranks);
+    if (unread_) std::rethrow_exception(unread_);
+    need_same(welcome.settings);
+    make_parts(experiment_);
+    make_folders(experiment_);
+  }
+
+  /// In one generation of the ranks. Whether this rank wants to be in the next.
+  bool take_part() {
+    const auto end =
+        cluster_->run(world_options(), [this](comm::Communicator& world) { among(world); });
+    if (!handover_ || end == comm::Cluster::End::over || status_ != launch::done) return false;
+    return !outcome_ || (outcome_->stopped && !stop_.requested());
+  }
+
+  /// The note is written before the others learn that this rank failed: theirs would come first.
+  void among(comm::Communicator& world) {
+    try {
+      outcome_.reset();
+      if (!began_ && cluster_ && cluster_->welcome().joins())
+        say(fmt::format("joined as rank {} of {}; rank 0 shows the progress", world.rank(),
+                        world.size()));
+      began_ = true;
+      number_ = world.rank();
+      if (!cluster_ || cluster_->generation() == 1)
+        meet(world);
+      else
+        meet_again(world);
+      train(world);
+    } catch (const Refused& refused) {
+      // All ranks know it and end in good order.
+      status_ = launch::status_of(refused.fault);
+      if (rank_ != 0) return say(has_own_terminal() ? refused.what() : "");
+      if (!note_ || !note_->failed(refused.fault, refused.what())) say(refused.what());
+    } catch (...) {
+      const bool of_another = launch::cause_of(std::current_exception()).fault == base::Fault::peer;
+      if (!handover_ || !of_another || !handover_->goes_on()) told(std::current_exception());
+      throw;
+    }
+  }
+
+  void meet(comm::Communicator& world) {
+    if (place_ && world.size() != place_->ranks) {
+      throw Refused(0, {base::Fault::environment,
+                        fmt::format("{} started {} ranks, but MPI sees {}; {}", place_->starter,
+                                    place_->ranks, world.size(), place_->remedy)});
+    }
+    together(world, [this] {
+      if (unread_) std::rethrow_exception(unread_);
+    });
+    choose_threads(world, experiment_);
+    if (!options_.folder) return begin(world);
+    experiment_.folder = options_.folder->string();
+    together(world, [this] {
+      if (launch::same_run(experiment_.folder, identity_of(experiment_))) return;
+      throw base::Error(
+          base::Fault::usage,
+          fmt::format("{}: the file was changed while the run was starting; start it again",
+                      options_.request.path));
+    });
+  }
+
+  void meet_again(comm::Communicator& world) {
+    choose_threads(world, experiment_);
+    experiment_.folder = from_first(world, experiment_.folder);
+    if (experiment_.folder.empty())
+      throw Refused(0, {base::Fault::peer, cluster_->change() + ", before training had begun"});
+    if (!note_) open_note();
+  }
+
+  /// Without MPI, ranks may be on machines that do not share the folder.
+  void open_note() {
+    std::error_code told_below;
+    if (cluster_) create_directories(launch::notes_in(experiment_.folder), told_below);
+    note_.emplace(launch::notes_in(experiment_.folder), rank_);
+    note_->listen_for_crashes();
+  }
+
+  /// What the launcher does for the ranks it starts; those of srun and mpirun do it together.
+  void begin(comm::Communicator& world) {
+    together(world, [this] { make_parts(experiment_); });
+    const std::string first = from_first(world, common_settings(experiment_));
+    together(world, [&] { need_same(first); });
+    together(world, [this] {
+      if (rank_ == 0) choose_folder();
+    });
+    experiment_.folder = from_first(world, experiment_.folder);
+    together(world, [this] { open_note(); });
+  }
+
+  void need_same(const std::string& first) const {
+    const auto found = launch::difference(first, common_settings(experiment_));
+    if (!found) return;
+    throw base::Error(base::Fault::usage,
+                      fmt::format("{}, but rank 0 has {}: all ranks must read the same experiment",
+                                  launch::setting_text(found->key, found->there),
+                                  launch::setting_text(found->key, found->here)));
+  }
+
+  void choose_folder() {
+    make_folders(experiment_);
+    const launch::RunFolder folder = launch::choose_run_folder(
+        experiment_.checkpoints, identity_of(experiment_), options_.begin);
+    experiment_.folder = folder.path.string();
+    auto lock = launch::RunLock::take(folder.path);
+    if (!lock) throw busy(folder.path);
+    lock_.emplace(std::move(*lock));
+    launch::clear_notes(launch::notes_in(folder.path));
+    say(lock_->remark());
+    say(folder.remark);
+    const auto asked = asked_ranks(options_.request, vocabulary());
+    if (!place_ || !asked || *asked == place_->ranks) return;
+    say(fmt::format("{} ranks, as started by {}, instead of ranks = {}", place_->ranks,
+                    place_->starter, *asked));
+  }
+
+  void train(comm::Communicator& world) {
+    comm::Summing summing(world, comm::sum(experiment_.sum.name), experiment_.sum.settings);
+    text::Live live(text::standard_output());
+    Reporting reporting(options_.folder ? to_launcher(STDOUT_FILENO) : to_person(live));
+    const train::AskedToStop asked = [this] {
+      return stop_.requested() || (handover_ && cluster_->someone_waits());
+    };
+    if (handover_) handover_->change = cluster_->change();
+    outcome_ = handover_ ? train::run_generation(experiment_, summing,
+                                                 {reporting, asked, hardware_, *handover_})
+                         : train::run(experiment_, summing, reporting, asked, hardware_);
+    live.finish();
+    if (!handover_) conclude();
+  }
+
+  void conclude() {
+    if (!note_) throw base::Error(base::Fault::peer, "the run ended before this rank took part");
+    // Without an outcome, rank 0 has finished while another rank was lost.
+    const train::Outcome outcome = outcome_.value_or(train::Outcome{});
+    if (outcome.stopped) {
+      note_->stopped(fmt::format("after step {}", outcome.steps));
+      // A launcher reads the notes; mpirun would take another status than 0 for a failure.
+      status_ = options_.folder ? launch::done : launch::stopped;
+      if (options_.folder) return;
+      if (rank_ != 0)
+        return say(has_own_terminal() ? fmt::format("stopped after step {}", outcome.steps) : "");
+      say(fmt::format("stopped after step {}; start the same command again to resume",
+                      outcome.steps));
+      return;
+    }
+    note_->ended(outcome.record);
+    if (rank_ != 0 && has_own_terminal()) say("training has finished; rank 0 shows the result");
+    if (!options_.folder && rank_ == 0) {
+      text::Live(text::standard_output())
+          .print(show::run_text(outcome.record, text::look_of(STDOUT_FILENO)));
+      if (const std::string why = show::keep_told(outcome.record); !why.empty()) say(why);
+    }
+  }
+
+  const RankOptions& options_;
+  train::Stop stop_;  // first of all: a request may come at any time
+  std::optional<launch::Place> place_;
+  int rank_;                   ///< at the start, or as it was admitted
+  std::optional<int> number_;  ///< among the ranks that are there now
+  experiment::Experiment experiment_;
+  train::Hardware hardware_;
+  std::exception_ptr unread_;  ///< why there is no experiment
+  std::optional<launch::OwnNote> note_;
+  std::optional<launch::RunLock> lock_;
+  std::unique_ptr<comm::Cluster> cluster_;   ///< if the ranks meet without MPI
+  std::optional<train::Handover> handover_;  ///< in an elastic run
+  std::optional<train::Outcome> outcome_;    ///< of the last generation, if it came to its end
+  bool began_ = false;
+  bool told_ = false;
+  launch::Status status_ = launch::done;
+};
+
+}  // namespace
+
+int run_rank(const RankOptions& options) {
+  // A launcher repeats the wish to stop until we are gone: it must not kill us on our way out.
+  std::signal(SIGUSR1, SIG_IGN);
+  try {
+    return Rank(options).run();
+  } catch (...) {
+    const launch::Cause cause = launch::cause_of(std::current_exception());
+    std::cerr << fmt::format("parajoule: {}\n", cause.text) << std::flush;
+    return launch::status_of(cause.fault);
+  }
+}
+
+}  // namespace parajoule::trainer

@@ -1,0 +1,10 @@
+#pragma once
+
+#include "training/experiment/keys.h"
+
+namespace parajoule::trainer {
+
+/// Every name of every catalog of this program. Links torch and the data sets in.
+experiment::Vocabulary vocabulary();
+
+}  // namespace parajoule::trainer

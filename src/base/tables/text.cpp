@@ -1,0 +1,40 @@
+#include "base/tables/text.h"
+
+#include <fmt/format.h>
+
+#include "base/disguise.h"
+#include "base/encoding.h"
+#include "base/error.h"
+#include "base/tables/workbook.h"
+#include "base/text.h"
+
+namespace parajoule::tables {
+
+Text::Text(std::string_view bytes, const std::string& file,
+           const std::function<bool(std::string_view)>& fits) {
+  if (Workbook::is_one(bytes)) {
+    take_sheet(bytes, file, fits);
+    return;
+  }
+  if (const std::string_view disguise = base::disguise_of(bytes); !disguise.empty())
+    throw base::Error(base::Fault::input, fmt::format("'{}' {}", file, disguise));
+  view_ = base::as_utf8(bytes, own_);
+}
+
+void Text::take_sheet(std::string_view bytes, const std::string& file,
+                      const std::function<bool(std::string_view)>& fits) {
+  Workbook book(bytes, file);
+  const std::vector<std::string> names = book.sheets();
+  if (names.empty())
+    throw base::Error(base::Fault::input, fmt::format("'{}' has no sheet with cells", file));
+  std::size_t chosen = 0;
+  own_ = book.text(0);
+  while (!fits(own_) && chosen + 1 < names.size()) own_ = book.text(++chosen);
+  if (!fits(own_)) own_ = book.text(chosen = 0);
+  view_ = own_;
+  is_workbook_ = true;
+  from_1904_ = book.from_1904();
+  if (names.size() > 1) sheet_ = fmt::format(" (sheet '{}')", base::shown(names[chosen]));
+}
+
+}  // namespace parajoule::tables

@@ -1,6 +1,0 @@
-part(exact
-  FILES clock.cpp example.cpp fields.cpp pass.cpp problem.cpp problem_file.cpp samples.cpp trace.cpp
-    turns.cpp virtual.cpp worker.cpp
-  USES base comm optimize schedule simulate strategy
-  TESTS pass_test.cpp problem_test.cpp samples_test.cpp turns_test.cpp worker_test.cpp)
-fuzz(problem FILE problem_fuzz.cpp USES exact)

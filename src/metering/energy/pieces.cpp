@@ -1,0 +1,98 @@
+#include "metering/energy/pieces.h"
+
+#include <algorithm>
+
+namespace parajoule::energy {
+
+using base::Seconds;
+
+double Piece::joules(Span part) const {
+  const double middle = ((part.begin + part.end) / 2 - span.begin) / span.length();
+  return (from + middle * (to - from)) * part.length().count();
+}
+
+bool finds_changes(const std::vector<Point>& points, Seconds renewal) {
+  return renewal <= usual_distance(points) / 2;
+}
+
+std::vector<Piece> pieces_of_counter(const std::vector<Point>& points, Seconds renewal) {
+  std::vector<Piece> even;
+  std::size_t from = 0;
+  for (std::size_t i = 1; i < points.size(); ++i) {
+    // Of readings at one moment the last: what the counter took between them is not lost.
+    if (i + 1 < points.size() && points[i + 1].at <= points[i].at) continue;
+    const Span span{points[from].at, points[i].at};
+    if (span.length() <= Seconds(0)) continue;
+    const double watts = (points[i].value - points[from].value) / span.length().count();
+    even.push_back({.span = span, .from = watts, .to = watts});
+    from = i;
+  }
+  if (!finds_changes(points, renewal)) return even;
+  std::vector<Piece> pieces;
+  for (std::size_t i = 0; i < even.size(); ++i) {
+    const Piece& piece = even[i];
+    const double before = even[i - (i > 0)].from, after = even[i + (i + 1 < even.size())].from;
+    const double share = (piece.from - after) / (before - after);  // of the time, as before
+    const Seconds change = piece.span.begin + share * piece.span.length();
+    // Also one so near to a reading that a part would have no length.
+    if (!(change > piece.span.begin && change < piece.span.end)) {
+      pieces.push_back(piece);
+      continue;
+    }
+    pieces.push_back(
+        {.span = {piece.span.begin, change}, .from = before, .to = before, .goes_on = true});
+    pieces.push_back({.span = {change, piece.span.end}, .from = after, .to = after});
+  }
+  return pieces;
+}
+
+Seconds usual_distance(const std::vector<Point>& points) {
+  std::vector<Seconds> distances;
+  for (std::size_t i = 1; i < points.size(); ++i)
+    distances.push_back(points[i].at - points[i - 1].at);
+  const auto middle = distances.begin() + std::ptrdiff_t(distances.size() / 2);
+  std::ranges::nth_element(distances, middle);
+  return *middle;
+}
+
+std::vector<Piece> pieces_of_power(const std::vector<Point>& points, Seconds held) {
+  const Seconds usual = usual_distance(points);
+  const Seconds longest_bridge = std::max(10 * usual, Seconds(5));
+  const auto beyond = [&](const Point& point, Span span) {
+    return Piece{.span = span, .from = point.value, .to = point.value, .bridged = true};
+  };
+  const Seconds longest = held + 2 * usual;
+  const Point &first = points.front(), &last = points.back();
+  std::vector<Piece> pieces;
+  if (longest > Seconds(0)) pieces.push_back(beyond(first, {first.at - longest, first.at}));
+  for (std::size_t i = 1; i < points.size(); ++i) {
+    const Span span{points[i - 1].at, points[i].at};
+    if (span.length() > longest_bridge || span.length() <= Seconds(0)) continue;
+    const double from = points[i - 1].value, to = points[i].value;
+    pieces.push_back({.span = span,
+                      .from = from,
+                      .to = to,
+                      .jump = to - from,
+                      .bridged = span.length() > 2.5 * usual});
+  }
+  if (longest > Seconds(0)) pieces.push_back(beyond(last, {last.at, last.at + longest}));
+  return pieces;
+}
+
+std::vector<Part> parts_in(const std::vector<Piece>& pieces, std::span<const Span> spans) {
+  std::vector<Part> parts(pieces.size());
+  std::size_t first = 0;
+  for (const Span& span : spans) {
+    while (first < pieces.size() && pieces[first].span.end <= span.begin) ++first;
+    for (std::size_t i = first; i < pieces.size() && pieces[i].span.begin < span.end; ++i) {
+      const Span part{std::max(span.begin, pieces[i].span.begin),
+                      std::min(span.end, pieces[i].span.end)};
+      if (part.length() <= Seconds(0)) continue;
+      parts[i].time += part.length();
+      parts[i].joules += pieces[i].joules(part);
+    }
+  }
+  return parts;
+}
+
+}  // namespace parajoule::energy

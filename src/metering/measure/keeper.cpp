@@ -1,0 +1,198 @@
+#include "metering/measure/keeper.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <exception>
+#include <fstream>
+#include <set>
+#include <string_view>
+#include <thread>
+#include <utility>
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+#include <signal.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "metering/measure/inherited.h"
+#include "metering/measure/region_files.h"
+#include "metering/measure/spans.h"
+
+namespace parajoule::measure {
+namespace {
+
+using base::Seconds;
+using nlohmann::json;
+using std::filesystem::path;
+
+/// For tasks that whoever started them is still about to start.
+constexpr Seconds patience{2};
+constexpr Seconds patience_with_an_unknown_number{0.2};
+constexpr std::chrono::milliseconds look_again{2};
+
+/// For whoever comes last, if the meter comes to no end of its own.
+constexpr std::string_view was_killed =
+    "the meter of this node was killed: the results include only what it had read until then";
+
+void leave_word(const Kept& kept, const Gathering& gathering) {
+  std::ofstream(gathering.result()) << written(kept);
+}
+
+void wait_for_tasks(const Task& task, const Gathering& gathering) {
+  const Seconds until =
+      monotonic_now() + (task.on_node ? patience : patience_with_an_unknown_number);
+  while (monotonic_now() < until &&
+         int(gathering.files().size()) < task.on_node.value_or(task.ranks))
+    std::this_thread::sleep_for(look_again);
+}
+
+/// What all tasks of the node may use, together.
+void add_what_tasks_use(const std::vector<Page>& pages, meter::Options& options) {
+  std::set<int> cores;
+  std::vector<meter::GpuVariables> gpus;
+  for (const Page& page : pages) {
+    cores.insert(page.cores.begin(), page.cores.end());
+    gpus.push_back(page.gpus);
+  }
+  options.cores = std::vector<int>(cores.begin(), cores.end());
+  options.gpu_variables = std::move(gpus);
+}
+
+/// Whether the task may use processors or GPUs that `metered` leaves out.
+bool uses_more(const Page& page, const meter::Options& metered) {
+  const auto in = [](const auto& list) {
+    return [&list](const auto& one) { return std::ranges::count(list, one) > 0; };
+  };
+  const std::vector<meter::GpuVariables>& gpus = *metered.gpu_variables;
+  const bool all = gpus.empty() || in(gpus)(meter::GpuVariables{});
+  return !std::ranges::all_of(page.cores, in(*metered.cores)) || !(all || in(gpus)(page.gpus));
+}
+
+void wait_for_the_end(const Gathering& gathering) {
+  const auto any_held = [&] { return std::ranges::any_of(gathering.files(), held); };
+  while (any_held())
+    for (const path& file : gathering.files()) wait_until_free(file);
+}
+
+class Keeping {
+ public:
+  Keeping(const Measurement& measurement, const Task& task, const Gathering& gathering)
+      : wanted_(measurement), task_(task), gathering_(gathering) {}
+
+  Kept to_the_end() {
+    wait_for_tasks(task_, gathering_);
+    NodeMeter::Options options = wanted_.meter;
+    add_what_tasks_use(gathering_.pages(), options.sources);
+    const meter::Options metered = options.sources;
+    RegionFiles regions = RegionFiles::in(gathering_.regions());
+    NodeMeter meter(std::move(options));
+    if (wanted_.idle > Seconds(0)) {
+      const Seconds begin = meter.now();
+      std::this_thread::sleep_for(wanted_.idle);
+      meter.add(idle_span, {begin, meter.now()});
+    }
+    meter.begin(command_span, meter.now());
+    leave_word({.record = meter.path().string(), .troubles = {std::string(was_killed)}},
+               gathering_);
+    std::ofstream(gathering_.ready()) << "ready\n";
+    wait_for_the_end(gathering_);
+    meter.stop();
+    tell(meter, metered);
+    meter.add(regions);
+    meter.finish(store::State::done, fmt::format("the highest status of a task was {}", status_));
+    return {.record = meter.path().string(), .troubles = meter.troubles()};
+  }
+
+ private:
+  void tell(NodeMeter& meter, const meter::Options& metered) {
+    const std::vector<Page> pages = gathering_.pages();
+    const Seconds origin = meter.start().time_since_epoch();
+    const Seconds now = meter.now();
+    Seconds begin = now;
+    Seconds end{0};
+    Seconds cpu{0};
+    for (const Page& page : pages) {
+      begin = std::min(begin, page.begin ? *page.begin - origin : now);
+      end = std::max(end, page.end ? *page.end - origin : now);
+      cpu += page.cpu;
+      tell_task(meter, page);
+    }
+    if (const auto late = std::ranges::count_if(
+            pages, [&](const Page& page) { return uses_more(page, metered); }))
+      meter.note(
+          store::Severity::warning,
+          fmt::format("{} of {} tasks started after the meters were opened, on other processors or "
+                      "GPUs than the earlier tasks; the energy of these may be missing",
+                      late, pages.size()));
+    std::vector<std::string> gpu_files;
+    for (const Page& page : pages)
+      gpu_files.insert(gpu_files.end(), page.gpu_files.begin(), page.gpu_files.end());
+    if (std::string missing = meter::gpus_out_of_reach(std::move(gpu_files)); !missing.empty())
+      meter.note(store::Severity::warning, std::move(missing));
+    meter.add(command_span, {std::min(begin, end), end});
+    found(meter, "command.0.cpu_seconds", fmt::format("{}", cpu.count()));
+    found(meter, "status", std::to_string(status_));
+    found(meter, "tasks", std::to_string(pages.size()));
+    found(meter, "tasks_of_job", std::to_string(task_.ranks));
+    // Who started them may call one machine several nodes.
+    if (task_.nodes.value_or(1) > 1 && int(pages.size()) >= task_.ranks) found(meter, "nodes", "1");
+  }
+
+  void tell_task(NodeMeter& meter, const Page& page) {
+    for (const std::string& remark : page.remarks)
+      meter.note(store::Severity::warning, fmt::format("task {}: {}", page.rank, remark));
+    if (page.status) {
+      status_ = std::max(status_, *page.status);
+      found(meter, fmt::format("task.{}.status", page.rank), std::to_string(*page.status));
+    } else {
+      meter.note(store::Severity::warning,
+                 fmt::format("task {} exited without reporting a status", page.rank));
+    }
+  }
+
+  static void found(NodeMeter& meter, std::string key, std::string value) {
+    meter.add(store::Setting{std::move(key), std::move(value), "found"});
+  }
+
+  const Measurement& wanted_;
+  const Task& task_;
+  const Gathering& gathering_;
+  int status_ = 0;
+};
+
+}  // namespace
+
+std::string written(const Kept& kept) {
+  json object = {{"troubles", kept.troubles}};
+  if (kept.record) object["record"] = *kept.record;
+  return object.dump(-1, ' ', false, json::error_handler_t::replace);
+}
+
+std::optional<Kept> kept_in(std::string_view text) {
+  const json object = json::parse(text, nullptr, false);
+  if (!object.is_object() || !object.contains("troubles")) return {};
+  Kept kept{.troubles = object["troubles"].get<std::vector<std::string>>()};
+  if (object.contains("record")) kept.record = object["record"].get<std::string>();
+  return kept;
+}
+
+Kept keep(const Measurement& measurement, const Task& task, const Gathering& gathering) {
+  try {
+    return Keeping(measurement, task, gathering).to_the_end();
+  } catch (const std::exception& error) {
+    return {.troubles = {fmt::format("{}; nothing is metered", error.what())}};
+  }
+}
+
+pid_t start_keeper(const Measurement& measurement, const Task& task, const Gathering& gathering,
+                   Lock lock) {
+  gathering.clear();
+  if (const pid_t keeper = fork(); keeper != 0) return keeper;
+  detach(lock.file());
+  leave_word(keep(measurement, task, gathering), gathering);
+  _exit(0);  // and with it goes the lock
+}
+
+}  // namespace parajoule::measure

@@ -1,0 +1,192 @@
+#include "metering/measure/measurement.h"
+
+#include <cstdio>
+#include <cstring>
+#include <exception>
+#include <memory>
+#include <utility>
+
+#include <fmt/format.h>
+#include <poll.h>
+#include <sys/wait.h>
+
+#include "base/error.h"
+#include "metering/measure/cap_guard.h"
+#include "metering/measure/gathering.h"
+#include "metering/measure/job.h"
+#include "metering/measure/python_hook.h"
+#include "metering/measure/region_files.h"
+#include "metering/measure/rows.h"
+#include "metering/measure/spans.h"
+#include "metering/measure/together.h"
+
+namespace parajoule::measure {
+namespace {
+
+using base::Seconds;
+
+/// Nobody can tell what there is to tell afterwards.
+[[noreturn]] void yield_to_command(const std::vector<std::string>& troubles,
+                                   const Measurement& wanted, const Inherited& inherited,
+                                   Witness& witness) {
+  for (const std::string& trouble : troubles) fmt::print(stderr, "parajoule: {}\n", trouble);
+  const pid_t process = witness.process();
+  witness.end();
+  if (process > 0) waitpid(process, nullptr, 0);
+  Command::take_our_place(wanted.command, inherited);
+}
+
+class Run {
+ public:
+  Run(const Measurement& measurement, const CapGuard& guard)
+      : wanted_(measurement), guard_(guard), inherited_(inherited()) {}
+
+  Outcome to_the_end() {
+    start_meter();
+    if (const int status = wait_idle()) return interrupted(status);
+    regions_ = RegionFiles::make();
+    try {
+      return with_command();
+    } catch (const NotStarted& error) {
+      if (meter_) meter_->discard();
+      if (!error.for_want_of_room()) return {.status = error.status, .troubles = {error.what()}};
+      return without_meter(error.what());
+    }
+  }
+
+ private:
+  Outcome with_command() {
+    const Seconds begin = now();
+    if (meter_) meter_->begin(command_span, begin);
+    Command command(wanted_.command, environment_for(wanted_, regions_.environment(), outcome_),
+                    inherited_, signals_, witness_, {guard_.process()});
+    let_go(inherited_, wanted_.kept_files);
+    const Ended ended = command.wait();
+    return finished({begin, now()}, ended);
+  }
+
+  /// Where a command has room without us, it has it: what the meter took is given back, and if that
+  /// is not enough, our own place.
+  Outcome without_meter(const std::string& why) {
+    meter_.reset();
+    outcome_.troubles.push_back(fmt::format("{}; nothing is metered", why));
+    try {
+      return with_command();
+    } catch (const NotStarted& error) {
+      if (!error.for_want_of_room()) return {.status = error.status, .troubles = {error.what()}};
+    }
+    yield_to_command(outcome_.troubles, wanted_, inherited_, witness_);
+  }
+
+  Seconds now() const { return meter_ ? meter_->now() : Seconds(0); }
+
+  void start_meter() {
+    keep_room(inherited_);
+    try {
+      meter_ = std::make_unique<NodeMeter>(wanted_.meter);
+    } catch (const std::exception& error) {
+      outcome_.troubles.push_back(fmt::format("{}; nothing is metered", error.what()));
+    }
+  }
+
+  /// Lies still for as long as the machine is to be metered without the command; 0, or the status
+  /// to end with if a signal wants an end of it.
+  int wait_idle() {
+    if (!meter_ || wanted_.idle <= Seconds(0)) return signals_.wants_end();
+    const Seconds begin = now();
+    const Seconds end = begin + wanted_.idle;
+    while (now() < end) {
+      pollfd file{signals_.file(), POLLIN, 0};
+      poll(&file, 1, int(1e3 * (end - now()).count()) + 1);
+      if (const int status = signals_.wants_end()) return status;
+    }
+    meter_->add(idle_span, {begin, now()});
+    return 0;
+  }
+
+  Outcome interrupted(int status) {
+    if (meter_) meter_->discard();
+    return {.status = status, .troubles = {"ended before the command was started"}};
+  }
+
+  Outcome finished(energy::Span span, const Ended& ended) {
+    outcome_.status = ended.status;
+    if (!meter_) return outcome_;
+    meter_->stop();
+    meter_->add(command_span, span);
+    tell(ended);
+    meter_->add(regions_);
+    meter_->finish(store::State::done,
+                   ended.signal ? fmt::format("the command was killed by signal {}", *ended.signal)
+                                : fmt::format("the command's status was {}", ended.status));
+    outcome_.record = meter_->path();
+    for (const std::string& trouble : meter_->troubles()) outcome_.troubles.push_back(trouble);
+    return outcome_;
+  }
+
+  void tell(const Ended& ended) {
+    const auto found = [&](std::string key, std::string value) {
+      meter_->add(store::Setting{std::move(key), std::move(value), "found"});
+    };
+    found("status", std::to_string(ended.status));
+    if (ended.signal) found("signal", std::to_string(*ended.signal));
+    found("command.0.cpu_seconds", fmt::format("{}", ended.cpu.count()));
+    if (!ended.left.empty()) meter_->note(store::Severity::warning, told(ended.left));
+    if (const auto doubt = guard_.doubt()) meter_->note(store::Severity::warning, *doubt);
+  }
+
+  const Measurement& wanted_;
+  const CapGuard& guard_;
+  const Inherited inherited_;  // before anything is held back or opened
+  Signals signals_;
+  Witness witness_;  // a process should be made before threads are
+  std::unique_ptr<NodeMeter> meter_;
+  RegionFiles regions_;
+  Outcome outcome_;
+};
+
+Outcome run_alone_or_together(const Measurement& measurement, const CapGuard& guard) {
+  const auto task = task_in(environment);
+  if (!task) return Run(measurement, guard).to_the_end();
+  std::string why;
+  std::optional<Gathering> gathering;
+  try {
+    gathering.emplace(task->job, this_node(0).boot_id);
+  } catch (const base::Error& error) {
+    why = error.what();
+  }
+  // A command of a task may measure a part of itself.
+  if (gathering && environment("PARAJOULE_REGIONS") == gathering->regions().string())
+    return Run(measurement, guard).to_the_end();
+  if (gathering)
+    if (auto outcome = run_together({measurement, guard}, *task, *std::move(gathering), why))
+      return *std::move(outcome);
+  Outcome outcome = Run(measurement, guard).to_the_end();
+  outcome.troubles.push_back(fmt::format(
+      "{}: each task of this node meters the whole node, so do not add up their numbers", why));
+  return outcome;
+}
+
+}  // namespace
+
+std::map<std::string, std::string> environment_for(const Measurement& measurement,
+                                                   std::map<std::string, std::string> regions,
+                                                   Outcome& outcome) {
+  if (!measurement.phases_of_torch) return regions;
+  try {
+    return with_python_hook(regions);
+  } catch (const base::Error& error) {
+    outcome.troubles.push_back(
+        fmt::format("the phases of PyTorch programs are not recorded: {}", error.what()));
+    return regions;
+  }
+}
+
+Outcome run(const Measurement& measurement) {
+  CapGuard guard(measurement.power_cap, measurement.meter.sources);
+  Outcome outcome = run_alone_or_together(measurement, guard);
+  for (std::string& trouble : guard.end()) outcome.troubles.push_back(std::move(trouble));
+  return outcome;
+}
+
+}  // namespace parajoule::measure

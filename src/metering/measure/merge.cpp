@@ -1,0 +1,248 @@
+#include "metering/measure/merge.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <iterator>
+#include <set>
+#include <utility>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "metering/measure/merged_node.h"
+#include "metering/measure/rows.h"
+#include "metering/measure/settings.h"
+#include "metering/measure/spans.h"
+#include "metering/measure/training.h"
+#include "metering/store/database.h"
+#include "metering/store/file_name.h"
+#include "metering/store/insert.h"
+#include "metering/store/schema.h"
+
+namespace parajoule::measure {
+namespace {
+
+using std::filesystem::path;
+
+/// Everything that is to be one record.
+struct Whole {
+  store::Run run;
+  std::vector<store::Setting> settings = {};
+  std::vector<MergedNode> nodes = {};
+  std::vector<store::Phase> phases = {};
+  std::vector<store::Step> steps = {};
+  std::vector<store::Note> notes = {};
+};
+
+std::vector<Part> opened(std::span<const path> files) {
+  std::vector<Part> parts;
+  for (const path& file : files) parts.emplace_back(file);
+  std::ranges::stable_sort(parts, {}, [](const Part& part) { return part.run.started_utc; });
+  return parts;
+}
+
+/// A setting that says something of a part as such, or of a node, which gets another number.
+bool of_part(const store::Setting& setting) {
+  return setting.key == "process" || setting.key == "clock" || setting.key == "tasks" ||
+         setting.key == "status" || setting.key == "nodes" || setting.key.starts_with("command.") ||
+         setting.key.starts_with("idle.") || setting.key.starts_with("process.") ||
+         setting.key.starts_with("told.") || setting.key.starts_with("update_period.") ||
+         setting.key.starts_with(limit_key);
+}
+
+void set(std::vector<store::Setting>& settings, std::string key, std::string value) {
+  settings.push_back({std::move(key), std::move(value), "merged"});
+}
+
+/// Slurm tells each part the energy of the job so far, so the largest is the one of the last part.
+void add_settings(const Part& part, Whole& whole) {
+  constexpr std::string_view so_far = "slurm.consumed_energy_joules";
+  for (const store::Setting& setting : part.settings) {
+    if (of_part(setting)) continue;
+    const auto known = std::ranges::find(whole.settings, setting.key, &store::Setting::key);
+    if (known == whole.settings.end())
+      whole.settings.push_back(setting);
+    else if (setting.key == so_far &&
+             number_in<double>(part.settings, so_far) > number_in<double>(whole.settings, so_far))
+      *known = setting;
+  }
+}
+
+/// What a part says of its processes that train, with their numbers in the whole.
+void add_training(const Part& part, int next, Whole& whole) {
+  for (const TrainingRank& rank : training_ranks(part.settings)) {
+    const std::string process = fmt::format("process.{}", rank.process + next);
+    set(whole.settings, process + ".rank", std::to_string(rank.rank));
+    if (rank.ranks > 0) set(whole.settings, process + ".ranks", std::to_string(rank.ranks));
+    if (!rank.gpu.empty()) set(whole.settings, process + ".gpu", rank.gpu);
+  }
+  for (store::Step step : part.steps) {
+    step.rank += next;
+    step.seconds += part.shift;
+    whole.steps.push_back(step);
+  }
+}
+
+/// Processes keep their regions apart: their numbers go on from part to part.
+void add_rows(Part& part, Whole& whole) {
+  int next = 0;
+  for (const store::Phase& phase : whole.phases) next = std::max(next, phase.rank + 1);
+  add_training(part, next, whole);
+  std::set<int> told;
+  for (store::Phase& phase : part.phases) {
+    phase.rank += next;
+    phase.begin += part.shift;
+    phase.end += part.shift;
+    if (told.insert(phase.rank).second)
+      set(whole.settings, fmt::format("process.{}.node", phase.rank), std::to_string(part.place));
+    whole.phases.push_back(std::move(phase));
+  }
+  for (store::Note& note : part.notes) {
+    note.seconds += part.shift;
+    whole.notes.push_back(std::move(note));
+  }
+}
+
+void add_totals(const std::vector<Part>& parts, Whole& whole) {
+  int tasks = 0;
+  int tasks_of_job = 0;
+  int status = 0;
+  int nodes = int(whole.nodes.size());
+  bool ended = true;
+  for (const Part& part : parts) {
+    tasks += number_in<int>(part.settings, "tasks").value_or(1);
+    tasks_of_job =
+        std::max(tasks_of_job, number_in<int>(part.settings, "tasks_of_job").value_or(0));
+    nodes = std::max(nodes, number_in<int>(part.settings, "nodes").value_or(1));
+    const auto own = number_in<int>(part.settings, "status");
+    ended = ended && own;
+    status = std::max(status, own.value_or(0));
+  }
+  if (tasks_of_job > 0 && tasks >= tasks_of_job) nodes = int(whole.nodes.size());
+  set(whole.settings, "tasks", std::to_string(tasks));
+  set(whole.settings, "nodes", std::to_string(nodes));
+  if (ended) set(whole.settings, "status", std::to_string(status));
+  for (std::size_t i = 0; i < whole.nodes.size(); ++i)
+    for (store::Setting& setting : whole.nodes[i].settings(int(i)))
+      whole.settings.push_back(std::move(setting));
+}
+
+Whole joined(std::vector<Part> parts) {
+  Whole whole{.run = parts.front().run};
+  for (Part& part : parts) {
+    part.join(parts.front());
+    part.place = add_node(part, whole.nodes);
+    if (part.run.id != parts.front().run.id) whole.run.id.clear();
+    if (part.run.state != store::State::done) whole.run.state = store::State::failed;
+    add_settings(part, whole);
+    add_rows(part, whole);
+  }
+  if (whole.run.id.empty()) whole.run.id = store::random_id();
+  whole.run.kind = store::Kind::measure;
+  add_totals(parts, whole);
+  return whole;
+}
+
+template <class Row>
+void insert(const store::Database& database, const std::vector<Row>& rows) {
+  store::insert<Row>(database, std::span<const Row>(rows));
+}
+
+void insert_nodes(const store::Database& database, const std::vector<MergedNode>& nodes) {
+  int source = 0;
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    store::Node node = nodes[i].node;
+    node.node = int(i);
+    insert(database, std::vector{node});
+    for (const energy::Series& series : nodes[i].series) {
+      insert(database, std::vector{store::Source{series.description, source, int(i)}});
+      if (const auto limit = limit_setting(series.description, source))
+        insert(database, std::vector{*limit});
+      std::vector<store::Reading> readings;
+      for (energy::Row row : series.rows) {
+        row.source = 0;
+        readings.push_back(row_of(row, source));
+      }
+      insert(database, readings);
+      ++source;
+    }
+  }
+}
+
+void write_merged(const Whole& whole, const path& file, const path& called) {
+  const store::Database database(file,
+                                 {.access = store::Database::Access::create, .called = called});
+  database.run(fmt::format("BEGIN; {}", store::schema));
+  insert(database, std::vector{whole.run});
+  insert(database, whole.settings);
+  insert_nodes(database, whole.nodes);
+  insert(database, whole.phases);
+  insert(database, whole.steps);
+  insert(database, whole.notes);
+  database.run("COMMIT");
+}
+
+/// Gives a finished file its name, if no other has it.
+bool name_it(const path& file, const path& name) {
+  if (link(file.c_str(), name.c_str()) == 0) {
+    unlink(file.c_str());
+    return true;
+  }
+  const int code = errno;
+  std::error_code failed;
+  const bool taken = std::filesystem::exists(name, failed);
+  if (!taken) std::filesystem::rename(file, name, failed);
+  if (!taken && !failed) return true;
+  unlink(file.c_str());
+  if (taken) return false;
+  throw base::Error(base::Fault::environment, fmt::format("cannot make the record '{}': {}",
+                                                          name.string(), std::strerror(code)));
+}
+
+}  // namespace
+
+std::optional<path> merge(std::span<const path> files, const path& folder) {
+  if (files.size() < 2)
+    throw base::Error(base::Fault::usage, "runs merge needs the records of at least two nodes");
+  const Whole whole = joined(opened(files));
+  const path name = store::folder_of_records(folder) /
+                    store::file_name(whole.run.started_utc, whole.run.name, whole.run.id);
+  path draft = name;
+  draft += fmt::format(".{}.{}", store::random_id(), getpid());
+  try {
+    write_merged(whole, draft, name);
+  } catch (...) {
+    unlink(draft.c_str());
+    throw;
+  }
+  if (!name_it(draft, name)) return {};
+  return name;
+}
+
+std::vector<path> parts_in(const path& folder, const std::string& id) {
+  std::vector<path> parts;
+  std::error_code failed;
+  for (auto entry = std::filesystem::directory_iterator(folder, failed);
+       !failed && entry != std::filesystem::directory_iterator(); entry.increment(failed)) {
+    const std::string name = entry->path().filename();
+    if (name.starts_with(id + ".") && name.ends_with(".db")) parts.push_back(entry->path());
+  }
+  std::ranges::sort(parts);
+  return parts;
+}
+
+int tasks_in(std::span<const path> parts) {
+  int tasks = 0;
+  for (const path& file : parts) try {
+      const store::Reader record(file);
+      if (record.run().state != store::State::running)
+        tasks += number_in<int>(record.rows<store::Setting>(), "tasks").value_or(0);
+    } catch (const base::Error&) {
+      // Another node is making it at this moment, so its tasks have not finished.
+    }
+  return tasks;
+}
+
+}  // namespace parajoule::measure

@@ -1,0 +1,290 @@
+#include "metering/measure/region_files.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstdlib>
+#include <limits>
+#include <optional>
+#include <utility>
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "base/plain_file.h"
+#include "metering/store/file_name.h"
+
+namespace parajoule::measure {
+namespace {
+
+using base::Seconds;
+using std::filesystem::path;
+
+/// The word before the next blank; takes both.
+std::string_view word(std::string_view& line) {
+  const std::size_t end = std::min(line.find(' '), line.size());
+  const std::string_view found = line.substr(0, end);
+  line.remove_prefix(std::min(end + 1, line.size()));
+  return found;
+}
+
+template <class Number>
+std::optional<Number> number(std::string_view text, int base = 10) {
+  Number value{};
+  std::from_chars_result result{};
+  if constexpr (std::is_floating_point_v<Number>)
+    result =
+        std::from_chars(text.data(), text.data() + text.size(), value, std::chars_format::fixed);
+  else
+    result = std::from_chars(text.data(), text.data() + text.size(), value, base);
+  if (result.ec != std::errc() || result.ptr != text.data() + text.size()) return {};
+  // from_chars reads `nan` and `inf` too.
+  if constexpr (std::is_floating_point_v<Number>)
+    if (!std::isfinite(value)) return {};
+  return value;
+}
+
+std::string decoded(std::string_view text) {
+  std::string plain;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const auto code =
+        text[i] == '%' ? number<unsigned char>(text.substr(i + 1, 2), 16) : std::nullopt;
+    if (code && i + 2 < text.size()) {
+      plain += char(*code);
+      i += 2;
+    } else {
+      plain += text[i];
+    }
+  }
+  return plain;
+}
+
+class Lines {
+ public:
+  Lines(int rank, Seconds last) : rank_(rank), last_(last) {}
+
+  void take(std::string_view line) {
+    const std::string_view kind = word(line);
+    if (kind == "R" || kind == "P" || kind == "S") {
+      told_.misread += training(kind, line) ? 0 : 1;
+      return;
+    }
+    const std::string id(word(line));
+    const auto seconds = number<double>(word(line));
+    if (id.empty() || !seconds)
+      ++told_.misread;
+    else if (kind == "B")
+      begin(id, Seconds(*seconds), decoded(line));
+    else if (kind != "E" || !end(id, Seconds(*seconds)))
+      ++told_.misread;
+  }
+
+  ToldRegions all() && {
+    told_.open = int(open_.size());
+    return std::move(told_);
+  }
+
+ private:
+  void begin(const std::string& id, Seconds at, std::string name) {
+    open_[id] = told_.phases.size();
+    told_.phases.push_back(
+        {.rank = rank_, .name = std::move(name), .begin = at, .end = std::max(at, last_)});
+  }
+
+  bool end(const std::string& id, Seconds at) {
+    const auto found = open_.find(id);
+    if (found == open_.end() || at < told_.phases[found->second].begin) return false;
+    told_.phases[found->second].end = at;
+    open_.erase(found);
+    return true;
+  }
+
+  bool training(std::string_view kind, std::string_view line) {
+    if (kind == "R") {
+      const auto rank = number<int>(word(line));
+      if (!rank || *rank < 0) return false;
+      told_.trains = rank;
+      told_.gpu = word(line);
+      told_.ranks = number<int>(word(line)).value_or(0);
+      return true;
+    }
+    const auto first = number<double>(word(line));
+    if (kind == "P") {
+      const auto end = number<double>(word(line));
+      if (!first || !end || *end < *first || line.empty()) return false;
+      told_.phases.push_back(
+          {.rank = rank_, .name = decoded(line), .begin = Seconds(*first), .end = Seconds(*end)});
+      return true;
+    }
+    const auto samples = number<std::int64_t>(word(line));
+    const auto waited = number<double>(word(line));
+    if (!first || !samples || *samples < 0 || !waited) return false;
+    told_.steps.push_back({.rank = rank_,
+                           .step = std::int64_t(told_.steps.size()),
+                           .seconds = Seconds(*first),
+                           .samples = *samples,
+                           .loss = std::numeric_limits<double>::quiet_NaN(),
+                           .sent_bytes = 0,
+                           .waited = Seconds(*waited)});
+    return true;
+  }
+
+  int rank_;
+  Seconds last_;
+  ToldRegions told_;
+  std::map<std::string, std::size_t> open_;
+};
+
+constexpr std::size_t most_of_a_process = 256 << 20;  // bytes: millions of regions
+
+const std::string folder_name = "parajoule-regions-";
+
+/// The folder, open and locked; -1 if another process has it locked.
+int locked(const path& folder) {
+  const int file = open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+  if (file >= 0 && flock(file, LOCK_EX | LOCK_NB) == 0) return file;
+  if (file >= 0) close(file);
+  return -1;
+}
+
+/// Folders of owners that were killed. Those of other users cannot be removed.
+void remove_orphans(const path& place) {
+  std::error_code failed;
+  for (auto entry = std::filesystem::directory_iterator(place, failed);
+       !failed && entry != std::filesystem::directory_iterator(); entry.increment(failed)) {
+    if (!entry->path().filename().string().starts_with(folder_name)) continue;
+    const int file = locked(entry->path());
+    if (file < 0) continue;
+    std::error_code nothing;
+    std::filesystem::remove_all(entry->path(), nothing);
+    close(file);
+  }
+}
+
+}  // namespace
+
+ToldRegions regions_in(std::string_view text, int rank, Seconds last) {
+  Lines lines(rank, last);
+  for (std::size_t end; (end = text.find('\n')) != text.npos; text.remove_prefix(end + 1))
+    lines.take(text.substr(0, end));
+  return std::move(lines).all();
+}
+
+RegionFiles RegionFiles::make(const path& memory) {
+  RegionFiles files;
+  std::error_code failed;
+  std::vector<path> places = store::temporary_folders();
+  places.insert(places.begin(), memory);
+  for (const path& place : places) {
+    std::string draft = place / "parajoule-draft-XXXXXX";
+    if (place.empty() || !mkdtemp(draft.data())) continue;
+    files.lock_ = locked(draft);
+    files.folder_ = place / (folder_name + draft.substr(draft.size() - 6));
+    remove_orphans(place);
+    std::filesystem::rename(draft, files.folder_, failed);
+    if (failed) files.folder_ = draft;
+    break;
+  }
+  if (files.folder_.empty())
+    files.troubles_.push_back("regions are not recorded, because there is no folder for them");
+  return files;
+}
+
+RegionFiles RegionFiles::in(const path& folder) {
+  RegionFiles files;
+  std::error_code failed;
+  std::filesystem::create_directory(folder, failed);
+  if (!failed) files.folder_ = folder;
+  return files;
+}
+
+RegionFiles::~RegionFiles() {
+  std::error_code nothing;
+  if (!folder_.empty()) std::filesystem::remove_all(folder_, nothing);
+  if (lock_ >= 0) close(lock_);
+}
+
+RegionFiles::RegionFiles(RegionFiles&& other) noexcept
+    : folder_(std::exchange(other.folder_, {})),
+      lock_(std::exchange(other.lock_, -1)),
+      steps_(std::move(other.steps_)),
+      settings_(std::move(other.settings_)),
+      troubles_(std::move(other.troubles_)) {}
+
+RegionFiles& RegionFiles::operator=(RegionFiles&& other) noexcept {
+  std::swap(folder_, other.folder_);
+  std::swap(lock_, other.lock_);
+  std::swap(steps_, other.steps_);
+  std::swap(settings_, other.settings_);
+  std::swap(troubles_, other.troubles_);
+  return *this;
+}
+
+std::map<std::string, std::string> RegionFiles::environment() const {
+  if (folder_.empty()) return {};
+  return {{"PARAJOULE_REGIONS", folder_.string()}};
+}
+
+std::vector<store::Phase> RegionFiles::phases(std::chrono::steady_clock::time_point start) {
+  const Seconds origin = start.time_since_epoch();
+  const Seconds now = std::chrono::steady_clock::now().time_since_epoch();
+  std::vector<path> names;
+  std::error_code failed;
+  for (auto entry = std::filesystem::directory_iterator(folder_, failed);
+       !failed && entry != std::filesystem::directory_iterator(); entry.increment(failed))
+    if (std::error_code unknown; !entry->is_directory(unknown)) names.push_back(entry->path());
+  std::ranges::sort(names);
+  std::vector<ToldRegions> all;
+  for (const path& name : names) all.push_back(told_in(name, now));
+  std::ranges::stable_sort(all, {}, [](const ToldRegions& told) {
+    return told.trains.value_or(std::numeric_limits<int>::max());
+  });
+  std::vector<store::Phase> phases;
+  for (std::size_t process = 0; process < all.size(); ++process) {
+    ToldRegions& told = all[process];
+    for (store::Phase& phase : told.phases) {
+      phase.rank = int(process);
+      phase.begin -= origin;
+      phase.end -= origin;
+      phases.push_back(std::move(phase));
+    }
+    for (store::Step& step : told.steps) {
+      step.rank = int(process);
+      step.seconds -= origin;
+      steps_.push_back(step);
+    }
+    if (!told.trains) continue;
+    settings_.push_back(
+        {fmt::format("process.{}.rank", process), std::to_string(*told.trains), "found"});
+    if (told.ranks > 0)
+      settings_.push_back(
+          {fmt::format("process.{}.ranks", process), std::to_string(told.ranks), "found"});
+    if (told.gpu != "-")
+      settings_.push_back({fmt::format("process.{}.gpu", process), told.gpu, "found"});
+  }
+  return phases;
+}
+
+/// Of one process; nothing of a file that cannot be read.
+ToldRegions RegionFiles::told_in(const path& file, Seconds last) {
+  const std::string process = file.filename().string();
+  ToldRegions told;
+  try {
+    told = regions_in(base::plain_text(file, most_of_a_process, base::Links::refused), 0, last);
+  } catch (const base::Error& error) {
+    troubles_.push_back(fmt::format("regions: {}", error.what()));
+  }
+  if (told.open > 0)
+    troubles_.push_back(
+        fmt::format("{} of process {} not ended, and counted until the command's end",
+                    told.open == 1 ? "1 region" : fmt::format("{} regions", told.open), process));
+  if (told.misread > 0)
+    troubles_.push_back(
+        fmt::format("{} lines of regions of process {} could not be read", told.misread, process));
+  return told;
+}
+
+}  // namespace parajoule::measure

@@ -1,0 +1,107 @@
+#include "metering/measure/rows.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <sys/sysinfo.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "metering/meter/model.h"
+#include "metering/store/process.h"
+
+namespace parajoule::measure {
+store::Reading row_of(const energy::Row& row, int first_source) {
+  store::Reading reading{.source = first_source + int(row.source), .seconds = row.at};
+  if (const auto* value = std::get_if<double>(&row.reading))
+    reading.value = *value;
+  else
+    reading.gap = energy::written(std::get<energy::Gap>(row.reading));
+  return reading;
+}
+
+energy::Row meter_row(const store::Reading& row, std::size_t source) {
+  energy::Row metered{.source = source, .at = row.seconds, .reading = 0.0};
+  if (row.value)
+    metered.reading = *row.value;
+  else
+    metered.reading = energy::parse_gap(row.gap.value_or(""));
+  return metered;
+}
+
+std::vector<std::string> not_metered(const meter::Opened& opened,
+                                     std::span<const energy::Description> sources) {
+  std::vector<std::string> lines;
+  for (const meter::Unavailable& missing : opened.unavailable)
+    if (!missing.spare())
+      lines.push_back(fmt::format("{}{}: {}; {}",
+                                  missing.modelled ? store::not_measured : store::not_metered,
+                                  missing.what, missing.reason, missing.remedy));
+  const std::vector<std::string> unmetered = meter::unmetered(sources);
+  if (!unmetered.empty())
+    lines.push_back(fmt::format("{}{}: nothing here reads them; a meter at the wall plug does",
+                                store::not_metered, fmt::join(unmetered, ", ")));
+  return lines;
+}
+
+std::optional<store::Setting> limit_setting(const energy::Description& description, int source) {
+  if (!description.limit) return {};
+  return store::Setting{fmt::format("{}{}", limit_key, source),
+                        fmt::format("{}", *description.limit), "found"};
+}
+
+MeterRows rows_of(const meter::Opened& opened, int first_source, int node) {
+  MeterRows rows;
+  std::vector<energy::Description> descriptions;
+  for (const auto& source : opened.sources) {
+    const int number = first_source + int(descriptions.size());
+    descriptions.push_back(source->description());
+    rows.sources.push_back({descriptions.back(), number, node});
+    if (const auto limit = limit_setting(descriptions.back(), number))
+      rows.settings.push_back(*limit);
+  }
+  rows.notes = not_metered(opened, descriptions);
+  for (const meter::TakenPeriod& taken : opened.periods)
+    rows.settings.push_back({fmt::format("update_period.{}", first_source + int(taken.source)),
+                             fmt::format("{}", taken.period.count()),
+                             fmt::format("sensors {}", taken.seen_utc)});
+  return rows;
+}
+
+std::string cost_text(const meter::SamplingCost& cost, const std::string& of) {
+  const meter::PowerModel model;
+  const double share = cost.cpu / cost.wall;
+  return fmt::format(
+      "{}{:.3f} s of one core{}, {:.2g} % of its time, modelled as {:.2g} W; the meters were read "
+      "{}{}",
+      store::metering_cost, cost.cpu.count(), of, 100 * share, share * model.peak_per_core.value,
+      cost.rounds == 1 ? "once" : fmt::format("{} times", cost.rounds),
+      cost.left_out == 0 ? "" : fmt::format(", {} more were missed", cost.left_out));
+}
+
+std::optional<std::string> clock_text(const meter::SamplingCost& cost) {
+  const auto& [count, largest] = cost.clock_sets;
+  if (count == 0) return {};
+  return fmt::format(
+      "the clock of this machine was set {} during the measurement, by {:+.1f} s at most: this "
+      "affects no energies, only times of day and a wall meter's file that is joined by them",
+      count == 1 ? "once" : fmt::format("{} times", count), largest.count());
+}
+
+store::Node this_node(int number) {
+  struct sysinfo memory {};
+  sysinfo(&memory);
+  store::Node node{.node = number,
+                   .boot_id = store::boot_id(),
+                   .host = store::host_name(),
+                   .cpus = int(sysconf(_SC_NPROCESSORS_ONLN)),
+                   .memory_bytes = std::int64_t(memory.totalram) * memory.mem_unit};
+  if (node.boot_id.empty()) node.boot_id = node.host;
+  return node;
+}
+
+}  // namespace parajoule::measure

@@ -1,0 +1,56 @@
+#pragma once
+
+// The meter's words as rows of a record, and back: for everything that keeps or reads a record of
+// energies.
+
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "metering/meter/open.h"
+#include "metering/meter/sampler.h"
+#include "metering/meter/source.h"
+#include "metering/meter/sweep.h"
+#include "metering/store/rows.h"
+
+namespace parajoule::measure {
+
+/// `first_source`: the number in the record of the sampler's source 0.
+store::Reading row_of(const energy::Row& row, int first_source);
+
+/// `source`: the place of the row's source in a list of descriptions.
+energy::Row meter_row(const store::Reading& row, std::size_t source);
+
+/// What nobody measures on this node, a line each, as the text of a note: sources that cannot be
+/// read with their remedy, those that a model stands in for apart, and parts that no source covers.
+/// `sources`: those that were opened.
+std::vector<std::string> not_metered(const meter::Opened& opened,
+                                     std::span<const energy::Description> sources);
+
+/// What a record says of the meters of one node before their first reading, whether a command or a
+/// training run is metered.
+struct MeterRows {
+  std::vector<store::Source> sources;
+  std::vector<std::string> notes;        ///< as `not_metered` gives them
+  std::vector<store::Setting> settings;  ///< update periods that were found earlier, and limits
+};
+
+/// What a device is allowed to draw stands in a setting with the number of its source behind this.
+inline constexpr std::string_view limit_key = "limit_watts.";
+std::optional<store::Setting> limit_setting(const energy::Description& description, int source);
+
+/// Sources are numbered from `first_source`.
+MeterRows rows_of(const meter::Opened& opened, int first_source, int node);
+
+/// A warning if the wall clock was set meanwhile: times of day in the record, and what is joined by
+/// them, are off by as much.
+std::optional<std::string> clock_text(const meter::SamplingCost& cost);
+
+/// What the metering itself has cost, as the text of a note. `of` says whose: ` of node 1`.
+std::string cost_text(const meter::SamplingCost& cost, const std::string& of);
+
+/// The machine this process runs on; the boot id is the host's name where the kernel tells none.
+store::Node this_node(int number);
+
+}  // namespace parajoule::measure

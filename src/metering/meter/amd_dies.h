@@ -1,0 +1,44 @@
+#pragma once
+
+// The AMD GPUs of a node as ROCm counts them, which of them share a sensor, and which a run uses.
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/quantity.h"
+#include "metering/meter/amd_library.h"
+#include "metering/meter/open.h"
+
+namespace parajoule::meter {
+
+/// One GPU of ROCm's count: a board, one of the two dies of a package, or one of the partitions
+/// that a board is cut into.
+struct Die {
+  enum class Is { board = 1, half, partition };
+  unsigned index;  ///< of the library
+  Is is = Is::board;
+  /// Whose sensor sees this one too: the first die of its package, or the first partition of its
+  /// board. Itself, if it is that.
+  unsigned first = index;
+  std::optional<std::uint64_t> address = {};  ///< see `AmdNode`
+  std::string model = "of unknown model";
+  std::string name = {};             ///< `GPU-` and its unique id
+  base::Watts most{6000};            ///< three times what it may draw
+  std::optional<double> limit = {};  ///< that, in watts
+
+  std::string title() const { return title_of(index); }
+  static std::string title_of(unsigned index) { return "AMD GPU " + std::to_string(index); }
+  bool later() const { return first != index; }
+};
+
+std::vector<Die> all_dies(const Options& options, const AmdLibrary& library);
+
+/// Places of those that all ranks of the run may use together, and of those whose sensors see them.
+/// `opened` is told what is not understood in the ranks' variables.
+std::set<std::size_t> dies_of_run(const Options& options, const std::vector<Die>& dies,
+                                  Opened& opened);
+
+}  // namespace parajoule::meter

@@ -1,0 +1,25 @@
+#pragma once
+
+// NVIDIA GPUs through NVML.
+
+#include <cstddef>
+#include <set>
+#include <vector>
+
+#include "metering/meter/gpu.h"
+#include "metering/meter/open.h"
+
+namespace parajoule::meter {
+
+/// The GPUs that CUDA_VISIBLE_DEVICES leaves to the run. Each has an energy counter (Volta and
+/// later), or else its power, to be integrated; where it has both, both are sources of the one
+/// device. A GPU cut up by MIG is there once, whole; one on a module with a processor is part of
+/// `module N`.
+Opened open_nvml(const Options& options);
+
+/// The indices of those GPUs that CUDA_VISIBLE_DEVICES leaves to the run. What is wrong or doubtful
+/// about that variable is added to `opened`.
+std::set<std::size_t> gpus_of_run(const Options& options, const std::vector<Gpu>& gpus,
+                                  Opened& opened);
+
+}  // namespace parajoule::meter

@@ -1,0 +1,256 @@
+#include "metering/meter/power_cap.h"
+
+#include <cerrno>
+#include <cmath>
+#include <cstring>
+#include <list>
+#include <optional>
+#include <sstream>
+#include <utility>
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/environment.h"
+#include "base/error.h"
+#include "base/plain_file.h"
+#include "metering/meter/gpu.h"
+#include "metering/meter/nvml.h"
+
+namespace parajoule::meter {
+namespace power_cap {
+
+using base::Watts;
+using std::filesystem::path;
+
+base::Error cannot_cap(std::string_view why, base::Fault fault = base::Fault::environment) {
+  return {fault, fmt::format("cannot set the power cap: {}", why)};
+}
+
+/// NVML counts milliwatts.
+bool same(Watts one, Watts other) { return std::abs(one.value - other.value) < 0.5e-3; }
+
+/// A file or folder with flock(2), which ends with the process.
+class Locked {
+ public:
+  Locked(const path& file, int operation)
+      : file_(open(file.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC)) {
+    if (file_ < 0) return;
+    do {
+      locked_ = flock(file_, operation) == 0;
+    } while (!locked_ && errno == EINTR);
+  }
+  ~Locked() {
+    if (file_ >= 0) close(file_);
+  }
+  Locked(const Locked&) = delete;
+  Locked& operator=(const Locked&) = delete;
+
+  explicit operator bool() const { return locked_; }
+
+ private:
+  int file_;
+  bool locked_ = false;
+};
+
+/// What the file of a capped GPU holds.
+struct Change {
+  Watts earlier;
+  Watts cap;
+};
+
+std::optional<Change> change_in(const path& file) {
+  std::error_code failed;
+  if (!std::filesystem::is_regular_file(file, failed)) return {};
+  Change change{};
+  const std::string line = base::text_if_any(file);
+  std::istringstream text(line);
+  const bool whole = line.ends_with('\n') && text >> change.earlier.value >> change.cap.value;
+  if (whole && Watts{0} < change.cap && change.cap.value < change.earlier.value + 1e-3)
+    return change;
+  return {};
+}
+
+/// By UUID, because containers number the GPUs differently.
+path file_of(const Gpu& gpu, const path& folder) {
+  return folder / (gpu.names.uuid.empty() ? std::to_string(gpu.index) : gpu.names.uuid);
+}
+
+/// The caller holds the lock of the folder.
+std::vector<std::string> restore(const NvmlLibrary& library, const path& folder) {
+  std::vector<std::string> lines;
+  Opened unused;
+  for (const Gpu& gpu : all_gpus(library, unused)) {
+    const path file = file_of(gpu, folder);
+    const Locked abandoned(file, LOCK_EX | LOCK_NB);
+    if (!gpu.device || !abandoned) continue;
+    const auto change = change_in(file);
+    if (!change)
+      lines.push_back(
+          fmt::format("{} may still have a power cap, because '{}' was damaged; check "
+                      "it with nvidia-smi -q -d POWER",
+                      gpu.title(), file.string()));
+    if (change && (!gpu.limit || same(*gpu.limit, change->cap))) {
+      if (const auto failed = library.set_power_limit(gpu.device, change->earlier)) {
+        lines.push_back(fmt::format(
+            "{} still has a power cap of {:g} W: {}; run nvidia-smi -i {} "
+            "-pl {:g}",
+            gpu.title(), change->cap.value, failed->text, gpu.index, change->earlier.value));
+        continue;
+      }
+      lines.push_back(
+          fmt::format("{} still had the power cap of {:g} W of a run that was killed; "
+                      "its limit is {:g} W again",
+                      gpu.title(), change->cap.value, change->earlier.value));
+    }
+    unlink(file.c_str());
+  }
+  return lines;
+}
+
+NvmlLibrary library_of(const Options& options) {
+  auto library = NvmlLibrary::open(options.nvml);
+  if (const auto* failed = std::get_if<NvmlFailure>(&library))
+    throw cannot_cap(fmt::format("it needs an NVIDIA GPU and its driver ({})", failed->text));
+  return std::get<NvmlLibrary>(std::move(library));
+}
+
+/// Refuses where it is not certain which GPUs the run uses: the others may be somebody else's.
+std::vector<Gpu> gpus_to_cap(const NvmlLibrary& library, const Options& options) {
+  Opened found;
+  std::vector<Gpu> gpus = all_gpus(library, found);
+  Opened doubts;
+  const std::set<std::size_t> used = gpus_of_run(options, gpus, doubts);
+  for (const Unavailable& doubt : doubts.unavailable)
+    if (doubt.state == Unavailable::State::unreadable)
+      throw cannot_cap(fmt::format("{}: {}; {}", doubt.what, doubt.reason, doubt.remedy));
+  std::erase_if(gpus, [&](const Gpu& gpu) { return !used.contains(gpu.index); });
+  if (gpus.empty()) throw cannot_cap("the run has no NVIDIA GPU; `nvidia-smi -L` lists them");
+  return gpus;
+}
+
+/// Gives the GPU's limit of now.
+Watts require_supported(const NvmlLibrary& library, const Gpu& gpu, Watts cap) {
+  const auto lowest = gpu.device ? library.lowest_power_limit(gpu.device) : std::nullopt;
+  if (!lowest || !gpu.limit)
+    throw cannot_cap(fmt::format("{} does not report its power limits; see nvidia-smi -q -d POWER",
+                                 gpu.title()));
+  const Watts limit = *gpu.limit;
+  if ((cap < *lowest && !same(cap, *lowest)) || (cap > limit && !same(cap, limit)))
+    throw cannot_cap(fmt::format("{} takes a cap from {:g} W to its present limit of {:g} W, not "
+                                 "{:g} W",
+                                 gpu.title(), lowest->value, limit.value, cap.value),
+                     base::Fault::usage);
+  return limit;
+}
+
+constexpr std::string_view needs_root =
+    "only root may change a GPU's power limit; else ask an administrator to run nvidia-smi -pl";
+
+}  // namespace power_cap
+
+class PowerCap::Capped {
+ public:
+  Capped(const Options& options, std::filesystem::path folder)
+      : library_(power_cap::library_of(options)), folder_(std::move(folder)) {}
+  ~Capped() {
+    const power_cap::Locked folder(folder_, LOCK_EX);
+    files_.clear();
+    for (const auto& [gpu, change] : changes_) {
+      const bool forgotten = !power_cap::change_in(power_cap::file_of(gpu, folder_));
+      if (forgotten && has(gpu, change.cap)) library_.set_power_limit(gpu.device, change.earlier);
+    }
+    if (folder) power_cap::restore(library_, folder_);
+  }
+  Capped(const Capped&) = delete;
+  Capped& operator=(const Capped&) = delete;
+
+  void set(base::Watts cap, const Options& options) {
+    if (mkdir(folder_.c_str(), 0700) != 0 && errno != EEXIST) refuse_folder();
+    const power_cap::Locked folder(folder_, LOCK_EX);
+    if (!folder) refuse_folder();
+    power_cap::restore(library_, folder_);
+    for (const Gpu& gpu : power_cap::gpus_to_cap(library_, options)) set(cap, gpu);
+  }
+
+  std::string change() const {
+    for (const auto& [gpu, change] : changes_)
+      if (const auto now = library_.power_limit(gpu.device); now && !has(gpu, change.cap))
+        return fmt::format("{} has a limit of {:g} W now", gpu.title(), now->value);
+    return {};
+  }
+
+ private:
+  bool has(const Gpu& gpu, base::Watts limit) const {
+    const auto now = library_.power_limit(gpu.device);
+    return now && power_cap::same(*now, limit);
+  }
+
+  [[noreturn]] void refuse_folder() const {
+    const int code = errno;
+    throw power_cap::cannot_cap(
+        code == EACCES ? std::string(power_cap::needs_root)
+                       : fmt::format("'{}': {}; PARAJOULE_RUNTIME_DIR names another folder",
+                                     folder_.string(), std::strerror(code)));
+  }
+
+  void set(base::Watts cap, const Gpu& gpu) {
+    using power_cap::cannot_cap;
+    const std::filesystem::path file = power_cap::file_of(gpu, folder_);
+    const auto other = power_cap::change_in(file);
+    if (other && !power_cap::same(other->cap, cap))
+      throw cannot_cap(
+          fmt::format("another run has capped {} at {:g} W; wait for its end, or "
+                      "choose other GPUs with CUDA_VISIBLE_DEVICES",
+                      gpu.title(), other->cap.value));
+    const base::Watts limit = power_cap::require_supported(library_, gpu, cap);
+    // The file comes first: a crash in between must not leave a cap that nobody knows of.
+    const base::Watts earlier = other && power_cap::same(limit, cap) ? other->earlier : limit;
+    base::write_text(file, fmt::format("{} {}\n", earlier.value, cap.value));
+    changes_.emplace_back(gpu, power_cap::Change{.earlier = earlier, .cap = cap});
+    if (!files_.emplace_back(file, LOCK_SH)) refuse_folder();
+    const auto failed = library_.set_power_limit(gpu.device, cap);
+    if (!failed) return;
+    throw cannot_cap(failed->code == NvmlFailure::no_permission
+                         ? std::string(power_cap::needs_root)
+                         : fmt::format("{}: {}", gpu.title(), failed->text));
+  }
+
+  const NvmlLibrary library_;  // keeps the driver loaded, and with it the cap
+  const std::filesystem::path folder_;
+  std::list<power_cap::Locked> files_;
+  std::vector<std::pair<Gpu, power_cap::Change>> changes_;  // in case the files are lost
+};
+
+PowerCap::PowerCap(base::Watts cap, const Options& options, const std::filesystem::path& folder)
+    : capped_(std::make_unique<Capped>(options, folder)) {
+  capped_->set(cap, options);
+}
+
+PowerCap::~PowerCap() = default;
+
+std::string PowerCap::change() const { return capped_->change(); }
+
+std::vector<std::string> restore_power_limits(const Options& options,
+                                              const std::filesystem::path& folder) {
+  if (!any_power_cap(folder)) return {};
+  const auto library = NvmlLibrary::open(options.nvml);
+  const auto* opened = std::get_if<NvmlLibrary>(&library);
+  const power_cap::Locked locked(folder, LOCK_EX);
+  return opened && locked ? power_cap::restore(*opened, folder) : std::vector<std::string>();
+}
+
+bool any_power_cap(const std::filesystem::path& folder) {
+  std::error_code unreadable;
+  return std::filesystem::directory_iterator(folder, unreadable) !=
+         std::filesystem::directory_iterator();
+}
+
+std::filesystem::path power_caps_folder() {
+  return base::environment("PARAJOULE_RUNTIME_DIR").value_or("/run/parajoule");
+}
+
+}  // namespace parajoule::meter

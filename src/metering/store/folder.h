@@ -1,0 +1,33 @@
+#pragma once
+
+// The records of a folder, and the one a person means.
+
+#include <filesystem>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "metering/store/reader.h"
+
+namespace parajoule::store {
+
+/// The folder of records: `given` on the command line, else PARAJOULE_RECORDS, else `records`.
+std::filesystem::path records_folder(const std::string& given);
+
+/// The files of a folder that look like records, newest first, but for parts of one that wait to
+/// be merged. A folder that is not there has none. Throws Error{environment} if it cannot be read.
+std::vector<std::filesystem::path> records_in(const std::filesystem::path& folder);
+
+/// The same, and for the folder of a study the records of its runs, which are in `runs/NUMBER`.
+std::vector<std::filesystem::path> records_of_all(const std::filesystem::path& folder);
+
+/// The record that `wanted` names: the path of a file; else, of those of `folder`, the one with
+/// this id, the last one of this name, or the one with the only id that begins so; or `last`, the
+/// one that was started last and can be read: `passed_over` is told what is wrong with those that
+/// began later. Throws Error{usage} in one line if there is none, or more than one.
+std::filesystem::path find_record(
+    const std::filesystem::path& folder, std::string_view wanted,
+    const std::function<void(const std::string& why)>& passed_over = {});
+
+}  // namespace parajoule::store

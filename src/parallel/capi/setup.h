@@ -1,0 +1,47 @@
+#pragma once
+
+// What a program wants trained, and whether it can be.
+
+#include <string>
+#include <vector>
+
+#include "base/quantity.h"
+#include "parallel/capi/parajoule_method.h"
+#include "parallel/capi/worker.h"
+#include "parallel/methods/catalog.h"
+
+namespace parajoule::python {
+
+struct Setup {
+  /// Throws Error{usage} that names an unknown method or a wrong option.
+  explicit Setup(const parajoule_setup& given);
+  /// That of server `number`, which runs in this process.
+  Setup of_server(int number) const;
+
+  /// Whether ranks answer each other while the program computes: they have services or servers.
+  bool answers() const { return servers > 0 || method.answers(settings); }
+  bool serves() const { return place.rank >= trainers; }
+  /// The rank that trains in the process of `rank`. Servers are spread evenly.
+  int process_of(int rank) const {
+    return rank < trainers ? rank : (rank - trainers) * trainers / servers;
+  }
+  parajoule_traits traits() const;
+
+  const strategy::Method& method;
+  base::Settings settings;
+  int trainers;              ///< the program's ranks
+  int servers;               ///< further ranks, each a thread in the process of one that trains
+  World::Place place;        ///< among all of them
+  std::vector<int> machine;  ///< of each rank that trains: those of one may share memory
+  std::string shared;        ///< a name for their memory; empty: they share none
+  base::Seconds timeout;
+  bool on_device;  ///< the vectors of the method
+  bool knows_epochs;
+  Worker::Model model;
+};
+
+/// Throws Error{usage} with the reason if the method does not run in a program with a loop and a
+/// transport of its own. It looks at all ranks, so all of them throw the same.
+void check(const Setup& setup);
+
+}  // namespace parajoule::python

@@ -1,0 +1,75 @@
+#pragma once
+
+// Notes and values between nodes as tagged messages of UCX; failures by way of the coordinator.
+
+#include <chrono>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "parallel/comm/rendezvous/member.h"
+#include "parallel/comm/transport/ucx.h"
+#include "parallel/comm/transport/wire.h"
+
+namespace parajoule::comm {
+
+/// For one generation of `member`, which outlives it. May be called from several threads, one at a
+/// time.
+class UcxWire final : public Wire {
+ public:
+  /// All ranks of the generation call it. Listens on the network interface by which `member`
+  /// reaches the coordinator, unless UCX_NET_DEVICES names another. Throws Error{environment}.
+  explicit UcxWire(Member& member);
+  /// Abandons what is under way.
+  ~UcxWire() override;
+
+  void post(int to, const Note& note) override;
+  void collect(std::vector<Note>& into) override;
+  std::unique_ptr<Load> send(int to, std::uint64_t number,
+                             std::span<const std::byte> values) override;
+  std::unique_ptr<Load> receive(int from, std::uint64_t number,
+                                std::span<std::byte> values) override;
+  bool carrying() const override { return loads_ > 0; }
+  void fail(const Failure& failure) noexcept override;
+  std::optional<Failure> failure() const override { return member_.failure(); }
+
+  /// Sends and receives what can be without waiting.
+  void progress();
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  class Request;
+  class Values;
+  struct Outgoing;
+  struct Remote {
+    UcxWire* wire;
+    int rank;
+    std::string address;
+    ucp_ep_h endpoint = nullptr;  ///< from the first message on
+  };
+
+  ucp_ep_h endpoint(int rank);
+  ucs_status_ptr_t start_send(int to, ucp_tag_t tag, std::span<const std::byte> bytes);
+  ucs_status_ptr_t start_receive(ucp_tag_t tag, std::span<std::byte> bytes);
+  void await_note();
+  void lost(int rank, ucs_status_t status);
+  void listen();
+
+  Member& member_;
+  int rank_;
+  std::unique_ptr<ucp_context, void (*)(ucp_context_h)> context_;
+  // What UCX may point to outlives the worker.
+  std::vector<Remote> remotes_;
+  Note incoming_;
+  std::optional<Failure> lost_;  ///< the first connection that broke
+  Clock::time_point lost_at_;
+  std::unique_ptr<ucp_worker, void (*)(ucp_worker_h)> worker_;
+  std::unique_ptr<Request> receiving_;
+  std::deque<std::unique_ptr<Outgoing>> outgoing_;
+  int loads_ = 0;
+  Clock::time_point listened_;
+};
+
+}  // namespace parajoule::comm

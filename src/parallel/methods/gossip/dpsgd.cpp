@@ -1,0 +1,53 @@
+// Decentralized parallel SGD: X. Lian, C. Zhang, H. Zhang, C.-J. Hsieh, W. Zhang, J. Liu, "Can
+// Decentralized Algorithms Outperform Centralized Algorithms?", NeurIPS 2017, arXiv:1705.09056. On
+// a graph of ranks with a symmetric, doubly stochastic W, in every step:
+//
+//   x_i <- sum_j w_ij x_j - lr g_i(x_i)
+//
+// The gradient is that of the weights before mixing, so they travel during the pass. The shuffled
+// ring is that of W. Zhang et al., "Improving Efficiency in Large-Scale Decentralized Distributed
+// Training", ICASSP 2020, arXiv:2002.01119: all ranks derive the order of each step from the seed.
+// Momentum is each rank's own. In place of a fenced neighbour's weights a rank takes its own, so W
+// stays doubly stochastic among the others.
+#include "parallel/methods/gossip/dpsgd.h"
+
+#include "base/seed.h"
+
+namespace parajoule::strategy {
+
+void Dpsgd::step(Worker& worker) {
+  constexpr int tag = 1;
+  const schedule::Mixing mixing = row(worker.progress().seed);
+  for (std::size_t i = 0; i < mixing.neighbours.size(); ++i) {
+    if (i == theirs_.size()) theirs_.push_back(worker.spare());
+    transfers_.add(group_.start_receive(theirs_[i], mixing.neighbours[i].rank, tag));
+    transfers_.add(group_.start_send(worker.weights(), mixing.neighbours[i].rank, tag));
+  }
+  transfers_.hide_behind_pass(worker);
+  transfers_.wait();
+  mix(worker.weights(), mixing);
+  if (worker.progress().samples > 0) worker.update();
+  ++steps_;
+}
+
+schedule::Mixing Dpsgd::row(std::uint64_t seed) const {
+  if (mixing_) return *mixing_;
+  return schedule::shuffled_ring(group_.rank(), group_.size(),
+                                 base::stream(seed, base::Purpose::strategy, steps_)());
+}
+
+void Dpsgd::mix(base::Vector weights, const schedule::Mixing& row) const {
+  double own = row.self;
+  std::vector<std::size_t> taken;
+  for (std::size_t i = 0; i < row.neighbours.size(); ++i) {
+    if (theirs_[i].finite())
+      taken.push_back(i);
+    else
+      own += row.neighbours[i].weight;
+  }
+  if (taken.empty()) return;
+  weights.scale(own);
+  for (const std::size_t i : taken) weights.add(theirs_[i], row.neighbours[i].weight);
+}
+
+}  // namespace parajoule::strategy

@@ -1,0 +1,42 @@
+#include "parallel/methods/gossip/fenced.h"
+
+#include <limits>
+
+namespace parajoule::strategy {
+
+std::optional<double> part_in_mean(comm::Communicator& group, base::Vector tally, bool finite,
+                                   double weight) {
+  tally.fill(finite ? weight : 0);
+  group.sum(tally);
+  if (tally.place() == base::Place::nowhere) return 1.0 / group.size();
+  const double total = tally.sum();
+  if (total == 0) return std::nullopt;
+  return finite ? weight / total : 0;
+}
+
+void average_finite(comm::Communicator& group, base::Vector tally, base::Vector weights) {
+  const bool finite = weights.finite();
+  const auto part = part_in_mean(group, tally, finite);
+  if (!part) return;
+  if (!finite) weights.fill(0);
+  group.sum(weights, *part);
+  if (!finite) weights.fill(std::numeric_limits<double>::quiet_NaN());
+}
+
+base::Vector Fenced::tally() {
+  if (tally_.empty()) tally_ = group_.allocate(base::Element::float64, 1);
+  return tally_;
+}
+
+void Fenced::average(base::Vector weights, base::Vector buffers) {
+  if (group_.size() == 1) return;
+  const bool finite = weights.finite() && (buffers.empty() || buffers.finite());
+  const auto part = part_in_mean(group_, tally(), finite, weight());
+  if (!part) return;
+  for (const base::Vector values : {weights, buffers}) {
+    if (!finite && !values.empty()) values.fill(0);
+    group_.sum(values, *part);
+  }
+}
+
+}  // namespace parajoule::strategy

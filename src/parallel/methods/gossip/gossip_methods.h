@@ -1,0 +1,13 @@
+#pragma once
+
+// The catalog's rows of the methods in which ranks average with only some others.
+
+#include <vector>
+
+#include "parallel/methods/catalog.h"
+
+namespace parajoule::strategy {
+
+std::vector<Method> gossip_methods();
+
+}  // namespace parajoule::strategy

@@ -1,0 +1,152 @@
+#include "parallel/methods/server/served.h"
+
+#include <array>
+#include <string>
+
+#include "base/error.h"
+#include "parallel/methods/own_pace.h"
+
+namespace parajoule::strategy {
+namespace {
+
+// Tags. Before a push come its numbers, so that a server can choose what it takes when; an
+// announcement without numbers says that a rank leaves.
+constexpr int announcement = 1, push_of_values = 2, answer_to_push = 3;
+
+using Numbers = std::array<double, 2>;
+
+base::Vector vector_of(Numbers& numbers) { return base::Vector(std::span<double>(numbers)); }
+
+}  // namespace
+
+Served::Served(comm::Communicator& world, std::int64_t servers, const Speeds& speeds)
+    : world_(world),
+      workers_(world.size() - int(servers)),
+      servers_(int(servers)),
+      one_pace_(speeds.empty()) {}
+
+Part Served::part(int rank, int ranks, std::int64_t servers, const Speeds& speeds) {
+  if (servers >= ranks)
+    throw base::Error(base::Fault::usage, "servers = " + std::to_string(servers) +
+                                              ": no rank is left to train; set " +
+                                              "ranks to at least " + std::to_string(servers + 1));
+  return part_by_speed(rank, ranks - int(servers), speeds);
+}
+
+void Served::step(Worker& worker) {
+  worker.compute_gradients();
+  exchange(worker, worker.gradients(), worker.weights());
+}
+
+void Served::cut(Worker& worker) {
+  if (ranges_.empty()) ranges_ = cut_between_layers(worker.layout(), servers_);
+}
+
+void Served::exchange(Worker& worker, base::Vector values, base::Vector answer) {
+  const Progress at = worker.progress();
+  // Not all ranks take every step if they take different numbers of them.
+  const std::int64_t of_all = one_pace_ ? at.samples_of_all : at.batch * workers_;
+  Numbers numbers{at.learning_rate, at.samples == 0 ? 0 : double(at.samples) / double(of_all)};
+  cut(worker);
+  std::vector<comm::Pending> under_way;
+  for (int server = 0; server < servers_; ++server) {
+    const int to = workers_ + server;
+    const base::Range range = ranges_[std::size_t(server)];
+    under_way.push_back(world_.start_send(vector_of(numbers), to, announcement));
+    under_way.push_back(world_.start_send(values[range], to, push_of_values));
+    under_way.push_back(world_.start_receive(answer[range], to, answer_to_push));
+  }
+  for (comm::Pending& one : under_way) one.wait();
+}
+
+void Served::leave(Worker& worker) {
+  for (int server = 0; server < servers_; ++server)
+    world_.send(worker.gradients()[{0, 0}], workers_ + server, announcement);
+}
+
+void Served::serve(Worker& worker) {
+  cut(worker);
+  for (int rank = 0; rank < workers_; ++rank) pushes_[rank] = 0;
+  log_.begin(workers_);
+  while (!pushes_.empty()) {
+    const auto next = world_.await(comm::Communicator::anyone, announcement);
+    if (next.bytes == 0) {
+      world_.receive(worker.gradients()[{0, 0}], next.from, announcement);
+      log_.left(pushes_.at(next.from));
+      pushes_.erase(next.from);
+      left(worker);
+      continue;
+    }
+    Numbers numbers{};
+    world_.receive(vector_of(numbers), next.from, announcement);
+    log_.pushed(next.from, ++pushes_[next.from]);
+    pushed(worker, {.from = next.from, .learning_rate = numbers[0], .share = numbers[1]});
+  }
+  settle();
+}
+
+base::Vector Served::own(base::Vector values) const {
+  return values[ranges_[std::size_t(world_.rank() - workers_)]];
+}
+
+void Served::take(int from, base::Vector values) {
+  world_.receive(own(values), from, push_of_values);
+}
+
+void Served::update(Worker& worker, base::Vector gradients, double learning_rate) {
+  settle();
+  worker.update(worker.weights(), gradients, ranges_[std::size_t(world_.rank() - workers_)],
+                learning_rate);
+  log_.updated();
+}
+
+void Served::answer(int to, base::Vector values) {
+  log_.answered(to);
+  answers_.push_back(world_.start_send(own(values), to, answer_to_push));
+}
+
+void Served::settle() {
+  for (comm::Pending& one : answers_) one.wait();
+  answers_.clear();
+}
+
+/// Leaves on all ranks what each server has of its own.
+void Served::gather(Worker& worker, base::Vector weights) {
+  cut(worker);
+  for (int server = 0; server < servers_; ++server)
+    world_.broadcast(weights[ranges_[std::size_t(server)]], workers_ + server);
+}
+
+void Served::evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) {
+  Strategy::evaluation_weights(worker, weights, buffers);
+  gather(worker, weights);
+}
+
+void Served::finish(Worker& worker) { gather(worker, worker.weights()); }
+
+std::vector<base::Range> cut_between_layers(const schedule::Layout& layout, int parts) {
+  const auto& layers = layout.parameters;
+  if (std::size_t(parts) > layers.size())
+    throw base::Error(base::Fault::usage, "servers = " + std::to_string(parts) +
+                                              ": each needs some parameters of its own, and the "
+                                              "model has " +
+                                              std::to_string(layers.size()) +
+                                              ", counting weights and biases of each layer");
+  std::vector<base::Range> ranges;
+  std::size_t next = 0;  // of the layers
+  for (int part = 1; part <= parts; ++part) {
+    const std::size_t begin = layers[next].range.begin;
+    const std::size_t wanted = layout.parameter_count() * std::size_t(part) / std::size_t(parts);
+    const auto off = [&](std::size_t layer) {
+      const std::size_t end = layers[layer].range.end;
+      return end < wanted ? wanted - end : end - wanted;
+    };
+    const std::size_t most = layers.size() - std::size_t(parts - part);
+    ++next;
+    while (next < most && off(next) <= off(next - 1)) ++next;
+    ranges.push_back({begin, layers[next - 1].range.end});
+  }
+  return ranges;
+}
+
+}  // namespace parajoule::strategy

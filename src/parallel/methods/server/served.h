@@ -1,0 +1,98 @@
+#pragma once
+
+// What the methods with a parameter server share.
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "parallel/comm/communicator.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/methods/server/server_log.h"
+#include "parallel/methods/strategy.h"
+
+namespace parajoule::strategy {
+
+/// Ranks that train push gradients to ranks that serve, which hold the weights and send them back
+/// when the method lets the others go on. Each server has some whole layers: all do the same with
+/// their own, and need not speak to each other.
+///
+/// Between two meetings of all ranks a server remembers nothing but the weights and the state of
+/// their optimizer, which the loop keeps, unless a method says so.
+class Served : public Strategy {
+ public:
+  /// How many steps each rank that trains takes while the others take theirs; empty: equally many.
+  using Speeds = std::vector<std::int64_t>;
+
+  Served(comm::Communicator& world, std::int64_t servers, const Speeds& speeds = {});
+
+  /// The last `servers` ranks serve, the others train. Throws Error{usage} if none is left for it,
+  /// or if there is not a speed for each.
+  static Part part(int rank, int ranks, std::int64_t servers, const Speeds& speeds = {});
+
+  /// A pass on the weights that were sent last.
+  void step(Worker& worker) override;
+  void serve(Worker& worker) final;
+  void leave(Worker& worker) final;
+  /// Those of the servers.
+  void evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) final;
+  void finish(Worker& worker) final;
+  bool apart() const override { return true; }
+  std::vector<Staleness> staleness() const final { return log_.staleness(); }
+
+ protected:
+  /// What comes with a gradient.
+  struct Push {
+    int from;
+    double learning_rate;  ///< of the step
+    double share;          ///< this rank's of all samples of a step that all take
+  };
+
+  // On a rank that trains:
+
+  /// Pushes `values`, and returns when the servers have sent `answer`; both are as long as the
+  /// weights.
+  void exchange(Worker& worker, base::Vector values, base::Vector answer);
+
+  // On a rank that serves:
+
+  /// A rank pushes something, which is still to be taken, and waits for an answer to it.
+  virtual void pushed(Worker& worker, const Push& push) = 0;
+  /// A rank takes no more steps before all ranks meet.
+  virtual void left(Worker&) {}
+
+  /// This server's part of a vector as long as the weights.
+  base::Vector own(base::Vector values) const;
+  /// Of what `from` has pushed, into the own part of `values`.
+  void take(int from, base::Vector values);
+  /// The optimizer's step, on the own part of the weights, once all answers have been taken.
+  void update(Worker& worker, base::Vector gradients, double learning_rate);
+  /// Starts to send the own part of `values`, which stays as it is until `settle`.
+  void answer(int to, base::Vector values);
+  /// Returns when all answers have been taken.
+  void settle();
+
+  int workers() const { return workers_; }
+  /// Of each rank that has not left, since all ranks met.
+  const std::map<int, std::int64_t>& pushes() const { return pushes_; }
+
+  comm::Communicator& world_;
+
+ private:
+  void cut(Worker& worker);
+  void gather(Worker& worker, base::Vector weights);
+
+  int workers_;
+  int servers_;
+  bool one_pace_;
+  std::vector<base::Range> ranges_;  ///< of each server, from the first step on
+  std::map<int, std::int64_t> pushes_;
+  std::vector<comm::Pending> answers_;
+  ServerLog log_;
+};
+
+/// Cuts the weights between parameters into `parts` ranges of about equal length. Throws
+/// Error{usage} if there are too few.
+std::vector<base::Range> cut_between_layers(const schedule::Layout& layout, int parts);
+
+}  // namespace parajoule::strategy

@@ -1,0 +1,13 @@
+#pragma once
+
+// The catalog's rows of the methods with a parameter server.
+
+#include <vector>
+
+#include "parallel/methods/catalog.h"
+
+namespace parajoule::strategy {
+
+std::vector<Method> served_methods();
+
+}  // namespace parajoule::strategy

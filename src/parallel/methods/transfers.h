@@ -1,0 +1,34 @@
+#pragma once
+
+// Messages that are under way during a pass.
+
+#include <vector>
+
+#include "parallel/comm/communicator.h"
+#include "parallel/methods/push.h"
+#include "parallel/methods/worker.h"
+
+namespace parajoule::strategy {
+
+class Transfers {
+ public:
+  void add(comm::Pending transfer) { under_way_.push_back(std::move(transfer)); }
+
+  /// Computes the gradients, and lets the transfers go on between the layers.
+  void hide_behind_pass(Worker& worker) {
+    // In a rehearsal they go on by themselves, and each question would cost a switch of fibers.
+    if (worker.weights().place() == base::Place::nowhere) return worker.compute_gradients();
+    Push push(under_way_);
+    worker.compute_gradients(push);
+  }
+
+  void wait() {
+    for (comm::Pending& transfer : under_way_) transfer.wait();
+    under_way_.clear();
+  }
+
+ private:
+  std::vector<comm::Pending> under_way_;
+};
+
+}  // namespace parajoule::strategy

@@ -1,0 +1,14 @@
+#pragma once
+
+#include <memory>
+
+#include "base/settings.h"
+#include "parallel/layout/layout.h"
+#include "parallel/optimize/optimizer.h"
+
+namespace parajoule::optimize {
+
+std::unique_ptr<Optimizer> make_adamw(const base::Settings&, const schedule::Layout&,
+                                      const Memory&);
+
+}  // namespace parajoule::optimize

@@ -1,0 +1,24 @@
+# What a sanitizer is told of fibers.
+if(PARAJOULE_SANITIZE MATCHES address)
+  set(announce announce_address.cpp)
+elseif(PARAJOULE_SANITIZE MATCHES thread)
+  set(announce announce_thread.cpp)
+else()
+  set(announce announce_nothing.cpp)
+endif()
+
+set(bodies bodies collective_bodies group_bodies message_bodies sum_bodies)
+list(TRANSFORM bodies PREPEND ${PROJECT_SOURCE_DIR}/src/parallel/comm/)
+list(TRANSFORM bodies APPEND _test.cpp)
+
+set(fiber fiber.cpp)
+if(NOT TARGET boost_context)
+  set(fiber fiber_ucontext.cpp)
+endif()
+part(virtual_time FAST SEQUENTIAL
+  FILES ${announce} circle.cpp combining.cpp costs.cpp ${fiber} gathering.cpp group.cpp halving.cpp
+    kernel.cpp links.cpp messages.cpp operations.cpp overlap.cpp rounds.cpp seal.cpp service.cpp stacks.cpp sum_cost.cpp
+    trees.cpp world.cpp
+  USES base layout comm
+  LINKS $<TARGET_NAME_IF_EXISTS:boost_context>
+  TESTS bodies_world_test.cpp cost_test.cpp message_cost_test.cpp overlap_test.cpp world_test.cpp ${bodies})

@@ -1,8 +1,0 @@
-# What a run will take, and which one to choose, by a few small runs.
-part(plan SEQUENTIAL
-  FILES answer.cpp answer_json.cpp cells.cpp central_europe.cpp choices.cpp curve.cpp gather.cpp interval.cpp
-    kept.cpp known.cpp model.cpp options.cpp pilot.cpp pilot_table.cpp predictions.cpp rehearsed.cpp request.cpp
-    tariff.cpp validation.cpp words.cpp program_run.cpp
-  USES account base energy measure report show store tables text
-  TESTS answer_test.cpp choices_test.cpp curve_test.cpp gather_test.cpp kept_test.cpp model_test.cpp pilot_test.cpp
-    predictions_test.cpp tariff_test.cpp words_test.cpp program_run_test.cpp)

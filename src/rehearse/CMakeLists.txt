@@ -1,6 +1,0 @@
-part(rehearse FAST SEQUENTIAL
-  FILES bounds.cpp links.cpp machine.cpp output.cpp plan.cpp profile_file.cpp rehearsal.cpp rounds.cpp
-    whole_run.cpp why.cpp worker.cpp
-  USES base schedule optimize comm strategy simulate store text
-  TESTS bounds_test.cpp files_test.cpp links_test.cpp rehearsal_test.cpp rounds_test.cpp)
-fuzz(machine FILE machine_fuzz.cpp USES rehearse)

@@ -1,0 +1,86 @@
+#include "runs/launch/blas.h"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <sstream>
+#include <string_view>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "runs/terminal/fields.h"
+
+namespace parajoule::launch {
+namespace {
+
+// OpenBLAS's x86-64 kernels that use nothing newer than SSE4.
+constexpr std::array<std::string_view, 13> sse_kernels = {
+    "Prescott", "Core2",   "Penryn",       "Dunnington", "Nehalem", "Atom",   "Nano",
+    "Athlon",   "Opteron", "Opteron_SSE3", "Barcelona",  "Bobcat",  "Generic"};
+
+}  // namespace
+
+std::string written(const BackendFacts& facts) {
+  text::Fields fields;
+  fields.put("libtorch", facts.torch);
+  fields.put("blas", facts.blas);
+  fields.put("kernel", facts.kernel);
+  fields.put("openmp", fmt::format("{}", fmt::join(facts.openmp, "\n")));
+  return fields.written();
+}
+
+BackendFacts backend_facts_in(std::string_view text) {
+  const text::Fields fields = text::Fields::parse(text);
+  BackendFacts facts{.torch = fields.text("libtorch").value_or("unknown"),
+                     .blas = fields.text("blas").value_or("unknown"),
+                     .kernel = fields.text("kernel").value_or("unknown")};
+  std::istringstream openmp(fields.text("openmp").value_or(""));
+  for (std::string file; std::getline(openmp, file);) facts.openmp.push_back(file);
+  return facts;
+}
+
+std::vector<std::string> openmp_runtimes_in(std::string_view maps) {
+  std::vector<std::string> files;
+  std::istringstream lines{std::string(maps)};
+  for (std::string line; std::getline(lines, line);) {
+    const std::size_t path = line.find('/');
+    if (path == line.npos) continue;
+    const std::string file = line.substr(path);
+    const std::string_view name = std::string_view(file).substr(file.rfind('/') + 1);
+    // Open MPI has a libompitrace.
+    const bool runtime = name.starts_with("libgomp") || name.starts_with("libiomp5") ||
+                         name.starts_with("libomp.") || name.starts_with("libomp5");
+    if (runtime && std::ranges::count(files, file) == 0) files.push_back(file);
+  }
+  return files;
+}
+
+std::optional<std::string> runtime_to_preload(const std::vector<std::string>& openmp,
+                                              const Environment& environment) {
+  if (openmp.size() < 2) return {};
+  const std::string preloaded = environment("LD_PRELOAD").value_or("");
+  for (const char* name : {"libgomp", "libiomp5", "libomp"})
+    if (preloaded.find(name) != preloaded.npos) return {};
+  const auto knows_all = std::ranges::find_if(
+      openmp, [](const std::string& file) { return file.find("/libgomp") == file.npos; });
+  return knows_all == openmp.end() ? openmp.front() : *knows_all;
+}
+
+std::optional<BetterKernel> better_kernel(const Blas& blas, const Environment& environment) {
+  constexpr std::string_view variable = "OPENBLAS_CORETYPE";
+  if (!blas.avx2 || environment(variable)) return {};
+  const bool slow = std::ranges::any_of(sse_kernels, [&](std::string_view kernel) {
+    return std::ranges::equal(kernel, blas.kernel,
+                              [](char a, char b) { return std::tolower(a) == std::tolower(b); });
+  });
+  if (!slow) return {};
+  return BetterKernel{
+      .variable = std::string(variable),
+      .value = "Haswell",
+      .reason = fmt::format(
+          "{}=Haswell set, because OpenBLAS chose its slower {} kernels on a processor with AVX2",
+          variable, blas.kernel)};
+}
+
+}  // namespace parajoule::launch

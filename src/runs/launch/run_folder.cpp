@@ -1,0 +1,239 @@
+#include "runs/launch/run_folder.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <chrono>
+#include <cstring>
+#include <fstream>
+#include <functional>
+#include <random>
+#include <sstream>
+#include <utility>
+#include <vector>
+
+#include <fcntl.h>
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "base/error.h"
+#include "base/plain_file.h"
+#include "runs/launch/difference.h"
+#include "runs/launch/notes.h"
+
+namespace parajoule::launch {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::string_view identity_file = "experiment";
+constexpr std::string_view lock_file = "lock";
+
+base::Error cannot_write(const fs::path& path, const std::string& why) {
+  return {base::Fault::environment,
+          fmt::format("cannot write {}: {}; name another folder with the key `checkpoints`",
+                      path.string(), why)};
+}
+
+/// Letters that are safe in a file name on every system; the rest becomes `-`.
+std::string file_name(std::string_view name) {
+  std::string safe;
+  for (char c : name.substr(0, 60)) {
+    const bool plain = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+                       c == '_' || c == '.';
+    safe += plain ? c : '-';
+  }
+  return safe.empty() || safe[0] == '.' ? "run" + safe : safe;
+}
+
+fs::path new_folder(const fs::path& checkpoints, std::string_view name) {
+  std::random_device chance;
+  const auto now =
+      std::chrono::time_point_cast<std::chrono::seconds>(std::chrono::system_clock::now());
+  return checkpoints / fmt::format("{:%Y%m%dT%H%M%SZ}-{}-{:06x}", fmt::gmtime(now), file_name(name),
+                                   chance() & 0xffffff);
+}
+
+/// Whether a run folder's name says that it is of an experiment called so.
+bool called(const fs::path& folder, std::string_view name) {
+  constexpr std::string_view before = "20251130T101112Z-";
+  constexpr std::string_view after = "-0123ab";
+  const std::string whole = folder.filename().string();
+  if (whole.size() < before.size() + after.size()) return false;
+  return whole.substr(before.size(), whole.size() - before.size() - after.size()) ==
+         file_name(name);
+}
+
+bool came_to_its_end(const fs::path& folder) {
+  const auto first = read_notes(notes_in(folder), 1)[0];
+  return first && first->state == Note::State::ended;
+}
+
+bool can_go_on(const fs::path& folder, const RunIdentity& identity) {
+  return same_run(folder, identity) && !came_to_its_end(folder) &&
+         RunLock::take(folder).has_value();
+}
+
+/// The latest one: names begin with the time.
+std::optional<fs::path> unfinished(const fs::path& checkpoints, const RunIdentity& identity) {
+  std::optional<fs::path> latest;
+  std::error_code error;
+  for (const auto& entry : fs::directory_iterator(checkpoints, error)) {
+    if (latest && entry.path() < *latest) continue;
+    if (can_go_on(entry.path(), identity)) latest = entry.path();
+  }
+  return latest;
+}
+
+/// The number of `<number>.ckpt`, which counts once it is there.
+std::optional<std::int64_t> number_of(const fs::path& file) {
+  const std::string stem = file.stem().string();
+  std::int64_t number = 0;
+  const auto end = std::from_chars(stem.data(), stem.data() + stem.size(), number).ptr;
+  if (file.extension() != ".ckpt" || end != stem.data() + stem.size()) return {};
+  return number;
+}
+
+/// How to go on with an unfinished run of other settings. All that differs is named: whoever had
+/// only a part of it would begin yet another run.
+std::string way_back(const fs::path& run, const std::vector<Difference>& changed) {
+  std::vector<std::string> was, is, how;
+  for (const Difference& each : changed) {
+    // The options of what that run has not chosen go with the choice.
+    const std::string chosen = each.key.substr(0, each.key.find('.'));
+    if (each.here.empty() &&
+        std::ranges::find(changed, chosen, &Difference::there) != changed.end())
+      continue;
+    was.push_back(setting_text(each.key, each.here));
+    is.push_back(setting_text(each.key, each.there));
+    if (each.here.empty()) how.push_back(fmt::format("without `{}`", each.key));
+    // With another number of ranks the local one makes another global one.
+    if (each.key == "global_batch_size") how.emplace_back("without `local_batch_size`");
+  }
+  if (const std::string added = settings_to_add(changed); !added.empty())
+    how.push_back("with " + added);
+  constexpr std::size_t most = 3;
+  const std::string what =
+      was.size() > most
+          ? fmt::format("differs in {} settings", was.size())
+          : fmt::format("has {}, this one {}", fmt::join(was, ", "), fmt::join(is, ", "));
+  return fmt::format(
+      "starting from scratch: the unfinished run in {} {}; to resume it, stop this one and start "
+      "again {}",
+      run.string(), what, fmt::join(how, ", "));
+}
+
+/// The last run of this name that left something was perhaps meant to go on, and something was
+/// changed by mistake, or it has not quite ended.
+std::string left_behind(const fs::path& checkpoints, const RunIdentity& identity) {
+  for (const fs::path& run : runs_of(identity.name, checkpoints)) {
+    const bool same = same_run(run, identity);
+    if (came_to_its_end(run))
+      return same ? "training again: this experiment has been trained before, its weights are in " +
+                        run.string()
+                  : "";
+    if (!RunLock::take(run))
+      return same
+                 ? "starting from scratch: the same experiment is still training in " + run.string()
+                 : "";
+    if (!newest_checkpoint(run)) continue;
+    const std::string stored = base::text_if_any(run / identity_file);
+    const auto changed = differences(stored, as_stored(stored, identity.settings, identity.usual));
+    return changed.empty() ? "" : way_back(run, changed);
+  }
+  return "";
+}
+
+}  // namespace
+
+std::optional<fs::path> newest_checkpoint(const fs::path& run_folder) {
+  std::error_code unreadable;
+  std::optional<fs::path> newest;
+  for (const auto& entry : fs::directory_iterator(run_folder, unreadable))
+    if (const auto number = number_of(entry.path());
+        number && (!newest || *number > *number_of(*newest)))
+      newest = entry.path();
+  return newest;
+}
+
+std::string killed_text(const fs::path& run_folder) {
+  const auto checkpoint = newest_checkpoint(run_folder);
+  return "killed before all ranks had stopped; " +
+         (checkpoint ? "the last checkpoint is " + checkpoint->string()
+                     : "there is no checkpoint yet, so the next start begins from scratch");
+}
+
+RunFolder choose_run_folder(const fs::path& checkpoints, const RunIdentity& identity, Begin begin) {
+  if (begin == Begin::resume_if_possible) {
+    if (const auto folder = unfinished(checkpoints, identity)) {
+      const std::string lost =
+          newest_checkpoint(*folder)
+              ? ""
+              : "starting from scratch: the previous start ended before its first checkpoint; "
+                "checkpoint_every_minutes and checkpoint_every_steps set how often there is one";
+      return {.path = *folder, .begun_before = true, .remark = lost};
+    }
+  }
+  const bool may_go_on = begin == Begin::resume_if_possible;
+  const std::string remark = may_go_on ? left_behind(checkpoints, identity) : "";
+  const fs::path folder = new_folder(checkpoints, identity.name);
+  std::error_code error;
+  fs::create_directories(notes_in(folder), error);
+  if (error) throw cannot_write(folder, error.message());
+  std::ofstream file(folder / identity_file, std::ios::binary);
+  file << identity.settings << std::flush;
+  if (!file) throw cannot_write(folder / identity_file, std::strerror(errno));
+  return {.path = folder, .remark = remark};
+}
+
+bool same_run(const fs::path& run_folder, const RunIdentity& identity) {
+  const std::string stored = base::text_if_any(run_folder / identity_file);
+  return !stored.empty() && stored == as_stored(stored, identity.settings, identity.usual);
+}
+
+void remove_if_nothing_began(const fs::path& run_folder) {
+  const fs::path notes = notes_in(run_folder);
+  std::error_code error;
+  for (const auto& entry : fs::directory_iterator(run_folder, error)) {
+    const fs::path name = entry.path().filename();
+    if (name != identity_file && name != lock_file && name != notes.filename()) return;
+  }
+  fs::remove_all(run_folder, error);
+}
+
+std::vector<fs::path> runs_of(std::string_view name, const fs::path& checkpoints) {
+  std::vector<fs::path> runs;
+  std::error_code error;
+  for (const auto& entry : fs::directory_iterator(checkpoints, error))
+    if (called(entry.path(), name)) runs.push_back(entry.path());
+  std::ranges::sort(runs, std::greater());
+  return runs;
+}
+
+fs::path notes_in(const fs::path& run_folder) { return run_folder / "notes"; }
+
+/// Programs that we start inherit the lock: it holds until the last of them is gone.
+std::optional<RunLock> RunLock::take(const fs::path& run_folder) {
+  const fs::path path = run_folder / lock_file;
+  const int file = open(path.c_str(), O_RDWR | O_CREAT, 0644);
+  if (file < 0) throw cannot_write(path, std::strerror(errno));
+  RunLock lock(file);
+  if (flock(file, LOCK_EX | LOCK_NB) == 0) return lock;
+  if (errno == EWOULDBLOCK) return {};
+  lock.remark_ =
+      fmt::format("{} cannot be locked ({}): do not start this experiment twice at the same time",
+                  path.string(), std::strerror(errno));
+  return lock;
+}
+
+RunLock::RunLock(RunLock&& other) noexcept
+    : file_(std::exchange(other.file_, -1)), remark_(std::move(other.remark_)) {}
+
+RunLock::~RunLock() {
+  if (file_ >= 0) close(file_);
+}
+
+}  // namespace parajoule::launch

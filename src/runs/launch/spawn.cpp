@@ -1,0 +1,114 @@
+#include "runs/launch/spawn.h"
+
+#include <algorithm>
+#include <atomic>
+#include <cerrno>
+#include <chrono>
+#include <csignal>
+#include <cstring>
+#include <exception>
+#include <map>
+#include <sstream>
+#include <thread>
+
+#include <fmt/format.h>
+#include <netinet/in.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/environment.h"
+#include "base/error.h"
+#include "runs/launch/cause.h"
+#include "runs/launch/process.h"
+
+namespace parajoule::launch {
+namespace {
+
+constexpr std::chrono::seconds time_to_end{3};
+constexpr std::chrono::milliseconds between_looks{50};
+
+std::atomic<int> signal_to_pass_on = 0;
+
+void pass_on(int signal) {
+  if (signal_to_pass_on != SIGTERM) signal_to_pass_on = signal;
+}
+
+[[noreturn]] void cannot_spawn(std::string_view act) {
+  throw base::Error(base::Fault::environment,
+                    fmt::format("cannot {} for the ranks: {}", act, std::strerror(errno)));
+}
+
+/// A port that no other program is given as long as this process lives. Rank 0 can listen at it,
+/// because this socket does not.
+int reserve_port() {
+  const int reserved = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), yes = 1;
+  sockaddr_in address = {};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  socklen_t length = sizeof(address);
+  auto* raw = reinterpret_cast<sockaddr*>(&address);
+  if (reserved < 0 || setsockopt(reserved, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)) != 0 ||
+      bind(reserved, raw, length) != 0 || getsockname(reserved, raw, &length) != 0)
+    cannot_spawn("find a free port");
+  return ntohs(address.sin_port);
+}
+
+pid_t start_rank(const Command& command) {
+  const pid_t process = fork();
+  if (process < 0) cannot_spawn("start processes");
+  if (process > 0) return process;
+  prctl(PR_SET_PDEATHSIG, SIGTERM);
+  try {
+    become(command);
+  } catch (...) {
+    _exit(tell_failure(std::current_exception()));
+  }
+}
+
+int await_ranks(std::map<pid_t, int> living) {
+  using Clock = std::chrono::steady_clock;
+  auto deadline = Clock::time_point::max();
+  const auto end_soon = [&] { deadline = std::min(deadline, Clock::now() + time_to_end); };
+  int first_failure = 0;
+  while (!living.empty()) {
+    std::this_thread::sleep_for(between_looks);
+    int signal = signal_to_pass_on.exchange(0);
+    if (signal == SIGTERM) end_soon();
+    if (Clock::now() > deadline) signal = SIGKILL;
+    if (signal != 0)
+      for (const auto& [process, rank] : living) kill(process, signal);
+    int status = 0;
+    for (pid_t ended = 0; (ended = waitpid(-1, &status, WNOHANG)) > 0; living.erase(ended)) {
+      if (first_failure == 0)
+        first_failure = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+      if (living[ended] == 0) end_soon();
+    }
+  }
+  return first_failure;
+}
+
+}  // namespace
+
+int spawn_ranks(int ranks, const std::vector<std::string>& program) {
+  Command command{.words = program, .environment = {{"WORLD_SIZE", std::to_string(ranks)}}};
+  if (!base::environment("MASTER_PORT"))
+    command.environment["MASTER_PORT"] = std::to_string(reserve_port());
+  for (const int signal : {SIGTERM, SIGUSR1}) std::signal(signal, pass_on);
+  std::map<pid_t, int> living;
+  for (int rank = 0; rank < ranks; ++rank) {
+    command.environment["RANK"] = std::to_string(rank);
+    living[start_rank(command)] = rank;
+  }
+  return await_ranks(std::move(living));
+}
+
+bool is_installed(const std::string& name) {
+  std::istringstream folders(base::environment("PATH").value_or("/bin:/usr/bin"));
+  for (std::string folder; std::getline(folders, folder, ':');)
+    if (access(((folder.empty() ? "." : folder) + "/" + name).c_str(), F_OK) == 0) return true;
+  return false;
+}
+
+}  // namespace parajoule::launch

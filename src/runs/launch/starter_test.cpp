@@ -1,0 +1,58 @@
+// The command that starts the ranks, and the facts that it is made from.
+
+#include <cstdlib>
+#include <string>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "runs/launch/launch.h"
+
+namespace parajoule::launch {
+namespace starter_test {
+
+using testing::HasSubstr;
+using testing::Not;
+
+TEST(Starter, BindsEvenSharesOfTheCoresUnlessOpenMpiWasTold) {
+  const char* const policy = "OMPI_MCA_hwloc_base_binding_policy";
+  const char* const told = getenv(policy);
+  const std::string before = told ? told : "";
+  unsetenv(policy);
+  const auto words = [](int ranks, int on_node, int cores) {
+    std::string line;
+    for (const auto& word :
+         starter({.ranks = ranks, .ranks_on_node = on_node, .node_cores = cores}, {"p"}).words) {
+      line += word + " ";
+    }
+    return line;
+  };
+  EXPECT_EQ(words(1, 1, 2), "p ");
+  EXPECT_THAT(words(2, 2, 2), HasSubstr("--map-by slot:PE=1 --bind-to core:overload-allowed"));
+  EXPECT_THAT(words(2, 2, 9), HasSubstr("--map-by slot:PE=4 --bind-to core"));
+  EXPECT_THAT(words(3, 3, 2), HasSubstr("--bind-to none"));
+  EXPECT_THAT(words(8, 4, 8), HasSubstr("--map-by slot:PE=2 --bind-to core"));
+  EXPECT_THAT(words(2, 2, 2), HasSubstr("mpirun -q --mca odls_base_sigkill_timeout 3"));
+  EXPECT_THAT(
+      starter({.ranks = 3, .ranks_on_node = 3, .node_cores = 8, .shared_cores = true}, {"p"}).words,
+      testing::IsSupersetOf({"--bind-to", "none"}));
+  setenv(policy, "none", 1);
+  EXPECT_THAT(words(2, 2, 2), Not(HasSubstr("bind")));
+  if (told)
+    setenv(policy, before.c_str(), 1);
+  else
+    unsetenv(policy);
+}
+
+TEST(LaunchFacts, ComeBackFromTheirText) {
+  LaunchFacts facts{.ranks = 3, .threads = 2, .node_cores = 7, .folder = "a\n\xff b"};
+  facts.environment = {{"A", "1"}, {"B", "two words"}};
+  facts.remarks = {"look", "and see"};
+  facts.shared_cores = true;
+  EXPECT_EQ(written(facts_in(written(facts))), written(facts));
+  EXPECT_EQ(facts_in(written(facts)).folder, facts.folder);
+  EXPECT_EQ(facts_in(written(facts)).remarks, facts.remarks);
+}
+
+}  // namespace starter_test
+}  // namespace parajoule::launch

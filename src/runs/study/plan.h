@@ -1,0 +1,47 @@
+#pragma once
+
+// What a study is made of: its configurations, and the order in which they are run.
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "runs/study/study.h"
+
+namespace parajoule::study {
+
+/// One configuration with one seed.
+struct Point {
+  std::vector<Assignment> set;      ///< what makes it differ from others, as `--set` takes it
+  std::vector<std::string> series;  ///< that it belongs to: names of regimes
+  std::string refused = {};  ///< why it cannot be run; empty: it can, as far as is known here
+};
+
+/// Runs that a study may have.
+constexpr std::int64_t most_runs = 10'000;
+
+/// Of all regimes, axes, seeds and repeats, counted without making them. Throws Error{usage} if
+/// they are more than `most_runs`.
+std::int64_t count_runs(const Study& study);
+
+/// Every combination, in the order of the file. A point of several regimes stands there once for
+/// each: which of them are the same runs only shows when all settings are known.
+std::vector<Point> points_of(const Study& study);
+
+/// "ranks 2, local_batch_size 64".
+std::string spoken(const std::vector<Assignment>& set);
+
+/// The repeat `repeat`, from 1, of the point `point`.
+struct Turn {
+  std::size_t point;
+  std::int64_t repeat;
+  bool operator==(const Turn&) const = default;
+};
+
+/// Every point once, in random order, then every point again: what drifts over the days (heat,
+/// other users) falls on all points alike, and a study that is ended early has them all. Equal
+/// seeds give equal orders.
+std::vector<Turn> order(std::size_t points, std::int64_t repeats, std::uint64_t seed);
+
+}  // namespace parajoule::study

@@ -1,0 +1,153 @@
+#include "runs/study/program.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "base/error.h"
+
+namespace parajoule::study {
+namespace {
+
+/// Finds equal settings among many. What all of them have is compared first, as one text; only
+/// those that agree in it are compared by `difference`, which forgives keys that one side does not
+/// know.
+class Alike {
+ public:
+  void know(const Settings& settings) {
+    if (!any_) {
+      for (const auto& [key, held] : settings) common_.insert(key);
+      any_ = true;
+    }
+    std::erase_if(common_, [&](const std::string& key) { return !settings.contains(key); });
+  }
+
+  std::string text_of(const Settings& settings) const {
+    std::string text;
+    for (const std::string& key : common_) text += settings.at(key).value + '\0';
+    return text;
+  }
+
+ private:
+  bool any_ = false;
+  std::set<std::string> common_;
+};
+
+/// Points that turn out to be the same runs become one, which belongs to all their series.
+std::vector<Run> configurations(const Study& study, const std::vector<Point>& points,
+                                const std::vector<Examined>& examined, const Alike& alike) {
+  std::vector<Run> distinct;
+  std::multimap<std::string, std::size_t> places;
+  for (std::size_t i = 0; i < points.size(); ++i) {
+    if (!points[i].refused.empty() || !examined[i].refused.empty()) continue;
+    const Settings& settings = examined[i].settings;
+    const std::string text = alike.text_of(settings);
+    const auto [begin, end] = places.equal_range(text);
+    const auto same = std::find_if(begin, end, [&](const auto& place) {
+      return !difference(distinct[place.second].settings, settings);
+    });
+    if (same == end) {
+      Run run{.study = study.name,
+              .point = points[i],
+              .configuration = distinct.size(),
+              .set = study.set,
+              .settings = settings};
+      run.set.insert(run.set.end(), points[i].set.begin(), points[i].set.end());
+      places.emplace(text, distinct.size());
+      distinct.push_back(std::move(run));
+      continue;
+    }
+    std::vector<std::string>& all = distinct[same->second].point.series;
+    for (const std::string& series : points[i].series)
+      if (std::ranges::find(all, series) == all.end()) all.push_back(series);
+  }
+  return distinct;
+}
+
+std::vector<Point> refused(const std::vector<Point>& points,
+                           const std::vector<Examined>& examined) {
+  std::vector<Point> all;
+  for (std::size_t i = 0; i < points.size(); ++i) {
+    Point point = points[i];
+    if (point.refused.empty()) point.refused = examined[i].refused;
+    if (!point.refused.empty()) all.push_back(std::move(point));
+  }
+  return all;
+}
+
+/// The runs on disk, each of which is taken out once.
+class Kept {
+ public:
+  Kept(std::vector<Run> runs, const Alike& alike) : runs_(std::move(runs)), alike_(alike) {
+    for (std::size_t i = 0; i < runs_.size(); ++i)
+      places_.emplace(std::pair(runs_[i].repeat, alike.text_of(runs_[i].settings)), i);
+  }
+
+  /// Gives the run its folder, if it is there.
+  void find_folder(Run& run) {
+    const auto [begin, end] =
+        places_.equal_range(std::pair(run.repeat, alike_.text_of(run.settings)));
+    const auto found = std::find_if(begin, end, [&](const auto& place) {
+      return !difference(runs_[place.second].settings, run.settings);
+    });
+    if (found == end) return;
+    run.folder = runs_[found->second].folder;
+    run.record = runs_[found->second].record;
+    places_.erase(found);
+  }
+
+  /// In their order.
+  std::vector<Run> rest() && {
+    std::set<std::size_t> left;
+    for (const auto& [key, place] : places_) left.insert(place);
+    std::vector<Run> rest;
+    for (const std::size_t place : left) rest.push_back(std::move(runs_[place]));
+    return rest;
+  }
+
+ private:
+  std::vector<Run> runs_;
+  const Alike& alike_;
+  std::multimap<std::pair<std::int64_t, std::string>, std::size_t> places_;
+};
+
+/// What the study now has in the place of an old run.
+Difference change(const Run& old, const std::vector<Run>& runs) {
+  for (const Run& run : runs)
+    if (run.point.set == old.point.set)
+      if (auto changed = difference(old.settings, run.settings)) return *changed;
+  return {};
+}
+
+}  // namespace
+
+Program program(const Study& study, const std::vector<Point>& points,
+                const std::vector<Examined>& examined, std::vector<Run> kept) {
+  base::ensure(points.size() == examined.size(), "every point has been examined");
+  Alike alike;
+  for (std::size_t i = 0; i < points.size(); ++i)
+    if (points[i].refused.empty() && examined[i].refused.empty()) alike.know(examined[i].settings);
+  for (const Run& run : kept) alike.know(run.settings);
+  const std::vector<Run> once = configurations(study, points, examined, alike);
+  Kept on_disk(std::move(kept), alike);
+  Program program{.refused = refused(points, examined), .runs = {}, .earlier = {}};
+  for (const Turn& turn : order(once.size(), study.repeats, study.order_seed)) {
+    Run run = once[turn.point];
+    run.repeat = turn.repeat;
+    on_disk.find_folder(run);
+    program.runs.push_back(std::move(run));
+  }
+  for (Run& old : std::move(on_disk).rest()) {
+    const Difference changed = change(old, program.runs);
+    auto group = std::ranges::find(program.earlier, changed, &Earlier::changed);
+    if (group == program.earlier.end())
+      group = program.earlier.insert(group, {.runs = {}, .changed = changed});
+    group->runs.push_back(std::move(old));
+  }
+  return program;
+}
+
+}  // namespace parajoule::study

@@ -1,0 +1,151 @@
+#include "runs/study/runs.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "base/error.h"
+#include "base/plain_file.h"
+#include "metering/store/folder.h"
+#include "metering/store/reader.h"
+#include "runs/study/settings_json.h"
+
+namespace parajoule::study {
+namespace {
+
+namespace fs = std::filesystem;
+using nlohmann::json;
+
+constexpr std::size_t most_of_file = 1 << 24;
+
+json json_of(const std::vector<Assignment>& set) {
+  json list = json::array();
+  for (const Assignment& said : set) list.push_back({said.key, said.value});
+  return list;
+}
+
+std::vector<Assignment> assignments_in(const json& list) {
+  std::vector<Assignment> set;
+  for (const json& said : list) set.push_back({said.at(0), said.at(1)});
+  return set;
+}
+
+std::string text_of(const Run& run) {
+  const json all = {{"version", 1},
+                    {"study", run.study},
+                    {"series", run.point.series},
+                    {"point", json_of(run.point.set)},
+                    {"repeat", run.repeat},
+                    {"set", json_of(run.set)},
+                    {"settings", json_of(run.settings)}};
+  return all.dump(2, ' ', false, json::error_handler_t::replace) + "\n";
+}
+
+Run run_in(const fs::path& folder) {
+  const fs::path file = folder / "run.json";
+  std::error_code none;
+  const bool gone = fs::status(file, none).type() == fs::file_type::not_found;
+  const std::string text = gone ? "" : base::plain_text(file, most_of_file);
+  try {
+    const json all = json::parse(text);
+    return {.study = all.at("study"),
+            .point = {.set = assignments_in(all.at("point")), .series = all.at("series")},
+            .set = assignments_in(all.at("set")),
+            .settings = settings_in(all.at("settings")),
+            .repeat = all.at("repeat"),
+            .folder = folder};
+  } catch (const json::exception&) {
+    throw base::Error(
+        base::Fault::input,
+        fmt::format("{}: was not written by a sweep; move its folder away, and the run is repeated",
+                    file.string()));
+  }
+}
+
+/// Numbered folders; others are not ours.
+std::vector<fs::path> folders_in(const fs::path& runs) {
+  std::vector<fs::path> folders;
+  std::error_code none;
+  for (const auto& entry : fs::directory_iterator(runs, none)) {
+    const std::string name = entry.path().filename();
+    if (std::ranges::all_of(name, [](char c) { return c >= '0' && c <= '9'; }))
+      folders.push_back(entry.path());
+  }
+  std::ranges::sort(folders, {}, [](const fs::path& path) {
+    const std::string name = path.filename();
+    return std::pair(name.size(), name);
+  });
+  return folders;
+}
+
+}  // namespace
+
+std::optional<fs::path> done_record(const fs::path& run_folder) {
+  std::vector<fs::path> records = store::records_in(run_folder);
+  std::ranges::reverse(records);
+  for (const fs::path& file : records) {
+    try {
+      if (store::Reader(file).standing() == store::Standing::done) return file;
+    } catch (const base::Error& error) {
+      // A damaged one is not that of a run that came to its end.
+      if (error.fault != base::Fault::input) throw;
+    }
+  }
+  return {};
+}
+
+std::vector<Run> runs_in(const fs::path& folder) {
+  std::vector<Run> runs;
+  for (const fs::path& each : folders_in(folder / "runs")) {
+    runs.push_back(run_in(each));
+    runs.back().record = done_record(each);
+  }
+  return runs;
+}
+
+std::vector<fs::path> records_of(const fs::path& folder) {
+  std::vector<fs::path> records;
+  for (const Run& run : runs_in(folder)) {
+    if (run.point.series.empty()) continue;
+    const auto begun = run.record ? std::vector{*run.record} : store::records_in(run.folder);
+    if (!begun.empty()) records.push_back(begun.front());
+  }
+  return records;
+}
+
+fs::path next_folder(const fs::path& folder) {
+  const std::vector<fs::path> others = folders_in(folder / "runs");
+  const int last = others.empty() ? 0 : std::stoi(others.back().filename());
+  return folder / "runs" / fmt::format("{:04}", last + 1);
+}
+
+void keep(Run& run, const fs::path& folder, const std::string& experiment) {
+  const fs::path runs = folder / "runs";
+  const fs::path begun = runs / "begun";
+  std::error_code error;
+  fs::remove_all(begun, error);
+  fs::create_directories(begun, error);
+  base::write_text(begun / "run.json", text_of(run));
+  base::write_text(begun / "experiment.toml", experiment);
+  run.folder = next_folder(folder);
+  fs::rename(begun, run.folder, error);
+  if (error)
+    throw base::Error(base::Fault::environment,
+                      fmt::format("cannot make {}: {}", run.folder.string(), error.message()));
+}
+
+void keep_again(const Run& run) {
+  const std::string text = text_of(run);
+  if (base::plain_text(run.folder / "run.json", most_of_file) == text) return;
+  const fs::path begun = run.folder / "run.json.begun";
+  base::write_text(begun, text);
+  std::error_code error;
+  fs::rename(begun, run.folder / "run.json", error);
+  if (error)
+    throw base::Error(base::Fault::environment, fmt::format("cannot write {}/run.json: {}",
+                                                            run.folder.string(), error.message()));
+}
+
+}  // namespace parajoule::study

@@ -1,0 +1,344 @@
+// Reads study.toml. What an experiment may be told is not known here: that is asked later, of the
+// program that trains.
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+#include <span>
+#include <sstream>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "base/environment.h"
+#include "base/error.h"
+#include "base/nearest.h"
+#include "base/plain_file.h"
+#include "base/settings.h"
+#include "base/text.h"
+#include "base/toml.h"
+#include "runs/study/study.h"
+
+namespace parajoule::study {
+namespace {
+
+namespace fs = std::filesystem;
+using base::Option;
+using Kind = Option::Kind;
+
+const std::vector<Option> top = {
+    {"version", Kind::whole, "1", "of this file's format", {}, 1, 1},
+    {"name", Kind::word, "", "of the study: its records and its folder are called so"},
+    {"folder", Kind::word, "", "of its runs"},
+    {"repeats", Kind::whole, "1", "of each configuration with each seed", {}, 1, 10000},
+    {"seeds", Kind::wholes, "[]", "of the random numbers", {}, 0},
+    {"order_seed", Kind::whole, "0", "of the order of the runs", {}, 0},
+    {"idle_seconds", Kind::number, "0", "metered before each run", {}, 0, 86400},
+    {"cool_down_seconds", Kind::number, "0", "of rest between runs", {}, 0, 86400},
+    {"cool_to_celsius", Kind::number, "0", "ends the rest sooner; 0: not", {}, 0, 200},
+    {"resume", Kind::flag, "false", "an interrupted run goes on from its checkpoint"},
+    {"keep_checkpoints", Kind::flag, "false", "of runs that are done"}};
+
+const std::vector<Option> of_regimes = {
+    {"kind",
+     Kind::word,
+     "constant_data_local_batch",
+     "what is constant",
+     {"constant_data_global_batch", "constant_data_local_batch", "scaled_data_global_batch",
+      "scaled_data_local_batch"}},
+    {"ranks", Kind::wholes, "[]", "numbers of ranks", {}, 1, 1e6},
+    {"batch_sizes", Kind::wholes, "[]", "the constant ones", {}, 1, 1e9},
+    {"all_data_at", Kind::whole, "0", "ranks that share the whole data set", {}, 0, 1e6}};
+
+const std::vector<Option> of_slurm = {
+    {"partition", Kind::word, "", "of the cluster"},
+    {"exclude", Kind::word, "", "nodes that are left out"},
+    {"minutes", Kind::whole, "0", "that a run may take", {}, 0, 1e6},
+    {"ranks_per_node", Kind::whole, "1", "at most", {}, 1, 4096},
+    {"cores_per_rank", Kind::whole, "0", "0: as the cluster says", {}, 0, 4096},
+    {"exclusive", Kind::flag, "true", "no other job on the nodes"},
+    {"array", Kind::flag, "false", "runs of one size are one job array"},
+    {"at_once", Kind::whole, "0", "of an array; 0: all", {}, 0, 1e6},
+    {"stop_seconds", Kind::whole, "120", "before the end of its time a run stops", {}, 1, 65535},
+    {"mpi", Kind::word, "", "of srun --mpi"},
+    {"options", Kind::word, "", "more of sbatch"},
+    {"setup", Kind::word, "", "shell lines before a run"}};
+
+constexpr std::array tables = {"experiment", "set", "axes", "regimes", "slurm"};
+
+/// A key with its value.
+struct Entry {
+  std::string key;
+  const toml::node* node;
+};
+
+/// As they stand in the file: toml++ sorts them by name.
+std::vector<Entry> in_order(const toml::table& table) {
+  std::vector<Entry> entries;
+  for (const auto& [key, node] : table) entries.push_back({std::string(key.str()), &node});
+  std::ranges::stable_sort(entries, {}, [](const Entry& entry) {
+    const auto& at = entry.node->source().begin;
+    return std::pair(at.line, at.column);
+  });
+  return entries;
+}
+
+class Reader {
+ public:
+  explicit Reader(fs::path path) : path_(std::move(path)) {}
+
+  Study read(const toml::table& file) const;
+
+ private:
+  base::Error wrong(const toml::node& node, const std::string& what) const {
+    return {base::Fault::usage, fmt::format("{}:{}: {}", base::escaped(path_.string()),
+                                            node.source().begin.line, what)};
+  }
+
+  base::Settings settings(const toml::table& table, const std::string& name,
+                          std::span<const Option> options,
+                          std::span<const char* const> others = {}) const;
+  base::Value value(const toml::node& node, const std::string& key) const;
+  const toml::table& table(const toml::node& node, std::string_view key) const;
+  std::vector<std::int64_t> distinct(const toml::table& table, const char* key,
+                                     const base::Settings& read) const;
+
+  void read_experiment(const toml::table& file, Study& study) const;
+  void read_set(const toml::table& table, const std::string& before, Study& study) const;
+  void read_axes(const toml::table& table, const std::string& before, Study& study) const;
+  void read_regime(const std::string& name, const toml::table& table, Study& study) const;
+  Slurm read_slurm(const toml::table& table) const;
+  void check_axes(const toml::table& file, const Study& study) const;
+
+  fs::path path_;
+};
+
+/// Each key by itself, so that an error names its line.
+base::Settings Reader::settings(const toml::table& table, const std::string& name,
+                                std::span<const Option> options,
+                                std::span<const char* const> others) const {
+  std::map<std::string, base::Value> given;
+  for (const auto& [key, node] : table) {
+    const std::string word(key.str());
+    if (std::ranges::find(others, word) != others.end()) continue;
+    const auto option = std::ranges::find(options, word, &Option::name);
+    if (option == options.end()) {
+      std::vector<std::string_view> names(others.begin(), others.end());
+      for (const Option& each : options) names.push_back(each.name);
+      throw wrong(node,
+                  fmt::format("{}: unknown key{}", base::shown(word), base::hint(word, names)));
+    }
+    given[word] = value(node, word);
+    // The rest of it would be lines of the job's script.
+    const auto* text = std::get_if<std::string>(&given[word]);
+    if (text && word != "setup" && text->find('\n') != text->npos)
+      throw wrong(node, fmt::format("{}: must be one line", word));
+    try {
+      base::Settings(name, {&*option, 1}, {{word, given[word]}});
+    } catch (const base::Error& error) {
+      throw wrong(node, error.what());
+    }
+  }
+  return {name, options, given};
+}
+
+base::Value Reader::value(const toml::node& node, const std::string& key) const {
+  if (auto value = base::value_in(node)) return std::move(*value);
+  throw wrong(node,
+              fmt::format("{}: must be a number, a string, true or false, or a list of numbers",
+                          base::shown(key)));
+}
+
+const toml::table& Reader::table(const toml::node& node, std::string_view key) const {
+  if (const toml::table* table = node.as_table()) return *table;
+  throw wrong(node, fmt::format("{0}: must be a table: [{0}]", base::shown(key)));
+}
+
+/// The numbers of a list; the same run twice would be one run.
+std::vector<std::int64_t> Reader::distinct(const toml::table& table, const char* key,
+                                           const base::Settings& read) const {
+  const std::vector<std::int64_t>& numbers = read.wholes(key);
+  for (auto at = numbers.begin(); at != numbers.end(); ++at)
+    if (std::find(numbers.begin(), at, *at) != at)
+      throw wrong(*table.get(key),
+                  fmt::format("{}: {} is listed twice; use `repeats` for repeated runs", key, *at));
+  return numbers;
+}
+
+void Reader::read_experiment(const toml::table& file, Study& study) const {
+  const toml::node* node = file.get("experiment");
+  if (!node)
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("{}: experiment is missing: name the experiment file whose settings the study "
+                    "changes, or write the settings as a table [experiment]",
+                    base::escaped(path_.string())));
+  if (const auto* inline_table = node->as_table()) {
+    std::ostringstream text;
+    text << *inline_table << '\n';
+    study.experiment = path_;
+    study.experiment_text = text.str();
+  } else if (const auto* name = node->as_string(); name && !name->get().empty()) {
+    study.experiment = path_.parent_path() / base::from_home(name->get());
+  } else {
+    throw wrong(*node, "experiment: must be the name of a file, or a table");
+  }
+}
+
+void Reader::read_set(const toml::table& all, const std::string& before, Study& study) const {
+  for (const auto& [key, node] : in_order(all)) {
+    const std::string name = before + key;
+    if (const toml::table* inner = node->as_table())
+      read_set(*inner, name + ".", study);
+    else
+      study.set.push_back({name, base::written(value(*node, name))});
+  }
+}
+
+void Reader::read_axes(const toml::table& all, const std::string& before, Study& study) const {
+  for (const auto& [key, node] : in_order(all)) {
+    const std::string name = before + key;
+    if (const toml::table* inner = node->as_table()) {
+      read_axes(*inner, name + ".", study);
+      continue;
+    }
+    const toml::array* values = node->as_array();
+    if (!values || values->empty())
+      throw wrong(*node, fmt::format("{0}: must be a list of the values it takes: {0} = [1, 2]",
+                                     base::shown(name)));
+    Axis axis{.key = name, .values = {}};
+    for (const toml::node& each : *values) {
+      const std::string text = base::written(value(each, name));
+      if (std::ranges::find(axis.values, text) != axis.values.end())
+        throw wrong(each, fmt::format("{}: {} is listed twice; use `repeats` for repeated runs",
+                                      base::shown(name), base::shown(text)));
+      axis.values.push_back(text);
+    }
+    study.axes.push_back(std::move(axis));
+  }
+}
+
+void Reader::read_regime(const std::string& name, const toml::table& all, Study& study) const {
+  const base::Settings read = settings(all, "regimes." + name, of_regimes);
+  if (name.find(';') != name.npos)
+    throw wrong(all,
+                fmt::format("regimes.{}: a name must not contain a semicolon", base::shown(name)));
+  const auto need = [&](std::string_view key) {
+    if (!read.entries().find(key)->second.given || read.wholes(key).empty())
+      throw wrong(all, fmt::format("regimes.{}: {} is missing", base::shown(name), key));
+  };
+  need("ranks");
+  need("batch_sizes");
+  const std::string& kind = read.word("kind");
+  Regime regime{.name = name,
+                .batch = kind.ends_with("global_batch") ? "global_batch_size" : "local_batch_size",
+                .batch_sizes = distinct(all, "batch_sizes", read),
+                .ranks = distinct(all, "ranks", read)};
+  const std::int64_t all_data_at = read.whole("all_data_at");
+  if (kind.starts_with("scaled") != (all_data_at > 0))
+    throw wrong(all,
+                all_data_at > 0
+                    ? fmt::format("regimes.{}: all_data_at is only for scaled data, not for {}",
+                                  base::shown(name), kind)
+                    : fmt::format("regimes.{}: all_data_at is missing: the number of ranks that "
+                                  "share the whole data set",
+                                  base::shown(name)));
+  if (all_data_at > 0) regime.all_data_at = all_data_at;
+  study.regimes.push_back(std::move(regime));
+}
+
+Slurm Reader::read_slurm(const toml::table& all) const {
+  const base::Settings read = settings(all, "slurm", of_slurm);
+  return {.partition = read.word("partition"),
+          .exclude = read.word("exclude"),
+          .minutes = read.whole("minutes"),
+          .ranks_per_node = read.whole("ranks_per_node"),
+          .cores_per_rank = read.whole("cores_per_rank"),
+          .exclusive = read.flag("exclusive"),
+          .array = read.flag("array"),
+          .at_once = read.whole("at_once"),
+          .stop_seconds = read.whole("stop_seconds"),
+          .mpi = read.word("mpi"),
+          .options = read.word("options"),
+          .setup = read.word("setup")};
+}
+
+/// What regimes and seeds set cannot be an axis, or set for all.
+void Reader::check_axes(const toml::table& file, const Study& study) const {
+  std::set<std::string, std::less<>> taken;
+  if (!study.regimes.empty()) taken = {"ranks", "local_batch_size", "global_batch_size"};
+  for (const Regime& regime : study.regimes)
+    if (regime.all_data_at) taken.insert("data_fraction");
+  if (!study.seeds.empty()) taken.insert("seed");
+  const auto check = [&](const char* name, const std::string& key) {
+    if (taken.contains(key))
+      throw wrong(*file.get(name), fmt::format("{}.{}: is already set by {}", name, key,
+                                               key == "seed" ? "seeds" : "the regimes"));
+    if (key == "name" || key == "records" || key == "checkpoints")
+      throw wrong(
+          *file.get(name),
+          fmt::format("{}.{}: cannot be set, because each run of a study has its own", name, key));
+  };
+  for (const Axis& axis : study.axes) {
+    check("axes", axis.key);
+    if (std::ranges::find(study.set, axis.key, &Assignment::key) != study.set.end())
+      throw wrong(*file.get("axes"), fmt::format("axes.{0}: is already set for all runs by set.{0}",
+                                                 base::shown(axis.key)));
+  }
+  for (const Assignment& said : study.set) check("set", said.key);
+}
+
+std::string plain_name(const std::string& name) {
+  std::string plain = name;
+  for (char& sign : plain)
+    if (sign == '/' || sign == '\0') sign = '-';
+  return plain.starts_with('.') ? "study" + plain : plain;
+}
+
+Study Reader::read(const toml::table& file) const {
+  const base::Settings read = settings(file, "", top, tables);
+  Study study{.name = read.word("name"), .folder = read.word("folder"), .experiment = {}};
+  if (study.name.empty()) study.name = path_.stem().string();
+  if (study.folder.empty()) study.folder = fs::path("studies") / plain_name(study.name);
+  study.repeats = read.whole("repeats");
+  study.seeds = distinct(file, "seeds", read);
+  study.order_seed = std::uint64_t(read.whole("order_seed"));
+  study.idle = base::Seconds(read.number("idle_seconds"));
+  study.cool_down = base::Seconds(read.number("cool_down_seconds"));
+  if (const double celsius = read.number("cool_to_celsius"); celsius > 0)
+    study.cool_to_celsius = celsius;
+  if (study.cool_to_celsius && study.cool_down <= base::Seconds(0))
+    throw wrong(*file.get("cool_to_celsius"),
+                "cool_to_celsius: also needs cool_down_seconds, the longest time to wait");
+  study.resume = read.flag("resume");
+  study.keep_checkpoints = read.flag("keep_checkpoints");
+  read_experiment(file, study);
+  if (const auto* node = file.get("set")) read_set(table(*node, "set"), "", study);
+  if (const auto* node = file.get("axes")) read_axes(table(*node, "axes"), "", study);
+  if (const auto* node = file.get("regimes"))
+    for (const auto& [name, regime] : in_order(table(*node, "regimes")))
+      read_regime(name, table(*regime, name), study);
+  if (const auto* node = file.get("slurm")) study.slurm = read_slurm(table(*node, "slurm"));
+  check_axes(file, study);
+  return study;
+}
+
+}  // namespace
+
+Study study_in(const std::string& text, const fs::path& path) {
+  return Reader(path).read(base::toml_in(text, path.string(), base::Fault::usage));
+}
+
+Study read_study(const fs::path& file) {
+  constexpr std::size_t most = 1 << 20;
+  std::string text;
+  try {
+    text = base::plain_text(file, most);
+  } catch (const base::Error& error) {
+    throw base::Error(base::Fault::usage, error.what());
+  }
+  return study_in(text, file);
+}
+
+}  // namespace parajoule::study

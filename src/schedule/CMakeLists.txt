@@ -1,4 +1,0 @@
-part(schedule SEQUENTIAL
-  FILES directed.cpp matrix_file.cpp topology.cpp wait_free.cpp
-  USES base
-  TESTS directed_test.cpp topology_test.cpp wait_free_test.cpp)

@@ -1,0 +1,25 @@
+# A sanitizer keeps memory of its own, which a limit would hold against the loader.
+if(NOT PARAJOULE_SANITIZE)
+  set(limited memory_test.cpp)
+endif()
+part(data FAST USES base tables weather LINKS JPEG::JPEG PNG::PNG ZLIB::ZLIB
+  FILES catalog.cpp check.cpp cifar.cpp crop.cpp devkit.cpp fashion_mnist.cpp following.cpp ground_truth.cpp
+    idx.cpp image_folder.cpp image_index.cpp images.cpp jpeg.cpp kept_list.cpp loader.cpp matlab.cpp
+    normalise.cpp order.cpp packed_file.cpp picture_file.cpp picture_list.cpp png.cpp prepare.cpp
+    read_file.cpp resize.cpp small_pictures.cpp subset.cpp tar.cpp weather_sets.cpp
+    appearance.cpp file_names.cpp image_files.cpp orientation.cpp
+  TESTS ../testing/made_files.cpp ../testing/made_pictures.cpp cifar_test.cpp crop_test.cpp following_test.cpp idx_test.cpp image_folder_test.cpp
+    imagenet_test.cpp loader_test.cpp ${limited} order_test.cpp picture_file_test.cpp
+    resize_test.cpp small_pictures_test.cpp subset_test.cpp tar_test.cpp user_folders_test.cpp)
+fuzz(archive FILE ../testing/archive_fuzz.cpp USES data)
+fuzz(image FILE ../testing/image_fuzz.cpp USES data)
+fuzz(idx FILE ../testing/idx_fuzz.cpp USES data)
+
+# Debian's python3 has Debian's PIL.
+if(PARAJOULE_TESTS)
+  add_executable(show_pictures ../testing/show_pictures.cpp)
+  target_link_libraries(show_pictures data)
+  add_test(NAME data.like_pil COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/like_pil_test.py
+    $<TARGET_FILE:show_pictures>)
+  set_tests_properties(data.like_pil PROPERTIES LABELS data TIMEOUT 120)
+endif()

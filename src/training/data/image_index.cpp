@@ -1,0 +1,177 @@
+#include "training/data/image_index.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "base/error.h"
+#include "training/data/file_names.h"
+#include "training/data/kept_list.h"
+#include "training/data/tar.h"
+
+namespace parajoule::data {
+
+namespace {
+
+/// What was changed this shortly ago may change again without its time telling.
+constexpr std::int64_t settled_nanoseconds = 2'000'000'000;
+
+std::vector<std::filesystem::directory_entry> entries(const std::filesystem::path& folder) {
+  std::error_code failed;
+  std::filesystem::directory_iterator in(folder, failed);
+  if (failed)
+    refuse(folder, failed == std::errc::no_such_file_or_directory
+                       ? "no such folder; it should contain a folder of images for each class"
+                       : failed.message());
+  std::vector<std::filesystem::directory_entry> found;
+  for (const auto& entry : in)
+    if (!is_hidden(entry.path().filename().native())) found.push_back(entry);
+  std::ranges::sort(found, {},
+                    [](const auto& entry) -> const std::string& { return entry.path().native(); });
+  return found;
+}
+
+/// A link that leads nowhere, or in a circle, is none.
+bool is_folder(const std::filesystem::directory_entry& entry) {
+  std::error_code broken;
+  return entry.is_directory(broken);
+}
+
+bool is_file(const std::filesystem::path& path) {
+  std::error_code none;
+  return std::filesystem::exists(path, none) && !std::filesystem::is_directory(path, none);
+}
+
+std::vector<std::string> folders_in(const std::filesystem::path& folder) {
+  std::vector<std::string> names;
+  for (const auto& entry : entries(folder)) {
+    if (is_folder(entry)) names.push_back(entry.path().filename().string());
+    if (std::error_code broken; entry.is_symlink() && !entry.exists(broken))
+      refuse(entry.path(), "a broken link: a class may be missing");
+  }
+  return names;
+}
+
+std::int64_t nanoseconds(const timespec& time) {
+  return std::int64_t(time.tv_sec) * 1'000'000'000 + time.tv_nsec;
+}
+
+/// What a list is true of.
+struct State {
+  std::string text;
+  std::int64_t changed = 0;  ///< nanoseconds since 1970
+
+  void add(const std::filesystem::path& path) {
+    struct stat status;
+    if (stat(path.c_str(), &status) != 0) refuse(path, std::strerror(errno));
+    // The first can be set to any time, as archives do; the second cannot.
+    const std::int64_t written = nanoseconds(status.st_mtim);
+    const std::int64_t touched = nanoseconds(status.st_ctim);
+    changed = std::max(changed, written);
+    text += fmt::format("{}/{}/{}/{}/", path.filename().string(), written, touched,
+                        S_ISDIR(status.st_mode) ? 0 : status.st_size);
+  }
+};
+
+/// Tiny ImageNet has CLASS/images/FILE, and a text file beside that folder.
+constexpr std::string_view inner_folder = "images";
+
+bool has_inner_folder(const std::vector<std::filesystem::directory_entry>& all) {
+  bool found = false;
+  for (const auto& entry : all) {
+    const std::string name = entry.path().filename().string();
+    if (is_folder(entry) ? name != inner_folder : has_image_ending(name)) return false;
+    found = found || is_folder(entry);
+  }
+  return found;
+}
+
+State state_of(const std::filesystem::path& path, const std::vector<std::string>& classes) {
+  State state;
+  if (classes.empty()) state.add(path);
+  for (const std::string& name : classes) {
+    state.add(path / name);
+    if (std::error_code none; std::filesystem::is_directory(path / name / inner_folder, none))
+      state.add(path / name / inner_folder);
+  }
+  return state;
+}
+
+bool settled(const State& state) {
+  timespec now;
+  clock_gettime(CLOCK_REALTIME, &now);
+  return state.changed <= nanoseconds(now) - settled_nanoseconds;
+}
+
+PictureList list_folder(const std::filesystem::path& folder, std::vector<std::string> classes) {
+  PictureList list;
+  if (classes.empty()) classes.emplace_back();
+  for (const std::string& name : classes) {
+    const std::int64_t before = list.size();
+    list.begin_class(name);
+    const std::filesystem::path here = name.empty() ? folder : folder / name;
+    auto files = entries(here);
+    const std::filesystem::path within = has_inner_folder(files) ? inner_folder : "";
+    if (!within.empty()) files = entries(here / within);
+    for (const auto& entry : files) {
+      if (is_folder(entry))
+        refuse(entry.path(), "a folder within the folder of a class, which may contain only files");
+      const std::filesystem::path file = entry.path().filename();
+      list.add(within.empty() ? file.native() : (within / file).native());
+    }
+    if (list.size() == before)
+      refuse(here, name.empty() ? "has no folders; it should contain one for each class"
+                                : "a class without images");
+  }
+  return list;
+}
+
+}  // namespace
+
+ImageIndex::ImageIndex(const std::filesystem::path& path, const base::Environment& environment)
+    : path_(path) {
+  if (is_file(path)) tar_.emplace(path);
+  const std::vector<std::string> classes = tar_ ? std::vector<std::string>() : folders_in(path);
+  const State state = state_of(path, classes);
+  const KeptList keeping(path, environment);
+  if (auto list = keeping.read(state.text)) {
+    list_ = std::move(*list);
+    kept_ = true;
+    return;
+  }
+  list_ = tar_ ? list_tar(*tar_) : list_folder(path, classes);
+  if (size() == 0) refuse(path, "has no images");
+  if (settled(state) && state_of(path, classes).text == state.text)
+    keeping.write(state.text, list_);
+}
+
+std::vector<std::string> ImageIndex::class_names() const {
+  const std::vector<std::string>& names = list_.class_names();
+  return names.front().empty() ? std::vector<std::string>() : names;
+}
+
+std::filesystem::path ImageIndex::file(std::int64_t index) const {
+  return path_ / list_.class_names()[std::size_t(label(index))] / list_.file(index);
+}
+
+void ImageIndex::read(std::int64_t index, std::vector<std::uint8_t>& into) const {
+  if (!tar_) return read_file(file(index), into);
+  const PictureList::Place place = list_.place(index);
+  if (place.bytes > most_bytes) refuse(file(index), fmt::format("more than {} bytes", most_bytes));
+  into.resize(place.bytes);
+  into.resize(tar_->read(place.begin, into));
+}
+
+std::vector<std::string> classes_in(const std::filesystem::path& folder) {
+  std::vector<std::string> names =
+      is_file(folder) ? ImageIndex(folder).class_names() : folders_in(folder);
+  if (names.empty()) refuse(folder, "has no folders; it should contain one for each class");
+  return names;
+}
+
+}  // namespace parajoule::data

@@ -1,0 +1,83 @@
+// Loading is bounded by the batches read ahead, whatever the size of the data set.
+#include <cstdlib>
+#include <fstream>
+#include <iostream>
+#include <new>
+#include <numeric>
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+#include <sys/resource.h>
+
+#include "training/data/catalog.h"
+#include "training/data/loader.h"
+#include "training/testing/made_pictures.h"
+
+namespace parajoule::data {
+namespace memory_test {
+
+constexpr std::size_t megabyte = 1 << 20;
+constexpr std::size_t allowed = 40 * megabyte;  // with the threads' stacks, 8 of them each
+
+/// What this process may write to now, in bytes.
+std::size_t data_bytes() {
+  std::ifstream status("/proc/self/status");
+  for (std::string word; status >> word;)
+    if (std::size_t kilobytes = 0; word == "VmData:" && status >> kilobytes)
+      return kilobytes * 1024;
+  throw std::runtime_error("no VmData");
+}
+
+/// Whether the limit holds: so much cannot be had at once.
+bool refused(std::size_t bytes) {
+  try {
+    const std::vector<char> too_large(bytes, 1);
+    return too_large.empty();
+  } catch (const std::bad_alloc&) {
+    return true;
+  }
+}
+
+/// In a process of its own that may use `allowed` bytes more than it does. Ends it with 0 if all
+/// samples came.
+[[noreturn]] void read_all(const Dataset& dataset, std::size_t bytes_of_files) {
+  const rlimit limit{data_bytes() + allowed, data_bytes() + allowed};
+  if (setrlimit(RLIMIT_DATA, &limit) != 0 || !refused(bytes_of_files)) std::_Exit(2);
+  std::vector<std::int64_t> samples(std::size_t(dataset.size()));
+  std::iota(samples.begin(), samples.end(), 0);
+  Pass pass{.samples = samples};
+  constexpr std::size_t batch = 5;
+  for (std::size_t i = 0; i < samples.size(); i += batch)
+    pass.batches.push_back({.number = std::int64_t(i / batch), .range = {i, i + batch}});
+  std::int64_t read = 0;
+  try {
+    Loader loader(dataset, std::move(pass), {.view = View::training(1, 0), .threads = 2});
+    while (loader.remaining() > 0) read += loader.take().count;
+  } catch (const std::exception& error) {
+    std::cerr << error.what() << std::endl;
+  }
+  std::_Exit(read == dataset.size() ? 0 : 1);
+}
+
+TEST(Memory, AnEpochMayBeLargerThanIt) {
+  const weather::made::Folder folder;
+  Picture noise{.height = 600, .width = 600, .channels = 3, .pixels = {}};
+  std::uint32_t state = 1;
+  for (int i = 0; i < 600 * 600 * 3; ++i)
+    noise.pixels.push_back(std::uint8_t((state = state * 1664525 + 1013904223) >> 24));
+  const weather::made::Bytes file = made::png(noise);  // noise cannot be packed: a megabyte
+  constexpr std::size_t count = 80;
+  ASSERT_GT(count * file.size(), 2 * allowed);
+  weather::made::write(folder / "train/noise/0.png", file);
+  for (std::size_t i = 1; i < count; ++i)
+    std::filesystem::create_hard_link(folder / "train/noise/0.png",
+                                      folder / fmt::format("train/noise/{}.png", i));
+  const Kind& images = kind("images");
+  const auto dataset =
+      images.open(base::Settings("images", images.options, {{"folder", folder.path().string()}}),
+                  Split::training);
+  EXPECT_EXIT(read_all(*dataset, count * file.size()), testing::ExitedWithCode(0), "");
+}
+
+}  // namespace memory_test
+}  // namespace parajoule::data

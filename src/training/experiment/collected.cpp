@@ -1,0 +1,226 @@
+#include "training/experiment/collected.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/nearest.h"
+#include "base/text.h"
+#include "training/experiment/guesses.h"
+
+namespace parajoule::experiment {
+namespace {
+
+constexpr std::string_view command_line = "--set";
+
+template <class List>
+const base::Option* find_option(const List& options, std::string_view name) {
+  const auto found = std::ranges::find(options, name, &base::Option::name);
+  return found == std::ranges::end(options) ? nullptr : &*found;
+}
+
+template <class List>
+std::vector<std::string_view> names_of(const List& options) {
+  std::vector<std::string_view> names;
+  for (const base::Option& option : options) names.push_back(option.name);
+  return names;
+}
+
+std::string said(const Wish& wish) {
+  return fmt::format("{}: {}{}{} = {}", wish.place, base::shown(wish.table),
+                     wish.table.empty() ? "" : ".", base::shown(wish.key),
+                     base::shown(base::written(wish.value)));
+}
+
+/// Of the two batch sizes one follows from the other; none for other keys.
+std::string other_batch_size(std::string_view key) {
+  if (key == "local_batch_size") return "global_batch_size";
+  return key == "global_batch_size" ? "local_batch_size" : "";
+}
+
+}  // namespace
+
+std::string_view name_of(Origin origin) {
+  switch (origin) {
+    case Origin::recipe:
+      return "recipe";
+    case Origin::file:
+      return "file";
+    case Origin::command_line:
+      break;
+  }
+  return "command line";
+}
+
+const Collected::Table& Collected::table(std::string_view name) const {
+  static const Table nothing;
+  const auto found = tables_.find(std::string(name));
+  return found == tables_.end() ? nothing : found->second;
+}
+
+std::map<std::string, base::Value> Collected::values(std::string_view name) const {
+  std::map<std::string, base::Value> values;
+  for (const auto& [key, given] : table(name)) values.emplace(key, given.value);
+  return values;
+}
+
+std::string Collected::chosen(std::string_view key) const {
+  const auto given = table("").find(std::string(key));
+  if (given != table("").end()) return std::get<std::string>(given->second.value);
+  return std::string(top_option(key)->fallback);
+}
+
+void Collected::add(const std::vector<Wish>& file) {
+  // The choices first: what an error says about the rest depends on them.
+  const auto is_choice = [this](const Wish& wish) {
+    return wish.table.empty() && vocabulary_.choice(wish.key);
+  };
+  for (const Wish& wish : file) {
+    if (is_choice(wish)) add(wish, Origin::file);
+  }
+  for (const Wish& wish : file) {
+    if (!is_choice(wish)) add(wish, Origin::file);
+  }
+}
+
+void Collected::add(const std::vector<std::string>& assignments) {
+  // A bare key may mean the chosen strategy's option: first what is chosen, then the rest.
+  std::vector<Assignment> others;
+  for (const std::string& argument : assignments) {
+    Assignment assignment = assignment_in(argument);
+    if (assignment.table.empty() && top_option(assignment.key)) {
+      assign(assignment);
+    } else {
+      others.push_back(assignment);
+    }
+  }
+  for (Assignment& assignment : others) {
+    const std::string strategy = chosen("strategy");
+    const bool bare = assignment.table.empty();
+    if (bare && find_option(vocabulary_.alternative(strategy)->options, assignment.key)) {
+      assignment.table = strategy;
+    }
+    assign(assignment);
+  }
+}
+
+void Collected::assign(Assignment said) {
+  Wish wish{.table = said.table,
+            .key = said.key,
+            .value = said.value,
+            .place = std::string(command_line)};
+  const base::Option& option = option_of(wish);
+  try {
+    wish.value = base::parse(option, said.table, said.value);
+  } catch (const base::Error& error) {
+    throw wrong(fmt::format("{}: {}", command_line, error.what()));
+  }
+  add(wish, Origin::command_line);
+  if (wish.table.empty()) give_way(wish.key);
+}
+
+void Collected::give_way(const std::string& key) {
+  Table& top = tables_[""];
+  const auto other = top.find(other_batch_size(key));
+  if (other != top.end() && other->second.origin == Origin::file) top.erase(other);
+}
+
+void Collected::add(const Wish& wish, Origin origin) {
+  const base::Option& option = option_of(wish);
+  try {
+    const base::Settings checked(wish.table, {&option, 1}, {{wish.key, wish.value}});
+    tables_[wish.table][wish.key] = {checked.entries().at(wish.key).value, origin, wish.place};
+  } catch (const base::Error& error) {
+    throw wrong(fmt::format("{}: {}", wish.place, error.what()));
+  }
+}
+
+void Collected::add_option(const std::string& key, std::int64_t value) {
+  add({.table = "", .key = key, .value = value, .place = "--" + key}, Origin::command_line);
+}
+
+void Collected::add_recipe() {
+  const auto recipe = std::ranges::find(vocabulary_.recipes, chosen("recipe"), &Recipe::name);
+  if (recipe == vocabulary_.recipes.end()) return;
+  for (const Preset& preset : recipe->presets) {
+    const std::string table(preset.table);
+    const std::string key(preset.key);
+    const bool known = table.empty() || vocabulary_.alternative(table);
+    if (!known || tables_[table].contains(key)) continue;
+    Wish wish{.table = table,
+              .key = key,
+              .value = std::string(preset.value),
+              .place = fmt::format("recipe {}", recipe->name)};
+    wish.value = base::parse(option_of(wish), table, preset.value);
+    add(wish, Origin::recipe);
+  }
+}
+
+const base::Option* Collected::top_option(std::string_view key) const {
+  return find_option(top_, key);
+}
+
+const base::Option& Collected::option_of(const Wish& wish) const {
+  if (wish.table.empty()) {
+    if (const base::Option* option = top_option(wish.key)) return *option;
+    throw unknown_key(wish);
+  }
+  const Alternative* alternative = vocabulary_.alternative(wish.table);
+  if (!alternative) throw unknown_table(wish);
+  if (const base::Option* option = find_option(alternative->options, wish.key)) return *option;
+  throw wrong(fmt::format("{}: unknown option{}", said(wish),
+                          base::hint(wish.key, names_of(alternative->options))));
+}
+
+std::string Collected::not_chosen_with(std::string_view option) const {
+  std::vector<std::string> found;
+  for (const ChoiceKey& choice : vocabulary_.choices) {
+    for (const Alternative& alternative : choice.alternatives) {
+      if (find_option(alternative.options, option))
+        found.push_back(fmt::format("{} = {}", choice.key, alternative.name));
+    }
+  }
+  return fmt::format("{}", fmt::join(found, ", "));
+}
+
+base::Error Collected::unknown_key(const Wish& wish) const {
+  for (const ChoiceKey& choice : vocabulary_.choices) {
+    const std::string name = chosen(choice.key);
+    if (find_option(vocabulary_.alternative(name)->options, wish.key)) {
+      return wrong(fmt::format("{}: unknown key; it is an option of {}: write {}.{}", said(wish),
+                               name, name, wish.key));
+    }
+  }
+  if (const std::string others = not_chosen_with(wish.key); !others.empty()) {
+    return wrong(
+        fmt::format("{}: unknown key; only these choices have it: {}", said(wish), others));
+  }
+  if (vocabulary_.alternative(wish.key)) {
+    return wrong(fmt::format("{}: `{}` is not a key; its options belong in the table [{}]",
+                             said(wish), wish.key, wish.key));
+  }
+  const std::string meant = guessed(wish.key);
+  return wrong(fmt::format("{}: unknown key{}", said(wish),
+                           meant.empty() ? base::hint(wish.key, names_of(top_)) : meant));
+}
+
+base::Error Collected::unknown_table(const Wish& wish) const {
+  if (vocabulary_.choice(wish.table)) {
+    const std::string name = chosen(wish.table);
+    return wrong(
+        fmt::format("{}: `{}` is a key, not a table; the options of {} belong in the table [{}]",
+                    said(wish), wish.table, name, name));
+  }
+  if (top_option(wish.table)) {
+    return wrong(fmt::format("{}: `{}` is a key, not a table", said(wish), wish.table));
+  }
+  std::vector<std::string_view> names;
+  for (const ChoiceKey& choice : vocabulary_.choices) {
+    for (const Alternative& alternative : choice.alternatives) names.push_back(alternative.name);
+  }
+  return wrong(fmt::format("{}: unknown table '{}'{}", said(wish), base::shown(wish.table),
+                           base::hint(wish.table, names)));
+}
+
+}  // namespace parajoule::experiment

@@ -1,0 +1,70 @@
+#pragma once
+
+// All wishes about one experiment, each checked on its own as it comes, so that an error can say
+// where it was said.
+
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/error.h"
+#include "base/settings.h"
+#include "training/experiment/keys.h"
+#include "training/experiment/wishes.h"
+
+namespace parajoule::experiment {
+
+/// Where a value came from, as the record says it.
+enum class Origin { recipe, file, command_line };
+std::string_view name_of(Origin origin);
+
+class Collected {
+ public:
+  struct Given {
+    base::Value value;
+    Origin origin;
+    std::string place;
+  };
+  using Table = std::map<std::string, Given>;
+
+  explicit Collected(const Vocabulary& vocabulary)
+      : vocabulary_(vocabulary), top_(vocabulary.top()) {}
+
+  /// Throws Error{usage} for a wish that makes no sense by itself. Later wishes replace earlier
+  /// ones of the same key.
+  void add(const std::vector<Wish>& file);
+  void add(const std::vector<std::string>& assignments);
+  void add(const Wish& wish, Origin origin);
+  /// An option of the command line that is called like the key it stands for: `--ranks`.
+  void add_option(const std::string& key, std::int64_t value);
+
+  /// What the chosen recipe sets and nobody said otherwise. Tables that this vocabulary does not
+  /// have are left out: a rehearsal knows no options of data sets.
+  void add_recipe();
+
+  /// The given values of a table; the empty name is the top of the file.
+  const Table& table(std::string_view name) const;
+  std::map<std::string, base::Value> values(std::string_view table) const;
+
+  /// The name that holds for a choice: given, or its fallback.
+  std::string chosen(std::string_view key) const;
+
+ private:
+  const base::Option* top_option(std::string_view key) const;
+  const base::Option& option_of(const Wish& wish) const;
+  void assign(Assignment said);
+  /// A batch size on the command line holds against the other one of the file, which follows from
+  /// it.
+  void give_way(const std::string& key);
+  /// The choices that have such an option and are not made: `optimizer = lars`.
+  std::string not_chosen_with(std::string_view option) const;
+  base::Error unknown_key(const Wish& wish) const;
+  base::Error unknown_table(const Wish& wish) const;
+
+  const Vocabulary& vocabulary_;
+  std::vector<base::Option> top_;
+  std::map<std::string, Table> tables_;
+};
+
+}  // namespace parajoule::experiment

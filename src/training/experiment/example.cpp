@@ -1,0 +1,269 @@
+#include "training/experiment/example.h"
+
+#include <algorithm>
+#include <sstream>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/option_text.h"
+#include "training/experiment/collected.h"
+#include "training/experiment/top_settings.h"
+
+namespace parajoule::experiment {
+namespace {
+
+constexpr std::size_t comment_width = 96;
+
+/// `text` as comment lines that fit the width.
+std::string comment(std::string_view text) {
+  std::istringstream words{std::string(text)};
+  std::string lines;
+  std::string line = "#";
+  for (std::string word; words >> word;) {
+    if (line.size() + 1 + word.size() > comment_width) {
+      lines += line + '\n';
+      line = '#';
+    }
+    line += ' ';
+    line += word;
+  }
+  return lines + line + "\n";
+}
+
+std::string value_text(const base::Option& option) {
+  if (option.kind == base::Option::Kind::word) return fmt::format("\"{}\"", option.fallback);
+  return std::string(option.fallback);
+}
+
+/// "one of a, b", "at least 1", "0 to 1", or nothing.
+std::string allowed(const base::Option& option) {
+  // What bounds an option that names no most itself, no sensible value meets.
+  std::optional<double> most;
+  if (option.most) most = base::most_of(option);
+  if (!option.choices.empty()) return fmt::format("one of {}", fmt::join(option.choices, ", "));
+  if (option.least && most && *option.least == *most) return "";
+  if (option.least && most) return fmt::format("{} to {}", *option.least, *most);
+  if (option.least) return fmt::format("at least {}", *option.least);
+  if (most) return fmt::format("at most {}", *most);
+  return "";
+}
+
+std::string help_of(const base::Option& option) {
+  const std::string range = allowed(option);
+  return range.empty() ? std::string(option.help) : fmt::format("{}; {}", option.help, range);
+}
+
+std::string heading(std::string_view text) { return fmt::format("\n# --- {}\n\n", text); }
+
+/// What the command line says, and the recipe that it names, stands in the place of fallbacks: a
+/// file that names a recipe beside the defaults would override it.
+class Said {
+ public:
+  Said(const Request& request, const Vocabulary& vocabulary) {
+    if (!request.set.empty() || request.ranks)
+      settings_ = resolve({}, request, vocabulary).settings;
+  }
+
+  bool nothing() const { return settings_.empty(); }
+
+  /// A choice that the strategy has no use for does not.
+  bool holds(const ChoiceKey& choice) const { return nothing() || find(choice.key); }
+
+  std::string_view value(std::string_view key, std::string_view fallback) const {
+    const Setting* const setting = find(key);
+    const bool said = setting && (setting->origin == name_of(Origin::command_line) ||
+                                  setting->origin == name_of(Origin::recipe));
+    return said ? setting->value : fallback;
+  }
+
+  base::Option option(base::Option option, std::string_view table = {}) const {
+    const std::string name(option.name);
+    option.fallback =
+        value(table.empty() ? name : fmt::format("{}.{}", table, name), option.fallback);
+    return option;
+  }
+
+ private:
+  const Setting* find(std::string_view key) const {
+    const auto found = std::ranges::find(settings_, key, &Setting::key);
+    return found == settings_.end() ? nullptr : &*found;
+  }
+
+  std::vector<Setting> settings_;
+};
+
+std::string of_choices(const Vocabulary& vocabulary, const Said& said) {
+  std::string text;
+  for (const ChoiceKey& choice : vocabulary.choices) {
+    if (!said.holds(choice)) continue;
+    std::vector<std::string_view> names;
+    for (const Alternative& alternative : choice.alternatives) names.push_back(alternative.name);
+    text += comment(fmt::format("{}; one of {}", choice.help, fmt::join(names, ", ")));
+    text += fmt::format("{} = \"{}\"\n", choice.key, said.value(choice.key, choice.fallback));
+  }
+  return text;
+}
+
+std::string of_recipes(const Vocabulary& vocabulary) {
+  std::string text;
+  for (const Recipe& recipe : vocabulary.recipes) {
+    text += comment(fmt::format("recipe \"{}\": {}", recipe.name, recipe.summary));
+  }
+  return text;
+}
+
+std::string of_chosen_tables(const Vocabulary& vocabulary, const Said& said) {
+  std::string text;
+  for (const ChoiceKey& choice : vocabulary.choices) {
+    if (!said.holds(choice)) continue;
+    const Alternative* alternative =
+        vocabulary.alternative(said.value(choice.key, choice.fallback));
+    if (alternative->options.empty()) continue;
+    text += fmt::format("\n[{}]\n", alternative->name);
+    for (const base::Option& option : alternative->options)
+      text += explained(said.option(option, alternative->name));
+  }
+  return text;
+}
+
+std::string kind_text(base::Option::Kind kind) {
+  using Kind = base::Option::Kind;
+  switch (kind) {
+    case Kind::whole:
+      return "whole number";
+    case Kind::number:
+      return "number";
+    case Kind::word:
+      return "string";
+    case Kind::flag:
+      return "true or false";
+    case Kind::wholes:
+      return "whole numbers";
+    case Kind::numbers:
+      break;
+  }
+  return "numbers";
+}
+
+/// A cell of a Markdown table.
+std::string cell(std::string text) {
+  for (std::size_t at = 0; (at = text.find('|', at)) != text.npos; at += 2) {
+    text.insert(at, 1, '\\');
+  }
+  return text;
+}
+
+std::string rows(std::span<const base::Option> options) {
+  std::string text = "\n| key | value | default | meaning |\n|---|---|---|---|\n";
+  for (const base::Option& option : options) {
+    const std::string fallback = left_out(option) ? "" : fmt::format("`{}`", value_text(option));
+    text += fmt::format("| `{}` | {} | {} | {} |\n", option.name, kind_text(option.kind), fallback,
+                        cell(help_of(option)));
+  }
+  return text;
+}
+
+std::string key_sections() {
+  std::string text;
+  std::vector<base::Option> options;
+  const auto all = keys();
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    options.push_back(all[i].option);
+    const bool last = i + 1 == all.size() || all[i + 1].section != all[i].section;
+    if (!last) continue;
+    text += fmt::format("\n## {}\n{}", all[i].section, rows(options));
+    options.clear();
+  }
+  return text;
+}
+
+std::string choice_section(const ChoiceKey& choice) {
+  std::string text = fmt::format("\n## `{}`: {}\n", choice.key, choice.help);
+  text += fmt::format("\nDefault `\"{}\"`.\n", choice.fallback);
+  for (const Alternative& alternative : choice.alternatives) {
+    text += fmt::format("\n### `{}`\n\n{}\n", alternative.name, alternative.summary);
+    if (!alternative.paper.empty()) text += fmt::format("\n{}\n", alternative.paper);
+    if (!alternative.options.empty()) text += rows(alternative.options);
+  }
+  return text;
+}
+
+bool is_word(const Vocabulary& vocabulary, const Preset& preset) {
+  const std::vector<base::Option> top = vocabulary.top();
+  const std::span<const base::Option> options = preset.table.empty()
+                                                    ? std::span<const base::Option>(top)
+                                                    : vocabulary.alternative(preset.table)->options;
+  const auto option = std::ranges::find(options, preset.key, &base::Option::name);
+  return option != options.end() && option->kind == base::Option::Kind::word;
+}
+
+std::string recipe_section(const Vocabulary& vocabulary, const Recipe& recipe) {
+  std::string text = fmt::format("\n### `{}`\n\n{}\n\n{}\n\n```toml\n", recipe.name, recipe.summary,
+                                 recipe.source);
+  std::string_view table;
+  for (const Preset& preset : recipe.presets) {
+    if (preset.table != table) text += fmt::format("\n[{}]\n", table = preset.table);
+    const std::string_view quote = is_word(vocabulary, preset) ? "\"" : "";
+    text += fmt::format("{} = {}{}{}\n", preset.key, quote, preset.value, quote);
+  }
+  return text + "```\n";
+}
+
+}  // namespace
+
+std::string explained(const base::Option& option) {
+  const std::string help = comment(help_of(option));
+  if (left_out(option)) return fmt::format("{}# {} =\n", help, option.name);
+  return fmt::format("{}{} = {}\n", help, option.name, value_text(option));
+}
+
+std::string shown_settings(const Experiment& experiment) {
+  std::string text;
+  for (const Setting& setting : experiment.settings) {
+    text += fmt::format("{:<48}  # {}\n", fmt::format("{} = {}", setting.key, setting.value),
+                        setting.origin);
+  }
+  return text;
+}
+
+std::string example(const Vocabulary& vocabulary, const Request& request) {
+  const Said said(request, vocabulary);
+  std::string text = comment(fmt::format(
+      "A Parajoule experiment: train it with `parajoule train FILE`. Every key "
+      "may be left out; the values below are the defaults{}.",
+      said.nothing() ? "" : ", except those given on the command line or by its recipe"));
+  std::string_view section;
+  for (const Key& key : keys()) {
+    const bool first = section.empty();
+    if (key.section != section) text += heading(section = key.section);
+    if (key.option.name == "recipe") text += of_recipes(vocabulary);
+    text += explained(said.option(key.option));
+    if (first) text += of_choices(vocabulary, said);
+  }
+  return text + "\n# --- Options of the choices above\n" + of_chosen_tables(vocabulary, said);
+}
+
+std::string page(const Vocabulary& vocabulary) {
+  std::string text =
+      "# The experiment file\n\nWritten by `parajoule train --keys`; do not edit by hand.\n\nThe "
+      "keys `model`, `data`, `strategy`, `optimizer` and `schedule` choose something by its "
+      "name;\nits options are in the table of that name, such as `[resnet50]`. On the command "
+      "line\n`--set key=value` and `--set table.key=value` override the file; a key without a "
+      "table is a\ntop-level key, or else an option of the chosen strategy. In the file "
+      "strings need quotes,\nas in any TOML file; after `--set` they don't. Tables of anything "
+      "that is not chosen are checked,\nbut have no effect. The record of a run keeps every value "
+      "with its origin: default, recipe,\nfile, command line, or the key that it was computed "
+      "from.\n";
+  text += key_sections();
+  for (const ChoiceKey& choice : vocabulary.choices) text += choice_section(choice);
+  text +=
+      "\n## Recipes\n\nA recipe sets the keys below, unless the file or the command line sets "
+      "them. The file that\n`parajoule train --example` prints sets all keys: delete those that "
+      "the recipe should set.\n`parajoule train FILE --settings` prints every value and where it "
+      "comes from.\n";
+  for (const Recipe& recipe : vocabulary.recipes) text += recipe_section(vocabulary, recipe);
+  return text;
+}
+
+}  // namespace parajoule::experiment

@@ -1,0 +1,27 @@
+#include "training/experiment/method_settings.h"
+
+#include <gmock/gmock.h>
+
+#include "base/error.h"
+#include "parallel/methods/catalog.h"
+
+namespace parajoule::experiment {
+namespace method_settings_test {
+
+using testing::HasSubstr;
+using testing::ThrowsMessage;
+
+void check(const std::string& name, const std::map<std::string, base::Value>& given) {
+  check_elastic(name, {name, strategy::method(name).options, given}, 2);
+}
+
+TEST(Elastic, NeedsAMethodAndOptionsThatFitAnyNumberOfRanks) {
+  EXPECT_NO_THROW(check("adpsgd", {}));
+  const auto with_speeds = [] { check("adpsgd", {{"speeds", std::vector<std::int64_t>{2, 1}}}); };
+  EXPECT_THAT(with_speeds, ThrowsMessage<base::Error>(HasSubstr("must fit any number of ranks")));
+  EXPECT_THAT([] { check("synchronous", {}); },
+              ThrowsMessage<base::Error>(HasSubstr("one of: local_sgd, gossip_pull")));
+}
+
+}  // namespace method_settings_test
+}  // namespace parajoule::experiment

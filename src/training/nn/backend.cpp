@@ -1,0 +1,86 @@
+#include "training/nn/backend.h"
+
+#include <cstdlib>
+#include <memory>
+#include <new>
+
+#include <dlfcn.h>
+#include <malloc.h>
+
+#include <c10/core/CPUAllocator.h>
+#include <torch/torch.h>
+#include <torch/version.h>
+
+#include "training/nn/torch_versions.h"
+
+namespace parajoule::nn {
+
+namespace {
+
+/// A function of the BLAS that libtorch was linked with; none if it is not OpenBLAS.
+template <class Function>
+Function* of_openblas(const char* name) {
+  return reinterpret_cast<Function*>(dlsym(RTLD_DEFAULT, name));
+}
+
+/// The word after `before` in what libtorch says of its parts.
+std::string word_after(const std::string& text, const std::string& before) {
+  const std::size_t at = text.find(before);
+  if (at == std::string::npos) return "none";
+  const std::size_t begin = at + before.size();
+  return text.substr(begin, text.find_first_of(" \n", begin) - begin);
+}
+
+/// Aligned memory within that of malloc, whose own address stands in front of it. libtorch asks for
+/// aligned memory instead, which glibc before 2.38 takes only from a free place that is a little
+/// larger: what a tensor leaves would never serve the next one of its size.
+class Reused final : public torch_versions::Allocator {
+ public:
+  c10::DataPtr memory(std::size_t bytes) const override {
+    constexpr std::size_t alignment = 64;  // as libtorch has it
+    const c10::Device processor(c10::DeviceType::CPU);
+    if (bytes == 0) return {nullptr, processor};
+    std::size_t room = bytes + alignment;
+    void* const block = room < bytes ? nullptr : std::malloc(sizeof(void*) + room);
+    if (block == nullptr) throw std::bad_alloc();
+    void* aligned = static_cast<void**>(block) + 1;
+    std::align(alignment, bytes, aligned, room);
+    static_cast<void**>(aligned)[-1] = block;
+    return {aligned, aligned, &release, processor};
+  }
+  c10::DeleterFnPtr raw_deleter() const override { return &release; }
+
+ private:
+  static void release(void* memory) {
+    if (memory != nullptr) std::free(static_cast<void**>(memory)[-1]);
+  }
+};
+
+}  // namespace
+
+Backend backend() {
+  Backend found = {.torch = TORCH_VERSION,
+                   .blas = "unknown",
+                   .kernel = "unknown",
+                   .onednn = word_after(at::get_mkldnn_version(), "v"),
+                   .threads = at::get_num_threads()};
+  if (auto* const kernel = of_openblas<char*()>("openblas_get_corename")) found.kernel = kernel();
+  if (auto* const config = of_openblas<char*()>("openblas_get_config")) {
+    const std::string words = config();
+    found.blas = words.substr(0, words.find(' ', words.find(' ') + 1));
+  }
+  return found;
+}
+
+void use_threads(int threads) {
+  at::set_num_threads(threads);
+  if (auto* const set = of_openblas<void(int)>("openblas_set_num_threads")) set(threads);
+}
+
+void keep_memory() {
+  c10::SetCPUAllocator(new Reused);  // which is never gone, as tensors may be there to the end
+  mallopt(M_MMAP_MAX, 0);
+  mallopt(M_TRIM_THRESHOLD, -1);  // never
+}
+
+}  // namespace parajoule::nn

@@ -1,0 +1,251 @@
+#include "training/nn/catalog.h"
+
+#include <algorithm>
+#include <string>
+
+#include <fmt/format.h>
+
+#include "base/error.h"
+#include "base/nearest.h"
+#include "training/nn/cifar_resnet.h"
+#include "training/nn/fourcastnet.h"
+#include "training/nn/mlp.h"
+#include "training/nn/resnet.h"
+
+namespace parajoule::nn {
+
+namespace {
+
+using base::Option;
+using Kind = base::Option::Kind;
+
+/// Of channels and outputs: beyond it no machine could hold the weights.
+constexpr double most_wide = 1e6;
+
+std::vector<Option> residual_options(std::string_view width, std::string_view groups) {
+  return {
+      {"width", Kind::whole, width, "channels of the first stage", {}, 1, most_wide},
+      {"norm", Kind::word, "batch", "normalisation", {"batch", "group"}},
+      {"groups", Kind::whole, groups, "groups of channels, for norm = group", {}, 1, most_wide},
+      {"zero_gamma", Kind::flag, "false",
+       "the last normalisation of each block starts with scale 0"},
+      {"classifier_deviation",
+       Kind::number,
+       "0",
+       "standard deviation of the last layer's initial weights; 0: the initialisation of He et al.",
+       {},
+       0},
+      {"memory_order",
+       Kind::word,
+       "channels_last",
+       "memory layout of images",
+       {"channels_last", "contiguous"}},
+  };
+}
+
+std::vector<Option> resnet_options() {
+  std::vector<Option> options = residual_options("64", "32");
+  options.push_back({"stem",
+                     Kind::word,
+                     "imagenet",
+                     "first layer: 7x7 with pooling, which divides height and width by 4; or 3x3, "
+                     "which keeps them",
+                     {"imagenet", "cifar"}});
+  return options;
+}
+
+std::vector<Option> cifar_options() {
+  std::vector<Option> options = residual_options("16", "8");
+  options.push_back({"shortcut",
+                     Kind::word,
+                     "identity",
+                     "shortcut where a block changes the shape: option A or B of the paper",
+                     {"identity", "projection"}});
+  return options;
+}
+
+Norm::Options norm(const base::Settings& settings) {
+  const bool batch = settings.word("norm") == "batch";
+  return {.kind = batch ? Norm::Kind::batch : Norm::Kind::group,
+          .groups = settings.whole("groups")};
+}
+
+Order order(const base::Settings& settings) {
+  return settings.word("memory_order") == "contiguous" ? Order::contiguous : Order::channels_last;
+}
+
+template <ResNet::Block block, int a, int b, int c, int d>
+Net resnet(const base::Settings& settings, const Input& input, int classes) {
+  const bool cifar = settings.word("stem") == "cifar";
+  return make_resnet({.block = block,
+                      .blocks = {a, b, c, d},
+                      .width = settings.whole("width"),
+                      .stem = cifar ? ResNet::Stem::cifar : ResNet::Stem::imagenet,
+                      .norm = norm(settings),
+                      .last_gamma = settings.flag("zero_gamma") ? 0.0 : 1.0,
+                      .classifier_deviation = settings.number("classifier_deviation"),
+                      .order = order(settings)},
+                     input, classes);
+}
+
+template <int blocks>
+Net cifar_resnet(const base::Settings& settings, const Input& input, int classes) {
+  const bool projection = settings.word("shortcut") == "projection";
+  return make_cifar_resnet({.blocks = blocks,
+                            .width = settings.whole("width"),
+                            .shortcut = projection ? Shortcut::projection : Shortcut::identity,
+                            .norm = norm(settings),
+                            .last_gamma = settings.flag("zero_gamma") ? 0.0 : 1.0,
+                            .classifier_deviation = settings.number("classifier_deviation"),
+                            .order = order(settings)},
+                           input, classes);
+}
+
+Net mlp(const base::Settings& settings, const Input& input, int classes) {
+  return make_mlp(settings.wholes("hidden"), input, classes);
+}
+
+std::vector<Option> fourcastnet_sizes() {
+  constexpr double most_deep = 10000;
+  return {
+      {"patch",
+       Kind::whole,
+       "8",
+       "height and width of the patches that become tokens",
+       {},
+       1,
+       most_wide},
+      {"width", Kind::whole, "768", "size of a token (embedding dimension)", {}, 1, most_wide},
+      {"depth", Kind::whole, "12", "number of Fourier blocks", {}, 1, most_deep},
+      {"blocks",
+       Kind::whole,
+       "8",
+       "number of groups of channels that the filter treats separately",
+       {},
+       1,
+       most_wide},
+      {"mlp_ratio",
+       Kind::whole,
+       "4",
+       "hidden size of the MLP in each block / width",
+       {},
+       1,
+       most_deep},
+      {"hidden_factor",
+       Kind::whole,
+       "1",
+       "hidden size of the filter / its channels",
+       {},
+       1,
+       most_deep},
+  };
+}
+
+std::vector<Option> fourcastnet_options() {
+  std::vector<Option> options = fourcastnet_sizes();
+  const std::vector<Option> others = {
+      {"sparsity", Kind::number, "0.01", "lambda of the soft shrinkage", {}, 0},
+      {"fraction",
+       Kind::number,
+       "1",
+       "fraction of the frequencies that the filter keeps",
+       {},
+       0,
+       1},
+      {"modes",
+       Kind::word,
+       "published",
+       "which frequencies the filter keeps: as in the published code, which limits the zonal ones "
+       "by the grid's height, or the lowest of each axis",
+       {"published", "lowest"}},
+      {"final_norm",
+       Kind::word,
+       "unused",
+       "normalisation before the last layer: unused, as in the published code, or applied",
+       {"unused", "applied"}},
+      {"filter_skip", Kind::flag, "true",
+       "the filter adds its input to its output, in addition to the block's own skip connection"},
+      {"target",
+       Kind::word,
+       "direct",
+       "what the last layer predicts: the next fields, or their change",
+       {"direct", "tendency"}},
+  };
+  options.insert(options.end(), others.begin(), others.end());
+  return options;
+}
+
+Net fourcastnet(const base::Settings& settings, const Input& input, int fields) {
+  using enum FourCastNet::ModesKept;
+  using enum FourCastNet::FinalNorm;
+  using enum FourCastNet::Target;
+  return make_fourcastnet(
+      {.patch = settings.whole("patch"),
+       .width = settings.whole("width"),
+       .depth = settings.whole("depth"),
+       .blocks = settings.whole("blocks"),
+       .mlp_ratio = settings.whole("mlp_ratio"),
+       .hidden_factor = settings.whole("hidden_factor"),
+       .sparsity = settings.number("sparsity"),
+       .fraction = settings.number("fraction"),
+       .modes = settings.word("modes") == "lowest" ? lowest : published,
+       .final_norm = settings.word("final_norm") == "applied" ? applied : unused,
+       .filter_skip = settings.flag("filter_skip"),
+       .target = settings.word("target") == "tendency" ? tendency : direct},
+      input, fields);
+}
+
+constexpr Usual imagenet = {.input = {.channels = 3, .height = 224, .width = 224}, .outputs = 1000};
+constexpr Usual cifar = {.input = {.channels = 3, .height = 32, .width = 32}, .outputs = 10};
+constexpr Usual mnist = {.input = {.channels = 1, .height = 28, .width = 28}, .outputs = 10};
+constexpr Usual era5 = {.input = {.channels = 20, .height = 720, .width = 1440},
+                        .outputs = 20,
+                        .output = Output::fields};
+
+const std::vector<Model>& table() {
+  using enum ResNet::Block;
+  constexpr std::string_view paper = "arXiv:1512.03385";
+  static const std::vector<Model> models = {
+      {"resnet18", "18 layers for images of ImageNet's size, basic blocks", paper, imagenet,
+       resnet_options(), resnet<basic, 2, 2, 2, 2>},
+      {"resnet34", "34 layers for images of ImageNet's size, basic blocks", paper, imagenet,
+       resnet_options(), resnet<basic, 3, 4, 6, 3>},
+      {"resnet50", "50 layers for images of ImageNet's size, bottleneck blocks (v1.5)", paper,
+       imagenet, resnet_options(), resnet<bottleneck, 3, 4, 6, 3>},
+      {"resnet101", "101 layers for images of ImageNet's size, bottleneck blocks (v1.5)", paper,
+       imagenet, resnet_options(), resnet<bottleneck, 3, 4, 23, 3>},
+      {"resnet152", "152 layers for images of ImageNet's size, bottleneck blocks (v1.5)", paper,
+       imagenet, resnet_options(), resnet<bottleneck, 3, 8, 36, 3>},
+      {"resnet20", "20 layers for small images", paper, cifar, cifar_options(), cifar_resnet<3>},
+      {"resnet32", "32 layers for small images", paper, cifar, cifar_options(), cifar_resnet<5>},
+      {"resnet44", "44 layers for small images", paper, cifar, cifar_options(), cifar_resnet<7>},
+      {"resnet56", "56 layers for small images", paper, cifar, cifar_options(), cifar_resnet<9>},
+      {"resnet110", "110 layers for small images", paper, cifar, cifar_options(), cifar_resnet<18>},
+      {"mlp",
+       "fully connected layers with ReLU between them",
+       "",
+       mnist,
+       {{"hidden", Kind::wholes, "[1024, 1024]", "outputs of each hidden layer", {}, 1, most_wide}},
+       mlp},
+      {"fourcastnet", "forecasts the weather of the next time step with Fourier layers",
+       "arXiv:2202.11214", era5, fourcastnet_options(), fourcastnet},
+  };
+  return models;
+}
+
+}  // namespace
+
+std::string_view word(Output output) { return output == Output::classes ? "classes" : "fields"; }
+
+std::span<const Model> models() { return table(); }
+
+const Model& model(std::string_view name) {
+  const auto found = std::ranges::find(table(), name, &Model::name);
+  if (found != table().end()) return *found;
+  std::vector<std::string_view> names;
+  for (const Model& known : table()) names.push_back(known.name);
+  throw base::Error(base::Fault::usage,
+                    fmt::format("model = {} is not known{}", name, base::hint(name, names)));
+}
+
+}  // namespace parajoule::nn

@@ -1,0 +1,147 @@
+#include "training/nn/linear.h"
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include <torch/csrc/autograd/functions/utils.h>
+
+#include "training/nn/gelu.h"
+#include "training/nn/landing.h"
+#include "training/nn/parts.h"
+#include "training/nn/torch_versions.h"
+
+namespace parajoule::nn {
+
+namespace {
+
+using channel_loops::Activation;
+using torch::autograd::variable_list;
+
+/// Memory for the gradient of `parameter`: its place in the replica, if nobody has it yet.
+at::Tensor place_of(const at::Tensor& parameter) {
+  const auto landing = landing_of(parameter);
+  const at::Tensor place = landing ? landing->claim() : at::Tensor();
+  return place.defined() ? place : at::empty_like(parameter);
+}
+
+/// One row a sample or token: a product of two matrices is faster than one over many axes.
+at::Tensor rows_of(const at::Tensor& x) { return x.reshape({-1, x.size(-1)}); }
+
+/// The same memory in the shape of `like` but for the last axis. What libtorch calls a view would
+/// keep `rows` alive beside it.
+at::Tensor shaped(const at::Tensor& rows, const at::Tensor& like) {
+  std::vector<std::int64_t> shape = like.sizes().vec();
+  shape.back() = rows.size(1);
+  return at::_unsafe_view(rows, shape);
+}
+
+/// Whether nobody else sees the memory of a gradient, so that it may be written to.
+bool ours(const at::Tensor& gradient) {
+  return gradient.use_count() == 1 && gradient.storage().use_count() == 1 &&
+         gradient.is_contiguous();
+}
+
+/// From the gradient of y to those of x, weight and bias.
+class LinearBackward final : public torch::autograd::Node {
+ public:
+  LinearBackward(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias)
+      : x_(x, false), weight_(weight, false), bias_(bias, false) {}
+
+  void keep(const at::Tensor& y) {
+    y_ = torch::autograd::SavedVariable(y, true);
+    through_relu_ = true;
+  }
+  void keep_derivative(at::Tensor derivative) { derivative_ = std::move(derivative); }
+
+  variable_list apply(variable_list&& gradients) override {
+    const torch::NoGradGuard no_grad;
+    if (!gradients[0].defined()) return variable_list(3);
+    at::Tensor g = std::move(gradients[0]);
+    if (through_relu_) g = at::threshold_backward(g, y_.unpack(shared_from_this()), 0);
+    if (derivative_.defined()) g = ours(g) ? g.mul_(derivative_) : g * derivative_;
+    const at::Tensor x = x_.unpack(), weight = weight_.unpack(), bias = bias_.unpack();
+    at::Tensor dx, dweight = place_of(weight), dbias = place_of(bias);
+    const at::Tensor rows = rows_of(g);
+    at::sum_out(dbias, rows, {0});
+    at::mm_out(dweight, rows.t(), rows_of(x));
+    if (task_should_compute_output(0)) dx = shaped(rows.mm(weight), x);
+    return {dx, dweight, dbias};
+  }
+
+  void release_variables() override {
+    for (auto* kept : {&x_, &weight_, &bias_, &y_}) kept->reset_data();
+    derivative_.reset();
+  }
+
+ private:
+  torch::autograd::SavedVariable x_, weight_, bias_, y_;
+  bool through_relu_ = false;
+  at::Tensor derivative_;  ///< of another activation
+};
+
+at::Tensor product(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,
+                   Activation activation) {
+  const torch::NoGradGuard no_grad;
+  const at::Tensor y = at::addmm(bias, rows_of(x), weight.t());
+  if (activation == Activation::relu) y.relu_();
+  return shaped(y, x);
+}
+
+struct Activated {
+  at::Tensor derivative, y;
+};
+
+Activated gelu_of_product(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias) {
+  const torch::NoGradGuard no_grad;
+  const at::Tensor product = rows_of(x).mm(weight.t()), y = at::empty_like(product);
+  float *const in = product.data_ptr<float>(), *const out = y.data_ptr<float>();
+  const float* const shift = bias.data_ptr<float>();
+  const auto rows = std::size_t(y.size(0)), columns = std::size_t(y.size(1));
+  const auto parts = std::size_t(at::get_num_threads());
+  in_parts(parts, [&](std::size_t part) {
+    const std::size_t first = rows * part / parts, end = rows * (part + 1) / parts;
+    gelu(in + first * columns, shift, out + first * columns, {end - first, columns});
+  });
+  return {shaped(product, x), shaped(y, x)};
+}
+
+std::shared_ptr<LinearBackward> way_back(const at::Tensor& x, const at::Tensor& weight,
+                                         const at::Tensor& bias, at::Tensor& y) {
+  std::shared_ptr<LinearBackward> node(new LinearBackward(x, weight, bias),
+                                       torch::autograd::deleteNode);
+  node->set_next_edges(torch::autograd::collect_next_edges(x, weight, bias));
+  torch::autograd::set_history(y, node);
+  return node;
+}
+
+/// Whether libtorch's own operations must do it.
+bool separate(const at::Tensor& x, const at::Tensor& weight) {
+  return torch_versions::lowered() || x.scalar_type() != weight.scalar_type();
+}
+
+}  // namespace
+
+at::Tensor linear(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,
+                  Activation activation) {
+  if (separate(x, weight)) {
+    const at::Tensor y = at::linear(x, weight, bias);
+    return activation == Activation::relu ? y.relu() : y;
+  }
+  at::Tensor y = product(x, weight, bias, activation);
+  if (!torch::GradMode::is_enabled()) return y;
+  const auto node = way_back(x, weight, bias, y);
+  if (activation == Activation::relu) node->keep(y);
+  return y;
+}
+
+at::Tensor linear_gelu(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias) {
+  if (separate(x, weight) || x.scalar_type() != at::kFloat || !x.device().is_cpu())
+    return at::gelu(linear(x, weight, bias, Activation::none));
+  Activated made = gelu_of_product(x, weight, bias);
+  if (torch::GradMode::is_enabled())
+    way_back(x, weight, bias, made.y)->keep_derivative(made.derivative);
+  return made.y;
+}
+
+}  // namespace parajoule::nn

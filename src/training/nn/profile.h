@@ -1,0 +1,18 @@
+#pragma once
+
+// What the layers of a net cost.
+
+#include "parallel/layout/profile.h"
+#include "training/nn/catalog.h"
+#include "training/nn/net.h"
+
+namespace parajoule::nn {
+
+/// Sends one sample of zeros through the net, or its shape where that is enough, and asks the
+/// layers. Weights and running statistics stay as they are; the net is left in training.
+schedule::Profile profile_of(Net& net);
+
+/// Of a model with its usual options, samples and classes: what `parajoule models` shows.
+schedule::Profile describe(const Model& model);
+
+}  // namespace parajoule::nn

@@ -1,0 +1,20 @@
+# Stands in for the system's calls.
+set_source_files_properties(../testing/failing_disk.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# What a run keeps and decides by itself: without torch, so that it is built and tested under the
+# sanitizers too.
+part(train_state
+  FILES agreement.cpp bad_samples.cpp checkpoint.cpp checkpoint_file.cpp checkpoint_header.cpp
+    earlier_record.cpp fault.cpp lost.cpp merged_phases.cpp pace.cpp phases.cpp place.cpp recorder.cpp rows.cpp
+    staleness.cpp stop.cpp weights.cpp handover.cpp
+  USES base comm energy launch measure meter store LINKS ZLIB::ZLIB
+  TESTS agreement_test.cpp bad_samples_test.cpp checkpoint_file_test.cpp checkpoint_test.cpp
+    earlier_record_test.cpp ../testing/failing_disk.cpp fault_test.cpp merged_phases_test.cpp pace_test.cpp phases_test.cpp
+    place_test.cpp recorder_test.cpp rows_test.cpp stop_test.cpp weights_test.cpp)
+fuzz(checkpoint FILE ../testing/checkpoint_fuzz.cpp USES train_state)
+if(PARAJOULE_TRAIN)
+  part(train
+    FILES batches.cpp beginning.cpp evaluation.cpp forecasting.cpp found.cpp job.cpp keep_best.cpp learnt.cpp left.cpp checkpoint_content.cpp task_of.cpp timed.cpp train.cpp worker.cpp
+      inference.cpp
+    USES base layout optimize nn data weather comm energy meter store methods experiment train_state TORCH
+    TESTS batches_test.cpp methods_test.cpp resume_test.cpp shares_test.cpp train_test.cpp weather_test.cpp)
+endif()

@@ -1,0 +1,210 @@
+#include "training/train/checkpoint_content.h"
+
+#include <functional>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/error.h"
+#include "training/nn/archived.h"
+#include "training/train/learnt.h"
+#include "training/train/weights.h"
+
+namespace parajoule::train {
+namespace {
+
+constexpr std::string_view samples = "samples";  ///< how many there are to train on
+
+using Texts = std::map<std::string, std::string>;
+
+/// A choice with its options. Next to `stored` only those that were known when that was written: a
+/// newer one that nobody set does what was done before, and a run with another value has been
+/// refused by the folder's own list of settings.
+std::string text_of(const experiment::Choice& choice, const std::string* stored) {
+  std::string text = choice.name;
+  for (const auto& [name, entry] : choice.settings.entries())
+    if (!stored || stored->find(fmt::format(" {}=", name)) != stored->npos)
+      text += fmt::format(" {}={}", name, base::written(entry.value));
+  return text;
+}
+
+/// What must be equal for a checkpoint to be taken up: changing any of these in the middle would
+/// give a run that is neither the one nor the other.
+Texts identity(const experiment::Experiment& experiment, const base::Archive* shared = nullptr) {
+  Texts identity{{"seed", fmt::to_string(experiment.seed)},
+                 {"data_fraction", fmt::to_string(experiment.data_fraction)},
+                 {"precision", experiment.precision},
+                 {"global_batch_size", fmt::to_string(experiment.global_batch_size)}};
+  const auto add = [&](const std::string& key, const experiment::Choice& choice) {
+    const std::string stored = shared ? shared->text("identity." + key) : "";
+    identity[key] = text_of(choice, shared ? &stored : nullptr);
+  };
+  add("model", experiment.model);
+  add("data", experiment.data);
+  add("strategy", experiment.strategy);
+  add("optimizer", experiment.optimizer);
+  add("schedule", experiment.schedule);
+  return identity;
+}
+
+void save(base::Archive& archive, const Position& position) {
+  archive.put("position.epoch", position.epoch);
+  archive.put("position.step", position.step);
+  archive.put("position.steps", position.steps);
+  archive.put("position.loss_sum", position.loss_sum);
+  archive.put("position.loss_samples", position.loss_samples);
+  archive.put("position.last_loss", position.last_loss);
+  archive.put("position.evaluated_epoch", position.evaluated_epoch);
+}
+
+Position load_position(const base::Archive& archive) {
+  return {.epoch = archive.whole("position.epoch"),
+          .step = archive.whole("position.step"),
+          .steps = archive.whole("position.steps"),
+          .loss_sum = archive.number("position.loss_sum"),
+          .loss_samples = archive.number("position.loss_samples"),
+          .last_loss = archive.number("position.last_loss"),
+          .evaluated_epoch = evaluated_epoch(archive)};
+}
+
+double fingerprint(const base::Archive::Entry& entry) {
+  const std::string_view bytes(reinterpret_cast<const char*>(entry.bytes.data()),
+                               entry.bytes.size());
+  return double(std::hash<std::string_view>{}(bytes) >> 12);  // 52 bits: exact in a double
+}
+
+/// Takes out of `all` what differs between ranks.
+base::Archive take_own(base::Archive& all, comm::Communicator& group) {
+  std::vector<double> least, most;
+  for (const auto& [name, entry] : all.entries()) least.push_back(fingerprint(entry));
+  most = least;
+  group.minimum(base::Vector(std::span(least)));
+  group.maximum(base::Vector(std::span(most)));
+  base::Archive own;
+  std::size_t i = 0;
+  for (auto entry = all.entries().begin(); entry != all.entries().end(); ++i) {
+    const auto next = std::next(entry);
+    if (least[i] != most[i]) own.entries().insert(all.entries().extract(entry));
+    entry = next;
+  }
+  return own;
+}
+
+}  // namespace
+
+Checkpoint gather(Job& job, const Position& position) {
+  Checkpoint checkpoint;
+  checkpoint.number = position.steps + position.epoch;
+  job.save(checkpoint.shared);
+  // A rank that serves has nothing in common with the others.
+  base::Archive own = job.together ? take_own(checkpoint.shared, *job.together)
+                                   : std::exchange(checkpoint.shared, {});
+  std::string differing;
+  for (const std::string_view part : Job::parts)
+    if (!own.part(part).entries().empty()) differing += fmt::format("{} ", part);
+  checkpoint.shared.put("differing", std::string_view(differing));
+  const bool replicas_differ = job.together && differing.find("model") != std::string::npos;
+  if (job.group.maximum(double(replicas_differ)) > 0) {
+    base::Archive evaluated;
+    nn::save(job.fill_evaluated(), evaluated);
+    checkpoint.shared.nest("evaluated", evaluated);
+  }
+  if (job.group.maximum(double(!own.entries().empty())) > 0) checkpoint.own = std::move(own);
+  checkpoint.shared.nest("learnt", learnt_by(job.experiment, *job.training));
+  checkpoint.shared.put(samples, job.training->size());
+  save(checkpoint.shared, position);
+  for (const auto& [key, value] : identity(job.experiment))
+    checkpoint.shared.put("identity." + key, std::string_view(value));
+  return checkpoint;
+}
+
+namespace {
+
+void check_identity(const Job& job, const base::Archive& shared) {
+  const auto refuse = [&](const std::string& changed) {
+    throw base::Error(base::Fault::input,
+                      fmt::format("{}: contains a checkpoint of another experiment: {}; give this "
+                                  "run another name, or remove the folder to start from scratch",
+                                  job.experiment.folder, changed));
+  };
+  for (const auto& [key, value] : identity(job.experiment, &shared))
+    if (const std::string stored = shared.text("identity." + key); stored != value)
+      refuse(fmt::format("{} was '{}' and is now '{}'", key, stored, value));
+  // The same settings may lead to data that have changed.
+  const base::Archive then = shared.part("learnt"), now = learnt_by(job.experiment, *job.training);
+  if (const std::string changed = difference(then, now); !changed.empty()) refuse(changed);
+  if (!unchanged(then, now))
+    refuse("the shape or the mean and standard deviation of the data have changed");
+  const std::int64_t size = job.training->size();
+  if (const std::int64_t held = shared.holds(samples) ? shared.whole(samples) : size; held != size)
+    refuse(fmt::format("the training set had {} samples and now has {}", held, size));
+}
+
+}  // namespace
+
+std::vector<std::string> take_up(Job& job, Position& position,
+                                 const Checkpoints::Restored& restored) {
+  const base::Archive& shared = restored.checkpoint.shared;
+  check_identity(job, shared);
+  position = load_position(shared);
+  base::Archive all = shared;
+  if (restored.ranks_with_own == 0 || restored.ranks_with_own == job.group.size()) {
+    if (restored.checkpoint.own)
+      for (const auto& [name, entry] : restored.checkpoint.own->entries())
+        all.entries().insert_or_assign(name, entry);
+    for (const std::string_view part : Job::parts) job.load(part, all.part(part));
+    return {};
+  }
+  if (!job.one_pace())
+    throw base::Error(
+        base::Fault::input,
+        fmt::format(
+            "{}: contains a checkpoint of {} ranks, this run has {}, and with {} the ranks take "
+            "different numbers of steps, so the epoch cannot be divided anew: start with {} ranks, "
+            "give this run another name, or remove the folder to start from scratch",
+            job.experiment.folder, restored.ranks_with_own, job.group.size(),
+            job.experiment.strategy.name, restored.ranks_with_own));
+  const std::string differing = shared.text("differing");
+  for (const std::string_view part : Job::parts) {
+    const bool differs = differing.find(part) != std::string::npos;
+    if (!differs)
+      job.load(part, all.part(part));
+    else if (part == "model")
+      job.load(part, all.part("evaluated"));
+  }
+  const std::string parts = differing.substr(0, differing.find_last_not_of(' ') + 1);
+  return {fmt::format(
+      "the checkpoint was written by {} ranks, this run has {}: training continues from the "
+      "weights that an evaluation would use, without each rank's own state{}",
+      restored.ranks_with_own, job.group.size(), parts.empty() ? "" : fmt::format(" ({})", parts))};
+}
+
+Handover::State state_to_hand_over(Job& job, const Position& position) {
+  Handover::State state{.steps = position.steps};
+  base::Archive schedule, optimizer, loss_scale;
+  job.rate.save(schedule);
+  job.optimizer->save(optimizer);
+  job.loss_scale.save(loss_scale);
+  save(state.common, position);
+  state.common.put(samples, job.training->size());
+  state.common.nest("schedule", schedule);
+  state.own.nest("optimizer", optimizer);
+  state.own.nest("loss_scale", loss_scale);
+  return state;
+}
+
+void take_up(Job& job, Position& position, const Handover::State& state) {
+  if (state.common.whole(samples) != job.training->size())
+    throw base::Error(base::Fault::environment,
+                      fmt::format("the training set has {} samples here, but {} in the run; copy "
+                                  "the same data to this machine",
+                                  job.training->size(), state.common.whole(samples)));
+  position = load_position(state.common);
+  job.load("schedule", state.common.part("schedule"));
+  for (const std::string_view part : {"optimizer", "loss_scale"})
+    job.load(part, state.own.part(part));
+}
+
+}  // namespace parajoule::train

@@ -1,0 +1,77 @@
+#include "training/train/handover.h"
+
+#include <algorithm>
+#include <span>
+
+#include "base/error.h"
+
+namespace parajoule::train {
+namespace {
+
+std::span<std::byte> memory_of(base::Vector values) {
+  return {static_cast<std::byte*>(values.data()), values.bytes()};
+}
+
+void put_back(const std::vector<std::byte>& kept, base::Vector values) {
+  base::ensure(kept.size() == values.bytes(), "a model keeps its size");
+  std::ranges::copy(kept, memory_of(values).begin());
+}
+
+/// A string or a vector of plain values, of any length.
+template <class Sequence>
+void broadcast_sequence(comm::Communicator& group, Sequence& values, int root) {
+  values.resize(std::size_t(group.sum(group.rank() == root ? double(values.size()) : 0)));
+  if (values.empty()) return;
+  group.broadcast({values.data(), values.size() * sizeof(values[0]), base::Element::byte}, root);
+}
+
+base::Archive archive_of(int root, comm::Communicator& group, const base::Archive& own) {
+  std::vector<std::pair<std::string, base::Archive::Entry>> entries;
+  if (group.rank() == root) entries.assign(own.entries().begin(), own.entries().end());
+  entries.resize(std::size_t(group.sum(double(entries.size()))));
+  base::Archive archive;
+  for (auto& [name, entry] : entries) {
+    broadcast_sequence(group, name, root);
+    broadcast_sequence(group, entry.shape, root);
+    broadcast_sequence(group, entry.bytes, root);
+    entry.element = base::Element(int(group.sum(group.rank() == root ? int(entry.element) : 0)));
+    archive.entries().emplace(name, std::move(entry));
+  }
+  return archive;
+}
+
+}  // namespace
+
+void Handover::keep_weights(base::Vector weights, base::Vector buffers) {
+  weights_.assign(memory_of(weights).begin(), memory_of(weights).end());
+  buffers_.assign(memory_of(buffers).begin(), memory_of(buffers).end());
+}
+
+std::optional<Handover::State> Handover::take_up(comm::Communicator& group, base::Vector weights,
+                                                 base::Vector buffers) const {
+  const double keepers = group.sum(double(state_.has_value()));
+  if (keepers == 0) return {};
+  State state = state_.value_or(State{.steps = -1});
+  const auto furthest = std::int64_t(group.maximum(double(state.steps)));
+  const int source = int(group.minimum(state.steps == furthest ? group.rank() : group.size()));
+  state.steps = furthest;
+  state.common = archive_of(source, group, state.common);
+  if (state_) put_back(weights_, weights);
+  if (state_) put_back(buffers_, buffers);
+  // Some methods keep weights that are not finite out of their averages.
+  bool counts = state_ && weights.finite() && buffers.finite();
+  if (group.maximum(double(counts)) == 0) counts = state_.has_value();
+  if (keepers < group.size()) {
+    const int first = int(group.minimum(counts ? group.rank() : group.size()));
+    base::Archive of_first = archive_of(first, group, state.own);
+    if (!state_) state.own = std::move(of_first);
+  }
+  const double counted = group.sum(double(counts));
+  for (base::Vector values : {weights, buffers}) {
+    if (!counts) values.fill(0);
+    group.sum(values, 1 / counted);
+  }
+  return state;
+}
+
+}  // namespace parajoule::train

@@ -1,0 +1,249 @@
+#include "training/train/inference.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstddef>
+#include <map>
+#include <numeric>
+#include <span>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include <torch/torch.h>
+
+#include "base/error.h"
+#include "base/settings.h"
+#include "parallel/comm/solo.h"
+#include "training/data/appearance.h"
+#include "training/data/catalog.h"
+#include "training/data/image_files.h"
+#include "training/data/loader.h"
+#include "training/data/order.h"
+#include "training/experiment/collected.h"
+#include "training/nn/archived.h"
+#include "training/nn/catalog.h"
+#include "training/nn/precision.h"
+#include "training/nn/replica.h"
+#include "training/train/evaluation.h"
+#include "training/train/found.h"
+#include "training/train/job.h"
+#include "training/train/learnt.h"
+#include "training/train/task_of.h"
+#include "training/train/weights.h"
+#include "training/train/worker.h"
+
+namespace parajoule::train {
+namespace {
+
+void refuse_changes(const Inference& inference, const std::string& changed) {
+  if (changed.empty()) return;
+  throw base::Error(base::Fault::usage,
+                    fmt::format("{}: was trained with other settings: {}; give those of its "
+                                "training with --set, or choose another run with --from",
+                                inference.weights.string(), changed));
+}
+
+bool classifies(const experiment::Experiment& experiment) {
+  return nn::model(experiment.model.name).usual.output == nn::Output::classes;
+}
+
+bool on_command_line(const experiment::Experiment& experiment, const std::string& key) {
+  const auto row = std::ranges::find(experiment.settings, key, &experiment::Setting::key);
+  return row != experiment.settings.end() &&
+         row->origin == experiment::name_of(experiment::Origin::command_line);
+}
+
+void adopt_preprocessing(Inference& inference, const LearntImages& images) {
+  experiment::Choice& set = inference.experiment.data;
+  if (images.data_set != set.name)
+    refuse_changes(inference, fmt::format("data was {} and is now {}", images.data_set, set.name));
+  std::map<std::string, base::Value> values;
+  for (const auto& [name, entry] : set.settings.entries())
+    if (entry.given) values[name] = entry.value;
+  const std::vector<base::Option>& options = data::kind(set.name).options;
+  for (const base::Option& option : options) {
+    const std::string name(option.name), key = fmt::format("{}.{}", set.name, name);
+    const auto stored = images.preprocessing.find(name);
+    if (stored == images.preprocessing.end()) continue;
+    const std::string now = base::written(set.settings.entries().at(name).value);
+    if (now == stored->second) continue;
+    if (on_command_line(inference.experiment, key)) {
+      inference.warn(fmt::format("using {} = {}; the training had {}", key, now, stored->second));
+    } else {
+      inference.warn(fmt::format("using {} = {} as in training, not {}", key, stored->second, now));
+      values[name] = base::parse(option, set.name, stored->second);
+    }
+  }
+  set.settings = base::Settings(set.name, options, values);
+}
+
+/// Reads the weights, and gives the experiment their preprocessing.
+Weights adopt_weights(Inference& inference) {
+  Weights weights = read_weights(inference.weights);
+  refuse_changes(inference, difference(weights.learnt, learnt_by(inference.experiment.model)));
+  if (const auto images = learnt_images(weights.learnt))
+    adopt_preprocessing(inference, *images);
+  else if (classifies(inference.experiment))
+    inference.warn(
+        fmt::format("{} does not store image size and normalisation; using those of the experiment",
+                    inference.weights.string()));
+  return weights;
+}
+
+/// The experiment's model for the samples of `set`, ready to evaluate.
+struct LoadedNet {
+  LoadedNet(const Inference& inference, const Weights& weights, const data::Dataset& set)
+      : precision(nn::precision(inference.experiment.precision)),
+        net(make_net(inference.experiment, set)) {
+    nn::bind(net, allocate_replica(world, nn::layout_of(net), nn::element_of(precision)));
+    try {
+      nn::load(net, weights.values);
+    } catch (const base::Error& error) {
+      if (error.fault != base::Fault::input) throw;
+      refuse_changes(inference, "its weights do not fit this model, sample size or precision");
+    }
+    net.evaluate();
+  }
+
+  data::Axes axes() const {
+    return net.order() == nn::Order::channels_last ? data::Axes::channels_last
+                                                   : data::Axes::channels_first;
+  }
+
+  /// (N, classes) float64.
+  at::Tensor probabilities(const data::Loader::Batch& batch) {
+    const torch::NoGradGuard no_gradients;
+    const nn::Lowered lowered(precision);
+    const at::Tensor inputs = tensors(batch, axes(), net.input(), nn::element_of(precision)).inputs;
+    return net.forward(inputs).to(at::kDouble).softmax(1).contiguous();
+  }
+
+  comm::Solo world;
+  nn::Precision precision;
+  nn::Net net;
+};
+
+void need_number(const Inference& inference, double value) {
+  if (std::isfinite(value)) return;
+  throw base::Error(
+      base::Fault::not_a_number,
+      fmt::format("{}: the model's output is not a number; its training may have diverged",
+                  inference.weights.string()));
+}
+
+LearntImages images_for(const Inference& inference, const Weights& weights) {
+  if (auto stored = learnt_images(weights.learnt)) return std::move(*stored);
+  const experiment::Choice& set = inference.experiment.data;
+  const auto pictures = data::kind(set.name).pictures(set.settings, data::Split::validation);
+  refuse_changes(inference, difference(weights.learnt, learnt_by(inference.experiment, *pictures)));
+  return {.data_set = set.name,
+          .shape = pictures->shape(),
+          .classes = pictures->class_names(),
+          .preprocessing = {}};
+}
+
+std::vector<Classified::Class> most_probable(std::span<const double> probabilities,
+                                             const std::vector<std::string>& names,
+                                             std::int64_t top) {
+  std::vector<std::size_t> order(names.size());
+  std::iota(order.begin(), order.end(), 0);
+  std::ranges::sort(order, {}, [&](std::size_t i) { return std::pair(-probabilities[i], i); });
+  order.resize(std::min(order.size(), std::size_t(top)));
+  std::vector<Classified::Class> classes;
+  for (const std::size_t i : order)
+    classes.push_back({std::int64_t(i), names[i], probabilities[i]});
+  return classes;
+}
+
+void warn_of_repairs(const Inference& inference, std::int64_t repairs) {
+  if (repairs > 0)
+    inference.warn(
+        fmt::format("some images are damaged but readable (repairs by the decoder: {})", repairs));
+}
+
+}  // namespace
+
+Validated evaluate(Inference inference) {
+  const Weights weights = adopt_weights(inference);
+  const experiment::Experiment& e = inference.experiment;
+  const auto set = open_data(e, data::Split::validation);
+  if (classifies(e) != (set->target().element == base::Element::int64))
+    refuse_changes(inference, fmt::format("data = {} does not fit the model", e.data.name));
+  const base::Archive now = learnt_by(e, *set);
+  refuse_changes(inference, difference(weights.learnt, now));
+  if (!classifies(e) && !unchanged(weights.learnt, now))
+    refuse_changes(inference, "the grid or the mean and standard deviation of the data differ");
+  for (const std::string& line : data::appearance_warnings(*set)) inference.warn(line);
+  LoadedNet loaded(inference, weights, *set);
+  const auto task = task_of(*set);
+  data::View view =
+      e.augment_validation ? data::View::training(e.seed, weights.epoch) : data::View::evaluation();
+  view.axes = loaded.axes();
+  Evaluation evaluation(
+      loaded.world, *set, *task,
+      {.chunk_size = e.evaluation_batch_size,
+       .view = view,
+       .precision = loaded.precision,
+       .loader = {.threads = e.loader_threads, .on_bad_sample = e.on_bad_sample}});
+  Validated found;
+  std::int64_t repairs = 0;
+  const auto taken = [&](const data::Loader::Batch& batch) {
+    found.samples += batch.count;
+    found.skipped += std::int64_t(batch.bad.size());
+    repairs += batch.warnings;
+    for (const data::Loader::Bad& bad : batch.bad) inference.warn("skipped " + bad.why);
+  };
+  const auto scores =
+      evaluation.run(loaded.net, {.interrupted = [] { return false; }, .taken = taken});
+  if (!scores || found.samples == 0)
+    throw base::Error(base::Fault::input, "the validation set has no sample that can be read");
+  found.metrics = shown("validation", task->metrics(), *scores);
+  need_number(inference, found.metrics.front().value);
+  warn_of_repairs(inference, repairs);
+  return found;
+}
+
+void need_classifier(const experiment::Experiment& experiment) {
+  if (classifies(experiment)) return;
+  throw base::Error(
+      base::Fault::usage,
+      fmt::format("model = {}: does not classify images; for weather, use `parajoule forecast`",
+                  experiment.model.name));
+}
+
+std::vector<Classified> classify(Inference inference,
+                                 const std::vector<std::filesystem::path>& files,
+                                 std::int64_t top) {
+  const Weights weights = adopt_weights(inference);
+  const experiment::Experiment& e = inference.experiment;
+  const LearntImages learnt = images_for(inference, weights);
+  const std::size_t classes = learnt.classes.size();
+  const data::ImageFiles images(files,
+                                data::Preprocessing::of(e.data.name, e.data.settings, learnt.shape),
+                                std::int64_t(classes));
+  LoadedNet loaded(inference, weights, images);
+  data::Loader loader(images, data::evaluation_pass(images.size(), e.evaluation_batch_size, 0, 1),
+                      {.view = {.axes = loaded.axes()},
+                       .threads = e.loader_threads,
+                       .on_bad_sample = data::OnBadSample::skip});
+  std::vector<Classified> found;
+  for (const auto& file : files) found.push_back({.file = file, .classes = {}, .error = {}});
+  std::int64_t repairs = 0;
+  while (loader.remaining() > 0) {
+    const data::Loader::Batch batch = loader.take();
+    for (const data::Loader::Bad& bad : batch.bad) found[std::size_t(bad.index)].error = bad.why;
+    if (batch.count == 0) continue;
+    repairs += batch.warnings;
+    const at::Tensor all = loaded.probabilities(batch);
+    need_number(inference, all.sum().item<double>());
+    for (std::size_t i = 0; i < std::size_t(batch.count); ++i)
+      found[std::size_t(batch.indices[i])].classes =
+          most_probable({all.data_ptr<double>() + i * classes, classes}, learnt.classes, top);
+  }
+  for (const std::string& line : images.warnings()) inference.warn(line);
+  warn_of_repairs(inference, repairs);
+  return found;
+}
+
+}  // namespace parajoule::train

@@ -1,0 +1,52 @@
+#pragma once
+
+// Trained weights in use, in one process: metrics of the validation set, classes of images.
+
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "training/experiment/experiment.h"
+#include "training/train/reporter.h"
+
+namespace parajoule::train {
+
+/// Images are prepared as the weights' training did, except for options given with --set.
+struct Inference {
+  experiment::Experiment experiment;
+  std::filesystem::path weights;
+  std::function<void(const std::string&)> warn;
+};
+
+struct Validated {
+  std::int64_t samples = 0;  ///< that the metrics cover
+  std::int64_t skipped = 0;  ///< bad samples
+  std::vector<Metric> metrics;
+};
+
+/// As a training evaluates after an epoch. Throws Error{usage} if the weights were trained for
+/// another model or other classes or variables.
+Validated evaluate(Inference inference);
+
+struct Classified {
+  struct Class {
+    std::int64_t index = 0;
+    std::string name;
+    double probability = 0;
+  };
+  std::filesystem::path file;
+  std::vector<Class> classes;  ///< the most probable first; equal ones by their index
+  std::string error;           ///< why there are none; names the file
+};
+
+/// Throws Error{usage} if the experiment's model does not classify images.
+void need_classifier(const experiment::Experiment& experiment);
+
+/// The `top` classes of each file. Opens the data set only for weights of earlier versions. Throws
+/// as `evaluate` does.
+std::vector<Classified> classify(Inference inference,
+                                 const std::vector<std::filesystem::path>& files, std::int64_t top);
+
+}  // namespace parajoule::train

@@ -1,0 +1,104 @@
+#pragma once
+
+// Everything one rank holds while it trains, made from an experiment.
+
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "base/archive.h"
+#include "parallel/comm/communicator.h"
+#include "parallel/layout/layout.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/methods/rounds.h"
+#include "parallel/methods/strategy.h"
+#include "parallel/optimize/learning_rate.h"
+#include "parallel/optimize/optimizer.h"
+#include "training/data/catalog.h"
+#include "training/data/dataset.h"
+#include "training/data/loader.h"
+#include "training/data/order.h"
+#include "training/experiment/experiment.h"
+#include "training/nn/net.h"
+#include "training/nn/precision.h"
+#include "training/nn/replica.h"
+#include "training/nn/task.h"
+#include "training/train/batches.h"
+#include "training/train/evaluation.h"
+#include "training/train/fault.h"
+#include "training/train/phases.h"
+#include "training/train/timed.h"
+#include "training/train/worker.h"
+
+namespace parajoule::train {
+
+/// The part of the data set that the experiment wants.
+std::unique_ptr<data::Dataset> open_data(const experiment::Experiment& experiment,
+                                         data::Split split);
+
+/// The experiment's model for such samples, with all weights zero.
+nn::Net make_net(const experiment::Experiment& experiment, const data::Dataset& dataset);
+
+class Job {
+ public:
+  /// Opens the data, makes the model with its first weights, and gives it memory of `group`.
+  Job(const experiment::Experiment& experiment, comm::Communicator& group);
+
+  bool all_train() const { return int(trainers.size()) == group.size(); }
+  /// Whether all that train take the same number of steps.
+  bool one_pace() const { return rounds.length == 1; }
+  /// The samples this rank takes in `epoch`, before which the quickest took `before` steps; of a
+  /// rank that serves, those of the first that trains.
+  data::Shards shards(std::int64_t epoch, std::int64_t before) const;
+  /// Reads them, from `first_step` of the epoch on.
+  void begin_epoch(const data::Shards& shards, std::int64_t epoch, std::int64_t first_step);
+  data::Loader::Options loader_options() const;
+
+  /// Of the training or the validation set, as the experiment wants it looked at.
+  Evaluation evaluation(const data::Dataset& dataset, std::int64_t epoch);
+
+  /// Collective. The net that is evaluated: a second one, bound to copies that the method fills,
+  /// with the running statistics that the experiment's policy chooses.
+  nn::Net& fill_evaluated();
+  /// Collective. The end of training: leaves the running statistics that are evaluated.
+  void finish();
+
+  /// Everything that changes in training but the position in it, under the names of its parts.
+  static constexpr std::string_view parts[] = {"model",    "optimizer",  "strategy",
+                                               "schedule", "loss_scale", "samples"};
+  void save(base::Archive& archive);
+  void load(std::string_view part, const base::Archive& archive);
+
+  const experiment::Experiment& experiment;
+  Phases phases;
+  InjectedFault fault;
+  Timed group;  ///< what the method speaks through
+  const strategy::Method& method;
+  strategy::Part part;
+  strategy::Rounds rounds;    ///< who takes which steps
+  std::vector<int> trainers;  ///< the ranks that train, in the order of their numbers
+  std::unique_ptr<comm::Communicator> together;  ///< the ranks that train; none on one that serves
+  std::unique_ptr<data::Dataset> training, validation;
+  Batches batches;
+  nn::Precision precision;
+  nn::LossScale loss_scale;
+  base::Element element;
+  std::unique_ptr<nn::Task> task;
+  nn::Net net, evaluated;
+  data::Axes axes;
+  schedule::Layout layout;
+  nn::Replica replica, copies;
+  std::deque<std::vector<double>>
+      optimizer_blocks;  ///< its state: of this rank alone, never summed
+  std::unique_ptr<optimize::Optimizer> optimizer;
+  optimize::LearningRate rate;
+  std::unique_ptr<strategy::Strategy> strategy;
+  ModelWorker worker;
+
+ private:
+  base::Vector optimizer_memory(std::size_t count);
+};
+
+}  // namespace parajoule::train

@@ -1,0 +1,219 @@
+// What every method must do in real training, with ranks as threads: learn, stop, resume.
+
+#include <algorithm>
+#include <cmath>
+#include <cstdlib>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <gmock/gmock.h>
+
+#include "base/error.h"
+#include "training/testing/small_run.h"
+
+namespace parajoule::train {
+namespace methods_test {
+
+class EveryMethod : public Train, public testing::WithParamInterface<std::string_view> {
+ protected:
+  /// `method` with an optimizer that it can work with.
+  experiment::Experiment experiment_of(std::string_view name) const {
+    const strategy::Method& method = strategy::method(GetParam());
+    experiment::Experiment made = experiment(name);
+    made.strategy = choice(method);
+    // Which gradients are dropped depends on time.
+    if (method.name == "backup_workers")
+      made.strategy = choice(method, {{"backups", std::int64_t(0)}});
+    try {
+      if (method.check_optimizer) method.check_optimizer(0.9);
+    } catch (const base::Error&) {
+      made.optimizer = choice(optimize::optimizer("sgd"), {{"momentum", 0.0}});
+    }
+    return made;
+  }
+  /// Its twenty steps lie in one epoch of pictures that take no time to evaluate.
+  experiment::Experiment quick(std::string_view name) const {
+    experiment::Experiment made = experiment_of(name);
+    made.data = small_pictures();
+    made.global_batch_size = made.reference_batch_size = 12;
+    return made;
+  }
+  /// So many that each run gives the same bits: where ranks do not wait for each other, one trains.
+  static int reproducible() {
+    const strategy::Method& method = strategy::method(GetParam());
+    if (method.answers({method.name, method.options, {}})) return 1;
+    return method.lead ? 2 : 3;
+  }
+  static int trainers(int ranks) {
+    const strategy::Method& method = strategy::method(GetParam());
+    const base::Settings settings(method.name, method.options, {});
+    const comm::Nodes one_node{std::vector<int>(std::size_t(ranks), 0)};
+    int trainers = 0;
+    for (int rank = 0; rank < ranks; ++rank)
+      trainers += method.part(rank, ranks, one_node, settings).trains.has_value();
+    return trainers;
+  }
+};
+
+TEST_P(EveryMethod, ResumesBitForBitWithTheSameRanks) {
+  const int ranks = reproducible();
+  const Result uninterrupted = run(quick("whole"), ranks);
+  experiment::Experiment halves = quick("halves");
+  halves.checkpoint_every_steps = 9;
+  run(halves, ranks);
+  forget_the_end(halves, 21);
+  const Result resumed = run(halves, ranks);
+  EXPECT_EQ(resumed.steps.size(), 2u * std::size_t(trainers(ranks)));
+  EXPECT_EQ(largest_difference(uninterrupted.weights, resumed.weights), 0);
+}
+
+TEST_P(EveryMethod, LearnsOverEpochs) {
+  experiment::Experiment made = experiment_of("learns");
+  made.data = small_pictures();
+  made.epochs = 8;  // of five steps, the last of each with ten samples
+  made.steps.reset();
+  const Result result = run(made, 4);
+  std::vector<double> losses;
+  for (const store::Epoch& row : result.metrics)
+    if (row.metric == "loss") losses.push_back(row.numerator / row.denominator);
+  ASSERT_EQ(losses.size(), 8u);
+  EXPECT_LT(losses.back(), 0.9 * losses.front());
+  EXPECT_EQ(result.outcome.steps, 8 * 5);
+}
+
+// A signal may reach one process only; the others must not wait for it in the next sum.
+TEST_P(EveryMethod, StopsAllRanksAtOneStepWhenOneIsAsked) {
+  experiment::Experiment made = quick("asked");
+  const Result stopped = run_asking(made, 3, [](int rank) { return rank == 1; });
+  EXPECT_TRUE(stopped.outcome.stopped);
+  ASSERT_GT(stopped.outcome.steps, 0);
+  EXPECT_EQ(stopped.steps.size(), std::size_t(trainers(3) * stopped.outcome.steps));
+  EXPECT_EQ(run(made, 3).outcome.steps, 20);
+}
+
+TEST_P(EveryMethod, GoesOnWhereOnlyTheEvaluationOfAnEpochWasStillToCome) {
+  const auto made = [&](std::string_view name) {
+    experiment::Experiment made = experiment_of(name);
+    made.data = small_pictures();
+    made.epochs = 2;  // of five steps
+    made.steps.reset();
+    return made;
+  };
+  const int ranks = reproducible();
+  const Result whole = run(made("unasked"), ranks);
+  int steps = 0;
+  const Result stopped =
+      run_asking(made("asked"), ranks, [&](int rank) { return rank == 0 && ++steps >= 5; });
+  ASSERT_TRUE(stopped.outcome.stopped);
+  ASSERT_EQ(stopped.outcome.steps, 5);
+  const Result resumed = run(made("asked"), ranks);
+  EXPECT_EQ(resumed.outcome.steps, 10);
+  EXPECT_EQ(largest_difference(whole.weights, resumed.weights), 0);
+}
+
+TEST_P(EveryMethod, ALastBatchSmallerThanTheRanksIsTakenByAll) {
+  experiment::Experiment made = experiment_of("short");
+  made.data = small_pictures();
+  const auto training = std::size_t(trainers(4));
+  made.global_batch_size = made.reference_batch_size = 83;  // leaves one sample for all ranks
+  made.steps.reset();
+  const Result result = run(made, 4);
+  ASSERT_EQ(result.steps.size(), 4u * training);
+  std::size_t samples = 0, none = 0;
+  for (const store::Step& step : result.steps) {
+    samples += std::size_t(step.samples);
+    none += step.samples == 0;
+    EXPECT_EQ(std::isnan(step.loss), step.samples == 0);
+  }
+  EXPECT_EQ(samples, 250u);
+  EXPECT_EQ(none, training - 1);
+}
+
+TEST_P(EveryMethod, GoesOnWithAnotherNumberOfRanks) {
+  const bool alone = !strategy::method(GetParam()).has_servers;
+  for (const int before : {alone ? 1 : 2, 4}) {
+    experiment::Experiment made = experiment_of("from " + std::to_string(before));
+    made.data = small_pictures();
+    made.epochs = 2;  // of five steps
+    made.steps.reset();
+    made.checkpoint_every_steps = 3;
+    run(made, before);
+    forget_the_end(made, 12);
+    EXPECT_EQ(run(made, 3).steps.size(), std::size_t(trainers(3)));
+  }
+}
+
+TEST_F(Train, ALossThatIsNoNumberIsNamedWhileTheServerIsAtACheckpoint) {
+  experiment::Experiment made = experiment("asp");
+  made.strategy = choice(strategy::method("asp"));
+  made.data = small_pictures();
+  made.checkpoint_every_steps = 2;
+  setenv("PARAJOULE_FAULT", "rank=1 step=1 kind=nan", 1);
+  EXPECT_THAT([&] { run(made, 3); },
+              testing::ThrowsMessage<base::Error>(testing::HasSubstr("not a number in step 2")));
+  unsetenv("PARAJOULE_FAULT");
+}
+
+TEST_F(Train, GossipFinishesWithoutARankWhoseLossIsNoNumberAndThenFails) {
+  for (const char* name : {"adpsgd", "dpsgd", "prague"}) {
+    experiment::Experiment made = experiment(name);
+    made.strategy = choice(strategy::method(name));
+    made.data = small_pictures();
+    made.epochs = 10;
+    made.steps.reset();
+    made.checkpoint_every_steps = 7;
+    setenv("PARAJOULE_FAULT", "rank=2 step=3 kind=nan", 1);
+    try {
+      run(made, 4);
+      ADD_FAILURE() << name;
+    } catch (const base::Error& error) {
+      EXPECT_EQ(error.fault, base::Fault::not_a_number) << error.what();
+      EXPECT_THAT(error.what(), testing::ContainsRegex("in step 4 .* other ranks have finished"));
+    }
+    unsetenv("PARAJOULE_FAULT");
+    const auto last = read_archive(train::weights_in(made.folder, Wanted::last).value());
+    EXPECT_EQ(last.whole("position.steps"), 50) << name;
+    for (auto [parameter, entry] : weights_in(made.folder))
+      EXPECT_TRUE(
+          base::Vector(entry.bytes.data(), entry.bytes.size() / sizeof(double), entry.element)
+              .finite())
+          << name << ": " << parameter;
+  }
+}
+
+TEST_F(Train, RecordsTheStalenessOfEachRank) {
+  const auto recorded = [&](const char* name, const Given& given) {
+    experiment::Experiment made = experiment(name);
+    made.strategy = choice(strategy::method(name), given);
+    made.data = small_pictures();
+    std::map<std::string, double> found;
+    for (const auto& row : store::Reader(run(made, 3).outcome.record).rows<store::Setting>())
+      if (row.key.starts_with("staleness.")) found[row.key.substr(10)] = std::stod(row.value);
+    return found;
+  };
+  using Found = std::map<std::string, double>;
+  EXPECT_EQ(recorded("synchronous", {}), Found());
+  const Found together = recorded("bsp", {});
+  EXPECT_EQ(together.size(), 6U);
+  EXPECT_EQ(together.at("0.max") + together.at("1.max"), 0);
+  EXPECT_EQ(std::max(together.at("0.lead"), together.at("1.lead")), 1) << "of whoever comes first";
+  const Found bounded = recorded("ssp", {{"bound", std::int64_t(1)}});
+  EXPECT_LE(std::max(bounded.at("0.lead"), bounded.at("1.lead")), 1 + 1);
+  const Found gossip = recorded("adpsgd", {{"speeds", std::vector<std::int64_t>{1, 2, 1}}});
+  EXPECT_EQ(gossip.at("1.mean"), 1) << "an active rank averages once in each step";
+  EXPECT_EQ(gossip.size(), 6U);
+}
+
+std::vector<std::string_view> every_method() {
+  std::vector<std::string_view> names;
+  for (const strategy::Method& method : strategy::methods()) names.push_back(method.name);
+  return names;
+}
+
+INSTANTIATE_TEST_SUITE_P(Train, EveryMethod, testing::ValuesIn(every_method()),
+                         [](const auto& method) { return std::string(method.param); });
+
+}  // namespace methods_test
+}  // namespace parajoule::train

@@ -1,0 +1,37 @@
+#include "training/train/pace.h"
+
+#include <gtest/gtest.h>
+
+namespace parajoule::train {
+namespace pace_test {
+
+constexpr Standing step{.samples = 64, .loss = 64 * 0.5, .wrong = 16};
+
+// 64 samples every 8 s, though the last two steps are heard of at once, as at the end of an epoch.
+TEST(Pace, OfSlowStepsIsThatAtWhichTheyWereTaken) {
+  Pace pace;
+  pace.took(base::Seconds(8));
+  pace.took(base::Seconds(16));
+  pace.add(step);
+  EXPECT_EQ(pace.samples_per_second(), 0);
+  pace.took(base::Seconds(24));
+  pace.add(step);
+  EXPECT_DOUBLE_EQ(pace.samples_per_second(), 8);
+  pace.add(step);
+  EXPECT_DOUBLE_EQ(pace.samples_per_second(), 8);
+  EXPECT_DOUBLE_EQ(pace.time_for(640)->count(), 80);
+  EXPECT_DOUBLE_EQ(pace.loss(), 0.5);
+  EXPECT_DOUBLE_EQ(pace.top1_error(), 25);
+}
+
+TEST(Pace, ForgetsWhatWasLongerAgoThanFiveSeconds) {
+  Pace pace;
+  for (int second = 1; second <= 20; ++second) {
+    pace.took(base::Seconds(second));
+    pace.add({.samples = second <= 10 ? 1000.0 : 10.0});
+  }
+  EXPECT_DOUBLE_EQ(pace.samples_per_second(), 10);
+}
+
+}  // namespace pace_test
+}  // namespace parajoule::train

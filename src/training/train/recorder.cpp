@@ -1,0 +1,372 @@
+#include "training/train/recorder.h"
+
+#include <algorithm>
+#include <exception>
+#include <functional>
+#include <iterator>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/error.h"
+#include "metering/energy/account.h"
+#include "metering/measure/join.h"
+#include "metering/measure/rows.h"
+#include "metering/store/file_name.h"
+#include "metering/store/spare_folder.h"
+#include "training/train/earlier_record.h"
+
+namespace parajoule::train {
+namespace {
+
+bool tells_of_a_bad_sample(const store::Note& note) {
+  return note.text.starts_with(store::skipped_sample) ||
+         note.text.starts_with(store::replaced_sample);
+}
+
+template <class T>
+void add(std::optional<T>& sum, const std::optional<T>& more) {
+  if (more) sum = sum.value_or(T{}) + *more;
+}
+
+}  // namespace
+
+LiveEnergy& LiveEnergy::operator+=(const LiveEnergy& other) {
+  add(measured_energy, other.measured_energy);
+  add(modelled_energy, other.modelled_energy);
+  add(measured_power, other.measured_power);
+  add(modelled_power, other.modelled_power);
+  return *this;
+}
+
+Recorder::Recorder(const experiment::Experiment& experiment, comm::Communicator& group,
+                   Reporter& reporter, const Hardware& hardware)
+    : group_(group),
+      reporter_(reporter),
+      place_(find_place(group, hardware.machine)),
+      origin_(begin(experiment)),
+      stream_(group, [this](Rows rows) { write_rows(std::move(rows)); }),
+      merged_(group.rank(), origin_),
+      bad_samples_([this](std::string_view line) { reporter_.note(line); }) {
+  start_meter(experiment, hardware);
+}
+
+Recorder::~Recorder() = default;
+
+base::Seconds Recorder::begin(const experiment::Experiment& experiment) {
+  if (group_.rank() == 0) open_record(experiment);
+  return agree_on_origin();
+}
+
+void Recorder::open_record(const experiment::Experiment& experiment) {
+  record_.emplace(store::Record::Options{.folder = experiment.records,
+                                         .name = experiment.name,
+                                         .kind = store::Kind::run,
+                                         .version = PARAJOULE_VERSION,
+                                         .command = experiment.command});
+  path_ = record_->path();
+  for (const std::string& remark : record_->remarks()) reporter_.note(remark);
+  for (const experiment::Setting& setting : experiment.settings)
+    record_->add(store::Setting{setting.key, setting.value, setting.origin});
+  if (!experiment.folder.empty()) place_in_training(experiment.folder);
+}
+
+void Recorder::place_in_training(const std::filesystem::path& run_folder) {
+  std::error_code unknown;
+  const std::filesystem::path folder = std::filesystem::absolute(run_folder, unknown);
+  found("run_folder", unknown ? run_folder.string() : folder.string());
+  try {
+    if (const auto before = follow_earlier_record(run_folder, record_->id()))
+      found("continues", *before);
+  } catch (const base::Error& error) {
+    record_->add(store::Note{record_->now(), 0, store::Severity::warning, error.what()});
+  }
+}
+
+base::Seconds Recorder::agree_on_origin() {
+  // Ranks of rank 0's machine share its monotonic clock; on others the moment all leave a barrier
+  // is the same, as far as a barrier is.
+  double start = 0;
+  if (record_) start = std::chrono::duration<double>(record_->start().time_since_epoch()).count();
+  group_.broadcast(base::Vector(std::span(&start, 1)), 0);
+  group_.barrier();
+  const double left = monotonic_now().count();
+  double left_by_first = left;
+  group_.broadcast(base::Vector(std::span(&left_by_first, 1)), 0);
+  return base::Seconds(place_.first_machine ? start : start + left - left_by_first);
+}
+
+void Recorder::start_meter(const experiment::Experiment& experiment, const Hardware& hardware) {
+  meter::Opened opened;
+  if (place_.owner) {
+    meter::Options options = hardware.meters;
+    options.cores = place_.cores;
+    options.gpu_variables = place_.gpus;
+    opened = meter::open_sources(options);
+  }
+  if (place_.owner) wall_ = hardware.wall;
+  first_source_ = number_sources(opened.sources.size());
+  for (const auto& source : opened.sources) descriptions_.push_back(source->description());
+  if (place_.owner) tell_hardware(hardware.machine, opened);
+  if (place_.owner)
+    if (std::string missing = meter::gpus_out_of_reach(place_.gpu_files); !missing.empty())
+      add_note(store::Severity::warning, std::move(missing));
+  // Nobody's readings may come before the rows that say what they are of.
+  stream_.drain();
+  group_.barrier();
+  if (place_.owner) start_sampler(std::move(opened.sources), experiment.sampling_hertz);
+}
+
+/// Sources are numbered over all nodes, in the order of their owners.
+int Recorder::number_sources(std::size_t own) {
+  std::vector<double> counts(std::size_t(group_.size()));
+  counts[group_.rank()] = double(own);
+  group_.sum(base::Vector(std::span(counts)));
+  int first = numbered_;
+  for (int rank = 0; rank < group_.rank(); ++rank) first += int(counts[rank]);
+  for (const double count : counts) numbered_ += int(count);
+  return first;
+}
+
+void Recorder::tell_hardware(const Machine& machine, const meter::Opened& opened) {
+  Rows& rows = stream_.waiting();
+  rows.nodes.push_back(
+      {place_.node, machine.boot_id, machine.host, machine.cpus, machine.memory_bytes});
+  measure::MeterRows meters = measure::rows_of(opened, first_source_, place_.node);
+  rows.sources = std::move(meters.sources);
+  rows.settings = std::move(meters.settings);
+  for (std::string& line : meters.notes) add_note(store::Severity::note, std::move(line));
+}
+
+/// Collective. What is wrong with a file of somebody else's is told and costs no run.
+void Recorder::join_wall_meters() {
+  measure::Joined found;
+  const auto ran = std::chrono::duration_cast<std::chrono::system_clock::duration>(now());
+  const std::string started = store::written_utc(std::chrono::system_clock::now() - ran);
+  for (const std::filesystem::path& file : wall_) {
+    try {
+      const int next = int(found.sources.size());
+      measure::append(found,
+                      measure::joined(file, started, {base::Seconds(0), now()}, next, place_.node));
+    } catch (const base::Error& error) {
+      found.remarks.push_back(
+          fmt::format("{}; `parajoule runs join` can add it later", error.what()));
+    }
+  }
+  const int first = number_sources(found.sources.size());
+  for (store::Source& source : found.sources) source.source += first;
+  for (store::Reading& reading : found.readings) reading.source += first;
+  Rows& rows = stream_.waiting();
+  std::ranges::move(found.sources, std::back_inserter(rows.sources));
+  std::ranges::move(found.readings, std::back_inserter(rows.readings));
+  for (const std::string& remark : found.remarks) note(store::Severity::warning, remark);
+}
+
+void Recorder::start_sampler(std::vector<std::unique_ptr<meter::Source>> sources, double hertz) {
+  const auto since_boot = std::chrono::duration_cast<std::chrono::steady_clock::duration>(origin_);
+  sampler_ = std::make_unique<meter::Sampler>(
+      std::move(sources),
+      meter::Sampler::Options{.hertz = hertz,
+                              .sink = [this](auto rows) { take_readings(rows); },
+                              .sink_is = meter::Sampler::Pace::quick,
+                              .start = std::chrono::steady_clock::time_point(since_boot)});
+}
+
+void Recorder::take_readings(std::span<const energy::Row> sampled) {
+  std::vector<store::Reading> rows;
+  for (const energy::Row& row : sampled) rows.push_back(measure::row_of(row, first_source_));
+  // The record takes rows from any thread; those of other machines travel with the next step.
+  if (record_) return put(std::span<const store::Reading>(rows));
+  const std::lock_guard lock(mutex_);
+  readings_.insert(readings_.end(), rows.begin(), rows.end());
+}
+
+void Recorder::gather_readings() {
+  Rows& waiting = stream_.waiting();
+  const std::lock_guard lock(mutex_);
+  if (readings_.empty()) return;
+  waiting.readings.insert(waiting.readings.end(), readings_.begin(), readings_.end());
+  readings_.clear();
+  waiting.drawings = {{place_.node, own_energy()}};  // only the last one is of use
+}
+
+void Recorder::found(std::string_view key, std::string_view value) {
+  if (record_) put(store::Setting{std::string(key), std::string(value), "found"});
+}
+
+void Recorder::step(store::Step row, const std::vector<Phases::Interval>& phases) {
+  stream_.waiting().steps.push_back(row);
+  this->phases(phases);
+}
+
+void Recorder::phases(const std::vector<Phases::Interval>& phases) {
+  merged_.add(phases, stream_.waiting().phases);
+  move();
+}
+
+void Recorder::move() {
+  gather_readings();
+  stream_.move(now());
+}
+
+void Recorder::evaluated(const std::vector<store::Epoch>& rows) {
+  if (!record_) return;
+  for (const store::Epoch& row : rows) put(row);
+}
+
+void Recorder::damage(const data::Loader::Batch& batch) {
+  for (const data::Loader::Bad& bad : batch.bad)
+    add_note(store::Severity::warning,
+             bad.replaced_by
+                 ? fmt::format("{}{}: {}", store::replaced_sample, *bad.replaced_by, bad.why)
+                 : fmt::format("{}{}", store::skipped_sample, bad.why));
+  if (batch.warnings > 0)
+    add_note(store::Severity::warning,
+             fmt::format("{}{} times by the image decoders, in a batch of {} samples",
+                         store::mended_damage, batch.warnings, batch.count));
+}
+
+void Recorder::note(store::Severity severity, std::string_view text) {
+  if (group_.rank() == 0) reporter_.note(text);
+  add_note(severity, std::string(text));
+}
+
+void Recorder::unwritten_checkpoint(std::string_view why) {
+  note(store::Severity::warning,
+       fmt::format("{}; the checkpoint before stays, and the next one is tried", why));
+}
+
+void Recorder::add_note(store::Severity severity, std::string text) {
+  stream_.waiting().notes.push_back({now(), group_.rank(), severity, std::move(text)});
+}
+
+void Recorder::write_rows(Rows rows) {
+  for (const store::Note& note : rows.notes)
+    if (tells_of_a_bad_sample(note)) bad_samples_.add(note.text, now());
+  for (const Drawing& drawing : rows.drawings) elsewhere_[drawing.node] = drawing.energy;
+  for (auto& row : rows.nodes) put(std::move(row));
+  for (auto& row : rows.sources) put(std::move(row));
+  for (auto& row : rows.settings) put(std::move(row));
+  put(std::span<const store::Reading>(rows.readings));
+  put(std::span<const store::Phase>(rows.phases));
+  for (const auto& row : rows.steps) put(row);
+  for (auto& row : rows.notes) put(std::move(row));
+  tell_unwritten();
+}
+
+template <class Row>
+void Recorder::put(Row&& row) {
+  // What kept earlier rows from the disk is told by the next call, which takes its rows all the
+  // same.
+  try {
+    record_->add(std::forward<Row>(row));
+  } catch (const base::Error& error) {
+    keep_cause(error);
+  }
+}
+
+void Recorder::keep_cause(const base::Error& error) {
+  if (error.fault == base::Fault::bug) throw;
+  const std::lock_guard lock(mutex_);
+  unwritten_ = error.what();
+}
+
+void Recorder::tell_unwritten() {
+  std::string cause;
+  {
+    const std::lock_guard lock(mutex_);
+    cause = unwritten_;
+  }
+  if (cause.empty() || std::exchange(told_unwritten_, true)) return;
+  note(store::Severity::warning,
+       fmt::format("{}; training goes on, and the record is written as soon as it can be", cause));
+}
+
+void Recorder::write() {
+  merged_.flush(stream_.waiting().phases);
+  gather_readings();
+  stream_.drain();
+  if (!record_) return;
+  try {
+    record_->write();
+  } catch (const base::Error& error) {
+    keep_cause(error);
+  }
+  tell_unwritten();
+}
+
+void Recorder::finish(store::State state, std::string_view why) {
+  if (sampler_) {
+    sampler_->stop();
+    say_cost();
+  }
+  join_wall_meters();
+  write();
+  bad_samples_.finish();
+  if (record_) finish_record(state, why);
+}
+
+void Recorder::finish_record(store::State state, std::string_view why) {
+  if (std::exchange(finished_, true)) return;
+  const std::string moved = store::finish_somewhere(*record_, state, why);
+  if (!moved.empty()) reporter_.note(moved);
+  path_ = record_->path();
+}
+
+void Recorder::fail(std::string_view why, store::State state) noexcept {
+  // What went wrong first is on its way to the user, and the same once more is no news.
+  const auto attempt = [&](const std::function<void()>& part) {
+    try {
+      part();
+    } catch (const std::exception& error) {
+      if (why.find(error.what()) == why.npos) reporter_.note(error.what());
+    }
+  };
+  attempt([&] {
+    if (sampler_) sampler_->stop();
+  });
+  if (!record_ || finished_) return;  // what ended the run is that it could not be finished
+  attempt([&] {
+    merged_.flush(stream_.waiting().phases);
+    write_rows(std::exchange(stream_.waiting(), {}));
+  });
+  attempt([&] { bad_samples_.finish(); });
+  attempt([&] { finish_record(state, why); });
+}
+
+void Recorder::say_cost() {
+  const meter::SamplingCost cost = sampler_->cost();
+  const std::string node = place_.nodes > 1 ? fmt::format(" of node {}", place_.node) : "";
+  add_note(store::Severity::note, measure::cost_text(cost, node));
+  if (const auto set = measure::clock_text(cost)) add_note(store::Severity::warning, *set);
+}
+
+LiveEnergy Recorder::energy() const {
+  LiveEnergy sum = own_energy();
+  for (const auto& [node, energy] : elsewhere_) sum += energy;
+  return sum;
+}
+
+LiveEnergy Recorder::own_energy() const {
+  LiveEnergy sum;
+  if (!sampler_) return sum;
+  const auto live = sampler_->snapshot();
+  const energy::Span span{.begin = base::Seconds(0), .end = sampler_->now()};
+  std::vector<energy::SourceAccount> accounts(live.size());
+  for (std::size_t i = 0; i < live.size(); ++i) {
+    accounts[i].description = descriptions_[i];
+    accounts[i].energy = live[i].energy;
+    if (live[i].energy) accounts[i].covered = span.length();
+  }
+  const energy::NodeAccount node = energy::total(std::move(accounts), span);
+  for (std::size_t i = 0; i < live.size(); ++i) {
+    if (!node.sources[i].counts) continue;
+    const bool measured = descriptions_[i].label == energy::Label::measured;
+    add(measured ? sum.measured_energy : sum.modelled_energy, live[i].energy);
+    add(measured ? sum.measured_power : sum.modelled_power, live[i].power);
+  }
+  return sum;
+}
+
+}  // namespace parajoule::train

@@ -1,0 +1,127 @@
+// Runs that stop and go on.
+
+#include <string>
+
+#include <gtest/gtest.h>
+
+#include "base/error.h"
+#include "training/testing/small_run.h"
+
+namespace parajoule::train {
+namespace resume_test {
+
+TEST_F(Train, ResumesBitForBitWithAllThatARunCarriesAlong) {
+  experiment::Experiment whole = experiment("whole");
+  whole.data = small_pictures();
+  whole.model = choice(nn::model("resnet20"), {{"width", std::int64_t(2)}});
+  whole.optimizer = choice(optimize::optimizer("adam"));
+  whole.schedule = choice(optimize::schedule("plateau"), {{"patience", std::int64_t(0)}});
+  whole.precision = "float32";
+  whole.epochs = 6;  // of five steps, the last of each with ten samples
+  whole.steps.reset();
+  experiment::Experiment halves = whole;
+  const Result uninterrupted = run(whole, 2);
+  halves.name = "halves";
+  halves.folder = (folder_ / "halves").string();
+  int questions = 0;  // asked once a step and rank, and at each end of an epoch
+  const Result stopped = run(halves, 2, [&] { return ++questions > 60; });
+  ASSERT_TRUE(stopped.outcome.stopped);
+  ASSERT_GT(stopped.outcome.steps, 10);
+  const Result resumed = run(halves, 2);
+  EXPECT_EQ(resumed.outcome.steps, 30);
+  ASSERT_EQ(resumed.weights.size(), uninterrupted.weights.size());
+  for (const auto& [name, entry] : uninterrupted.weights)
+    EXPECT_EQ(resumed.weights.at(name).bytes, entry.bytes) << name;
+}
+
+TEST_F(Train, GoesOnWithAnyRanksFromASynchronousCheckpoint) {
+  experiment::Experiment whole = experiment("whole");
+  whole.data = small_pictures();
+  whole.epochs = 4;  // of five steps
+  const Result uninterrupted = run(whole, 4);
+  for (const int ranks : {1, 2, 3, 8}) {
+    experiment::Experiment halves = whole;
+    halves.folder = (folder_ / std::to_string(ranks)).string();
+    halves.checkpoint_every_steps = 9;
+    run(halves, 4);
+    forget_the_end(halves, 24);
+    const Result resumed = run(halves, ranks);
+    EXPECT_LT(largest_difference(uninterrupted.weights, resumed.weights), 1e-12) << ranks;
+  }
+}
+
+// Replicas that differ have no successors among other ranks: the weights that are evaluated go on.
+TEST_F(Train, GoesOnWithOtherRanksFromTheMeanOfReplicasThatDiffer) {
+  experiment::Experiment made = experiment("apart");
+  made.strategy = choice(strategy::method("local_sgd"), {{"period", std::int64_t(7)}});
+  made.checkpoint_every_steps = 9;  // two steps after the last mean
+  run(made, 2);
+  forget_the_end(made, 21);
+  const auto stored = read_archive(fs::path(made.folder) / "18.ckpt").part("evaluated");
+
+  made.steps = 18;  // nothing is left but to evaluate and to save
+  const Result resumed = run(made, 3);
+  const auto& evaluated = stored.entries();
+  EXPECT_LT(largest_difference(resumed.weights, {evaluated.begin(), evaluated.end()}), 1e-15);
+  const store::Reader record(resumed.outcome.record);
+  const auto notes = record.rows<store::Note>();
+  EXPECT_TRUE(std::ranges::any_of(notes, [](const store::Note& note) {
+    return note.text.starts_with(
+        "the checkpoint was written by 2 ranks, this run has 3: training continues from the "
+        "weights that an evaluation would use, without each rank's own state");
+  }));
+}
+
+TEST_F(Train, RefusesACheckpointOfAnotherExperiment) {
+  experiment::Experiment made = experiment("mixed");
+  made.steps = 2;
+  run(made, 1);
+  made.model = choice(nn::model("mlp"), {{"hidden", std::vector<std::int64_t>{8}}});
+  try {
+    run(made, 1);
+    FAIL();
+  } catch (const base::Error& error) {
+    EXPECT_EQ(error.fault, base::Fault::input);
+    EXPECT_NE(std::string(error.what()).find("model was 'mlp hidden=[16]"), std::string::npos)
+        << error.what();
+  }
+}
+
+// As a later version reads what an earlier one has written.
+TEST_F(Train, GoesOnFromACheckpointThatIsOlderThanAnOption) {
+  experiment::Experiment made = experiment("older");
+  int questions = 0;
+  ASSERT_TRUE(run(made, 1, [&] { return ++questions > 2; }).outcome.stopped);
+  const fs::path file = train::weights_in(made.folder, Wanted::last).value();
+  base::Archive archive = read_archive(file);
+  std::string optimizer = archive.text("identity.optimizer");
+  const std::string option = " nesterov=false";
+  ASSERT_NE(optimizer.find(option), optimizer.npos) << optimizer;
+  archive.entries().erase("identity.optimizer");
+  archive.put("identity.optimizer",
+              std::string_view(optimizer.erase(optimizer.find(option), option.size())));
+  write_archive(file, archive);
+  EXPECT_EQ(run(made, 1).outcome.steps, 20);
+}
+
+TEST_F(Train, RefusesToStartFromTheWeightsOfAnotherModel) {
+  experiment::Experiment made = experiment("first");
+  made.steps = 2;
+  run(made, 1);
+  experiment::Experiment other = experiment("other");
+  other.start_from = train::weights_in(made.folder, Wanted::last)->string();
+  other.model = choice(nn::model("mlp"), {{"hidden", std::vector<std::int64_t>{8}}});
+  try {
+    run(other, 1);
+    FAIL();
+  } catch (const base::Error& error) {
+    const std::string said = error.what();
+    EXPECT_EQ(error.fault, base::Fault::input);
+    EXPECT_EQ(said.find("start_from = " + other.start_from + ": "), 0u) << said;
+    EXPECT_NE(said.find("mlp.hidden was [16] and is now [8]"), std::string::npos) << said;
+    EXPECT_EQ(said.find("resume"), std::string::npos) << said;
+  }
+}
+
+}  // namespace resume_test
+}  // namespace parajoule::train
