@@ -24,7 +24,7 @@ inline base::Seconds steady_now() { return std::chrono::steady_clock::now().time
 /// Seconds on the slowest rank.
 template <class Act>
 double timed(comm::Communicator& world, Act act) {
-  return rehearse::timed(world, steady_now, act).count();
+  return simulate::timed(world, steady_now, act).count();
 }
 
 class MeasuredLinks {
@@ -48,7 +48,7 @@ class MeasuredLinks {
   void fit() {
     // To add a vector two are read and one is written.
     machine.device.memory_bytes_per_second = 3 * double(own_.bytes()) / median(adding_);
-    const rehearse::Links links = rehearse::fitted(times());
+    const simulate::Links links = simulate::fitted(times());
     machine.node = links.node;
     machine.network = links.network;
   }
@@ -67,7 +67,7 @@ class MeasuredLinks {
   /// The machine as a file that `parajoule rehearse` reads. Its watts are none, its rate of
   /// computing is a placeholder: a rehearsal on it is given the measured seconds of a pass.
   void write(const std::string& path) const {
-    rehearse::Machine whole = machine;
+    simulate::Machine whole = machine;
     whole.name = "measured";
     whole.source = "links as bench_network has fitted them";
     whole.device_kind = "cpu";
@@ -75,25 +75,25 @@ class MeasuredLinks {
     whole.memory_bytes = 1e12;
     whole.cores = machine.devices;
     std::ofstream file(path);
-    file << rehearse::written(whole);
+    file << simulate::written(whole);
     file.close();
     if (!file) throw base::Error(base::Fault::environment, path + " cannot be written");
   }
 
-  rehearse::Machine machine;
+  simulate::Machine machine;
 
  private:
-  const rehearse::LinkTimes& times() const { return links_.times(); }
+  const simulate::LinkTimes& times() const { return links_.times(); }
 
-  void print(const char* name, const std::optional<simulate::Link>& link,
-             const std::vector<rehearse::Transfer>& transfers, int ranks) const {
+  void print(const char* name, const std::optional<virtual_time::Link>& link,
+             const std::vector<simulate::Transfer>& transfers, int ranks) const {
     if (!link) return;
     fmt::print("{}, fitted: latency {:.0f} us, {:.1f} MB/s{}\n", name, 1e6 * link->latency.count(),
                1e-6 * *link->bytes_per_second,
                link->half_duplex ? fmt::format(", half duplex above {} B", link->eager_bytes) : "");
-    for (const rehearse::Transfer& one : transfers) {
+    for (const simulate::Transfer& one : transfers) {
       const double virtually =
-          rehearse::simulated(one, ranks, machine.devices, {machine.node, machine.network}).count();
+          simulate::simulated(one, ranks, machine.devices, {machine.node, machine.network}).count();
       fmt::print("  {:24} {:>28} ms   so fitted {:8.2f} ms {:+6.1f} %\n", one.name,
                  spread(one.seconds, 1e3), 1e3 * virtually,
                  100 * (virtually / median(one.seconds) - 1));
@@ -102,7 +102,7 @@ class MeasuredLinks {
 
   comm::Communicator& world_;
   base::Vector own_, other_;
-  rehearse::LinkMeter links_;
+  simulate::LinkMeter links_;
   std::vector<double> adding_;
 };
 

@@ -54,9 +54,9 @@ struct Seen {
   std::vector<double> communication = {};  ///< of the same steps without computing
 };
 
-schedule::Profile scaled(schedule::Profile profile, double megabytes) {
+layout::Profile scaled(layout::Profile profile, double megabytes) {
   const double factor = megabytes * 1e6 / 4 / double(profile.total().parameters);
-  for (schedule::LayerProfile& layer : profile.layers)
+  for (layout::LayerProfile& layer : profile.layers)
     layer.parameters = std::llround(std::ceil(double(layer.parameters) * factor));
   return profile;
 }
@@ -67,7 +67,7 @@ class Bench {
       : world_(world),
         arguments_(arguments),
         nodes_(world.nodes()),
-        profile_(scaled(rehearse::read_profile(arguments.profile), arguments.megabytes)),
+        profile_(scaled(simulate::read_profile(arguments.profile), arguments.megabytes)),
         cases_(cases_in(arguments.cases)),
         links_(world, count()) {
     for (int round = 0; round < arguments_.rounds; ++round) links_.measure();
@@ -75,7 +75,7 @@ class Bench {
     if (world_.rank() != 0) return;
     fmt::print("{} ranks on {} nodes, gradients of {:.2f} MB in {} parameters; {} rounds\n",
                world_.size(), nodes_.count(), 4e-6 * double(count()),
-               rehearse::layout_of(profile_).parameters.size(), arguments_.rounds);
+               simulate::layout_of(profile_).parameters.size(), arguments_.rounds);
     links_.print();
   }
 
@@ -94,18 +94,18 @@ class Bench {
  private:
   std::size_t count() const { return std::size_t(profile_.total().parameters); }
 
-  rehearse::Plan plan(base::Seconds pass) const {
-    rehearse::Machine machine;
+  simulate::Plan plan(base::Seconds pass) const {
+    simulate::Machine machine;
     machine.flops_per_second["float32"] = 1e12;
     machine.device.memory_bytes_per_second = 1e11;
-    rehearse::Plan plan{.layers = rehearse::layer_times(profile_, machine, "float32", 1),
-                        .layout = rehearse::layout_of(profile_),
+    simulate::Plan plan{.layers = simulate::layer_times(profile_, machine, "float32", 1),
+                        .layout = simulate::layout_of(profile_),
                         .memory_bytes_per_second = *links_.machine.device.memory_bytes_per_second,
                         .momentum = 0.0,
                         .learning_rate = 0.1,
                         .local_batch_size = 8,
                         .steps = arguments_.steps};
-    rehearse::stretch(plan.layers, pass);
+    simulate::stretch(plan.layers, pass);
     return plan;
   }
 
@@ -120,7 +120,7 @@ class Bench {
   double pass() {
     const auto everyone = apart();
     SleepingWorker worker(*everyone, plan_, Computes::in_time);
-    strategy::Watch nothing;
+    methods::Watch nothing;
     return timed(world_, [&] {
       worker.compute_gradients(nothing);
       worker.update();
@@ -140,7 +140,7 @@ class Bench {
 
   /// Seconds a step, from the end of the first to the end of the last.
   double run(const Case& one, Computes computes) {
-    const strategy::Method& method = strategy::method(one.method);
+    const methods::Method& method = methods::method(one.method);
     std::int64_t training = 0;
     bool trains = false;
     for (int rank = 0; rank < world_.size(); ++rank) {
@@ -149,7 +149,7 @@ class Bench {
       training += this_one;
       if (rank == world_.rank()) trains = this_one;
     }
-    rehearse::Plan plan = plan_;
+    simulate::Plan plan = plan_;
     plan.ranks_that_train = training;
     const auto everyone = apart();
     comm::Summing summing(*everyone, comm::sum(one.sum));
@@ -173,15 +173,15 @@ class Bench {
   }
 
   double rehearsed(const Case& one) const {
-    rehearse::Rehearsal r;
+    simulate::Rehearsal r;
     r.ranks = world_.size();
     r.ranks_per_node = links_.machine.devices;
     r.strategy = one.method;
     r.options = one.options;
-    r.sum = simulate::sum_named(one.sum);
+    r.sum = virtual_time::sum_named(one.sum);
     r.machine = links_.machine;
     r.plan = plan_;
-    return rehearse::run(r).per_step.count();
+    return simulate::run(r).per_step.count();
   }
 
   void say(double ratio, const std::vector<Seen>& seen, const std::vector<double>& passes) const {
@@ -208,7 +208,7 @@ class Bench {
   /// What a step takes at least, however well its sums hide behind computing.
   double least(const Case& one, double compute, double alone) const {
     base::Seconds forward{0};
-    for (const rehearse::LayerTime& layer : plan_.layers) forward += layer.forward;
+    for (const simulate::LayerTime& layer : plan_.layers) forward += layer.forward;
     const double before = one.hides == Case::Hides::pass ? compute * (forward / plan_.pass()) : 0;
     return std::max(compute, before + alone);
   }
@@ -233,10 +233,10 @@ class Bench {
   comm::Communicator& world_;
   const Arguments& arguments_;
   comm::Nodes nodes_;
-  schedule::Profile profile_;
+  layout::Profile profile_;
   std::vector<Case> cases_;
   MeasuredLinks links_;
-  rehearse::Plan plan_;
+  simulate::Plan plan_;
 };
 
 Arguments arguments_in(int count, char** words) {
@@ -258,7 +258,7 @@ void write_machine(comm::Communicator& world, int count, char** words) {
   if (count < 4)
     throw base::Error(base::Fault::usage,
                       "bench_network --machine FILE PROFILE [ROUNDS [MEGABYTES]]");
-  schedule::Profile profile = rehearse::read_profile(words[3]);
+  layout::Profile profile = simulate::read_profile(words[3]);
   if (count > 5) profile = scaled(profile, std::atof(words[5]));
   MeasuredLinks links(world, std::size_t(profile.total().parameters));
   const int rounds = count > 4 ? std::atoi(words[4]) : 5;

@@ -31,11 +31,11 @@ using namespace parajoule;
 
 constexpr double infinity = std::numeric_limits<double>::infinity();
 
-rehearse::Rehearsal rehearsal(int ranks, std::int64_t steps, const std::string& strategy) {
+simulate::Rehearsal rehearsal(int ranks, std::int64_t steps, const std::string& strategy) {
   const std::string folder = PARAJOULE_SOURCE;
-  const auto profile = rehearse::read_profile(folder + "/models/resnet50.toml");
-  rehearse::Rehearsal r;
-  r.machine = rehearse::read_machine(folder + "/machines/a100-hdr.toml");
+  const auto profile = simulate::read_profile(folder + "/models/resnet50.toml");
+  simulate::Rehearsal r;
+  r.machine = simulate::read_machine(folder + "/machines/a100-hdr.toml");
   r.ranks = ranks;
   r.ranks_per_node = r.machine.devices;
   // NAME, or NAME:OPTION=WORD
@@ -44,9 +44,9 @@ rehearse::Rehearsal rehearsal(int ranks, std::int64_t steps, const std::string& 
   if (colon != strategy.npos)
     given[strategy.substr(colon + 1, equals - colon - 1)] = strategy.substr(equals + 1);
   r.strategy = strategy.substr(0, colon);
-  r.options = base::Settings(r.strategy, strategy::method(r.strategy).options, given);
-  r.plan = {.layers = rehearse::layer_times(profile, r.machine, "float32", 64),
-            .layout = rehearse::layout_of(profile),
+  r.options = base::Settings(r.strategy, methods::method(r.strategy).options, given);
+  r.plan = {.layers = simulate::layer_times(profile, r.machine, "float32", 64),
+            .layout = simulate::layout_of(profile),
             .memory_bytes_per_second = *r.machine.device.memory_bytes_per_second,
             .state_vectors = 1,
             .local_batch_size = 64,
@@ -55,7 +55,7 @@ rehearse::Rehearsal rehearsal(int ranks, std::int64_t steps, const std::string& 
 }
 
 /// All ranks compute for equally long: whatever they wait for, a step is at least that.
-void check(const rehearse::Outcome& outcome) {
+void check(const simulate::Outcome& outcome) {
   base::ensure(outcome.per_step >= outcome.pass, "a step takes at least its pass");
   base::ensure(outcome.span.count() > 0, "time has passed");
 }
@@ -70,7 +70,7 @@ struct Case {
 
 void measure(const Case& one) {
   const auto begun = std::chrono::steady_clock::now();
-  const rehearse::Outcome outcome = rehearse::run(rehearsal(one.ranks, one.steps, one.strategy));
+  const simulate::Outcome outcome = simulate::run(rehearsal(one.ranks, one.steps, one.strategy));
   const std::chrono::duration<double> wall = std::chrono::steady_clock::now() - begun;
   check(outcome);
   rusage usage;

@@ -14,12 +14,12 @@ namespace parajoule::bench {
 /// Like a device beside the processor: a layer of a pass ends at its time after the pass began,
 /// whatever the processor does meanwhile. What happens in a pass is told when it would. Updates and
 /// a method's vector operations are real work of the processor.
-class SleepingWorker final : public strategy::Worker {
+class SleepingWorker final : public methods::Worker {
  public:
   enum class Computes { in_time, at_once };
 
   /// Both outlive it.
-  SleepingWorker(comm::Communicator& group, const rehearse::Plan& plan, Computes computes)
+  SleepingWorker(comm::Communicator& group, const simulate::Plan& plan, Computes computes)
       : group_(group),
         plan_(plan),
         computes_(computes),
@@ -30,14 +30,14 @@ class SleepingWorker final : public strategy::Worker {
   base::Vector weights() override { return weights_; }
   base::Vector gradients() override { return gradients_; }
   base::Vector buffers() override { return buffers_; }
-  const schedule::Layout& layout() const override { return plan_.layout; }
+  const layout::Layout& layout() const override { return plan_.layout; }
   base::Vector spare() override {
     return group_.allocate(plan_.element, plan_.layout.parameter_count());
   }
-  using strategy::Worker::compute_gradients;
-  using strategy::Worker::update;
+  using methods::Worker::compute_gradients;
+  using methods::Worker::update;
 
-  void compute_gradients(strategy::Watch& watch) override {
+  void compute_gradients(methods::Watch& watch) override {
     end_ = Clock::now();
     const int layers = int(plan_.layers.size());
     for (int unit = 0; unit < layers; ++unit) {
@@ -45,7 +45,7 @@ class SleepingWorker final : public strategy::Worker {
       sleep(plan_.layers[std::size_t(unit)].forward);
     }
     for (int unit = layers - 1; unit >= 0; --unit) {
-      const rehearse::LayerTime& layer = plan_.layers[std::size_t(unit)];
+      const simulate::LayerTime& layer = plan_.layers[std::size_t(unit)];
       watch.before_backward(unit);
       sleep(layer.backward);
       if (layer.range.size() > 0) watch.ready(layer.range);
@@ -57,7 +57,7 @@ class SleepingWorker final : public strategy::Worker {
     weights[range].add(gradients[range], -learning_rate);
   }
   std::optional<double> momentum() const override { return plan_.momentum; }
-  strategy::Progress progress() const override { return progress_; }
+  methods::Progress progress() const override { return progress_; }
   base::Seconds now() const override { return Clock::now().time_since_epoch(); }
 
   /// Of the loop: the rank takes its next batch.
@@ -73,10 +73,10 @@ class SleepingWorker final : public strategy::Worker {
   }
 
   comm::Communicator& group_;
-  const rehearse::Plan& plan_;
+  const simulate::Plan& plan_;
   Computes computes_;
   base::Vector weights_, gradients_, buffers_;
-  strategy::Progress progress_;
+  methods::Progress progress_;
   Clock::time_point end_;  ///< of the last layer
 };
 

@@ -37,9 +37,9 @@ struct Way {
   std::vector<double> steps_a_second = {};
 };
 
-rehearse::Plan plan_of(const comm::Communicator& world) {
+simulate::Plan plan_of(const comm::Communicator& world) {
   const Seconds own = world.rank() + 1 == world.size() ? slowdown * pass : pass;
-  rehearse::Plan plan{.layers = {{.backward = own, .range = {0, parameters}}},
+  simulate::Plan plan{.layers = {{.backward = own, .range = {0, parameters}}},
                       .layout = {},
                       .ranks_that_train = world.size()};
   plan.layout.parameters.push_back(
@@ -47,13 +47,13 @@ rehearse::Plan plan_of(const comm::Communicator& world) {
   return plan;
 }
 
-std::unique_ptr<strategy::Strategy> made(const Way& way, comm::Communicator& world) {
-  const strategy::Method& method = strategy::method(way.method);
+std::unique_ptr<methods::Strategy> made(const Way& way, comm::Communicator& world) {
+  const methods::Method& method = methods::method(way.method);
   return method.make(world, {method.name, method.options, way.options});
 }
 
 double steps_a_second(const Way& way, comm::Communicator& world, int steps) {
-  const rehearse::Plan plan = plan_of(world);
+  const simulate::Plan plan = plan_of(world);
   const auto strategy = made(way, world);
   SleepingWorker worker(world, plan, SleepingWorker::Computes::in_time);
   strategy->enter(worker);
@@ -74,7 +74,7 @@ double steps_a_second(const Way& way, comm::Communicator& world, int steps) {
 /// Of a core, on the rank where it is most: rank 0 of `prague` has two services.
 double cost_of_waiting(comm::Communicator& world) {
   constexpr Seconds quiet{2};
-  const rehearse::Plan plan = plan_of(world);
+  const simulate::Plan plan = plan_of(world);
   const auto strategy = made({"prague"}, world);
   SleepingWorker worker(world, plan, SleepingWorker::Computes::in_time);
   strategy->enter(worker);

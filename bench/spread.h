@@ -13,7 +13,7 @@
 
 namespace parajoule::bench {
 
-using rehearse::median;
+using simulate::median;
 
 /// Of each repeat: what `above` took times what `below` took. Neighbours in time have the same
 /// disturbances, so this spreads less than what it is made of.

@@ -49,7 +49,7 @@ struct Points {
 };
 
 /// Logistic regression by plain SGD.
-class Learner final : public strategy::Worker {
+class Learner final : public methods::Worker {
  public:
   Learner(comm::Communicator& world, const Points& data)
       : world_(world),
@@ -61,13 +61,13 @@ class Learner final : public strategy::Worker {
   base::Vector gradients() override { return gradients_; }
   base::Vector buffers() override { return weights_[{0, 0}]; }
   base::Vector spare() override { return world_.allocate(base::Element::float64, features); }
-  const schedule::Layout& layout() const override { return layout_; }
+  const layout::Layout& layout() const override { return layout_; }
   std::optional<double> momentum() const override { return 0; }
   base::Seconds now() const override { return {}; }
-  strategy::Progress progress() const override {
+  methods::Progress progress() const override {
     return {.samples = std::int64_t(taken.size()), .learning_rate = 0.1};
   }
-  void compute_gradients(strategy::Watch&) override {
+  void compute_gradients(methods::Watch&) override {
     gradients_.fill(0);
     for (const std::int64_t sample : taken) {
       const double guess = 1 / (1 + std::exp(-data_.score(weights_.as<double>(), sample)));
@@ -87,7 +87,7 @@ class Learner final : public strategy::Worker {
   comm::Communicator& world_;
   const Points& data_;
   base::Vector weights_, gradients_;
-  schedule::Layout layout_;
+  layout::Layout layout_;
 };
 
 /// Eight ranks, and what happens to them.
@@ -125,7 +125,7 @@ class Course {
   bool train(comm::Communicator& world, const comm::Cluster& cluster, train::Handover& handover) {
     const int id = cluster.welcome().id;
     Learner learner(world, data_);
-    const strategy::Method& known = strategy::method(method_);
+    const methods::Method& known = methods::method(method_);
     std::map<std::string, base::Value> given;
     if (averages_all()) given["period"] = period;
     const auto method = known.make(world, {known.name, known.options, given});

@@ -28,7 +28,7 @@ struct Ours {
   Ours(const char* name, const Given& given, torch::Tensor start)
       : weights(start.data_ptr<double>(), start.data_ptr<double>() + count) {
     const optimize::Entry& entry = optimize::optimizer(name);
-    const schedule::Layout layout{
+    const layout::Layout layout{
         .parameters = {{.name = "w", .shape = {count}, .range = {0, count}}}, .buffers = {}};
     optimizer = entry.make({name, entry.options, given}, layout, [this](std::size_t elements) {
       return base::Vector(std::span(state.emplace_back(elements)));

@@ -55,7 +55,7 @@ int run(bool told, int open, int times) {
   const meter::MadeUpTree tree;
   tree.write("regions/none", "");
   const std::filesystem::path folder = tree.root() / "regions";
-  inside::Program program(told ? std::optional(folder.string()) : std::nullopt);
+  regions::Program program(told ? std::optional(folder.string()) : std::nullopt);
   program.start({}, 10);
   for (int i = 0; i < open; ++i) program.begin("open", false);
   std::vector<Microseconds> begins, ends;

@@ -74,7 +74,8 @@ int sleep_for_ever() {
 
 void speak(int rank) {
   if (rank != 0) return;
-  std::cout << text::message({.epoch = 1, .epochs = 2, .step = 3, .steps = 4, .loss = 0.5}) << '\n'
+  std::cout << terminal::message({.epoch = 1, .epochs = 2, .step = 3, .steps = 4, .loss = 0.5})
+            << '\n'
             << "a word for a person" << std::endl;
   std::cerr << "a warning" << std::endl;
 }

@@ -6,7 +6,7 @@
 
 #include "gossip.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace adpsgd_test {
 
 TEST(Adpsgd, GivesTheValuesOfToy4) {  // Q3b
@@ -45,7 +45,7 @@ TEST(Adpsgd, EqualsItsSequentialSimulation) {
 
 std::vector<int> listed(std::string_view topology, int rank, int ranks) {
   std::vector<int> found;
-  for (const auto& one : strategy::partners_of(topology, rank, ranks).listed)
+  for (const auto& one : methods::partners_of(topology, rank, ranks).listed)
     found.push_back(one.rank);
   return found;
 }
@@ -57,7 +57,7 @@ TEST(Adpsgd, OddRanksChooseAmongTheirEvenNeighbours) {
   EXPECT_THAT(listed("ring", 3, 5), ElementsAre(2, 4));
   EXPECT_THAT(listed("exponential", 1, 32), ElementsAre(0, 2, 4, 6, 10, 16, 18, 24, 28, 30));
   for (const char* topology : {"ring", "exponential", "shuffled_ring", "complete"})
-    EXPECT_TRUE(strategy::partners_of(topology, 2, 8).empty());
+    EXPECT_TRUE(methods::partners_of(topology, 2, 8).empty());
 }
 
 TEST(Adpsgd, ComesToAConsensusOnEveryGraph) {
@@ -106,4 +106,4 @@ TEST(HierarchicalAdpsgd, KeepsEachNodeAlikeAndConservesTheMeanOfTheNodes) {
 }
 
 }  // namespace adpsgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

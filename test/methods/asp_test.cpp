@@ -8,7 +8,7 @@
 #include "every_method.h"
 #include "served.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace asp_test {
 
 /// The weights of each rank after each of its steps, and of the server at the end.
@@ -29,7 +29,7 @@ Wanted simulated(const Problem& problem, const std::vector<int>& steps,
   for (const int rank : in_order(problem, steps)) {
     const auto r = std::size_t(rank);
     const int step = taken[r]++;
-    const double rate = exact::entry(problem.learning_rate, step);
+    const double rate = trace::entry(problem.learning_rate, step);
     if (has_samples(problem, rank, step)) {
       Row gradient = quadratic_gradient(problem, rank, own[r]);
       double factor = weights_of(problem, trainers, step)[r];
@@ -130,4 +130,4 @@ TEST(Asp, WithOneRankThatTrainsIsSerial) {
 }
 
 }  // namespace asp_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

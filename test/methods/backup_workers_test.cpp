@@ -7,7 +7,7 @@
 #include "every_method.h"
 #include "served.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace backup_workers_test {
 
 TEST(BackupWorkers, WithNoneIsSynchronousSgd) {
@@ -73,4 +73,4 @@ TEST(BackupWorkers, RefusesToWaitForNobody) {
 }
 
 }  // namespace backup_workers_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

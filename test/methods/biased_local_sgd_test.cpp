@@ -4,7 +4,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace biased_local_sgd_test {
 
 /// Rank 0 is slow: `slow` steps a round, the others `fast`.
@@ -106,4 +106,4 @@ TEST(BiasedLocalSgd, GoesOnWithTheSamplesThatWereChosen) {
 }
 
 }  // namespace biased_local_sgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

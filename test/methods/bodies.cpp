@@ -8,13 +8,13 @@
 #include "base/error.h"
 #include "parallel/trace/trace.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace {
 
 /// Everything that a run of the case refers to.
 struct Setting {
   explicit Setting(const Case& wanted)
-      : method(strategy::method(wanted.method)),
+      : method(methods::method(wanted.method)),
         settings(method.name, method.options, wanted.settings),
         sum(comm::sum(wanted.sum)),
         run{.problem = wanted.problem,
@@ -26,10 +26,10 @@ struct Setting {
             .optimizer = wanted.optimizer,
             .resume_after = wanted.resume_after} {}
 
-  const strategy::Method& method;
+  const methods::Method& method;
   base::Settings settings;
   const comm::Sum& sum;
-  exact::Run run;
+  trace::Run run;
 };
 
 Row loaded(base::Vector vector) {
@@ -83,31 +83,31 @@ Outcome read(const Row& numbers, int ranks) {
 /// A row of each rank, on rank 0.
 std::vector<Row> rows_of_all(comm::Communicator& world, Row own) {
   std::vector<Row> rows(std::size_t(world.size()));
-  for (auto& line : exact::gathered(world, {{{}, world.rank(), false, std::move(own)}}))
+  for (auto& line : trace::gathered(world, {{{}, world.rank(), false, std::move(own)}}))
     rows[std::size_t(line.rank)] = std::move(line.weights);
   return rows;
 }
 
 /// Runs one rank; rank 0 comes to know everything.
-Outcome take_part(const Case& wanted, comm::Communicator& world, const exact::Clock& clock) {
+Outcome take_part(const Case& wanted, comm::Communicator& world, const trace::Clock& clock) {
   Setting setting(wanted);
   Row evaluated;
   if (wanted.evaluate)
-    setting.run.before_finish = [&](strategy::Strategy& strategy, exact::Worker& worker) {
+    setting.run.before_finish = [&](methods::Strategy& strategy, trace::Worker& worker) {
       const base::Vector weights = worker.spare();
       const base::Vector buffers =
           world.allocate(base::Element::float64, worker.layout().buffer_count());
       strategy.evaluation_weights(worker, weights, buffers);
       evaluated = loaded(weights);
     };
-  exact::check(setting.run, world.nodes());
+  trace::check(setting.run, world.nodes());
   const auto before = world.traffic();  // of a process: of all that it has run
-  const auto own = exact::take_part(world, setting.run, clock);
+  const auto own = trace::take_part(world, setting.run, clock);
   const auto since = world.traffic();
 
   Outcome outcome;
   outcome.finished.resize(std::size_t(wanted.ranks));
-  for (const auto& line : exact::gathered(world, own)) {
+  for (const auto& line : trace::gathered(world, own)) {
     if (!line.step) {
       outcome.finished[std::size_t(line.rank)] = line.weights;
       continue;
@@ -133,7 +133,7 @@ bool Outcome::operator==(const Outcome& other) const {
 
 Outcome run(const Case& wanted, const World& world) {
   Row found;
-  world.run(wanted, [&](comm::Communicator& group, const exact::Clock& clock) {
+  world.run(wanted, [&](comm::Communicator& group, const trace::Clock& clock) {
     const Outcome outcome = take_part(wanted, group, clock);
     if (group.rank() == 0) found = written(outcome);
   });
@@ -150,7 +150,7 @@ Outcome run(const Case& wanted) {
 
 std::string refusal(const Case& wanted) {
   try {
-    exact::check(Setting(wanted).run, nodes_of(wanted));
+    trace::check(Setting(wanted).run, nodes_of(wanted));
     return {};
   } catch (const base::Error& error) {
     return error.what();
@@ -188,7 +188,7 @@ Problem toy1(int ranks) {
 }
 
 Row quadratic_gradient(const Problem& problem, int rank, const Row& weights) {
-  const auto& quadratic = std::get<exact::Quadratic>(problem.objective);
+  const auto& quadratic = std::get<trace::Quadratic>(problem.objective);
   Row gradient;
   for (std::size_t k = 0; k < weights.size(); ++k)
     gradient.push_back(quadratic.curvature[rank][k] * (weights[k] - quadratic.target[rank][k]));
@@ -201,4 +201,4 @@ void expect_near(const Row& found, const Row& wanted, double tolerance, std::str
     ASSERT_NEAR(found[k], wanted[k], tolerance) << what << ", parameter " << k;
 }
 
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -18,10 +18,10 @@
 #include "parallel/trace/problem.h"
 #include "parallel/trace/worker.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 
-using exact::Problem;
-using exact::Row;
+using trace::Problem;
+using trace::Row;
 
 /// As `--set` gives them: {{"period", std::int64_t(4)}}.
 using Given = std::map<std::string, base::Value>;
@@ -33,7 +33,7 @@ struct Case {
   int ranks = 1;
   std::int64_t steps = 1;  ///< of the ranks with the largest share
   std::string_view sum = "auto";
-  exact::MakeOptimizer optimizer = {};
+  trace::MakeOptimizer optimizer = {};
   /// After so many steps, fewer than all, everything is saved, made anew, and loaded.
   std::optional<std::int64_t> resume_after = {};
   /// Pretends that a node holds only so many ranks.
@@ -56,7 +56,7 @@ struct Outcome {
 
 /// Ranks that can run something together.
 struct World {
-  using Body = std::function<void(comm::Communicator&, const exact::Clock&)>;
+  using Body = std::function<void(comm::Communicator&, const trace::Clock&)>;
   std::string_view name;
   /// Runs `body` on each rank of the case.
   void (*run)(const Case&, const Body& body);
@@ -101,4 +101,4 @@ constexpr int rank_counts[] = {1, 2, 3, 4, 5, 8};
 /// Expects every number within `tolerance` of the wanted one.
 void expect_near(const Row& found, const Row& wanted, double tolerance, std::string_view what);
 
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

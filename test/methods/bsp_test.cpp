@@ -3,7 +3,7 @@
 
 #include "every_method.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace bsp_test {
 
 TEST(Bsp, IsSynchronousSgdOverTheRanksThatTrain) {
@@ -21,7 +21,7 @@ TEST(Bsp, IsSynchronousSgdOverTheRanksThatTrain) {
                                  .evaluate = true});
       Replicas all(problem, trainers);
       for (int step = 0; step < steps; ++step) {
-        all.step_together(exact::entry(problem.learning_rate, step));
+        all.step_together(trace::entry(problem.learning_rate, step));
         expect_after(found, step + 1, all.w);
       }
       expect_ends_with(found, all.w[0]);
@@ -43,4 +43,4 @@ TEST(Bsp, NeedsARankThatTrains) {
 }
 
 }  // namespace bsp_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

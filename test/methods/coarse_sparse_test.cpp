@@ -7,7 +7,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace coarse_sparse_test {
 
 constexpr std::size_t count = 37;
@@ -49,7 +49,7 @@ class Simulation {
     for (std::size_t r = 0; r < g.size(); ++r)
       for (std::size_t k = 0; k < count; ++k)
         g[r][k] = weight[r] * ranks * g[r][k] + residual_[r][k];
-    const Row mean = methods::mean(g);
+    const Row mean = method_tests::mean(g);
     Row norm(chunks);
     for (std::size_t k = 0; k < count; ++k) {
       const bool sends = important_.contains(k / chunk);
@@ -132,4 +132,4 @@ TEST(CoarseSparse, MovesAsManyChunksAsAreImportantAndTheSameOnAllRanks) {  // G4
 }
 
 }  // namespace coarse_sparse_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -3,7 +3,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace cocod_sgd_test {
 
 Case with_period(std::int64_t period, Problem problem, int ranks, std::int64_t steps) {
@@ -51,7 +51,7 @@ TEST(CocodSgd, EqualsItsSequentialSimulation) {
 TEST(CocodSgd, OnEqualDataAllRanksAreSerialSgd) {  // M2
   Problem serial = varied(1, 7);
   serial.momentum = 0.9;
-  const auto& own = std::get<exact::Quadratic>(serial.objective);
+  const auto& own = std::get<trace::Quadratic>(serial.objective);
   Problem same = Problem::quadratic({4, own.curvature[0]}, {4, own.target[0]});
   same.momentum = 0.9;
   const Outcome alone = run({.method = "synchronous", .problem = serial, .ranks = 1, .steps = 10});
@@ -66,4 +66,4 @@ TEST(CocodSgd, OnOneRankIsSerialBitForBit) {  // I15
 }
 
 }  // namespace cocod_sgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -3,7 +3,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace daso_test {
 
 struct Pace {
@@ -117,7 +117,7 @@ TEST(Daso, EqualsItsSequentialSimulation) {
 TEST(Daso, MergesAsThePaperPrints) {  // DASO1: x = 2 and a sum of 12 over 4 nodes
   for (const auto& [wait, merged] : {std::pair(1, 2.666667), std::pair(2, 2.5)}) {
     Case made = trial(4, 1, {4, 1, wait}, wait + 1);
-    made.problem.objective = exact::None();
+    made.problem.objective = trace::None();
     made.problem.start = {{2}, {2}, {4}, {4}};
     EXPECT_NEAR(run(made).after(wait + 1, 0)[0], merged, 1e-6);
   }
@@ -143,4 +143,4 @@ TEST(Daso, OnOneRankIsSerialBitForBit) {  // I15
 }
 
 }  // namespace daso_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -3,7 +3,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace delayed_averaging_test {
 
 Case trial(Problem problem, int ranks, std::int64_t steps) {
@@ -46,4 +46,4 @@ TEST(DelayedAveraging, OnOneRankIsSerialBitForBit) {
 }
 
 }  // namespace delayed_averaging_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

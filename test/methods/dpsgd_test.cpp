@@ -7,7 +7,7 @@
 #include "gossip.h"
 #include "parallel/layout/topology.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace dpsgd_test {
 
 Case on(const std::string& topology, Problem problem, int ranks, std::int64_t steps) {
@@ -22,10 +22,10 @@ TEST(Dpsgd, GivesTheValuesOfToy4) {  // Q1
 }
 
 Row row_of(const std::string& topology, int rank, int ranks, int step) {
-  const schedule::Mixing mixing =
+  const layout::Mixing mixing =
       topology == "shuffled_ring"
-          ? schedule::shuffled_ring(rank, ranks, base::stream(0, base::Purpose::strategy, step)())
-          : schedule::mixing(topology, rank, ranks);
+          ? layout::shuffled_ring(rank, ranks, base::stream(0, base::Purpose::strategy, step)())
+          : layout::mixing(topology, rank, ranks);
   Row row(static_cast<std::size_t>(ranks));
   row[std::size_t(rank)] = mixing.self;
   for (const auto& [other, weight] : mixing.neighbours) row[std::size_t(other)] = weight;
@@ -80,4 +80,4 @@ TEST(Dpsgd, NamesTheGraphThatWasMeant) {
 }
 
 }  // namespace dpsgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

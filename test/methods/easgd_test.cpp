@@ -4,7 +4,7 @@
 #include "every_method.h"
 #include "served.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace easgd_test {
 
 TEST(Easgd, PullsReplicasAndCentreTowardsEachOther) {
@@ -32,7 +32,7 @@ TEST(Easgd, PullsReplicasAndCentreTowardsEachOther) {
           const int step = taken[std::size_t(rank)]++;
           Row& own = all.w[std::size_t(rank)];
           if (has_samples(problem, rank, step))
-            all.update(rank, all.gradient(rank), exact::entry(problem.learning_rate, step));
+            all.update(rank, all.gradient(rank), trace::entry(problem.learning_rate, step));
           for (std::size_t k = 0; (step + 1) % period == 0 && k < own.size(); ++k) {
             const double u = beta * (own[k] - centre[k]);
             own[k] -= u;
@@ -69,4 +69,4 @@ TEST(Easgd, KeepsTheSumOfAllAndShrinksTheGap) {  // E3, without gradients
 }
 
 }  // namespace easgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

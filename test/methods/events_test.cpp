@@ -4,7 +4,7 @@
 #include "bodies.h"
 #include "parallel/methods/catalog.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace events_test {
 
 using testing::HasSubstr;
@@ -25,4 +25,4 @@ TEST(Refusal, OfProblemsForAnotherNumberOfRanks) {
 }
 
 }  // namespace events_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

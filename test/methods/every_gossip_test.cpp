@@ -7,7 +7,7 @@
 #include "gossip.h"
 #include "parallel/methods/catalog.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace every_gossip_test {
 
 std::vector<Case> all_of_them(int ranks) {
@@ -128,4 +128,4 @@ TEST(Traffic, OfGroupsIsARingSumOfTheWeightsAndOfOneNumber) {
 }
 
 }  // namespace every_gossip_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -7,7 +7,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 
 /// In three layers of 20, 1 and 16.
 inline Problem layered(Problem problem) {
@@ -155,4 +155,4 @@ inline std::vector<Case> every_method(int ranks) {
   return all;
 }
 
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

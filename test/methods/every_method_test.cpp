@@ -11,7 +11,7 @@
 #include "parallel/methods/catalog.h"
 #include "passing.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace every_method_test {
 
 std::string told(const Case& each) {
@@ -22,7 +22,7 @@ std::string told(const Case& each) {
 
 TEST(EveryMethod, IsAmongThoseTried) {
   std::set<std::string_view> known, tried;
-  for (const strategy::Method& method : strategy::methods()) known.insert(method.name);
+  for (const methods::Method& method : methods::methods()) known.insert(method.name);
   for (const Case& each : every_method(4)) tried.insert(each.method);
   EXPECT_EQ(tried, known);
 }
@@ -49,25 +49,25 @@ TEST(EveryMethod, EndsWithOneModelOnAllRanksThatTrain) {
 
 /// Trains, or serves, from the first step to the last one and through `finish`. Then nothing is
 /// under way, with the method still there: its end would wait for what is.
-void take_part(const Case& each, comm::Communicator& everyone, const exact::Clock& clock) {
+void take_part(const Case& each, comm::Communicator& everyone, const trace::Clock& clock) {
   comm::Summing summing(everyone);
   Tally tally;
   Tallied group(summing, tally);
-  const strategy::Method& method = strategy::method(each.method);
+  const methods::Method& method = methods::method(each.method);
   const base::Settings settings(method.name, method.options, each.settings);
-  std::vector<strategy::Part> parts;
+  std::vector<methods::Part> parts;
   int trainers = 0;
   for (int rank = 0; rank < each.ranks; ++rank) {
     parts.push_back(method.part(rank, each.ranks, group.nodes(), settings));
     trainers += parts.back().trains.has_value();
   }
-  const strategy::Part& own = parts[std::size_t(group.rank())];
+  const methods::Part& own = parts[std::size_t(group.rank())];
   const auto strategy = method.make(group, settings);
-  exact::Worker worker(group, each.problem, {.trainer = own.trains, .trainers = trainers},
+  trace::Worker worker(group, each.problem, {.trainer = own.trains, .trainers = trainers},
                        {.clock = clock, .epochs = 2});
   if (own.trains) {
     double largest = 0;
-    for (const strategy::Part& part : parts) largest = std::max(largest, part.share);
+    for (const methods::Part& part : parts) largest = std::max(largest, part.share);
     const auto steps = std::int64_t(double(each.steps) * own.share / largest + 0.5);
     for (std::int64_t step = 0; step < steps; ++step) {
       worker.begin_step(step);
@@ -95,7 +95,7 @@ TEST(EveryMethod, LeavesNothingUnderWayAfterTheEnd) {
         all.push_back(std::move(each));
       }
       for (const Case& each : all)
-        world.run(each, [&](comm::Communicator& everyone, const exact::Clock& clock) {
+        world.run(each, [&](comm::Communicator& everyone, const trace::Clock& clock) {
           take_part(each, everyone, clock);
         });
     }
@@ -127,4 +127,4 @@ TEST(Averaging, ConservesTheSumOfTheWeights) {
 }
 
 }  // namespace every_method_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

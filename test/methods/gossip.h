@@ -9,7 +9,7 @@
 
 #include "every_method.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 
 inline Case gossip(std::string_view method, Given settings, Problem problem, int ranks,
                    std::int64_t steps) {
@@ -46,4 +46,4 @@ inline void apply(Replicas& all, const Problem& problem, int step,
     if (has_samples(problem, rank, step)) all.update(rank, gradients[std::size_t(rank)], 0.1);
 }
 
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

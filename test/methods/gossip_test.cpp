@@ -7,10 +7,10 @@
 
 #include "parallel/methods/gossip/gossip_peer.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace gossip_test {
 
-using strategy::gossip_peer;
+using methods::gossip_peer;
 
 constexpr int steps = 7;
 constexpr std::int64_t period = 2;
@@ -167,4 +167,4 @@ TEST(Gossip, InRoundsRefusesWhatOnlyFreeRanksCanDo) {
 }
 
 }  // namespace gossip_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -4,7 +4,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace hierarchical_parallel_sgd_test {
 
 Case with_period(std::int64_t period, Problem problem, int ranks, std::int64_t steps) {
@@ -95,4 +95,4 @@ TEST(HierarchicalParallelSgd, EvaluatesTheGlobalWeights) {
 }
 
 }  // namespace hierarchical_parallel_sgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -3,7 +3,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace local_sgd_test {
 
 constexpr std::string_view name = "local_sgd";
@@ -106,4 +106,4 @@ TEST(LocalSgd, EvaluatesTheMeanOfTheReplicas) {
 }
 
 }  // namespace local_sgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

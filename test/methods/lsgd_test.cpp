@@ -3,7 +3,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace lsgd_test {
 
 struct Size {
@@ -51,4 +51,4 @@ TEST(Lsgd, IsSynchronousSgdOverItsWorkers) {  // J1, J5
 }
 
 }  // namespace lsgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -11,7 +11,7 @@
 #include "parallel/comm/threads.h"
 #include "parallel/methods/catalog.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace no_lost_update_test {
 
 constexpr int ranks = 8;
@@ -22,7 +22,7 @@ constexpr int stretch = 100;
 using GoesOn = std::function<bool(std::int64_t steps)>;
 
 void take_part(const Case& made, comm::Communicator& world, const GoesOn& goes_on) {
-  const strategy::Method& method = strategy::method(made.method);
+  const methods::Method& method = methods::method(made.method);
   const auto strategy = method.make(world, {method.name, method.options, made.settings});
   base::Stream stream{std::uint64_t(world.rank())};
   const auto sleep = [&](base::Seconds) {
@@ -31,8 +31,8 @@ void take_part(const Case& made, comm::Communicator& world, const GoesOn& goes_o
   };
   Problem problem = still(scattered(ranks));
   problem.durations = {{1}};
-  exact::Worker worker(world, problem, {.trainer = world.rank(), .trainers = ranks},
-                       {.clock = {.now = exact::real_clock().now, .spend = sleep}});
+  trace::Worker worker(world, problem, {.trainer = world.rank(), .trainers = ranks},
+                       {.clock = {.now = trace::real_clock().now, .spend = sleep}});
   const base::Vector evaluated = worker.spare();
   std::int64_t steps = 0;
   do {
@@ -73,4 +73,4 @@ TEST(NoLostUpdate, InAHundredThousandExchanges) {
 }
 
 }  // namespace no_lost_update_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -5,10 +5,10 @@
 
 #include "gossip.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace noloco_test {
 
-using strategy::Noloco;
+using methods::Noloco;
 
 const Given every_second{{"period", std::int64_t(2)}};
 
@@ -63,4 +63,4 @@ TEST(Noloco, RefusesAnOuterOptimizerThatDrivesRanksApart) {
 }
 
 }  // namespace noloco_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -6,7 +6,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace oldsgd_test {
 
 Case on(const std::string& topology, std::int64_t period, Problem problem, int ranks,
@@ -109,4 +109,4 @@ TEST(Oldsgd, RefusesAnUnknownGraphBeforeTheStart) {
 }
 
 }  // namespace oldsgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -3,7 +3,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace overlap_local_sgd_test {
 
 Case with(std::int64_t period, double pull, double momentum, Problem problem, int ranks,
@@ -50,4 +50,4 @@ TEST(OverlapLocalSgd, WithoutPullEachRankTrainsAlone) {
 }
 
 }  // namespace overlap_local_sgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

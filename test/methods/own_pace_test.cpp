@@ -9,29 +9,29 @@
 #include "parallel/methods/catalog.h"
 #include "parallel/trace/virtual.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace own_pace_test {
 
 struct Timed {
-  std::vector<Row> ends;                       ///< of each step of each rank, in seconds
-  std::vector<strategy::Staleness> staleness;  ///< that any rank has counted
+  std::vector<Row> ends;                      ///< of each step of each rank, in seconds
+  std::vector<methods::Staleness> staleness;  ///< that any rank has counted
 };
 
 /// Ranks take `steps` steps each; those of rank r take `seconds[r]`.
 Timed timed(const Case& made, const Row& seconds) {
-  const strategy::Method& method = strategy::method(made.method);
+  const methods::Method& method = methods::method(made.method);
   const base::Settings settings(method.name, method.options, made.settings);
   Problem problem = varied(int(seconds.size()), 100);
   problem.durations.clear();
   for (const double each : seconds) problem.durations.push_back({each});
   problem.link = {.latency = base::Seconds(1e-4), .bytes_per_second = 1e6};
   Timed found{.ends = std::vector<Row>(seconds.size()), .staleness = {}};
-  simulate::World world(made.ranks, exact::virtual_options(problem, made.ranks_per_node));
+  virtual_time::World world(made.ranks, trace::virtual_options(problem, made.ranks_per_node));
   world.run([&](comm::Communicator& group) {
     const auto trains = method.part(group.rank(), made.ranks, group.nodes(), settings).trains;
     const auto strategy = method.make(group, settings);
-    exact::Worker worker(group, problem, {.trainer = trains, .trainers = int(seconds.size())},
-                         {.clock = exact::clock_of(world)});
+    trace::Worker worker(group, problem, {.trainer = trains, .trainers = int(seconds.size())},
+                         {.clock = trace::clock_of(world)});
     for (std::int64_t step = 0; trains && step < made.steps; ++step) {
       worker.begin_step(step);
       strategy->step(worker);
@@ -92,7 +92,7 @@ TEST(OwnPace, OfPragueWithOneGroupOfAllIsSynchronous) {  // I7
 TEST(OwnPace, CountsTheAveragesThatASlowRankMisses) {
   // Rank 1 averages with rank 0 four times in each of its steps, until it has finished.
   const Timed found = timed(gossip("adpsgd", {}, {}, 2, 40), {4, 1});
-  for (const strategy::Staleness& of : found.staleness) {
+  for (const methods::Staleness& of : found.staleness) {
     EXPECT_EQ(of.gradients, 40);
     EXPECT_EQ(of.sum, 40);
     EXPECT_NEAR(double(of.most), of.rank == 0 ? 4 : 1, of.rank == 0 ? 1 : 0);
@@ -132,4 +132,4 @@ TEST(ShuffledRing, MixesManyRanksQuickerThanAFixedOne) {  // Q2
 }
 
 }  // namespace own_pace_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

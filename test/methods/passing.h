@@ -9,7 +9,7 @@
 
 #include "parallel/comm/communicator.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 
 class Passing : public comm::Communicator {
  public:
@@ -122,4 +122,4 @@ class Tallied final : public Passing {
   Tally& tally_;
 };
 
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

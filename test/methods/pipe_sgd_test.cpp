@@ -6,7 +6,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace pipe_sgd_test {
 
 Case piped(Given settings, Problem problem, int ranks, std::int64_t steps) {
@@ -129,4 +129,4 @@ TEST(PipeSgd, HasEqualReplicasAlsoWithACodec) {
 }
 
 }  // namespace pipe_sgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

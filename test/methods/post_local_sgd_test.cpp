@@ -6,7 +6,7 @@
 
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace post_local_sgd_test {
 
 const Given from_epoch_2{{"period", std::int64_t(3)}, {"from_epoch", std::int64_t(2)}};
@@ -106,4 +106,4 @@ TEST(PostLocalSgd, RefusesTwoBeginnings) {
 }
 
 }  // namespace post_local_sgd_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

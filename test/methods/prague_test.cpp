@@ -3,7 +3,7 @@
 
 #include "gossip.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace prague_test {
 
 using Wholes = std::vector<std::int64_t>;
@@ -77,4 +77,4 @@ TEST(Prague, RefusesWhatWouldHaveNoEffectOrNeverMix) {
 }
 
 }  // namespace prague_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

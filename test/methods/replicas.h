@@ -9,7 +9,7 @@
 
 #include "bodies.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 
 /// The mean of the rows.
 inline Row mean(const std::vector<Row>& rows) {
@@ -28,7 +28,7 @@ inline Row weighted(const std::vector<Row>& rows, const Row& weight) {
 }
 
 inline bool has_samples(const Problem& problem, int rank, int step) {
-  return exact::samples_of(problem, rank, step) > 0;
+  return trace::samples_of(problem, rank, step) > 0;
 }
 
 /// n_r / n of each rank in a step.
@@ -36,7 +36,7 @@ inline Row weights_of(const Problem& problem, int ranks, int step) {
   Row weights;
   double all = 0;
   for (int r = 0; r < ranks; ++r) {
-    weights.push_back(double(exact::samples_of(problem, r, step)));
+    weights.push_back(double(trace::samples_of(problem, r, step)));
     all += weights.back();
   }
   for (double& weight : weights) weight /= all;
@@ -142,4 +142,4 @@ inline void expect_serial_on_one_rank(std::string_view method, const Given& sett
       run({.method = "synchronous", .problem = problem, .ranks = 1, .steps = 12}));
 }
 
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -12,7 +12,7 @@
 #include "passing.h"
 #include "replicas.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 
 /// Ranks that train take their steps one after the other: [[0], [1], ...].
 inline std::vector<std::vector<int>> one_by_one(int trainers) {
@@ -53,7 +53,7 @@ struct Arrival {
 /// Writes down what a server is sent, and how far the ranks are apart then.
 class Listening final : public Passing {
  public:
-  Listening(comm::Communicator& inner, const exact::Clock& clock, int trainers)
+  Listening(comm::Communicator& inner, const trace::Clock& clock, int trainers)
       : Passing(inner), clock_(clock) {
     for (int rank = 0; rank < trainers; ++rank) pushes_[rank] = 0;
   }
@@ -76,17 +76,17 @@ class Listening final : public Passing {
   std::int64_t largest_gap = 0;
 
  private:
-  const exact::Clock& clock_;
+  const trace::Clock& clock_;
   std::map<int, std::int64_t> pushes_;
 };
 
 /// One rank of the case, from its first step through `finish`.
-inline void take_part(const Case& made, comm::Communicator& group, const exact::Clock& clock) {
-  const strategy::Method& method = strategy::method(made.method);
+inline void take_part(const Case& made, comm::Communicator& group, const trace::Clock& clock) {
+  const methods::Method& method = methods::method(made.method);
   const base::Settings settings(method.name, method.options, made.settings);
-  const exact::Run run{
+  const trace::Run run{
       .problem = made.problem, .method = method, .settings = settings, .steps = made.steps};
-  exact::take_part(group, run, clock);
+  trace::take_part(group, run, clock);
 }
 
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "every_method.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace served_test {
 
 using Traffic = comm::Communicator::Traffic;
@@ -82,7 +82,7 @@ TEST(Servers, HaveWholeLayersOfAboutEqualLengthTogether) {
     std::vector<std::size_t> ends;
     std::size_t begin = 0;
     for (const base::Range& range :
-         strategy::cut_between_layers(exact::layout_of(problem), servers)) {
+         methods::cut_between_layers(trace::layout_of(problem), servers)) {
       EXPECT_EQ(range.begin, begin);
       begin = range.end;
       ends.push_back(range.end);
@@ -100,4 +100,4 @@ TEST(Servers, HaveWholeLayersOfAboutEqualLengthTogether) {
 }
 
 }  // namespace served_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -9,7 +9,7 @@
 
 #include "gossip.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace sgp_test {
 
 TEST(Sgp, HasTheExactMeanOfEightRanksAfterThreeSteps) {  // SGP1
@@ -77,4 +77,4 @@ TEST(Sgp, OnOneRankIsSerialBitForBit) {  // I15
 }
 
 }  // namespace sgp_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -5,7 +5,7 @@
 #include "every_method.h"
 #include "served.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace ssp_test {
 
 using testing::HasSubstr;
@@ -68,7 +68,7 @@ std::int64_t largest_gap(const World& world, std::string_view method, const Give
                   .ranks = trainers + 1,
                   .steps = 12};
   Row found;
-  world.run(made, [&](comm::Communicator& group, const exact::Clock& clock) {
+  world.run(made, [&](comm::Communicator& group, const trace::Clock& clock) {
     Listening server(group, clock, trainers);
     take_part(made, server, clock);
     const double gap = group.sum(group.rank() == trainers ? double(server.largest_gap) : 0);
@@ -88,4 +88,4 @@ TEST(Ssp, KeepsWithinItsBounds) {  // L4
 }
 
 }  // namespace ssp_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -11,7 +11,7 @@
 
 #include "every_method.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace staleness_test {
 
 constexpr int steps = 9;
@@ -271,4 +271,4 @@ TEST(Staleness, WhatCoarseSparseHoldsBackFadesWithItsAgeAndActsOnce) {
 }
 
 }  // namespace staleness_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -4,7 +4,7 @@
 #include "every_method.h"
 #include "parallel/comm/collectives/sums.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace synchronous_test {
 
 TEST(Synchronous, FollowsTheMeanGradientWithEveryOverlapAndSum) {
@@ -107,4 +107,4 @@ TEST(Synchronous, GoesOnFromWhatItSavedWithEveryOverlapAndSum) {
 }
 
 }  // namespace synchronous_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

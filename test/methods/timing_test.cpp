@@ -9,7 +9,7 @@
 #include "parallel/trace/trace.h"
 #include "parallel/trace/virtual.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace timing_test {
 
 constexpr int ranks = 2;
@@ -18,19 +18,19 @@ constexpr std::size_t parameters = 4000;
 /// When the last rank has taken its last step. What outcomes take to be gathered is not in it.
 base::Seconds end_of(std::string_view name, const Given& given, const Problem& problem,
                      std::int64_t steps) {
-  const strategy::Method& method = strategy::method(name);
+  const methods::Method& method = methods::method(name);
   const base::Settings settings(method.name, method.options, given);
   const comm::Sum& sum = comm::sum("ring");
-  const exact::Run run{.problem = problem,
+  const trace::Run run{.problem = problem,
                        .method = method,
                        .settings = settings,
                        .steps = steps,
                        .sum = sum,
                        .sum_settings = base::Settings(sum.name, sum.options, {})};
-  simulate::World world(ranks, exact::virtual_options(problem, {}));
+  virtual_time::World world(ranks, trace::virtual_options(problem, {}));
   base::Seconds end{0};
   world.run([&](comm::Communicator& group) {
-    exact::take_part(group, run, exact::clock_of(world));
+    trace::take_part(group, run, trace::clock_of(world));
     end = std::max(end, world.now());
   });
   return end;
@@ -103,4 +103,4 @@ TEST(Timing, OfLocalSgdHasItsSumOnTop) {
 }
 
 }  // namespace timing_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

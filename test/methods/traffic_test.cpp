@@ -12,7 +12,7 @@
 #include "every_method.h"
 #include "parallel/comm/collectives/sums.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace traffic_test {
 
 using Traffic = comm::Communicator::Traffic;
@@ -348,4 +348,4 @@ TEST(Traffic, OfDasoOnWiderNodesIsASumWithinEachBatchAndOneRankOfEachNodeBetween
 }
 
 }  // namespace traffic_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

@@ -13,7 +13,7 @@
 #include "parallel/trace/virtual.h"
 #include "served.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace waiting_test {
 
 constexpr double never = std::numeric_limits<double>::infinity();
@@ -145,9 +145,9 @@ Heard heard(std::string_view method, const Given& settings,
                   .ranks = trainers + 1,
                   .steps = std::int64_t(passes.front().size())};
   Heard found;
-  simulate::World world(made.ranks, exact::virtual_options(problem, {}));
+  virtual_time::World world(made.ranks, trace::virtual_options(problem, {}));
   world.run([&](comm::Communicator& group) {
-    const exact::Clock clock = exact::clock_of(world);
+    const trace::Clock clock = trace::clock_of(world);
     Listening server(group, clock, trainers);
     take_part(made, server, clock);
     if (group.rank() == trainers) found = {server.arrivals, server.largest_gap};
@@ -181,7 +181,7 @@ TEST(Waiting, OfServedRanksIsByTheRulesOfThePapers) {
 }
 
 TEST(Waiting, OfDsspIsForecastFromTwoPushesOfEach) {  // L1
-  using strategy::Dssp;
+  using methods::Dssp;
   EXPECT_EQ(Dssp::extra_steps({10, 9}, {8, 4}, 12), 2);
   EXPECT_EQ(Dssp::extra_steps({10, 9}, {9.5, 6}, 4), 3);
 }
@@ -231,4 +231,4 @@ TEST(Waiting, ForASlowRankIsSparedToTheOthersByABackupWorker) {  // B2
 }
 
 }  // namespace waiting_test
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

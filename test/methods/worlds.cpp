@@ -5,18 +5,18 @@
 #include "parallel/comm/threads.h"
 #include "parallel/trace/virtual.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace {
 
 void over_threads(const Case& wanted, const World::Body& body) {
   const comm::Threads threads(wanted.ranks, {.ranks_per_node = wanted.ranks_per_node});
-  threads.run([&](comm::Communicator& world) { body(world, exact::real_clock()); });
+  threads.run([&](comm::Communicator& world) { body(world, trace::real_clock()); });
 }
 
 void in_virtual_time(const Case& wanted, const World::Body& body) {
-  simulate::World world(wanted.ranks,
-                        exact::virtual_options(wanted.problem, wanted.ranks_per_node));
-  world.run([&](comm::Communicator& group) { body(group, exact::clock_of(world)); });
+  virtual_time::World world(wanted.ranks,
+                            trace::virtual_options(wanted.problem, wanted.ranks_per_node));
+  world.run([&](comm::Communicator& group) { body(group, trace::clock_of(world)); });
 }
 
 }  // namespace
@@ -28,4 +28,4 @@ std::span<const World> worlds() {
   return all;
 }
 
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests

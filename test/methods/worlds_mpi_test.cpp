@@ -12,7 +12,7 @@
 #include "parallel/comm/transport/mpi.h"
 #include "passing.h"
 
-namespace parajoule::methods {
+namespace parajoule::method_tests {
 namespace {
 
 comm::Communicator* everyone = nullptr;
@@ -44,7 +44,7 @@ void under_mpi(const Case& wanted, const World::Body& body) {
   std::iota(ranks.begin(), ranks.end(), 0);
   const comm::Nodes nodes = nodes_of(wanted);
   Pretending group(everyone->group(ranks), nodes);
-  body(group, exact::real_clock());
+  body(group, trace::real_clock());
 }
 
 /// What rank 0 has found, as numbers, to every rank of the program.
@@ -63,7 +63,7 @@ std::span<const World> worlds() {
   return all;
 }
 
-}  // namespace parajoule::methods
+}  // namespace parajoule::method_tests
 
 int main(int count, char** arguments) {
   using namespace parajoule;
@@ -73,7 +73,7 @@ int main(int count, char** arguments) {
   comm::Mpi mpi({.give_up = base::Seconds(100)});
   int failed = 0;
   try {
-    methods::everyone = &mpi.world();
+    method_tests::everyone = &mpi.world();
     mpi.run([&](comm::Communicator&) { failed = RUN_ALL_TESTS(); });
     return failed;
   } catch (const std::exception& error) {

@@ -10,7 +10,7 @@
 #include "analysis/importers/text.h"
 #include "base/text.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace aligned {
 namespace {
 
@@ -147,4 +147,4 @@ std::optional<Separated> separated(std::string_view text) {
   return {};
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

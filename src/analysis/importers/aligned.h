@@ -9,7 +9,7 @@
 
 #include "analysis/importers/old_run.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 struct Separated {
   std::string text;  ///< each line has the number that it has in the file
@@ -20,4 +20,4 @@ struct Separated {
 /// None if it is neither, or if sacct cut a job number that cannot be restored.
 std::optional<Separated> separated(std::string_view text);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -5,7 +5,7 @@
 
 #include "analysis/testing/made_up_file.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace aligned_test {
 
 using testing::HasSubstr;
@@ -64,4 +64,4 @@ TEST(NearMiss, NamesTheRemedy) {
 }
 
 }  // namespace aligned_test
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

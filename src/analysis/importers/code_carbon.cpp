@@ -16,7 +16,7 @@
 #include "base/text.h"
 #include "metering/store/utf8.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 using base::Joules;
@@ -390,4 +390,4 @@ bool is_code_carbon(std::string_view head) {
 
 OldFile read_code_carbon(const Content& content) { return CodeCarbonReader(content).read(); }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

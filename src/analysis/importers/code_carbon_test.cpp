@@ -13,7 +13,7 @@
 #include "analysis/testing/made_up_file.h"
 #include "where/PARAJOULE_SOURCE.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace code_carbon_test {
 
 using testing::ElementsAre;
@@ -159,4 +159,4 @@ TEST(CodeCarbon, WarnsOfTrackersThatMayHaveCountedTheSameMachine) {
 }
 
 }  // namespace code_carbon_test
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

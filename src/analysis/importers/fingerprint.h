@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// FNV-1a over 64 bits: tells contents apart, not forgeries.
 class Fingerprint {
@@ -23,4 +23,4 @@ class Fingerprint {
   std::uint64_t sum_ = 0xcbf29ce484222325;
 };
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

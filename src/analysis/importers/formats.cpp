@@ -25,7 +25,7 @@
 #include "base/plain_file.h"
 #include "base/tables/text.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 constexpr Format all[] = {
@@ -113,4 +113,4 @@ Imported read(const std::filesystem::path& file, double zone, const tables::Nota
   return read(base::plain_text(file, most_bytes), file.string(), zone, notation);
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

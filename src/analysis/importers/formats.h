@@ -10,7 +10,7 @@
 #include "analysis/importers/old_run.h"
 #include "base/tables/clean.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 struct Format {
   std::string_view name;  ///< for `--profile` and settings: one word
@@ -40,4 +40,4 @@ Imported read(const std::filesystem::path& file, double zone,
 Imported read(std::string_view bytes, const std::string& path, double zone,
               const tables::Notation& notation = {});
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

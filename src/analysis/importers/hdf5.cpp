@@ -17,7 +17,7 @@
 #include "analysis/importers/hdf5_tree.h"
 #include "base/error.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 using Json = nlohmann::json;
@@ -140,4 +140,4 @@ Hdf5Item open_hdf5(const std::string& file, const std::string& library) {
                     answer.value("why", file + ": cannot be read"));
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

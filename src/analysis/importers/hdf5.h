@@ -11,7 +11,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// A group or a row of numbers. What is not there, or is of another kind, is none.
 class Hdf5Item {
@@ -39,4 +39,4 @@ class Hdf5Item {
 /// library. `library`: another one than the machine's.
 Hdf5Item open_hdf5(const std::string& file, const std::string& library = "");
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

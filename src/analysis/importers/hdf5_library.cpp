@@ -9,7 +9,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 base::Error failed(const std::string& why) { return {base::Fault::environment, why}; }
@@ -46,4 +46,4 @@ meter::SharedLibrary hdf5_library(const std::string& name) {
   return library;
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -12,7 +12,7 @@
 #include "analysis/importers/hdf5_library.h"
 #include "base/error.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 // Of H5public.h, H5Gpublic.h, H5Tpublic.h, H5Ipublic.h, the same since version 1.10.
@@ -232,4 +232,4 @@ Json hdf5_tree(const std::string& file, const std::string& library) {
   }
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -10,7 +10,7 @@
 #include "metering/store/tables.h"
 #include "metering/store/utf8.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 namespace fs = std::filesystem;
@@ -140,4 +140,4 @@ Kept Keeper::keep(const Imported& imported, const std::string& file,
   return kept;
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -13,7 +13,7 @@
 #include "analysis/importers/known.h"
 #include "metering/store/batch.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 struct Keeping {
   std::filesystem::path folder;  ///< of the records
@@ -56,4 +56,4 @@ class Keeper {
   std::vector<Written> written_;         ///< of the file at hand
 };
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

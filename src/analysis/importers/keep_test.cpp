@@ -12,7 +12,7 @@
 #include "metering/testing/test_record.h"
 #include "where/PARAJOULE_SOURCE.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace keep_test {
 
 using testing::ElementsAre;
@@ -189,4 +189,4 @@ TEST_F(Keep, AProfileStaysUntilAnotherOneIsAskedFor) {
 }
 
 }  // namespace keep_test
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -12,7 +12,7 @@
 #include "metering/store/reader.h"
 #include "metering/store/tables.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 namespace fs = std::filesystem;
@@ -149,4 +149,4 @@ bool has_more(const KnownRun& known) {
   return std::ranges::find(sources, "outlet", &store::Source::device_kind) != sources.end();
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -9,7 +9,7 @@
 
 #include "analysis/importers/old_run.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// A record of an imported run.
 struct KnownRun {
@@ -51,4 +51,4 @@ std::string content_of(const OldRun& run);
 /// Whether somebody added a meter to the record that the file does not have.
 bool has_more(const KnownRun& known);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -5,7 +5,7 @@
 #include "analysis/importers/sacct.h"
 #include "analysis/importers/zeus.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace layout_columns {
 
 using enum tables::Holds;
@@ -61,4 +61,4 @@ constinit const tables::Layout code_carbon_layout{.columns = layout_columns::of_
 constinit const tables::Layout sacct_layout{
     .columns = layout_columns::of_sacct, .is_head = is_sacct, .separator = '|'};
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

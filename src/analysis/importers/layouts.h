@@ -6,8 +6,8 @@
 
 #include "base/tables/clean.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 extern const tables::Layout nvidia_smi_layout, zeus_layout, code_carbon_layout, sacct_layout;
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

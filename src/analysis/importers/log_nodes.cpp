@@ -7,7 +7,7 @@
 
 #include "analysis/importers/old_run.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 bool LogNodes::line(std::int64_t nanoseconds, std::string_view host) {
   const std::int64_t start = start_.value_or(nanoseconds);
@@ -46,4 +46,4 @@ std::vector<store::Node> LogNodes::nodes() const {
   return all;
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

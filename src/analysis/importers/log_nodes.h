@@ -12,7 +12,7 @@
 
 #include "metering/store/rows.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 class LogNodes {
  public:
@@ -50,4 +50,4 @@ class LogNodes {
   std::int64_t newest_ = 0;
 };
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -14,7 +14,7 @@
 #include "base/text.h"
 #include "metering/store/utf8.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 using base::Joules;
@@ -302,4 +302,4 @@ OldFile read_mlperf(const Content& content) {
   return Inference(content).read();
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

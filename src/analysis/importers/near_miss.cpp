@@ -6,7 +6,7 @@
 #include "analysis/importers/sacct.h"
 #include "analysis/importers/text.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 std::string near_miss(std::string_view head) {
   const auto has = [&](std::string_view word) { return head.find(word) != head.npos; };
@@ -44,4 +44,4 @@ std::string near_miss(std::string_view head) {
   return "";
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

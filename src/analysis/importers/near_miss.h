@@ -3,10 +3,10 @@
 #include <string>
 #include <string_view>
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// For the beginning of a file that a known tool wrote in a form that cannot be imported: the cause
 /// and the remedy, to follow the file's name. Empty for other files.
 std::string near_miss(std::string_view head);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

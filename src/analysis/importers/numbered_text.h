@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// A file written anew, in which each line keeps its number, so that messages name the right one.
 class NumberedText {
@@ -22,4 +22,4 @@ class NumberedText {
   std::size_t number_ = 1;
 };
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -17,7 +17,7 @@
 #include "base/error.h"
 #include "base/text.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 using base::Seconds;
@@ -390,4 +390,4 @@ OldFile read_nvidia_smi_as(const Content& content, std::string_view head) {
   return NvidiaSmiReader(content).read(head);
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

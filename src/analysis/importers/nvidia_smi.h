@@ -2,7 +2,7 @@
 
 #include "analysis/importers/old_run.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// CSV of `nvidia-smi --query-gpu=timestamp,index,power.draw,... --format=csv -l 1`, with the units
 /// in the cells or (`nounits`) in the head alone. Where the clock went back, the stretch is as long
@@ -13,4 +13,4 @@ OldFile read_nvidia_smi(const Content& content);
 /// The same of rows alone, whose columns `head` names.
 OldFile read_nvidia_smi_as(const Content& content, std::string_view head);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

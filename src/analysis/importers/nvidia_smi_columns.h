@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "metering/store/rows.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// What a column tells, if it is one of those we keep.
 struct Role {
@@ -38,4 +38,4 @@ inline bool says_nothing(std::string_view cell) {
   return cell.starts_with('[') || cell == "N/A" || cell.empty();
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -13,7 +13,7 @@
 #include "analysis/importers/text.h"
 #include "base/text.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace nvidia_smi_forms {
 namespace {
 
@@ -176,4 +176,4 @@ std::optional<OldFile> read_without_header(const Content& content) {
   return file;
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -8,7 +8,7 @@
 #include "analysis/importers/aligned.h"
 #include "analysis/importers/old_run.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// The tables of `nvidia-smi -l` or the reports of `nvidia-smi -q -l` as with `--query-gpu`. None
 /// with fewer than ten: jobs print one at their start and end, which says nothing about the time
@@ -19,4 +19,4 @@ std::optional<Separated> from_nvidia_smi_reports(std::string_view text);
 /// has changing values in W; those that stay the same are limits.
 std::optional<OldFile> read_without_header(const Content& content);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

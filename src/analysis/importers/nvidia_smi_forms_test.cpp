@@ -6,7 +6,7 @@
 
 #include "analysis/testing/made_up_file.h"
 
-namespace parajoule::foreign::nvidia_smi_forms_test {
+namespace parajoule::importers::nvidia_smi_forms_test {
 
 using testing::HasSubstr;
 
@@ -76,4 +76,4 @@ TEST(NvidiaSmiForms, FindsThePowerInALogWithoutHeader) {
     EXPECT_THAT(refusal_of(without_header(unclear)), HasSubstr("with noheader")) << unclear;
 }
 
-}  // namespace parajoule::foreign::nvidia_smi_forms_test
+}  // namespace parajoule::importers::nvidia_smi_forms_test

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 std::optional<std::size_t> numbering_column(const std::vector<std::string_view>& head) {
@@ -38,4 +38,4 @@ std::optional<std::size_t> renamed_index(const std::vector<std::string_view>& he
   return repeats ? place : std::nullopt;
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

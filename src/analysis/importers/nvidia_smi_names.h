@@ -8,7 +8,7 @@
 
 #include "analysis/importers/text.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// A column such as `power_w`. It needs a column of GPUs beside it: wall meters use such names too.
 std::optional<std::size_t> renamed_power(const std::vector<std::string_view>& head);
@@ -17,4 +17,4 @@ std::optional<std::size_t> renamed_power(const std::vector<std::string_view>& he
 /// repeat a cycle of different values in it.
 std::optional<std::size_t> renamed_index(const std::vector<std::string_view>& head, Lines rows);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

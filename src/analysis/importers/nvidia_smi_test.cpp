@@ -9,7 +9,7 @@
 #include "base/seed.h"
 #include "metering/energy/account.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace nvidia_smi_test {
 
 using testing::ElementsAre;
@@ -345,4 +345,4 @@ TEST(NvidiaSmi, DoesNotTakeALoadForTheNumberOfAGpu) {
 }
 
 }  // namespace nvidia_smi_test
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

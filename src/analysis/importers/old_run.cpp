@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 std::string Content::stem() const { return std::filesystem::path(path).stem().string(); }
 
@@ -59,4 +59,4 @@ void set(OldRun& run, const std::string& key, const std::string& value) {
   if (!value.empty()) run.settings.push_back({key, value, "import"});
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

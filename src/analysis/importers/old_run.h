@@ -12,7 +12,7 @@
 #include "base/quantity.h"
 #include "metering/store/rows.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// An energy as the tool counts it.
 struct Theirs {
@@ -98,4 +98,4 @@ void add_doubt(OldRun& run, const std::string& text);
 /// A counted number of the run, `devices` or `samples`, as settings keep it.
 void set(OldRun& run, const std::string& key, const std::string& value);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -12,7 +12,7 @@
 #include "metering/store/tables.h"
 #include "metering/store/utf8.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 using base::Joules;
@@ -395,4 +395,4 @@ std::vector<double> perun_powers(const std::vector<double>& counter,
   return powers;
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -3,7 +3,7 @@
 #include "analysis/importers/hdf5.h"
 #include "analysis/importers/old_run.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// HDF5 as perun 0.8 and 0.9 write it: application, runs, run, node, kind of device, sensor. Each
 /// run becomes one. Where perun wrote 0 for a read that failed, there is a gap.
@@ -20,4 +20,4 @@ double perun_energy(const std::vector<double>& watts, const std::vector<double>&
 std::vector<double> perun_powers(const std::vector<double>& counter,
                                  const std::vector<double>& seconds, double range, double unit);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

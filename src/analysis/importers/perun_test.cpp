@@ -15,7 +15,7 @@
 #include "where/HDF5_STUB.h"
 #include "where/PARAJOULE_SOURCE.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace perun_test {
 
 using testing::ElementsAre;
@@ -205,4 +205,4 @@ TEST(PerunFiles, OfOthersAreToldFromPeruns) {
 }
 
 }  // namespace perun_test
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

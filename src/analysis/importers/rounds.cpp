@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 constexpr std::int64_t clock_step = 1'000'000;       // of nvidia-smi: a millisecond
@@ -86,4 +86,4 @@ std::optional<std::int64_t> longest_within_a_round(const std::vector<std::int64_
   return longest;
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -17,7 +17,7 @@
 #include "base/text.h"
 #include "metering/store/utf8.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 using base::Joules;
@@ -379,4 +379,4 @@ bool is_aligned_sacct(std::string_view head) {
 
 OldFile read_sacct(const Content& content) { return SacctReader(content).read(); }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

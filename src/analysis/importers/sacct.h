@@ -2,7 +2,7 @@
 
 #include "analysis/importers/old_run.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// `sacct -P` with JobID, ConsumedEnergyRaw and ElapsedRaw (or ConsumedEnergy and Elapsed), and as
 /// many as there are of JobName, Start, AllocNodes, AllocTRES, NodeList, State. A run for each job.
@@ -11,4 +11,4 @@ bool is_sacct(std::string_view head);
 bool is_aligned_sacct(std::string_view head);
 OldFile read_sacct(const Content& content);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -8,7 +8,7 @@
 #include "analysis/importers/sacct_sharing.h"
 #include "analysis/importers/text.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 using base::Seconds;
 
@@ -61,4 +61,4 @@ std::string nodes_in(std::string_view count, std::string_view tres, std::string_
   return hosts ? std::to_string(*hosts) : "";
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -8,7 +8,7 @@
 
 #include "base/quantity.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// `[DD-]HH:MM:SS`, `MM:SS.mmm`.
 std::optional<base::Seconds> elapsed_in(std::string_view text);
@@ -21,4 +21,4 @@ std::optional<int> gpus_in(std::string_view tres);
 /// and `NodeList` that gives it; empty if none does.
 std::string nodes_in(std::string_view count, std::string_view tres, std::string_view list);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -9,7 +9,7 @@
 
 #include "analysis/importers/text.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace sacct_components {
 namespace {
 
@@ -108,4 +108,4 @@ std::vector<OldRun> with_components_joined(std::vector<OldRun> runs) {
   return all;
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -9,7 +9,7 @@
 
 #include "analysis/importers/text.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 using base::Joules;
@@ -117,4 +117,4 @@ JobEnergy energy_of(const SlurmJob& job) {
                                         "taken to have all nodes")};
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

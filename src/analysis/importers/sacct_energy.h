@@ -9,7 +9,7 @@
 
 #include "base/quantity.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// An energy as it is written: the last digit says how exact it is.
 struct WrittenEnergy {
@@ -54,4 +54,4 @@ struct JobEnergy {
 };
 JobEnergy energy_of(const SlurmJob& job);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -9,7 +9,7 @@
 
 #include "analysis/importers/text.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 constexpr std::size_t most_hosts = 4096;  // that are looked at; a larger job has its nodes alone
@@ -78,4 +78,4 @@ std::map<std::size_t, std::size_t> sharing_jobs(std::vector<Allocation> allocati
   return shared;
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -12,7 +12,7 @@
 
 #include "base/quantity.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 struct Allocation {
   std::size_t job;
@@ -28,4 +28,4 @@ std::optional<std::size_t> count_hosts(std::string_view node_list);
 /// For each job that shared a node, one of the jobs that it shared it with.
 std::map<std::size_t, std::size_t> sharing_jobs(std::vector<Allocation> allocations);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -13,7 +13,7 @@
 #include "analysis/importers/sacct_energy.h"
 #include "analysis/testing/made_up_file.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace sacct_test {
 
 using testing::ElementsAre;
@@ -304,4 +304,4 @@ TEST(Sacct, SaysWhatItCannotRead) {
 }
 
 }  // namespace sacct_test
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

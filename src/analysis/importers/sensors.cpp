@@ -4,7 +4,7 @@
 
 #include "metering/meter/gpu.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 using meter::NvmlArchitecture;
@@ -49,4 +49,4 @@ void describe_power(const NamedGpu& named, std::string_view field, store::Source
   source.window = timing.window;
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -7,7 +7,7 @@
 
 #include "metering/store/rows.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// 95 % bounds that hold whatever meter it was, as those of our own meters: a node's BMC
 /// (meter/dcmi.cpp), RAPL of processors and of memory (meter/rapl.cpp), and what stands in for
@@ -31,4 +31,4 @@ void describe_counter(const NamedGpu& gpu, store::Source& source);
 /// `field`: `power.draw`, `power.draw.average` or `power.draw.instant`.
 void describe_power(const NamedGpu& gpu, std::string_view field, store::Source& source);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

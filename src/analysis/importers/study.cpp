@@ -9,7 +9,7 @@
 #include "metering/store/tables.h"
 #include "metering/store/utf8.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 using base::Joules;
@@ -134,4 +134,4 @@ OldFile read_study(const Content& content) {
   return file;
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

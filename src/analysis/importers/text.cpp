@@ -4,7 +4,7 @@
 
 #include "metering/store/file_name.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 std::string utc_of(std::int64_t nanoseconds) {
   if (nanoseconds < 0) return {};
@@ -14,4 +14,4 @@ std::string utc_of(std::int64_t nanoseconds) {
       system_clock::time_point(std::chrono::duration_cast<system_clock::duration>(since)));
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -10,7 +10,7 @@
 #include "base/tables/moment.h"
 #include "base/tables/number.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 using tables::column;
 using tables::Lines;
@@ -26,4 +26,4 @@ using tables::zone_of;
 /// `2025-11-30T10:11:12.123Z`; empty before 1970.
 std::string utc_of(std::int64_t nanoseconds);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

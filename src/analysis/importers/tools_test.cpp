@@ -5,7 +5,7 @@
 
 #include "analysis/testing/made_up_file.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace tools_test {
 
 using testing::ElementsAre;
@@ -211,4 +211,4 @@ TEST(Mlperf, ReadsTheAnalyzersLogAsASpreadsheetSavesIt) {
 }
 
 }  // namespace tools_test
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

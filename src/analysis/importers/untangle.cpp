@@ -14,7 +14,7 @@
 #include "analysis/importers/sacct.h"
 #include "analysis/importers/text.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace untangle {
 namespace {
 
@@ -186,4 +186,4 @@ std::optional<Separated> untangled(std::string_view text, std::string_view forma
   return untangle::with_one_head(text, untangle::sacct);
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -7,11 +7,11 @@
 
 #include "analysis/importers/aligned.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// `text` as one table, where `format` names its format. Handles logs with different columns behind
 /// each other, the labels of `srun --label`, and the unquoted lists of `sacct --delimiter=,`. None
 /// if there is nothing to change.
 std::optional<Separated> untangled(std::string_view text, std::string_view format);
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

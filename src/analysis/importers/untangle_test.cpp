@@ -5,7 +5,7 @@
 
 #include "analysis/testing/made_up_file.h"
 
-namespace parajoule::foreign::untangle_test {
+namespace parajoule::importers::untangle_test {
 
 using testing::HasSubstr;
 using testing::Pair;
@@ -70,4 +70,4 @@ TEST(Untangle, KeepsListsOfSlurmTogetherBetweenCommas) {
   EXPECT_EQ(setting_of(file.runs.at(0), "devices"), "16");
 }
 
-}  // namespace parajoule::foreign::untangle_test
+}  // namespace parajoule::importers::untangle_test

@@ -14,7 +14,7 @@
 #include "base/text.h"
 #include "metering/store/utf8.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 namespace {
 
 using base::Joules;
@@ -331,4 +331,4 @@ bool is_zeus(std::string_view head) {
 
 OldFile read_zeus(const Content& content) { return ZeusReader(content).read(); }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

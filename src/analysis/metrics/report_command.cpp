@@ -9,7 +9,7 @@
 #include "base/shell.h"
 #include "base/text.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 namespace {
 
 constexpr std::size_t longest = 40;  // of a word that is shown
@@ -107,4 +107,4 @@ std::vector<std::string> differences(const std::vector<Arguments>& commands) {
   return all;
 }
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

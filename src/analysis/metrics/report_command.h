@@ -8,7 +8,7 @@
 
 #include "metering/store/reader.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 
 /// The parts of a command line by what they set, in their order: `--lr` and `--lr 0.1`, the place
 /// of a word without a name and the word; then on how many nodes and by how many processes it ran.
@@ -20,4 +20,4 @@ Arguments arguments_of(const store::Reader& record);
 /// nothing does. Different commands never get the same.
 std::vector<std::string> differences(const std::vector<Arguments>& commands);
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

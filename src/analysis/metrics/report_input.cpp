@@ -22,7 +22,7 @@
 #include "runs/study/runs.h"
 #include "runs/study/study.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 namespace {
 
 namespace fs = std::filesystem;
@@ -371,4 +371,4 @@ std::vector<std::string> told(const ReportInput::Causes& causes) {
   return lines;
 }
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

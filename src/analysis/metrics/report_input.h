@@ -18,7 +18,7 @@
 #include "base/tables/notation.h"
 #include "metering/store/reader.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 
 struct ReportInput {
   /// Runs by what was wrong with them.
@@ -69,4 +69,4 @@ void complete(ReportInput& input);
 /// A line for each cause, with the first runs it holds for.
 std::vector<std::string> told(const ReportInput::Causes& causes);
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

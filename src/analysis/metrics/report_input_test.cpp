@@ -11,7 +11,7 @@
 #include "base/shell.h"
 #include "metering/testing/test_record.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 namespace report_input_test {
 
 using testing::ElementsAre;
@@ -226,4 +226,4 @@ TEST(ReportInput, HasTheSamplesOfTheRanksThatTrainInARehearsal) {
 }
 
 }  // namespace report_input_test
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

@@ -6,7 +6,7 @@
 
 #include "metering/store/file_name.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 namespace {
 
 using report::Point;
@@ -147,4 +147,4 @@ JoinedLogs join_logs(const Logs& logs, std::vector<Point>& rows) {
   return told;
 }
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

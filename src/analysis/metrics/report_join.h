@@ -10,7 +10,7 @@
 #include "analysis/report/point.h"
 #include "metering/store/reader.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 
 /// What finds a run's other log.
 struct Log {
@@ -40,4 +40,4 @@ struct JoinedLogs {
 /// is, and the job's energy becomes that of its nodes.
 JoinedLogs join_logs(const Logs& logs, std::vector<report::Point>& rows);
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

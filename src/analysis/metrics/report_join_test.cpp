@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 namespace report_join_test {
 
 using report::Measured;
@@ -112,4 +112,4 @@ TEST(JoinedLogs, LeaveARunOfOursAsItIsWithTheEnergyOfItsNodes) {
 }
 
 }  // namespace report_join_test
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

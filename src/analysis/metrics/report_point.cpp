@@ -10,7 +10,7 @@
 #include "metering/measure/account.h"
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 namespace {
 
 using report::Measured;
@@ -71,7 +71,7 @@ void add_error(const store::Reader& record, const RunAccount& account, const Nod
   const bool fraction = best->metric.ends_with("_error");
   const double unit = fraction ? 100 : 1;
   point.error = Measured{.mean = best->value * unit};
-  point.error_name = text::metric_name(best->metric) + (fraction ? ", %" : "");
+  point.error_name = terminal::metric_name(best->metric) + (fraction ? ", %" : "");
   const auto energy = energy_over_time(account, series);
   if (!energy) return;
   const base::Seconds begin = account.summary.whole.begin;
@@ -193,4 +193,4 @@ std::vector<Point> with_energies(const store::Reader& record, const RunAccount& 
   return rows;
 }
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

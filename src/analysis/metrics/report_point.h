@@ -6,7 +6,7 @@
 #include "analysis/report/point.h"
 #include "metering/store/reader.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 
 /// How runs are called on a page: id and file.
 std::string run_name(const store::Reader& record);
@@ -19,4 +19,4 @@ report::Point point_of(const store::Reader& record, const RunAccount& account,
 std::vector<report::Point> with_energies(const store::Reader& record, const RunAccount& account,
                                          const report::Point& run);
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 
 std::optional<report::RunStaleness> staleness_in(const store::Reader& record) {
   constexpr std::string_view prefix = "staleness.";
@@ -34,4 +34,4 @@ std::optional<report::RunStaleness> staleness_in(const store::Reader& record) {
   return run;
 }
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

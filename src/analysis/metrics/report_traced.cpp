@@ -7,7 +7,7 @@
 
 #include "metering/energy/points.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 namespace {
 
 using report::EnergyCurve;
@@ -193,4 +193,4 @@ std::optional<report::Profiled> profile_in(const RunAccount& account, const Node
   return run;
 }
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

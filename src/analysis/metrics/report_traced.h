@@ -9,7 +9,7 @@
 #include "analysis/report/uses.h"
 #include "metering/store/reader.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 
 /// The run's total as it grew; none without one.
 std::optional<report::EnergyCurve> energy_over_time(const RunAccount& account,
@@ -23,4 +23,4 @@ std::optional<report::RunUses> uses_in(const store::Reader& record, const RunAcc
 std::optional<report::Profiled> profile_in(const RunAccount& account, const NodeSeries& series,
                                            const store::Reader& record);
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

@@ -11,7 +11,7 @@
 #include "metering/measure/account.h"
 #include "metering/measure/series.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 namespace {
 
 /// The series of each node, in the order of the nodes.
@@ -156,4 +156,4 @@ std::optional<base::Joules> profile_energy(const store::Reader& record) {
   return joules_setting(record, "theirs.joules");
 }
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

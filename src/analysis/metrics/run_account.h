@@ -14,7 +14,7 @@
 #include "metering/store/reader.h"
 #include "metering/store/summary.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 
 /// Work and energy between two moments of a run.
 struct StretchAccount {
@@ -53,4 +53,4 @@ std::optional<base::Joules> joules_setting(const store::Reader& record, const st
 /// What the record's profile counts, if it is an imported one's tool: the energy of the run.
 std::optional<base::Joules> profile_energy(const store::Reader& record);
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

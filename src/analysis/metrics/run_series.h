@@ -6,7 +6,7 @@
 
 #include "analysis/metrics/run_account.h"
 
-namespace parajoule::account {
+namespace parajoule::metrics {
 
 /// Of each node, in the order of `RunAccount::whole.nodes`.
 using NodeSeries = std::vector<std::vector<energy::Series>>;
@@ -19,4 +19,4 @@ struct RunWithSeries {
 /// Throws Error{input} as `store::Reader` does.
 RunWithSeries account_with_series(const store::Reader& record);
 
-}  // namespace parajoule::account
+}  // namespace parajoule::metrics

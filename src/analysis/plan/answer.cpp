@@ -13,7 +13,7 @@
 namespace parajoule::plan {
 namespace {
 
-using Align = text::Table::Align;
+using Align = terminal::Table::Align;
 
 constexpr std::size_t most_rows = 7;
 
@@ -27,15 +27,15 @@ double most_joules(const std::vector<Choice>& choices) {
   return most;
 }
 
-std::string table_text(const Answer& answer, text::Look look) {
+std::string table_text(const Answer& answer, terminal::Look look) {
   const bool methods = answer.known.methods.size() > 1;
   const bool caps = std::ranges::any_of(
       answer.known.methods, [](const Method& each) { return !each.model.pilots().caps.empty(); });
   const bool limits = answer.question.limits.any();
-  std::vector<text::Table::Column> columns = {{.heading = "run", .align = Align::right},
-                                              {.heading = "nodes", .align = Align::right},
-                                              {.heading = "ranks", .align = Align::right},
-                                              {.heading = "batch", .align = Align::right}};
+  std::vector<terminal::Table::Column> columns = {{.heading = "run", .align = Align::right},
+                                                  {.heading = "nodes", .align = Align::right},
+                                                  {.heading = "ranks", .align = Align::right},
+                                                  {.heading = "batch", .align = Align::right}};
   if (methods) columns.push_back({.heading = "method", .most = answer.known.programs ? 200U : 32U});
   if (caps) columns.push_back({.heading = "cap", .align = Align::right});
   columns.push_back({.heading = "time"});
@@ -43,7 +43,7 @@ std::string table_text(const Answer& answer, text::Look look) {
   columns.push_back({.heading = "kWh/device h", .align = Align::right});
   if (limits)
     columns.push_back({.heading = answer.question.limits.deadline ? "in time" : "within"});
-  text::Table table(std::move(columns));
+  terminal::Table table(std::move(columns));
   const EnergyUnitOfTable unit = unit_of(most_joules(answer.table));
   for (std::size_t i = 0; i < answer.table.size(); ++i) {
     const Choice& choice = answer.table[i];
@@ -125,7 +125,7 @@ std::string unlisted_text(const Answer& answer) {
   std::string names;
   for (std::size_t method = 0; method < answer.known.methods.size(); ++method)
     if (std::ranges::count(answer.table, method, &Choice::method) == 0)
-      names += (names.empty() ? "" : "; ") + text::shown(answer.known.methods[method].name);
+      names += (names.empty() ? "" : "; ") + terminal::shown(answer.known.methods[method].name);
   return names.empty() ? names : "Also compared, but not in the table: " + names + ".";
 }
 
@@ -136,7 +136,7 @@ void add_lines(std::string& text, const std::string& heading,
   constexpr std::size_t columns = 98;
   for (const std::string& line : lines) {
     bool first = true;
-    for (const std::string& part : text::wrapped(text::shown(line), columns)) {
+    for (const std::string& part : terminal::wrapped(terminal::shown(line), columns)) {
       text += (first ? "  " : "    ") + part + "\n";
       first = false;
     }
@@ -266,15 +266,15 @@ std::vector<std::string> unpredicted(const Answer& answer) {
   return lines;
 }
 
-std::string answer_text(const Answer& answer, text::Look look) {
+std::string answer_text(const Answer& answer, terminal::Look look) {
   std::string text =
       fmt::format("{}: {:.0f} samples; simulated from {} pilot run{}, with 95 % intervals\n\n",
-                  text::shown(answer.name), answer.question.samples, answer.known.sources.size(),
-                  answer.known.sources.size() == 1 ? "" : "s");
+                  terminal::shown(answer.name), answer.question.samples,
+                  answer.known.sources.size(), answer.known.sources.size() == 1 ? "" : "s");
   text += table_text(answer, look) + "\n";
   for (const std::string& line :
        {verdict(answer), next_doubling(answer), undecided_text(answer), unlisted_text(answer)})
-    for (const std::string& part : text::wrapped(line, 100))
+    for (const std::string& part : terminal::wrapped(line, 100))
       if (!part.empty()) text += part + "\n";
   add_lines(text, "assumed", assumptions(answer));
   add_lines(text, "not predicted", unpredicted(answer));

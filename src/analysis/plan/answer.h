@@ -26,7 +26,7 @@ struct Answer {
 Answer answer_to(std::string name, Question question, Known known);
 
 /// The rows, numbered from 1 for `--write`, and what a person should know about them.
-std::string answer_text(const Answer& answer, text::Look look);
+std::string answer_text(const Answer& answer, terminal::Look look);
 
 /// "within 12 h, 30 kWh and 100 node hours"
 std::string limits_text(const Limits& limits);

@@ -71,12 +71,12 @@ TEST(Answer, AsksForNoPilotRunThatWasMade) {
   ASSERT_TRUE(undecided);
   EXPECT_EQ(undecided->pilot, "");
   EXPECT_THAT(
-      plan::answer_text(other, text::Look::plain),
+      plan::answer_text(other, terminal::Look::plain),
       testing::AllOf(HasSubstr("but may be late."), testing::Not(HasSubstr("pilot run on"))));
 }
 
 std::string text_of(const Answer& answer) {
-  std::string text = plan::answer_text(answer, text::Look::plain);
+  std::string text = plan::answer_text(answer, terminal::Look::plain);
   std::ranges::replace(text, '\n', ' ');
   return text;
 }

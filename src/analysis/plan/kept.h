@@ -59,7 +59,7 @@ Validation validate(const std::vector<std::filesystem::path>& paths);
 /// Above 0 if more was predicted than measured.
 double error_percent(const Value& predicted, double measured);
 
-std::string validation_text(const Validation& validation, text::Look look);
+std::string validation_text(const Validation& validation, terminal::Look look);
 std::string validation_json(const Validation& validation);
 
 }  // namespace parajoule::plan

@@ -48,7 +48,7 @@ TEST(Validation, HoldsRunsAgainstTheirPredictions) {
   EXPECT_NEAR(validation.runs[0].time.count(), MadeUpRun{}.length(), 1e-6);
   EXPECT_NEAR(validation.runs[0].energy->value, 50 * 21 + 100 * 55, 1e-3);
   EXPECT_THAT(validation.left_out, ElementsAre(HasSubstr("cannot be read")));
-  EXPECT_THAT(plan::validation_text(validation, text::Look::plain),
+  EXPECT_THAT(plan::validation_text(validation, terminal::Look::plain),
               HasSubstr("1 of 2 intervals of time hold, and 1 of 2 of energy"));
 }
 

@@ -19,7 +19,7 @@ report::Predicted beside(const Value& predicted, double measured, double unit) {
 }
 
 /// Takes a run off the list of what could not be used.
-void forget(const std::string& id, account::ReportInput::Causes& causes) {
+void forget(const std::string& id, metrics::ReportInput::Causes& causes) {
   const std::string beginning = fmt::format("run {} ", id);
   for (auto& [cause, runs] : causes)
     if (std::erase_if(runs, [&](const std::string& run) { return run.starts_with(beginning); }) >
@@ -32,14 +32,14 @@ void forget(const std::string& id, account::ReportInput::Causes& causes) {
 
 }  // namespace
 
-std::vector<std::filesystem::path> by_start(const account::ReportInput::Records& records) {
+std::vector<std::filesystem::path> by_start(const metrics::ReportInput::Records& records) {
   std::vector<std::filesystem::path> paths;
   for (const auto& [id, path] : records) paths.push_back(path);
   std::ranges::sort(paths, {}, [](const auto& path) { return path.filename(); });
   return paths;
 }
 
-void add_predictions(account::ReportInput& input) {
+void add_predictions(metrics::ReportInput& input) {
   constexpr double minute = 60, kilowatt_hour = 3.6e6;
   const Validation found = validate(by_start(input.planned));
   for (const Validated& run : found.runs) {

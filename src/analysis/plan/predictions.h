@@ -13,10 +13,10 @@ namespace parajoule::plan {
 
 /// Looks through the records of `input`, once it has them all. What it cannot use is listed there;
 /// a rehearsal that it uses is no longer.
-void add_predictions(account::ReportInput& input);
+void add_predictions(metrics::ReportInput& input);
 
 /// The oldest first: their names begin with the time.
-std::vector<std::filesystem::path> by_start(const account::ReportInput::Records& records);
+std::vector<std::filesystem::path> by_start(const metrics::ReportInput::Records& records);
 
 /// A step of a training, and the rehearsals of it.
 struct Rehearsed {
@@ -27,7 +27,7 @@ struct Rehearsed {
 /// Trainings whose rehearsals agree on the time of a step. A rehearsal is one of a training if it
 /// had the same settings of model, method and batches, as many ranks and nodes, no slow devices,
 /// and as many cores.
-std::vector<Rehearsed> rehearsed(const account::ReportInput::Records& trainings,
-                                 const account::ReportInput::Records& rehearsals);
+std::vector<Rehearsed> rehearsed(const metrics::ReportInput::Records& trainings,
+                                 const metrics::ReportInput::Records& rehearsals);
 
 }  // namespace parajoule::plan

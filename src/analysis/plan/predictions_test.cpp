@@ -10,7 +10,7 @@ namespace {
 namespace predictions_test {
 
 using namespace parajoule;
-using account::ReportInput;
+using metrics::ReportInput;
 using plan::MadeUpRun;
 using testing::ElementsAre;
 using testing::HasSubstr;
@@ -19,8 +19,8 @@ using testing::IsEmpty;
 /// What a page gets of the records in a folder.
 ReportInput input_of(const store::TemporaryFolder& folder) {
   ReportInput input;
-  account::add_path(folder.path(), input);
-  account::complete(input);
+  metrics::add_path(folder.path(), input);
+  metrics::complete(input);
   plan::add_predictions(input);
   return input;
 }

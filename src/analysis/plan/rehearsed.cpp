@@ -121,8 +121,8 @@ std::optional<Rehearsed> rehearsed(const store::Reader& record, const std::vecto
 
 }  // namespace
 
-std::vector<Rehearsed> rehearsed(const account::ReportInput::Records& trainings,
-                                 const account::ReportInput::Records& rehearsals) {
+std::vector<Rehearsed> rehearsed(const metrics::ReportInput::Records& trainings,
+                                 const metrics::ReportInput::Records& rehearsals) {
   std::vector<Rehearsal> all;
   for (const auto& path : by_start(rehearsals)) {
     all.push_back(rehearsal_in(store::Reader(path)));

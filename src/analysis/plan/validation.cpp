@@ -67,13 +67,13 @@ class Validator {
   void add(const store::Reader& record, const Prediction& prediction) {
     Validated run{.name = record.run().name, .id = record.run().id, .predicted = prediction};
     // One that was stopped and went on took what all its starts took.
-    if (const auto whole = show::whole_training(record)) {
+    if (const auto whole = summary::whole_training(record)) {
       if (whole->missing) return leave_out(record, "went on from a run whose record is missing");
       run.time = whole->wall();
       run.energy = energy_of(whole->totals(), prediction.label);
       for (const auto& start : whole->starts) continued_.insert(start.id);
     } else {
-      const account::RunAccount account = account::account_of(record);
+      const metrics::RunAccount account = metrics::account_of(record);
       run.time = account.summary.whole.length();
       run.energy = energy_of(account.whole.totals, prediction.label);
     }
@@ -135,16 +135,16 @@ Validation validate(const std::vector<fs::path>& paths) {
   return std::move(validator).all();
 }
 
-std::string validation_text(const Validation& validation, text::Look look) {
-  using Align = text::Table::Align;
-  text::Table table({{.heading = "run", .most = 24},
-                     {.heading = "id"},
-                     {.heading = "time predicted"},
-                     {.heading = "took", .align = Align::right},
-                     {.heading = "error"},
-                     {.heading = "energy predicted"},
-                     {.heading = "took", .align = Align::right},
-                     {.heading = "error"}});
+std::string validation_text(const Validation& validation, terminal::Look look) {
+  using Align = terminal::Table::Align;
+  terminal::Table table({{.heading = "run", .most = 24},
+                         {.heading = "id"},
+                         {.heading = "time predicted"},
+                         {.heading = "took", .align = Align::right},
+                         {.heading = "error"},
+                         {.heading = "energy predicted"},
+                         {.heading = "took", .align = Align::right},
+                         {.heading = "error"}});
   for (const Validated& run : validation.runs) {
     const EnergyUnitOfTable unit = unit_of(run.predicted.joules.value);
     const double seconds = run.time.count();
@@ -162,7 +162,7 @@ std::string validation_text(const Validation& validation, text::Look look) {
         all.time, validation.runs.size(), all.energy, all.with_energy);
   }
   for (const std::string& line : validation.left_out)
-    text += fmt::format("left out: {}\n", text::shown(line));
+    text += fmt::format("left out: {}\n", terminal::shown(line));
   return text;
 }
 

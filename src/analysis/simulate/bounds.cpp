@@ -10,7 +10,7 @@
 #include "parallel/virtual_time/costs.h"
 #include "parallel/virtual_time/links.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace {
 
 using base::Seconds;
@@ -32,7 +32,7 @@ class Sums {
         // NOLINTNEXTLINE(clang-analyzer-optin.cplusplus.UninitializedObject): set in simulate/
         costs_(members_, places_, rehearsal.sum) {}
 
-  schedule::TimedSum timed(base::Range range, Seconds ready) const {
+  layout::TimedSum timed(base::Range range, Seconds ready) const {
     const comm::Collective sum{
         .values = base::Vector(nullptr, range.size(), element_, base::Place::nowhere)};
     std::vector<double> clocks(std::size_t(members_.size()), 0.0);
@@ -44,10 +44,10 @@ class Sums {
 
  private:
   base::Element element_;
-  simulate::Options options_;  ///< which the places look at
-  simulate::Places places_;
+  virtual_time::Options options_;  ///< which the places look at
+  virtual_time::Places places_;
   comm::Topology members_;
-  simulate::Costs costs_;
+  virtual_time::Costs costs_;
 };
 
 /// How long after the backward pass has begun the gradients of `range` are final; of none: how long
@@ -62,9 +62,9 @@ Seconds ready(const Plan& plan, base::Range range) {
   return time;
 }
 
-LayersOfSum layers_in(const schedule::Layout& layout, base::Range range) {
+LayersOfSum layers_in(const layout::Layout& layout, base::Range range) {
   LayersOfSum layers;
-  for (const schedule::Parameter& parameter : layout.parameters) {
+  for (const layout::Parameter& parameter : layout.parameters) {
     if (parameter.range.begin < range.begin || parameter.range.end > range.end) continue;
     if (layers.first.empty()) layers.first = parameter.name;
     layers.last = parameter.name;
@@ -83,7 +83,7 @@ void add_exposed(Bounds& bounds, std::span<const Seconds> ends) {
 }
 
 std::optional<NoModel> outside(const Rehearsal& rehearsal) {
-  if (!strategy::method(rehearsal.strategy).overlaps()) return NoModel{rehearsal.strategy};
+  if (!methods::method(rehearsal.strategy).overlaps()) return NoModel{rehearsal.strategy};
   const Slow& slow = rehearsal.plan.slow;
   if (slow.rank || slow.random) return NoModel{"slow devices"};
   if (rehearsal.expand) return NoModel{"single messages (--expand)"};
@@ -95,7 +95,7 @@ std::optional<NoModel> outside(const Rehearsal& rehearsal) {
 std::variant<Bounds, NoModel> bounds_of(const Rehearsal& rehearsal) {
   if (auto none = outside(rehearsal)) return *std::move(none);
   const Plan& plan = rehearsal.plan;
-  const strategy::Cut cut(rehearsal.options);
+  const methods::Cut cut(rehearsal.options);
   const auto ranges = cut.ranges(plan.layout, plan.element);
   if (!ranges) return NoModel{"sums that are merged by measured times"};
   const std::size_t bytes = plan.layout.parameter_count() * base::bytes_of(plan.element);
@@ -103,17 +103,17 @@ std::variant<Bounds, NoModel> bounds_of(const Rehearsal& rehearsal) {
   for (const LayerTime& layer : plan.layers) bounds.forward += layer.forward;
   bounds.backward = ready(plan, {0, 0});
   const Sums sums(rehearsal);
-  std::vector<schedule::TimedSum> timed;
+  std::vector<layout::TimedSum> timed;
   for (const base::Range& range : *ranges) {
-    const bool in_pass = cut.kind != strategy::Cut::Kind::none;
+    const bool in_pass = cut.kind != methods::Cut::Kind::none;
     timed.push_back(sums.timed(range, in_pass ? ready(plan, range) : bounds.backward));
     bounds.sums.push_back(layers_in(plan.layout, range));
   }
-  add_exposed(bounds, schedule::ends_of(timed));
-  for (schedule::TimedSum& sum : timed) sum.ready = Seconds(0);
-  for (const Seconds end : schedule::ends_of(timed))
+  add_exposed(bounds, layout::ends_of(timed));
+  for (layout::TimedSum& sum : timed) sum.ready = Seconds(0);
+  for (const Seconds end : layout::ends_of(timed))
     bounds.communication = std::max(bounds.communication, end);
   return bounds;
 }
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

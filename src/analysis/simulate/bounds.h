@@ -15,7 +15,7 @@
 #include "analysis/simulate/rehearsal.h"
 #include "base/quantity.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 /// Gradients that are summed together.
 struct LayersOfSum {
@@ -48,4 +48,4 @@ struct NoModel {
 /// As if all ranks were through with a sum at the same time, which they are with `ring`.
 std::variant<Bounds, NoModel> bounds_of(const Rehearsal& rehearsal);
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -14,7 +14,7 @@
 #include "base/seed.h"
 #include "parallel/methods/catalog.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace bounds_test {
 
 using base::Seconds;
@@ -37,11 +37,11 @@ Rehearsal rehearsal_of(const std::vector<Layer>& layers,
   Rehearsal r;
   r.ranks = r.ranks_per_node = ranks;
   r.strategy = "synchronous";
-  r.options = base::Settings(r.strategy, strategy::method(r.strategy).options, options);
-  r.sum = simulate::Sum::ring;
+  r.options = base::Settings(r.strategy, methods::method(r.strategy).options, options);
+  r.sum = virtual_time::Sum::ring;
   r.machine.device.memory_bytes_per_second = memory;
   r.machine.node = {.latency = Seconds(latency), .bytes_per_second = bandwidth};
-  schedule::Profile profile;
+  layout::Profile profile;
   std::size_t begin = 0;
   for (const Layer& layer : layers) {
     const std::size_t end = begin + std::size_t(layer.parameters);
@@ -119,8 +119,8 @@ std::vector<Layer> random_layers(base::Stream& stream, std::size_t count) {
 std::vector<std::pair<double, double>> seen_sums(Rehearsal rehearsal) {
   std::vector<std::pair<double, double>> seen;
   rehearsal.plan.steps = 1;
-  rehearsal.on_span = [&](const simulate::Span& span) {
-    if (span.rank == 0 && span.lane == simulate::Span::Lane::link)
+  rehearsal.on_span = [&](const virtual_time::Span& span) {
+    if (span.rank == 0 && span.lane == virtual_time::Span::Lane::link)
       seen.emplace_back(span.begin.count(), span.end.count());
   };
   run(rehearsal);
@@ -228,13 +228,13 @@ TEST(ARehearsedStep, WaitsForItsBatchAtIdlePower) {
 TEST(ARehearsedStep, FindsAtMostTwoBatchesReady) {
   Rehearsal rehearsal = rehearsal_of({{1, 0, 10'000'000}}, {});
   rehearsal.strategy = "local_sgd";
-  rehearsal.options = base::Settings("local_sgd", strategy::method("local_sgd").options,
+  rehearsal.options = base::Settings("local_sgd", methods::method("local_sgd").options,
                                      {{"period", std::int64_t(8)}});
   rehearsal.plan.memory_bytes_per_second = 1e30;
   rehearsal.plan.load = Seconds(2);
   rehearsal.plan.steps = 16;
   std::vector<double> begins;
-  rehearsal.on_span = [&](const simulate::Span& span) {
+  rehearsal.on_span = [&](const virtual_time::Span& span) {
     if (span.rank == 0 && span.what == "forward") begins.push_back(span.begin.count());
   };
   run(rehearsal);
@@ -281,11 +281,11 @@ TEST(Bounds, AreOnlyOfWhatTheModelIsFor) {
   EXPECT_EQ(not_for(slow), "slow devices");
   Rehearsal local = rehearsal_of(layers, {});
   local.strategy = "local_sgd";
-  local.options = base::Settings(local.strategy, strategy::method(local.strategy).options, {});
+  local.options = base::Settings(local.strategy, methods::method(local.strategy).options, {});
   EXPECT_EQ(not_for(local), "local_sgd");
   EXPECT_EQ(not_for(rehearsal_of(layers, {{"merge_by", std::string("times")}})),
             "sums that are merged by measured times");
 }
 
 }  // namespace bounds_test
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -4,14 +4,14 @@
 
 #include "parallel/virtual_time/account.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 /// Accounts of several ranks, or of several stretches of one, added up.
 struct Counted {
   base::Seconds computing{0}, waited{0}, transferring{0}, both{0};
   double bytes = 0, messages = 0;
 
-  void add(const simulate::Account& from, const simulate::Account& to, double times = 1) {
+  void add(const virtual_time::Account& from, const virtual_time::Account& to, double times = 1) {
     computing += times * (to.computing - from.computing);
     waited += times * (to.waited - from.waited);
     transferring += times * (to.transferring - from.transferring);
@@ -21,10 +21,11 @@ struct Counted {
   }
 
   /// Of `devices` that were on for `time`.
-  base::Joules energy(const simulate::Device& device, int devices, base::Seconds time) const {
-    const simulate::Account sum{.computing = computing, .transferring = transferring, .both = both};
+  base::Joules energy(const virtual_time::Device& device, int devices, base::Seconds time) const {
+    const virtual_time::Account sum{
+        .computing = computing, .transferring = transferring, .both = both};
     return sum.energy(device, double(devices) * time);
   }
 };
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -10,11 +10,11 @@
 #include "metering/store/rows.h"
 #include "parallel/methods/stages.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 struct Experiment {
   Rehearsal rehearsal;
-  strategy::Course course = {};
+  methods::Course course = {};
   Length length = {};
   std::string name;
   std::string model;
@@ -23,4 +23,4 @@ struct Experiment {
   std::vector<std::string> remarks;  ///< what stands in the file and is not looked at
 };
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

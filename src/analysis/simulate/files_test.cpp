@@ -14,7 +14,7 @@
 #include "base/error.h"
 #include "where/PARAJOULE_SOURCE.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace files_test {
 
 using testing::HasSubstr;
@@ -67,7 +67,7 @@ class ResNet50 {
                       .backward_flops = 4 * 2048 * 1000,
                       .activation_bytes = 4 * 1000});
   }
-  std::vector<schedule::LayerProfile> layers;
+  std::vector<layout::LayerProfile> layers;
 
  private:
   void convolution(const std::string& name, std::int64_t in, std::int64_t out, std::int64_t kernel,
@@ -89,12 +89,12 @@ class ResNet50 {
 };
 
 TEST(Profile, OfResNet50IsCountedFromItsLayers) {
-  const schedule::Profile profile = read_profile(folder + "/models/resnet50.toml");
+  const layout::Profile profile = read_profile(folder + "/models/resnet50.toml");
   const ResNet50 counted;
   ASSERT_EQ(profile.layers.size(), counted.layers.size());
   for (std::size_t i = 0; i < counted.layers.size(); ++i) {
-    const schedule::LayerProfile& read = profile.layers[i];
-    const schedule::LayerProfile& right = counted.layers[i];
+    const layout::LayerProfile& read = profile.layers[i];
+    const layout::LayerProfile& right = counted.layers[i];
     EXPECT_EQ(read.name, right.name);
     EXPECT_EQ(read.parameters, right.parameters) << right.name;
     EXPECT_EQ(read.shape, right.shape) << right.name;
@@ -138,8 +138,8 @@ TEST(Machine, SaysWhichLinksAreHalfDuplex) {
             "m.toml:22: link.network.half_duplex: must be true or false");
 }
 
-void expect_equal(const std::optional<simulate::Link>& one,
-                  const std::optional<simulate::Link>& other) {
+void expect_equal(const std::optional<virtual_time::Link>& one,
+                  const std::optional<virtual_time::Link>& other) {
   ASSERT_EQ(one.has_value(), other.has_value());
   if (!one) return;
   EXPECT_EQ(one->latency, other->latency);
@@ -184,13 +184,13 @@ TEST(Machine, IsReadAsItWasWritten) {
                   .devices = 3,
                   .cores = 12};
   expect_read_as_written(machine);
-  machine.node =
-      simulate::Link{.latency = base::Seconds(1e-6 / 3), .bytes_per_second = 5e9, .shared_by = 3};
+  machine.node = virtual_time::Link{
+      .latency = base::Seconds(1e-6 / 3), .bytes_per_second = 5e9, .shared_by = 3};
   expect_read_as_written(machine);
-  machine.network = simulate::Link{.latency = base::Seconds(0),
-                                   .bytes_per_second = 1e8,
-                                   .half_duplex = true,
-                                   .eager_bytes = 65536};
+  machine.network = virtual_time::Link{.latency = base::Seconds(0),
+                                       .bytes_per_second = 1e8,
+                                       .half_duplex = true,
+                                       .eager_bytes = 65536};
   machine.host = base::Watts{0};
   expect_read_as_written(machine);
 }
@@ -224,15 +224,15 @@ TEST(Machine, SaysWhatIsWrongAndWhere) {
 }
 
 TEST(Profile, IsReadAsItWasWritten) {
-  const schedule::Profile profile{.layers = {{.name = "body.0.conv",
-                                              .parameters = 12,
-                                              .shape = {3, 28, 27},
-                                              .forward_flops = 1234567890123,
-                                              .backward_flops = 2469135780246,
-                                              .activation_bytes = 9072},
-                                             {.name = "norm", .shape = {3}}}};
+  const layout::Profile profile{.layers = {{.name = "body.0.conv",
+                                            .parameters = 12,
+                                            .shape = {3, 28, 27},
+                                            .forward_flops = 1234567890123,
+                                            .backward_flops = 2469135780246,
+                                            .activation_bytes = 9072},
+                                           {.name = "norm", .shape = {3}}}};
   const std::string text = written(profile, "a", "by a test");
-  const schedule::Profile read = profile_in(text, "p.toml");
+  const layout::Profile read = profile_in(text, "p.toml");
   ASSERT_EQ(read.layers.size(), 2u);
   for (std::size_t i = 0; i < 2; ++i) {
     EXPECT_EQ(read.layers[i].name, profile.layers[i].name);
@@ -297,7 +297,7 @@ TEST(LayerTimes, AreTheLongerOfOperationsAndMemory) {
   Machine machine;
   machine.flops_per_second["float32"] = 100;
   machine.device.memory_bytes_per_second = 10;
-  const schedule::Profile profile{
+  const layout::Profile profile{
       .layers = {{.name = "heavy",
                   .parameters = 5,
                   .shape = {1},
@@ -320,4 +320,4 @@ TEST(LayerTimes, AreTheLongerOfOperationsAndMemory) {
 }
 
 }  // namespace files_test
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "parallel/virtual_time/world.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace {
 
 using base::Vector;
@@ -79,7 +79,7 @@ double misfit(const std::vector<Transfer>& transfers, int ranks, int ranks_per_n
 
 /// Moves both numbers of the link by ever smaller factors as long as the error falls. Returns the
 /// error that is left.
-double search(simulate::Link& link, const std::function<double()>& error) {
+double search(virtual_time::Link& link, const std::function<double()>& error) {
   double latency = 1e-4, bandwidth = 1e9;
   const auto at = [&](double a, double b) {
     link.latency = base::Seconds(a);
@@ -140,10 +140,10 @@ base::Seconds LinkMeter::measure(std::vector<Transfer>& transfers, comm::Communi
 
 base::Seconds simulated(const Transfer& transfer, int ranks, int ranks_per_node,
                         const Links& links) {
-  simulate::World world(ranks, {.ranks_per_node = ranks_per_node,
-                                .node = links.node.value_or(simulate::Link()),
-                                .network = links.network.value_or(simulate::Link()),
-                                .numbers = simulate::Options::Numbers::none});
+  virtual_time::World world(ranks, {.ranks_per_node = ranks_per_node,
+                                    .node = links.node.value_or(virtual_time::Link()),
+                                    .network = links.network.value_or(virtual_time::Link()),
+                                    .numbers = virtual_time::Options::Numbers::none});
   base::Seconds last{0};
   world.run([&](comm::Communicator& group) {
     transfer.act(group, group.allocate(base::Element::float32, transfer.count),
@@ -159,11 +159,11 @@ Links fitted(const LinkTimes& times) {
   if (!times.near.empty())
     search(links.node.emplace(), [&] { return misfit(times.near, per_node, per_node, links); });
   if (times.far.empty()) return links;
-  simulate::Link& network = links.network.emplace();
+  virtual_time::Link& network = links.network.emplace();
   network.shared_by = per_node;  // one interface a node
   const auto far_misfit = [&] { return misfit(times.far, times.ranks, per_node, links); };
   double best = search(network, far_misfit);
-  simulate::Link nearest = network;
+  virtual_time::Link nearest = network;
   // MPI over TCP goes one way at a time, and there only with what is longer than Open MPI's limit
   // for eager messages.
   for (const std::size_t eager : {std::size_t(0), std::size_t(65536)}) {
@@ -178,4 +178,4 @@ Links fitted(const LinkTimes& times) {
   return links;
 }
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

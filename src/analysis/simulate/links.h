@@ -15,7 +15,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/virtual_time/options.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 /// Something that the ranks of a group do together, on two vectors.
 struct Transfer {
@@ -58,8 +58,8 @@ class LinkMeter {
 };
 
 struct Links {
-  std::optional<simulate::Link> node = {};
-  std::optional<simulate::Link> network = {};
+  std::optional<virtual_time::Link> node = {};
+  std::optional<virtual_time::Link> network = {};
 };
 
 /// What was measured at least once.
@@ -70,4 +70,4 @@ Links fitted(const LinkTimes& times);
 base::Seconds simulated(const Transfer& transfer, int ranks, int ranks_per_node,
                         const Links& links);
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

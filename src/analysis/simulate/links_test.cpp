@@ -6,15 +6,15 @@
 #include "base/error.h"
 #include "parallel/virtual_time/world.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace links_test {
 
 using base::Seconds;
 
 constexpr std::size_t count = 100'000;
 
-LinkTimes measured(int ranks, const simulate::Options& options) {
-  simulate::World virtually(ranks, options);
+LinkTimes measured(int ranks, const virtual_time::Options& options) {
+  virtual_time::World virtually(ranks, options);
   LinkTimes times;
   virtually.run([&](comm::Communicator& world) {
     LinkMeter meter(world, count, [&] { return virtually.now(); });
@@ -25,7 +25,7 @@ LinkTimes measured(int ranks, const simulate::Options& options) {
   return times;
 }
 
-void expect_near(const std::optional<simulate::Link>& found, const simulate::Link& real) {
+void expect_near(const std::optional<virtual_time::Link>& found, const virtual_time::Link& real) {
   ASSERT_TRUE(found);
   EXPECT_NEAR(found->latency / real.latency, 1, 0.01);
   EXPECT_NEAR(*found->bytes_per_second / *real.bytes_per_second, 1, 0.01);
@@ -34,8 +34,8 @@ void expect_near(const std::optional<simulate::Link>& found, const simulate::Lin
 }
 
 TEST(Links, OfANodeAndANetworkAreFoundFromTransfers) {
-  const simulate::Link node{.latency = Seconds(2e-6), .bytes_per_second = 8e9};
-  const simulate::Link network{
+  const virtual_time::Link node{.latency = Seconds(2e-6), .bytes_per_second = 8e9};
+  const virtual_time::Link network{
       .latency = Seconds(3e-5), .bytes_per_second = 1.25e9, .shared_by = 2};
   const Links found = fitted(measured(4, {.ranks_per_node = 2, .node = node, .network = network}));
   expect_near(found.node, node);
@@ -43,17 +43,17 @@ TEST(Links, OfANodeAndANetworkAreFoundFromTransfers) {
 }
 
 TEST(Links, ThatGoOneWayAtATimeAreRecognised) {
-  const simulate::Link tcp{.latency = Seconds(5e-5),
-                           .bytes_per_second = 1.2e8,
-                           .half_duplex = true,
-                           .eager_bytes = 65536};
+  const virtual_time::Link tcp{.latency = Seconds(5e-5),
+                               .bytes_per_second = 1.2e8,
+                               .half_duplex = true,
+                               .eager_bytes = 65536};
   const Links found = fitted(measured(2, {.ranks_per_node = 1, .network = tcp}));
   EXPECT_FALSE(found.node) << "a rank alone on its node has no such link";
   expect_near(found.network, tcp);
 }
 
 TEST(Links, OfOneNodeTellNothingOfANetwork) {
-  const simulate::Link node{.latency = Seconds(1e-6), .bytes_per_second = 1e10};
+  const virtual_time::Link node{.latency = Seconds(1e-6), .bytes_per_second = 1e10};
   const Links found = fitted(measured(3, {.node = node}));
   expect_near(found.node, node);
   EXPECT_FALSE(found.network);
@@ -70,4 +70,4 @@ TEST(Links, OfUnequalNodesAreRefused) {
 }
 
 }  // namespace links_test
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

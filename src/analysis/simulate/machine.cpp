@@ -15,7 +15,7 @@
 #include "base/toml.h"
 #include "base/toml_table.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace {
 
 // Above these no machine is meant, and below them time and energy stay numbers.
@@ -23,11 +23,12 @@ constexpr double most_seconds = 1e6, most_watts = 1e9;
 
 constexpr std::array<std::string_view, 2> kinds{"cpu", "gpu"};
 
-simulate::Link link_in(base::TomlTable table) {
-  simulate::Link link{.latency = base::Seconds(table.number("latency_seconds", 0, most_seconds)),
-                      .bytes_per_second = table.number("bytes_per_second", 1),
-                      .shared_by = table.count("shared_by", 1),
-                      .half_duplex = table.flag_or("half_duplex", false)};
+virtual_time::Link link_in(base::TomlTable table) {
+  virtual_time::Link link{
+      .latency = base::Seconds(table.number("latency_seconds", 0, most_seconds)),
+      .bytes_per_second = table.number("bytes_per_second", 1),
+      .shared_by = table.count("shared_by", 1),
+      .half_duplex = table.flag_or("half_duplex", false)};
   link.eager_bytes = std::size_t(table.whole_or("eager_bytes", 0, 0));
   table.finish();
   return link;
@@ -102,7 +103,7 @@ std::string written(const std::string& text) {
   return quoted.str();
 }
 
-std::string written(std::string_view name, const std::optional<simulate::Link>& link) {
+std::string written(std::string_view name, const std::optional<virtual_time::Link>& link) {
   if (!link) return "";
   std::string text = fmt::format(
       "\n[link.{}]\nlatency_seconds = {}\nbytes_per_second = {}\nshared_by = {}\n", name,
@@ -118,7 +119,7 @@ std::string written(const Machine& machine) {
   std::vector<std::string> flops;
   for (const auto& [precision, rate] : machine.flops_per_second)
     flops.push_back(fmt::format("{} = {}", precision, written(rate)));
-  const simulate::Device& device = machine.device;
+  const virtual_time::Device& device = machine.device;
   std::string text = fmt::format(
       "version = 1\nname = {}\nsource = {}\n\n[device]\nkind = {}\nflops_per_second = {{{}}}\n"
       "memory_bytes_per_second = {}\nmemory_bytes = {}\nidle_watts = {}\ncompute_watts = {}\n"
@@ -138,4 +139,4 @@ Machine machine_in(const std::string& text, const std::string& path) {
   return machine_of(base::TomlTable::of_text(text, path));
 }
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -9,7 +9,7 @@
 #include "base/quantity.h"
 #include "parallel/virtual_time/options.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 struct Machine {
   std::string name;
@@ -17,13 +17,13 @@ struct Machine {
   std::string device_kind;
   std::map<std::string, double> flops_per_second;  ///< by precision: float32, tf32, bfloat16 ...
   double memory_bytes = 0;                         ///< of a device
-  simulate::Device device;
+  virtual_time::Device device;
   int devices = 1;  ///< of a node
   int cores = 1;    ///< of a node
   // What is not known may be left out:
-  std::optional<base::Watts> host = {};        ///< of a node, beside its devices
-  std::optional<simulate::Link> node = {};     ///< between devices of a node
-  std::optional<simulate::Link> network = {};  ///< between nodes
+  std::optional<base::Watts> host = {};            ///< of a node, beside its devices
+  std::optional<virtual_time::Link> node = {};     ///< between devices of a node
+  std::optional<virtual_time::Link> network = {};  ///< between nodes
 };
 
 /// The text of such a file.
@@ -33,4 +33,4 @@ std::string written(const Machine& machine);
 Machine read_machine(const std::string& path);
 Machine machine_in(const std::string& text, const std::string& path);
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -10,11 +10,11 @@
 #include "metering/store/record.h"
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace {
 
 std::string amount(double value, std::string_view unit) {
-  const text::Prefix prefix = text::prefix_of(std::max(std::abs(value), 1.0));
+  const terminal::Prefix prefix = terminal::prefix_of(std::max(std::abs(value), 1.0));
   return fmt::format("{:.4g} {}{}", value / prefix.factor, prefix.sign, unit);
 }
 
@@ -22,7 +22,7 @@ std::string watt_hours(base::Joules energy) { return amount(energy.value / 3600,
 
 std::string run_time(base::Seconds time) {
   if (time < std::chrono::minutes(1)) return step_time(time);
-  if (time < std::chrono::hours(1)) return text::spoken(time);
+  if (time < std::chrono::hours(1)) return terminal::spoken(time);
   return fmt::format("{:.4g} h", base::hours(time));
 }
 
@@ -144,7 +144,7 @@ void add_whole_run(Lines& lines, const std::optional<WholeRun>& run, const Plan&
 std::string step_time(base::Seconds time) {
   const double count = time.count();
   if (count >= 1 || count <= 0) return fmt::format("{:.4g} s", count);
-  const text::Prefix prefix = text::prefix_of(std::max(count, 1e-6));
+  const terminal::Prefix prefix = terminal::prefix_of(std::max(count, 1e-6));
   return fmt::format("{:.4g} {}s", count / prefix.factor, prefix.sign);
 }
 
@@ -170,7 +170,7 @@ std::string outcome_text(const Experiment& experiment, const Outcome& outcome) {
             "simulated: per step, mean over the ranks");
   if (r.plan.load > base::Seconds(0))
     lines.add("loading one batch", step_time(r.plan.load), "as given: beside the steps");
-  lines.add("samples per second", text::rounded(samples),
+  lines.add("samples per second", terminal::rounded(samples),
             fmt::format("simulated: by {} training rank{}", outcome.ranks_that_train,
                         outcome.ranks_that_train == 1 ? "" : "s"));
   lines.add("traffic", amount(outcome.bytes_per_step, "B"), "simulated: sent per rank and step");
@@ -221,4 +221,4 @@ std::filesystem::path write_record(const Experiment& experiment, const Outcome& 
   return record.path();
 }
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

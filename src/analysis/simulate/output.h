@@ -7,7 +7,7 @@
 
 #include "analysis/simulate/experiment.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 /// Up to how many ranks rehearsals were ever compared with measurements of the same run. Raised
 /// together with docs/rehearsal.md, which says how far off they were.
@@ -33,4 +33,4 @@ struct Recorded {
 std::filesystem::path write_record(const Experiment& experiment, const Outcome& outcome,
                                    const Recorded& recorded);
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -8,7 +8,7 @@
 #include "base/error.h"
 #include "base/seed.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace {
 
 double rate_of(const Machine& machine, const std::string& precision) {
@@ -39,7 +39,7 @@ double Slow::of(int of_rank, std::int64_t step) const {
   return slower;
 }
 
-strategy::Progress Plan::progress(std::int64_t step) const {
+methods::Progress Plan::progress(std::int64_t step) const {
   return {.step = step,
           .samples = local_batch_size,
           .samples_of_all = local_batch_size * ranks_that_train,
@@ -57,14 +57,14 @@ base::Seconds Plan::update(std::size_t bytes) const {
   return base::Seconds(vectors * double(bytes) / memory_bytes_per_second);
 }
 
-std::vector<LayerTime> layer_times(const schedule::Profile& profile, const Machine& machine,
+std::vector<LayerTime> layer_times(const layout::Profile& profile, const Machine& machine,
                                    const std::string& precision, std::int64_t batch) {
   const double rate = rate_of(machine, precision);
   const double bandwidth = *machine.device.memory_bytes_per_second;
   const auto samples = double(batch);
   std::vector<LayerTime> layers;
   std::size_t begin = 0;
-  for (const schedule::LayerProfile& layer : profile.layers) {
+  for (const layout::LayerProfile& layer : profile.layers) {
     const double output = samples * double(layer.activation_bytes) / bandwidth;
     const double parameters =
         double(layer.parameters) * double(base::bytes_of(base::Element::float32)) / bandwidth;
@@ -79,10 +79,10 @@ std::vector<LayerTime> layer_times(const schedule::Profile& profile, const Machi
   return layers;
 }
 
-double activation_bytes(const schedule::Profile& profile, const std::string& precision,
+double activation_bytes(const layout::Profile& profile, const std::string& precision,
                         std::int64_t batch) {
   double bytes = 0;
-  for (const schedule::LayerProfile& layer : profile.layers)
+  for (const layout::LayerProfile& layer : profile.layers)
     bytes += double(batch) * double(layer.activation_bytes);
   const bool half = precision == "bfloat16" || precision == "float16";
   return half ? bytes / 2 : bytes;
@@ -96,22 +96,22 @@ void stretch(std::vector<LayerTime>& layers, base::Seconds measured) {
   }
 }
 
-schedule::Layout layout_of(const schedule::Profile& profile) {
-  schedule::Layout layout;
+layout::Layout layout_of(const layout::Profile& profile) {
+  layout::Layout layout;
   std::size_t begin = 0;
-  for (const schedule::LayerProfile& layer : profile.layers) {
+  for (const layout::LayerProfile& layer : profile.layers) {
     if (layer.parameters == 0) continue;
     const std::size_t end = begin + std::size_t(layer.parameters);
     layout.parameters.push_back(
         {.name = layer.name,
          .shape = {layer.parameters},
          .range = {begin, end},
-         .kind = layer.forward_flops > 0 ? schedule::Kind::matrix : schedule::Kind::normalisation});
+         .kind = layer.forward_flops > 0 ? layout::Kind::matrix : layout::Kind::normalisation});
     begin = end;
   }
   int order = int(layout.parameters.size());
-  for (schedule::Parameter& parameter : layout.parameters) parameter.backward = --order;
+  for (layout::Parameter& parameter : layout.parameters) parameter.backward = --order;
   return layout;
 }
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -14,7 +14,7 @@
 #include "parallel/layout/profile.h"
 #include "parallel/methods/worker.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 /// One layer of a pass over one batch.
 struct LayerTime {
@@ -41,7 +41,7 @@ struct Slow {
 
 struct Plan {
   std::vector<LayerTime> layers;                   ///< in the order of the forward pass
-  schedule::Layout layout;                         ///< one parameter a layer that has any
+  layout::Layout layout;                           ///< one parameter a layer that has any
   base::Element element = base::Element::float32;  ///< of weights and gradients
   double memory_bytes_per_second = 1;
   double state_vectors = 0;     ///< that the optimizer keeps: memory it moves in an update
@@ -57,7 +57,7 @@ struct Plan {
   base::Seconds load{0};  ///< that a rank's loader takes for a batch; 0: loading is not simulated
 
   /// Of a rank that trains, when it takes its batch of this step.
-  strategy::Progress progress(std::int64_t step) const;
+  methods::Progress progress(std::int64_t step) const;
   base::Seconds pass() const;  ///< forward and backward of one batch on a device that is not slow
   /// Of so many bytes of weights by the optimizer.
   base::Seconds update(std::size_t bytes) const;
@@ -67,16 +67,16 @@ struct Plan {
 /// memory it moves: forward twice its output (read and written), backward four times (the outputs
 /// and their gradients), each time its parameters once. Throws Error{input} for a precision that
 /// the machine has no rate for.
-std::vector<LayerTime> layer_times(const schedule::Profile& profile, const Machine& machine,
+std::vector<LayerTime> layer_times(const layout::Profile& profile, const Machine& machine,
                                    const std::string& precision, std::int64_t batch);
 
 /// What all layers give out for a batch: the backward pass needs it.
-double activation_bytes(const schedule::Profile& profile, const std::string& precision,
+double activation_bytes(const layout::Profile& profile, const std::string& precision,
                         std::int64_t batch);
 
 /// The same layers, all stretched by one factor, so that a pass takes `measured`.
 void stretch(std::vector<LayerTime>& layers, base::Seconds measured);
 
-schedule::Layout layout_of(const schedule::Profile& profile);
+layout::Layout layout_of(const layout::Profile& profile);
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -5,11 +5,11 @@
 
 #include "base/toml_table.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace {
 
-schedule::Profile profile_of(base::TomlTable file) {
-  schedule::Profile profile;
+layout::Profile profile_of(base::TomlTable file) {
+  layout::Profile profile;
   file.word("name");
   file.word("source");
   for (base::TomlTable& layer : file.tables("layers")) {
@@ -27,7 +27,7 @@ schedule::Profile profile_of(base::TomlTable file) {
 
 }  // namespace
 
-std::string written(const schedule::Profile& profile, const std::string& name,
+std::string written(const layout::Profile& profile, const std::string& name,
                     const std::string& source) {
   std::string text = fmt::format(
       "version = 1\nname = \"{}\"\nsource = \"\"\"{}\"\"\"\n\n"
@@ -35,7 +35,7 @@ std::string written(const schedule::Profile& profile, const std::string& name,
       "# multiplying and adding one product are two operations; normalisation counts none.\n"
       "layers = [\n",
       name, source);
-  for (const schedule::LayerProfile& layer : profile.layers)
+  for (const layout::LayerProfile& layer : profile.layers)
     text += fmt::format(
         "  {{name = \"{}\", parameters = {}, shape = [{}], forward_flops = {}, "
         "backward_flops = {}, activation_bytes = {}}},\n",
@@ -44,11 +44,11 @@ std::string written(const schedule::Profile& profile, const std::string& name,
   return text + "]\n";
 }
 
-schedule::Profile read_profile(const std::string& path) {
+layout::Profile read_profile(const std::string& path) {
   return profile_of(base::TomlTable::of_file(path));
 }
-schedule::Profile profile_in(const std::string& text, const std::string& path) {
+layout::Profile profile_in(const std::string& text, const std::string& path) {
   return profile_of(base::TomlTable::of_text(text, path));
 }
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -6,14 +6,14 @@
 
 #include "parallel/layout/profile.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 /// The text of such a file. `source`: where its numbers are from.
-std::string written(const schedule::Profile& profile, const std::string& name,
+std::string written(const layout::Profile& profile, const std::string& name,
                     const std::string& source);
 
 /// Throws Error{input} that names file, line and key.
-schedule::Profile read_profile(const std::string& path);
-schedule::Profile profile_in(const std::string& text, const std::string& path);
+layout::Profile read_profile(const std::string& path);
+layout::Profile profile_in(const std::string& text, const std::string& path);
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -15,7 +15,7 @@
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/rounds.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace {
 
 comm::Nodes nodes_of(int ranks, int per_node) {
@@ -37,18 +37,18 @@ struct Notes {
 
 class Run {
  public:
-  Run(const Rehearsal& rehearsal, simulate::World& world, Outcome& outcome)
+  Run(const Rehearsal& rehearsal, virtual_time::World& world, Outcome& outcome)
       : rehearsal_(rehearsal),
         world_(world),
         outcome_(outcome),
-        method_(strategy::method(rehearsal.strategy)),
+        method_(methods::method(rehearsal.strategy)),
         nodes_(nodes_of(rehearsal.ranks, rehearsal.ranks_per_node)),
         notes_(rehearsal.ranks) {
     outcome_.steps.resize(std::size_t(std::min(rehearsal.ranks, Outcome::most_recorded)));
-    std::vector<strategy::Part> parts;
+    std::vector<methods::Part> parts;
     for (int rank = 0; rank < rehearsal.ranks; ++rank)
       parts.push_back(method_.part(rank, rehearsal.ranks, nodes_, rehearsal.options));
-    rounds_ = strategy::rounds_of(parts);
+    rounds_ = methods::rounds_of(parts);
     training_ = rehearsal.ranks - std::ranges::count(rounds_.steps, 0);
     // The first step is another than the rest: nothing of an earlier one is under way.
     const std::int64_t steps = rehearsal.plan.steps;
@@ -66,7 +66,7 @@ class Run {
       train(*strategy, worker, group.rank());
     else
       serve(*strategy, worker);
-    const simulate::Account before = world_.so_far();
+    const virtual_time::Account before = world_.so_far();
     outcome_.steps_end = std::max(outcome_.steps_end, world_.now());
     notes_.steps.add({}, before);
     strategy->finish(worker);
@@ -78,7 +78,7 @@ class Run {
   }
 
   void sum_up() {
-    const simulate::Device& device = rehearsal_.machine.device;
+    const virtual_time::Device& device = rehearsal_.machine.device;
     const auto steps = double(end_ - first_);
     const auto ranks = double(rehearsal_.ranks);
     outcome_.ranks_that_train = training();
@@ -106,14 +106,14 @@ class Run {
  private:
   bool trains(int rank) const { return rounds_.steps[std::size_t(rank)] > 0; }
 
-  void train(strategy::Strategy& strategy, Worker& worker, int rank) {
+  void train(methods::Strategy& strategy, Worker& worker, int rank) {
     const bool recorded = std::size_t(rank) < outcome_.steps.size();
     const std::int64_t steps = rounds_.taken(rank, rehearsal_.plan.steps);
     const std::int64_t first = rounds_.taken(rank, first_), end = rounds_.taken(rank, end_);
-    simulate::Account counted_from;
+    virtual_time::Account counted_from;
     strategy.enter(worker);
     for (std::int64_t step = 0; step < steps; ++step) {
-      const simulate::Account before = world_.so_far();
+      const virtual_time::Account before = world_.so_far();
       if (step == first) {
         notes_.firsts[std::size_t(rank)] = world_.now();
         counted_from = before;
@@ -128,7 +128,7 @@ class Run {
       }
       if (rank == 0 && rehearsal_.on_step) rehearsal_.on_step(double(step + 1) / double(steps));
       if (!recorded) continue;
-      const simulate::Account& after = world_.so_far();
+      const virtual_time::Account& after = world_.so_far();
       outcome_.steps[std::size_t(rank)].push_back(
           {.end = world_.now(),
            .waited = after.waited - before.waited,
@@ -138,26 +138,26 @@ class Run {
   }
 
   /// It counts no steps: those that count have their part of all it does.
-  void serve(strategy::Strategy& strategy, Worker& worker) {
+  void serve(methods::Strategy& strategy, Worker& worker) {
     strategy.serve(worker);
     notes_.counted.add({}, world_.so_far(), double(end_ - first_) / double(rehearsal_.plan.steps));
   }
 
   const Rehearsal& rehearsal_;
-  simulate::World& world_;
+  virtual_time::World& world_;
   Outcome& outcome_;
-  const strategy::Method& method_;
+  const methods::Method& method_;
   comm::Nodes nodes_;
-  strategy::Rounds rounds_;
+  methods::Rounds rounds_;
   std::int64_t first_ = 0, end_ = 1;  ///< steps that count, of the ranks with the largest share
   std::int64_t training_ = 0;  ///< ranks that train: counted once, for there may be a million
   Notes notes_;
 };
 
 /// `needed`: a rank has others at the end of this link.
-simulate::Link link_of(const std::string& machine, std::string_view name,
-                       const std::optional<simulate::Link>& link, bool needed) {
-  if (link || !needed) return link.value_or(simulate::Link());
+virtual_time::Link link_of(const std::string& machine, std::string_view name,
+                           const std::optional<virtual_time::Link>& link, bool needed) {
+  if (link || !needed) return link.value_or(virtual_time::Link());
   throw base::Error(
       base::Fault::input,
       fmt::format("the file of machine {0} has no [link.{1}], which this many ranks need; add it, "
@@ -173,7 +173,7 @@ std::optional<base::Watts> power_of_hosts(const Rehearsal& rehearsal) {
   return double(nodes) * *rehearsal.machine.host;
 }
 
-simulate::Options options_of(const Rehearsal& rehearsal) {
+virtual_time::Options options_of(const Rehearsal& rehearsal) {
   const Machine& machine = rehearsal.machine;
   const int per_node = rehearsal.ranks_per_node;
   return {
@@ -183,13 +183,13 @@ simulate::Options options_of(const Rehearsal& rehearsal) {
       .device = rehearsal.machine.device,
       .sum = rehearsal.sum,
       .expand = rehearsal.expand,
-      .numbers = simulate::Options::Numbers::none,
+      .numbers = virtual_time::Options::Numbers::none,
       .on_span = rehearsal.on_span};
 }
 
 Outcome run(const Rehearsal& rehearsal) {
   base::ensure(rehearsal.plan.steps > 0, "a rehearsal has at least one step");
-  simulate::World world(rehearsal.ranks, options_of(rehearsal));
+  virtual_time::World world(rehearsal.ranks, options_of(rehearsal));
   Outcome outcome;
   Run run(rehearsal, world, outcome);
   Plan plan = rehearsal.plan;
@@ -231,36 +231,36 @@ Outcome nothing_like(const Outcome& one) {
   return nothing;
 }
 
-std::int64_t round_of(const std::vector<strategy::Stage>& stages) {
+std::int64_t round_of(const std::vector<methods::Stage>& stages) {
   std::int64_t round = 1;
-  for (const strategy::Stage& stage : stages) round = std::lcm(round, stage.round);
+  for (const methods::Stage& stage : stages) round = std::lcm(round, stage.round);
   return round;
 }
 
-std::vector<strategy::Stage> stages_of(const Rehearsal& rehearsal, const strategy::Course& course) {
-  return strategy::stages_of(strategy::method(rehearsal.strategy), rehearsal.options, course);
+std::vector<methods::Stage> stages_of(const Rehearsal& rehearsal, const methods::Course& course) {
+  return methods::stages_of(methods::method(rehearsal.strategy), rehearsal.options, course);
 }
 
 }  // namespace
 
-std::int64_t usual_steps(const Rehearsal& rehearsal, const strategy::Course& course) {
+std::int64_t usual_steps(const Rehearsal& rehearsal, const methods::Course& course) {
   constexpr std::int64_t few = 9;  // after the first
   const std::int64_t round = round_of(stages_of(rehearsal, course));
   return 1 + (few + round - 1) / round * round;
 }
 
-Outcome run(const Rehearsal& rehearsal, const strategy::Course& course) {
-  const strategy::Method& method = strategy::method(rehearsal.strategy);
+Outcome run(const Rehearsal& rehearsal, const methods::Course& course) {
+  const methods::Method& method = methods::method(rehearsal.strategy);
   const auto stages = stages_of(rehearsal, course);
   std::optional<Outcome> sum;
   base::Seconds begin{0};
   double done = 0;
-  for (const strategy::Stage& stage : stages) {
+  for (const methods::Stage& stage : stages) {
     Rehearsal part = rehearsal;
-    part.options = strategy::options_in(stage, method, rehearsal.options);
+    part.options = methods::options_in(stage, method, rehearsal.options);
     part.round = stage.round;
     if (rehearsal.on_span)
-      part.on_span = [&](simulate::Span span) {
+      part.on_span = [&](virtual_time::Span span) {
         span.begin += begin;
         span.end += begin;
         rehearsal.on_span(span);
@@ -282,4 +282,4 @@ Outcome run(const Rehearsal& rehearsal, const strategy::Course& course) {
   return *std::move(sum);
 }
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -13,20 +13,20 @@
 #include "parallel/methods/stages.h"
 #include "parallel/virtual_time/world.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 struct Rehearsal {
   int ranks = 1;
   int ranks_per_node = 1;
   std::string strategy;
   base::Settings options;  ///< of the strategy
-  simulate::Sum sum = simulate::Sum::automatic;
+  virtual_time::Sum sum = virtual_time::Sum::automatic;
   bool expand = false;  ///< sums run their messages
   Machine machine;
   Plan plan;
   /// Steps after which the method begins anew: only whole rounds of them count, if there are any.
   std::int64_t round = 1;
-  std::function<void(const simulate::Span&)> on_span = {};  ///< for a picture
+  std::function<void(const virtual_time::Span&)> on_span = {};  ///< for a picture
   std::function<void(double part)> on_step = {};  ///< after each step of the first rank: part done
 };
 
@@ -55,8 +55,8 @@ struct Outcome {
   double memory_bytes = 0;  ///< that a device needs at least
   base::Joules devices{0};  ///< all of them, until `steps_end`
   base::Joules hosts{0};    ///< all nodes beside their devices, until then
-  std::vector<simulate::Account> accounts;  ///< of each rank
-  std::vector<std::vector<Step>> steps;     ///< of the first ranks, `most_recorded` of them
+  std::vector<virtual_time::Account> accounts;  ///< of each rank
+  std::vector<std::vector<Step>> steps;         ///< of the first ranks, `most_recorded` of them
   static constexpr int most_recorded = 64;
 };
 
@@ -65,16 +65,16 @@ std::optional<base::Watts> power_of_hosts(const Rehearsal& rehearsal);
 
 /// The machine's ranks: one on each device. Throws Error{input} if they need a link that the
 /// machine's file leaves out.
-simulate::Options options_of(const Rehearsal& rehearsal);
+virtual_time::Options options_of(const Rehearsal& rehearsal);
 
 /// Throws what the method or the world throws: Error{usage} for what the method refuses.
 Outcome run(const Rehearsal& rehearsal);
 
 /// A whole run of `course`: each of the method's stages is rehearsed by itself for so many steps as
 /// the plan has, one after the other, and counts by its share.
-Outcome run(const Rehearsal& rehearsal, const strategy::Course& course);
+Outcome run(const Rehearsal& rehearsal, const methods::Course& course);
 
 /// A few, among them whole rounds of each stage.
-std::int64_t usual_steps(const Rehearsal& rehearsal, const strategy::Course& course);
+std::int64_t usual_steps(const Rehearsal& rehearsal, const methods::Course& course);
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

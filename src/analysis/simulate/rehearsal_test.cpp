@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "parallel/methods/catalog.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace rehearsal_test {
 
 using base::Seconds;
@@ -27,14 +27,14 @@ Rehearsal small(const std::string& strategy, const std::map<std::string, base::V
   r.ranks = 4;
   r.ranks_per_node = 4;
   r.strategy = strategy;
-  r.options = base::Settings(strategy, strategy::method(strategy).options, given);
-  r.sum = simulate::Sum::ring;
+  r.options = base::Settings(strategy, methods::method(strategy).options, given);
+  r.sum = virtual_time::Sum::ring;
   r.machine.device = {
       .memory_bytes_per_second = memory, .idle = {10}, .compute = {110}, .communicate = {30}};
   r.machine.host = base::Watts{100};
-  r.machine.node = simulate::Link{.latency = Seconds(latency), .bytes_per_second = bandwidth};
-  const schedule::Profile profile{.layers = {{.name = "a", .parameters = 1000, .shape = {1}},
-                                             {.name = "b", .parameters = 1000, .shape = {1}}}};
+  r.machine.node = virtual_time::Link{.latency = Seconds(latency), .bytes_per_second = bandwidth};
+  const layout::Profile profile{.layers = {{.name = "a", .parameters = 1000, .shape = {1}},
+                                           {.name = "b", .parameters = 1000, .shape = {1}}}};
   r.plan = {.layers = {{Seconds(0.01), Seconds(0.04), {0, 1000}},
                        {Seconds(0.02), Seconds(0.03), {1000, 2000}}},
             .layout = layout_of(profile),
@@ -100,7 +100,7 @@ TEST(Rehearsal, OfAPeriodicMethodCountsWholePeriodsWithoutTheEnd) {
 }
 
 /// A run of 300 epochs whose rate is a cosine, unless it is constant.
-strategy::Course course(bool falls = true) {
+methods::Course course(bool falls = true) {
   return {.epochs = 300, .learning_rate = [falls](double position) {
             return falls ? 1 + std::cos(std::numbers::pi * position / 300) : 1;
           }};
@@ -252,7 +252,8 @@ TEST(Rehearsal, NowAndThenARankIsSlow) {
 TEST(Rehearsal, NodesTalkOverTheNetwork) {
   Rehearsal rehearsal = small("synchronous", {{"overlap", std::string("none")}});
   rehearsal.ranks_per_node = 1;
-  rehearsal.machine.network = simulate::Link{.latency = Seconds(1), .bytes_per_second = bandwidth};
+  rehearsal.machine.network =
+      virtual_time::Link{.latency = Seconds(1), .bytes_per_second = bandwidth};
   EXPECT_NEAR(run(rehearsal).per_step.count(), pass + 6 * (1 + 2000 / bandwidth) + update, 1e-9);
 }
 
@@ -278,7 +279,7 @@ TEST(Rehearsal, NeedsTheLinksThatItsRanksUse) {
 }
 
 TEST(Rehearsal, EveryMethodOfTheCatalogRunsOrSaysWhyNot) {
-  for (const strategy::Method& method : strategy::methods()) {
+  for (const methods::Method& method : methods::methods()) {
     Rehearsal rehearsal = small(std::string(method.name));
     try {
       const Outcome once = run(rehearsal);
@@ -293,8 +294,8 @@ TEST(Rehearsal, EveryMethodOfTheCatalogRunsOrSaysWhyNot) {
 TEST(Rehearsal, SpansOfADeviceFollowEachOtherAndAddUp) {
   Rehearsal rehearsal = small("synchronous");
   std::vector<double> until(4), computed(4);
-  rehearsal.on_span = [&](const simulate::Span& span) {
-    if (span.lane != simulate::Span::Lane::device) return;
+  rehearsal.on_span = [&](const virtual_time::Span& span) {
+    if (span.lane != virtual_time::Span::Lane::device) return;
     const auto rank = std::size_t(span.rank);
     EXPECT_GE(span.begin.count(), until[rank] - 1e-15);
     EXPECT_GT(span.end, span.begin);
@@ -309,4 +310,4 @@ TEST(Rehearsal, SpansOfADeviceFollowEachOtherAndAddUp) {
 }
 
 }  // namespace rehearsal_test
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

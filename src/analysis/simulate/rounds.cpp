@@ -2,7 +2,7 @@
 
 #include <cmath>
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 base::Seconds timed(comm::Communicator& world, const Clock& clock,
                     const std::function<void()>& act) {
@@ -29,4 +29,4 @@ std::vector<double> per_second(comm::Communicator& world, const Rounds& rounds,
   return rates;
 }
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -10,7 +10,7 @@
 #include "base/quantity.h"
 #include "parallel/comm/communicator.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 /// Of this machine, or of a virtual one.
 using Clock = std::function<base::Seconds()>;
@@ -38,4 +38,4 @@ struct Rounds {
 std::vector<double> per_second(comm::Communicator& world, const Rounds& rounds,
                                const std::function<void()>& act);
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -4,7 +4,7 @@
 
 #include "parallel/virtual_time/world.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace rounds_test {
 
 using base::Seconds;
@@ -17,7 +17,7 @@ TEST(Rounds, HaveTheirMiddleValueAsMedian) {
 
 /// What ranks in virtual time find, of which the second takes twice as long in each round.
 std::vector<double> rates(Seconds once, Seconds length, int& acts) {
-  simulate::World virtually(2, {});
+  virtual_time::World virtually(2, {});
   std::vector<double> found;
   virtually.run([&](comm::Communicator& world) {
     int round = 0;
@@ -53,4 +53,4 @@ TEST(Rounds, ActAtLeastOnceHoweverShortTheyAre) {
 }
 
 }  // namespace rounds_test
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace {
 
 std::optional<std::int64_t> steps_of(const Length& length, double samples_per_step) {
@@ -28,4 +28,4 @@ std::optional<WholeRun> whole_run(const Rehearsal& rehearsal, const Length& leng
   return run;
 }
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

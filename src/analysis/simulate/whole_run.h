@@ -8,7 +8,7 @@
 #include "analysis/simulate/rehearsal.h"
 #include "base/quantity.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 /// What an experiment says of how long its run is.
 struct Length {
@@ -30,4 +30,4 @@ struct WholeRun {
 std::optional<WholeRun> whole_run(const Rehearsal& rehearsal, const Length& length,
                                   const Outcome& outcome);
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

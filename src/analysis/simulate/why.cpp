@@ -10,7 +10,7 @@
 #include "analysis/simulate/bounds.h"
 #include "analysis/simulate/output.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 namespace {
 
 constexpr std::string_view paper = "arXiv:1805.03812";
@@ -87,4 +87,4 @@ std::string why_text(const Rehearsal& rehearsal, const Outcome& outcome) {
                     bounds_of(rehearsal));
 }
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

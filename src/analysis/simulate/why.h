@@ -6,9 +6,9 @@
 
 #include "analysis/simulate/rehearsal.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 /// A few lines: by the model of bounds.h, or where that does not hold what the rehearsal shows.
 std::string why_text(const Rehearsal& rehearsal, const Outcome& outcome);
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

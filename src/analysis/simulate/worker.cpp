@@ -4,9 +4,9 @@
 
 #include "base/error.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
-Worker::Worker(simulate::World& world, comm::Communicator& group, const Plan& plan)
+Worker::Worker(virtual_time::World& world, comm::Communicator& group, const Plan& plan)
     : world_(world),
       group_(group),
       plan_(plan),
@@ -41,7 +41,7 @@ void Worker::await_batch() {
 
 void Worker::begin_step(std::int64_t step) { progress_ = plan_.progress(step); }
 
-void Worker::compute_gradients(strategy::Watch& watch) {
+void Worker::compute_gradients(methods::Watch& watch) {
   const double slower = plan_.slow.of(group_.rank(), progress_.step);
   const int layers = int(plan_.layers.size());
   for (int unit = 0; unit < layers; ++unit) {
@@ -60,4 +60,4 @@ void Worker::update(base::Vector weights, base::Vector, base::Range range, doubl
   world_.spend(plan_.update(weights[range].bytes()), "update");
 }
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -11,26 +11,26 @@
 #include "parallel/methods/worker.h"
 #include "parallel/virtual_time/world.h"
 
-namespace parajoule::rehearse {
+namespace parajoule::simulate {
 
 /// Passes and updates take the time of the plan. Losses are zero, and so is all that is read.
-class Worker final : public strategy::Worker {
+class Worker final : public methods::Worker {
  public:
   /// All three outlive it.
-  Worker(simulate::World& world, comm::Communicator& group, const Plan& plan);
+  Worker(virtual_time::World& world, comm::Communicator& group, const Plan& plan);
 
   base::Vector weights() override { return weights_; }
   base::Vector gradients() override { return gradients_; }
   base::Vector buffers() override { return buffers_; }
-  const schedule::Layout& layout() const override { return plan_.layout; }
+  const layout::Layout& layout() const override { return plan_.layout; }
   base::Vector spare() override;
-  using strategy::Worker::compute_gradients;
-  using strategy::Worker::update;
-  void compute_gradients(strategy::Watch& watch) override;
+  using methods::Worker::compute_gradients;
+  using methods::Worker::update;
+  void compute_gradients(methods::Watch& watch) override;
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   std::optional<double> momentum() const override { return plan_.momentum; }
-  strategy::Progress progress() const override { return progress_; }
+  methods::Progress progress() const override { return progress_; }
   base::Seconds now() const override { return world_.now(); }
   /// Throws Error{usage} if the plan has no number of samples.
   base::Vector losses() override;
@@ -47,14 +47,14 @@ class Worker final : public strategy::Worker {
   double bytes_held() const { return bytes_held_; }
 
  private:
-  simulate::World& world_;
+  virtual_time::World& world_;
   comm::Communicator& group_;
   const Plan& plan_;
   double bytes_held_ = 0;
   base::Vector weights_, gradients_, buffers_, losses_;
-  strategy::Progress progress_;
+  methods::Progress progress_;
   base::Seconds loaded_{0};                  ///< when the loader had the last batch that was taken
   std::array<base::Seconds, 2> taken_ = {};  ///< when the last batches were, the earliest first
 };
 
-}  // namespace parajoule::rehearse
+}  // namespace parajoule::simulate

@@ -11,7 +11,7 @@
 #include "metering/store/tables.h"
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
 using base::Joules;
@@ -20,7 +20,7 @@ constexpr double notable = 1e-6;  // single precision, in which some tools count
 
 /// Our account of each source, by its number in the record.
 std::map<int, const energy::SourceAccount*> accounts_of(const std::vector<store::Source>& sources,
-                                                        const account::RunAccount& account) {
+                                                        const metrics::RunAccount& account) {
   std::map<int, std::vector<int>> nodes;
   for (const store::Source& source : sources) nodes[source.node].push_back(source.source);
   std::map<int, const energy::SourceAccount*> accounts;
@@ -67,7 +67,7 @@ std::optional<double> Beside::difference() const {
   return *ours / *theirs - 1;
 }
 
-std::vector<Beside> beside(const store::Reader& record, const account::RunAccount& account) {
+std::vector<Beside> beside(const store::Reader& record, const metrics::RunAccount& account) {
   if (!record.setting("import.tool")) return {};
   const auto sources = record.rows<store::Source>();
   const auto accounts = accounts_of(sources, account);
@@ -77,9 +77,9 @@ std::vector<Beside> beside(const store::Reader& record, const account::RunAccoun
       continue;
     Beside row{
         .what = source.device,
-        .theirs = account::joules_setting(record, fmt::format("theirs.{}.joules", source.source)),
+        .theirs = metrics::joules_setting(record, fmt::format("theirs.{}.joules", source.source)),
         .told =
-            account::joules_setting(record, fmt::format("theirs.{}.told_joules", source.source)),
+            metrics::joules_setting(record, fmt::format("theirs.{}.told_joules", source.source)),
         .label = store::text_of(source.label)};
     if (const auto found = accounts.find(source.source); found != accounts.end()) {
       row.ours = found->second->energy;
@@ -88,8 +88,8 @@ std::vector<Beside> beside(const store::Reader& record, const account::RunAccoun
     rows.push_back(std::move(row));
   }
   const Beside whole{.what = "whole run",
-                     .theirs = account::joules_setting(record, "theirs.joules"),
-                     .told = account::joules_setting(record, "theirs.told_joules")};
+                     .theirs = metrics::joules_setting(record, "theirs.joules"),
+                     .told = metrics::joules_setting(record, "theirs.told_joules")};
   const std::size_t before = rows.size();
   add_total(account.whole.totals.measured, whole, rows);
   add_total(account.whole.totals.modelled, whole, rows);
@@ -116,31 +116,31 @@ std::string definitions_text(const store::Reader& record) {
   return text;
 }
 
-std::string beside_text(const store::Reader& record, const account::RunAccount& account,
-                        text::Look look) {
+std::string beside_text(const store::Reader& record, const metrics::RunAccount& account,
+                        terminal::Look look) {
   const std::vector<Beside> rows = beside(record, account);
   if (rows.empty()) return {};
-  text::Table table(
-      {{},
-       {.heading = record.setting("import.tool").value_or(""), .align = text::Table::Align::right},
-       {.heading = "ours", .align = text::Table::Align::right},
-       {.heading = ""},
-       {.heading = "difference", .align = text::Table::Align::right}});
+  terminal::Table table({{},
+                         {.heading = record.setting("import.tool").value_or(""),
+                          .align = terminal::Table::Align::right},
+                         {.heading = "ours", .align = terminal::Table::Align::right},
+                         {.heading = ""},
+                         {.heading = "difference", .align = terminal::Table::Align::right}});
   const bool labels = rows.size() > 1 && rows[rows.size() - 2].what == rows.back().what;
   for (const Beside& row : rows) {
     const auto difference = row.difference();
     const bool sum = labels && row.what == rows.back().what;
     std::string ours = cell(row.ours);
     if (row.ours && row.uncertainty.whole().value > 0)
-      ours += fmt::format(" ± {}", text::rounded(row.uncertainty.whole().value));
+      ours += fmt::format(" ± {}", terminal::rounded(row.uncertainty.whole().value));
     table.add({row.what, cell(row.theirs), ours, std::string(row.label),
                difference && !sum ? fmt::format("{:+.4f} %", 100 * *difference) : "-"});
   }
   std::string text = table.text(look) + told_text(rows);
-  if (const auto energy = account::profile_energy(record))
+  if (const auto energy = metrics::profile_energy(record))
     text += fmt::format("with --profile {}, the energy of the run is {}\n",
                         record.setting("meter_profile").value_or(""), joules_text(*energy));
   return text + definitions_text(record);
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

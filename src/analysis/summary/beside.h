@@ -10,7 +10,7 @@
 #include "metering/store/reader.h"
 #include "runs/terminal/table.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// One number by both definitions. Ours is of one label.
 struct Beside {
@@ -27,11 +27,11 @@ struct Beside {
 
 /// Every source with a number of either, then the whole run: once for each label that ours has.
 /// Empty for a record that was not imported.
-std::vector<Beside> beside(const store::Reader& record, const account::RunAccount& account);
+std::vector<Beside> beside(const store::Reader& record, const metrics::RunAccount& account);
 
 /// As a table with the two definitions and why they differ below; empty without numbers.
-std::string beside_text(const store::Reader& record, const account::RunAccount& account,
-                        text::Look look);
+std::string beside_text(const store::Reader& record, const metrics::RunAccount& account,
+                        terminal::Look look);
 
 /// The definitions alone.
 std::string definitions_text(const store::Reader& record);
@@ -39,4 +39,4 @@ std::string definitions_text(const store::Reader& record);
 /// Seven digits: 262543.0 J.
 std::string joules_text(base::Joules energy);
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

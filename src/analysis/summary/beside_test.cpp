@@ -8,7 +8,7 @@
 #include "metering/testing/test_record.h"
 #include "where/PARAJOULE_SOURCE.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace beside_test {
 
 using testing::HasSubstr;
@@ -20,8 +20,8 @@ const std::filesystem::path source = PARAJOULE_SOURCE;
 /// A run of a file as a record.
 std::filesystem::path kept(const store::TemporaryFolder& folder, const std::filesystem::path& file,
                            const std::string& profile = "", std::size_t run = 0) {
-  const foreign::Imported imported = foreign::read(file, 0);
-  foreign::Keeper keeper({.folder = folder.path(), .version = "1", .profile = profile});
+  const importers::Imported imported = importers::read(file, 0);
+  importers::Keeper keeper({.folder = folder.path(), .version = "1", .profile = profile});
   return keeper.keep(imported, file.string()).records.at(run);
 }
 
@@ -29,7 +29,7 @@ class BesidePerun : public testing::Test {
  protected:
   store::TemporaryFolder folder;
   store::Reader record{kept(folder, source / "test/records/perun_0.9.1.hdf5", "perun")};
-  account::RunAccount account = account::account_of(record);
+  metrics::RunAccount account = metrics::account_of(record);
 };
 
 TEST_F(BesidePerun, HasAPlantedFailedReadInTheirsAndNotInOurs) {
@@ -46,7 +46,7 @@ TEST_F(BesidePerun, HasAPlantedFailedReadInTheirsAndNotInOurs) {
 }
 
 TEST_F(BesidePerun, SaysWhatEachCountsAndWhyTheyDiffer) {
-  const std::string text = beside_text(record, account, text::Look::plain);
+  const std::string text = beside_text(record, account, terminal::Look::plain);
   EXPECT_THAT(text, HasSubstr("perun counts: the trapezoid rule"));
   EXPECT_THAT(text, HasSubstr("why they differ: "));
   EXPECT_THAT(text, HasSubstr("with --profile perun, the energy of the run is 263844.6 J"));
@@ -54,8 +54,8 @@ TEST_F(BesidePerun, SaysWhatEachCountsAndWhyTheyDiffer) {
 }
 
 TEST_F(BesidePerun, GivesTheReportTheEnergyOfItsProfile) {
-  account::ReportInput input;
-  for (int copy = 0; copy < 2; ++copy) account::add_record(record, input);  // which counts once
+  metrics::ReportInput input;
+  for (int copy = 0; copy < 2; ++copy) metrics::add_record(record, input);  // which counts once
   ASSERT_THAT(input.rows, SizeIs(1));
   EXPECT_EQ(input.rows[0].label, "as perun counts");
   EXPECT_NEAR(input.rows[0].energy_kwh->mean * 3.6e6, 263844.5625, 0.2);
@@ -68,15 +68,15 @@ TEST(Beside, OfARecordThatWasNotImportedIsNothing) {
   store::Example().add_to(record);
   record.finish(store::State::done);
   const store::Reader read(record.path());
-  EXPECT_EQ(beside_text(read, account::account_of(read), text::Look::plain), "");
+  EXPECT_EQ(beside_text(read, metrics::account_of(read), terminal::Look::plain), "");
 }
 
 TEST(Beside, AnImportedRowOfATableIsThatRowInTheReport) {
   const store::TemporaryFolder folder;
   const auto table = source / "published/resnet50_a100_runs.csv";
-  account::ReportInput from_table, from_record;
-  account::add_path(table, from_table);
-  account::add_record(store::Reader(kept(folder, table, "", 3)), from_record);
+  metrics::ReportInput from_table, from_record;
+  metrics::add_path(table, from_table);
+  metrics::add_record(store::Reader(kept(folder, table, "", 3)), from_record);
   ASSERT_THAT(from_record.rows, SizeIs(1));
   const report::Point &a = from_table.rows.at(3), &b = from_record.rows.at(0);
   EXPECT_EQ(a.series, b.series);
@@ -102,4 +102,4 @@ TEST(Beside, NumbersHaveSevenDigits) {
 }
 
 }  // namespace beside_test
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

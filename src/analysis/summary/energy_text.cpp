@@ -2,10 +2,10 @@
 
 #include <sstream>
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
-using Align = text::Table::Align;
+using Align = terminal::Table::Align;
 
 std::string place_in_total(const energy::SourceAccount& source) {
   if (source.counts || !source.energy) return "";
@@ -27,15 +27,15 @@ std::vector<std::string> below(const energy::SourceAccount& source) {
 
 }  // namespace
 
-std::string section(std::string_view title, const std::string& body, text::Look look) {
+std::string section(std::string_view title, const std::string& body, terminal::Look look) {
   if (body.empty()) return {};
   constexpr std::size_t columns = 78;
-  return fmt::format("\n{}{}", text::rule_text(title, columns, look), body);
+  return fmt::format("\n{}{}", terminal::rule_text(title, columns, look), body);
 }
 
 std::string indented(std::string_view text, std::size_t by) {
   std::string result;
-  for (const std::string& line : text::wrapped(text::shown(text), most_columns - by)) {
+  for (const std::string& line : terminal::wrapped(terminal::shown(text), most_columns - by)) {
     if (!result.empty()) result += std::string(by, ' ');
     result += line;
     result += '\n';
@@ -45,17 +45,18 @@ std::string indented(std::string_view text, std::size_t by) {
 
 std::string command_text(std::string_view command) {
   constexpr std::size_t most = 400;  // four or five lines
-  std::string begin = text::cut(command, most);
+  std::string begin = terminal::cut(command, most);
   if (begin == command) return begin;
   return fmt::format("{} ({} bytes in total; the record has all of it)", begin, command.size());
 }
 
 std::string energy_text(base::Joules energy, const energy::Uncertainty& uncertainty) {
-  return fmt::format("{} Wh", text::rounded(energy.value / 3600, uncertainty.whole().value / 3600));
+  return fmt::format("{} Wh",
+                     terminal::rounded(energy.value / 3600, uncertainty.whole().value / 3600));
 }
 
-std::string sources_text(const account::StretchAccount& account, text::Look look) {
-  text::Table table({{}, {}, {.align = Align::right}, {.align = Align::right}, {}});
+std::string sources_text(const metrics::StretchAccount& account, terminal::Look look) {
+  terminal::Table table({{}, {}, {.align = Align::right}, {.align = Align::right}, {}});
   std::vector<const energy::SourceAccount*> sources;
   for (std::size_t node = 0; node < account.nodes.size(); ++node)
     for (const energy::SourceAccount& source : account.nodes[node].sources) {
@@ -81,8 +82,8 @@ std::string sources_text(const account::StretchAccount& account, text::Look look
   return text;
 }
 
-std::string wholes_text(const account::StretchAccount& account, text::Look look) {
-  text::Table table({{}, {.align = Align::right}, {.most = 60}});
+std::string wholes_text(const metrics::StretchAccount& account, terminal::Look look) {
+  terminal::Table table({{}, {.align = Align::right}, {.most = 60}});
   std::string remarks;
   for (std::size_t number = 0; number < account.nodes.size(); ++number) {
     const energy::NodeAccount& node = account.nodes[number];
@@ -110,25 +111,25 @@ std::string lines_text(const std::vector<std::string>& lines) {
   return text;
 }
 
-std::string study_text(const std::optional<energy::StudyAccount>& study, text::Look look) {
+std::string study_text(const std::optional<energy::StudyAccount>& study, terminal::Look look) {
   if (!study) return {};
-  text::Table table({{}, {.align = Align::right}});
-  table.add({"run time", text::spoken(study->run_time)});
-  table.add({"device hours", text::rounded(study->device_hours)});
-  table.add({"samples per device hour", text::rounded(study->samples_per_device_hour)});
-  table.add({"passes per device hour", text::rounded(study->passes_per_device_hour)});
+  terminal::Table table({{}, {.align = Align::right}});
+  table.add({"run time", terminal::spoken(study->run_time)});
+  table.add({"device hours", terminal::rounded(study->device_hours)});
+  table.add({"samples per device hour", terminal::rounded(study->samples_per_device_hour)});
+  table.add({"passes per device hour", terminal::rounded(study->passes_per_device_hour)});
   const auto add = [&](const std::optional<energy::StudyIntensity>& of, std::string_view label) {
     if (!of) return;
-    table.add({fmt::format("kWh {}", label), text::rounded(of->kilowatt_hours)});
+    table.add({fmt::format("kWh {}", label), terminal::rounded(of->kilowatt_hours)});
     table.add({fmt::format("kWh per device hour {}", label),
-               text::rounded(of->kilowatt_hours_per_device_hour)});
+               terminal::rounded(of->kilowatt_hours_per_device_hour)});
     if (of->watt_hours_per_1000_samples)
       table.add({fmt::format("Wh per 1000 samples {}", label),
-                 text::rounded(*of->watt_hours_per_1000_samples)});
+                 terminal::rounded(*of->watt_hours_per_1000_samples)});
   };
   add(study->measured, "measured");
   add(study->modelled, "modelled");
   return table.text(look);
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -13,13 +13,13 @@
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/table.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// No line of a summary is wider.
 inline constexpr std::size_t most_columns = 100;
 
 /// A title, a rule and `body`; nothing at all if `body` is empty.
-std::string section(std::string_view title, const std::string& body, text::Look look);
+std::string section(std::string_view title, const std::string& body, terminal::Look look);
 
 /// `text` in lines that fit; all but the first are set in.
 std::string indented(std::string_view text, std::size_t by = 2);
@@ -40,16 +40,16 @@ std::string total_text(const std::optional<energy::Total<label>>& total) {
 }
 
 /// Every source of energy or power: device, label, energy, mean power, and below what it covers.
-std::string sources_text(const account::StretchAccount& account, text::Look look);
+std::string sources_text(const metrics::StretchAccount& account, terminal::Look look);
 
 /// The meters of whole nodes: each a total beside the others, and what it has over the measured
 /// parts. Empty without such a meter.
-std::string wholes_text(const account::StretchAccount& account, text::Look look);
+std::string wholes_text(const metrics::StretchAccount& account, terminal::Look look);
 
 /// Each in lines of its own that fit.
 std::string lines_text(const std::vector<std::string>& lines);
 
 /// Empty if the run did not ask for that profile.
-std::string study_text(const std::optional<energy::StudyAccount>& study, text::Look look);
+std::string study_text(const std::optional<energy::StudyAccount>& study, terminal::Look look);
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace energy_text_test {
 
 using base::Seconds;
@@ -25,8 +25,8 @@ energy::Series steady(const char* device, const char* kind, double watts) {
   return series;
 }
 
-account::StretchAccount of(const std::vector<std::vector<energy::Series>>& nodes) {
-  account::StretchAccount account;
+metrics::StretchAccount of(const std::vector<std::vector<energy::Series>>& nodes) {
+  metrics::StretchAccount account;
   for (const auto& series : nodes) {
     account.nodes.push_back(energy::account(series, {Seconds(0), Seconds(3600)}));
     account.totals += account.nodes.back().totals;
@@ -35,36 +35,36 @@ account::StretchAccount of(const std::vector<std::vector<energy::Series>>& nodes
 }
 
 TEST(WholesText, ShowsTheNodeAndWhatItHasOverItsParts) {
-  const account::StretchAccount account =
+  const metrics::StretchAccount account =
       of({{steady("node", "node", 500), steady("package-0", "cpu", 100)}});
-  const std::string text = wholes_text(account, text::Look::plain);
+  const std::string text = wholes_text(account, terminal::Look::plain);
   EXPECT_THAT(text, HasSubstr("node         500.0 ± 50.0 Wh  node of the test\n"));
   EXPECT_THAT(text, HasSubstr("  remainder  400.0 ± 51.0 Wh  beyond the measured parts\n"));
   // In the sums it is not.
   EXPECT_EQ(total_text(account.totals.measured), "100.0 ± 10.0 Wh");
-  EXPECT_THAT(sources_text(account, text::Look::plain), HasSubstr("a separate total"));
+  EXPECT_THAT(sources_text(account, terminal::Look::plain), HasSubstr("a separate total"));
 }
 
 TEST(WholesText, SaysThatPartsExceedTheirNode) {
   const std::string text =
       wholes_text(of({{steady("node", "node", 100)},
                       {steady("node", "node", 100), steady("package-0", "cpu", 300)}}),
-                  text::Look::plain);
+                  terminal::Look::plain);
   EXPECT_THAT(text, AllOf(HasSubstr("node 0 node"), HasSubstr("-200.0 ± 31.7 Wh"),
                           HasSubstr("node 1 node: the parts exceed the whole")));
 }
 
 TEST(WholesText, IsEmptyWithoutSuchAMeter) {
-  EXPECT_EQ(wholes_text(of({{steady("package-0", "cpu", 300)}}), text::Look::plain), "");
+  EXPECT_EQ(wholes_text(of({{steady("package-0", "cpu", 300)}}), terminal::Look::plain), "");
 }
 
 TEST(SourcesText, SaysOfASensorThatItIsNotAdded) {
-  const account::StretchAccount account =
+  const metrics::StretchAccount account =
       of({{steady("ina219 rail", "sensor", 9), steady("package-0", "cpu", 100)}});
-  EXPECT_THAT(sources_text(account, text::Look::plain),
+  EXPECT_THAT(sources_text(account, terminal::Look::plain),
               HasSubstr("not added, because another source may include it"));
   EXPECT_EQ(total_text(account.totals.measured), "100.0 ± 10.0 Wh");
 }
 
 }  // namespace energy_text_test
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -10,7 +10,7 @@
 #include "metering/meter/source.h"
 #include "metering/store/csv.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
 constexpr std::string_view columns[] = {
@@ -79,4 +79,4 @@ std::string measure_csv_rows(const measure::Account& account) {
   return text;
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

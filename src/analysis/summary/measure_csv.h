@@ -7,7 +7,7 @@
 
 #include "metering/measure/account.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// The names of the columns, ended by a line feed.
 std::string measure_csv_head();
@@ -15,4 +15,4 @@ std::string measure_csv_head();
 /// One row for each source of energy or power. Quoted by RFC 4180; what is not a number is empty.
 std::string measure_csv_rows(const measure::Account& account);
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

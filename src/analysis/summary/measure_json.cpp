@@ -9,7 +9,7 @@
 #include "metering/meter/source.h"
 #include "metering/store/tables.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
 using nlohmann::json;
@@ -208,4 +208,4 @@ std::string measure_json(const measure::Account& account, const Conversions& con
   return all.dump(2, ' ', false, json::error_handler_t::replace) + "\n";
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -9,10 +9,10 @@
 #include "analysis/summary/measure_text.h"
 #include "metering/measure/account.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// One JSON object, indented, with a newline at its end. What is not a number is null.
 std::string measure_json(const measure::Account& account, const Conversions& conversions,
                          const std::filesystem::path& record);
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -11,10 +11,10 @@
 #include "metering/meter/source.h"
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
-using Align = text::Table::Align;
+using Align = terminal::Table::Align;
 
 constexpr std::size_t margin = 4;  // of what stands below a device
 constexpr std::size_t most_regions = 50;
@@ -35,14 +35,14 @@ struct Shown {
 };
 
 /// What stands below a device: why it has no number or is in no total, and what is odd.
-std::vector<std::string> below(const Shown& row, const text::EnergyUnit& unit,
+std::vector<std::string> below(const Shown& row, const terminal::EnergyUnit& unit,
                                const TextOptions& options) {
   const energy::SourceAccount& source = *row.source;
   const energy::Description& description = source.description;
   const bool full = options.detail == Detail::full;
   const std::size_t width = options.columns - std::min(options.columns, margin);
   std::vector<std::string> lines = {full ? description.covers
-                                         : text::cut(description.covers, width)};
+                                         : terminal::cut(description.covers, width)};
   if (full && description.label != energy::Label::measured && description.formula)
     lines.push_back(*description.formula);
   if (row.above && row.above->energy)
@@ -68,7 +68,7 @@ std::string watts(const std::optional<base::Watts>& power) {
 }
 
 std::vector<std::string> wide_row(const std::string& place, const energy::SourceAccount& source,
-                                  const text::EnergyUnit& unit) {
+                                  const terminal::EnergyUnit& unit) {
   std::string label(energy::name_of(source.description.label));
   if (!source.energy) return {place, std::move(label), "no number"};
   return {place,
@@ -81,17 +81,17 @@ std::vector<std::string> wide_row(const std::string& place, const energy::Source
 }
 
 std::vector<std::string> narrow_row(const std::string& place, const energy::SourceAccount& source,
-                                    const text::EnergyUnit& unit) {
+                                    const terminal::EnergyUnit& unit) {
   return {place, std::string(energy::name_of(source.description.label)),
           source.energy ? unit.text(*source.energy, source.uncertainty) : "no number"};
 }
 
-void add_below(std::string& text, const Shown& source, const text::EnergyUnit& unit,
+void add_below(std::string& text, const Shown& source, const terminal::EnergyUnit& unit,
                const TextOptions& options) {
   const std::size_t width = std::max<std::size_t>(options.columns, margin + 20) - margin;
   for (const std::string& line : below(source, unit, options))
-    for (const std::string& part : text::wrapped(text::shown(line), width))
-      text += text::dim(fmt::format("{:{}}{}\n", "", margin, part), options.look);
+    for (const std::string& part : terminal::wrapped(terminal::shown(line), width))
+      text += terminal::dim(fmt::format("{:{}}{}\n", "", margin, part), options.look);
 }
 
 /// A number that somebody gave, what an energy in kWh is multiplied with, and what that is called.
@@ -140,19 +140,19 @@ constexpr std::string_view price_key = "price_per_kilowatt_hour";
 
 }  // namespace
 
-std::string devices_text(const measure::Account& account, const text::EnergyUnit& unit,
+std::string devices_text(const measure::Account& account, const terminal::EnergyUnit& unit,
                          const TextOptions& options) {
   const bool wide = options.columns >= enough;
-  text::Table table = wide ? text::Table({{.heading = "device", .most = 24},
-                                          {.heading = "label"},
-                                          {.heading = "energy", .align = Align::right},
-                                          {.heading = "± repeats", .align = Align::right},
-                                          {.heading = "± bias", .align = Align::right},
-                                          {.heading = "mean", .align = Align::right},
-                                          {.heading = "peak", .align = Align::right}})
-                           : text::Table({{.heading = "device", .most = 16},
-                                          {.heading = "label"},
-                                          {.heading = "energy", .align = Align::right}});
+  terminal::Table table = wide ? terminal::Table({{.heading = "device", .most = 24},
+                                                  {.heading = "label"},
+                                                  {.heading = "energy", .align = Align::right},
+                                                  {.heading = "± repeats", .align = Align::right},
+                                                  {.heading = "± bias", .align = Align::right},
+                                                  {.heading = "mean", .align = Align::right},
+                                                  {.heading = "peak", .align = Align::right}})
+                               : terminal::Table({{.heading = "device", .most = 16},
+                                                  {.heading = "label"},
+                                                  {.heading = "energy", .align = Align::right}});
   std::vector<Shown> sources;
   for (const measure::NodeEnergy& node : account.nodes)
     for (std::size_t i = 0; i < node.command.sources.size(); ++i) {
@@ -174,17 +174,17 @@ std::string devices_text(const measure::Account& account, const text::EnergyUnit
   return text;
 }
 
-std::string regions_text(const measure::Account& account, const text::EnergyUnit& unit,
+std::string regions_text(const measure::Account& account, const terminal::EnergyUnit& unit,
                          const TextOptions& options) {
-  text::Table table({{.heading = "region", .most = options.columns >= enough ? 24U : 12U},
-                     {.heading = "device", .most = 16},
-                     {.heading = "label"},
-                     {.heading = "energy", .align = Align::right},
-                     {.heading = "time", .align = Align::right},
-                     {.heading = "entered", .align = Align::right}});
+  terminal::Table table({{.heading = "region", .most = options.columns >= enough ? 24U : 12U},
+                         {.heading = "device", .most = 16},
+                         {.heading = "label"},
+                         {.heading = "energy", .align = Align::right},
+                         {.heading = "time", .align = Align::right},
+                         {.heading = "entered", .align = Align::right}});
   const std::size_t most = std::min(account.regions.size(), most_regions);
   for (const measure::Region& region : std::span(account.regions).first(most)) {
-    const std::string time = text::spoken(region.time);
+    const std::string time = terminal::spoken(region.time);
     const std::string entered = std::to_string(region.entered);
     bool first = true;
     for (const measure::RegionEnergy& energy : region.energies) {
@@ -242,7 +242,7 @@ std::vector<std::string> converted(const measure::Account& account,
     std::vector<std::string> amounts;
     for (const Converted& amount : converted(account, conversion))
       amounts.push_back(fmt::format("{} {}{}{}", energy::name_of(amount.label),
-                                    text::rounded(amount.value, amount.half_width),
+                                    terminal::rounded(amount.value, amount.half_width),
                                     amount.unit.empty() ? "" : " ", amount.unit));
     lines.push_back(
         fmt::format("{}: {}", conversion.title,
@@ -269,4 +269,4 @@ Conversions conversions_in(const measure::Account& account) {
   return {.pue = number(pue_key), .carbon = number(carbon_key), .price = number(price_key)};
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

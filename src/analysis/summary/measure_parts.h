@@ -9,14 +9,14 @@
 #include "analysis/summary/measure_text.h"
 #include "runs/terminal/energy_unit.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// Every source of energy or power, with its label, what it covers and what is odd about it.
-std::string devices_text(const measure::Account& account, const text::EnergyUnit& unit,
+std::string devices_text(const measure::Account& account, const terminal::EnergyUnit& unit,
                          const TextOptions& options);
 
 /// Energies of the named regions of the programs, by device; empty if there are none.
-std::string regions_text(const measure::Account& account, const text::EnergyUnit& unit,
+std::string regions_text(const measure::Account& account, const terminal::EnergyUnit& unit,
                          const TextOptions& options);
 
 /// What draws power and has no number, in names alone.
@@ -41,4 +41,4 @@ std::vector<std::string> converted(const measure::Account& account, const Conver
 std::vector<store::Setting> settings_of(const Conversions& conversions);
 Conversions conversions_in(const measure::Account& account);
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -14,10 +14,10 @@
 #include "runs/terminal/energy_unit.h"
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
-using Align = text::Table::Align;
+using Align = terminal::Table::Align;
 
 base::Joules most_of(const measure::Account& account) {
   base::Joules most{};
@@ -41,9 +41,9 @@ std::string ending(const measure::Account& account) {
 }
 
 std::string time_line(const measure::Account& account) {
-  std::string text = fmt::format("{} wall", text::spoken(account.wall));
+  std::string text = fmt::format("{} wall", terminal::spoken(account.wall));
   if (account.cpu) {
-    text += fmt::format(", {} CPU", text::spoken(*account.cpu));
+    text += fmt::format(", {} CPU", terminal::spoken(*account.cpu));
     if (account.wall > base::Seconds(0))
       text += fmt::format(" ({:.2f} processors busy)", *account.cpu / account.wall);
   }
@@ -63,7 +63,7 @@ void add_set_in(std::string& text, std::string_view name, std::string_view body,
   constexpr std::size_t margin = 13;
   const std::size_t width = std::max<std::size_t>(columns, margin + 20) - margin;
   bool first = true;
-  for (const std::string& line : text::wrapped(text::shown(body), width)) {
+  for (const std::string& line : terminal::wrapped(terminal::shown(body), width)) {
     text += fmt::format("{:<{}}{}\n", first ? name : "", margin, line);
     first = false;
   }
@@ -80,9 +80,9 @@ std::string head(const measure::Account& account, std::size_t columns) {
 }
 
 template <energy::Label label>
-void add_total(text::Table& table, const measure::Account& account,
+void add_total(terminal::Table& table, const measure::Account& account,
                const std::optional<energy::Total<label>>& total,
-               const std::optional<energy::Total<label>>& above, const text::EnergyUnit& unit) {
+               const std::optional<energy::Total<label>>& above, const terminal::EnergyUnit& unit) {
   std::vector<std::string> cells = {std::string(energy::name_of(label)), "none"};
   if (total) {
     if (!total->partial().empty()) cells[0] += ", partial";
@@ -91,24 +91,24 @@ void add_total(text::Table& table, const measure::Account& account,
       cells.push_back(above ? unit.text(above->energy(), above->uncertainty()) : "");
     if (account.wall > base::Seconds(0))
       cells.push_back(fmt::format("{:.1f} W", (total->energy() / account.wall).value));
-    cells.push_back(
-        fmt::format("{} kWh", text::rounded(base::kilowatt_hours(total->energy()),
-                                            base::kilowatt_hours(total->uncertainty().whole()))));
+    cells.push_back(fmt::format(
+        "{} kWh", terminal::rounded(base::kilowatt_hours(total->energy()),
+                                    base::kilowatt_hours(total->uncertainty().whole()))));
   }
   table.add(cells);
 }
 
 /// What is wanted most comes first: what does not fit is left out from the right.
-std::string totals(const measure::Account& account, const text::EnergyUnit& unit,
+std::string totals(const measure::Account& account, const terminal::EnergyUnit& unit,
                    const TextOptions& options) {
-  std::vector<text::Table::Column> columns = {{.heading = "total", .most = 17},
-                                              {.heading = "energy", .align = Align::right}};
+  std::vector<terminal::Table::Column> columns = {{.heading = "total", .most = 17},
+                                                  {.heading = "energy", .align = Align::right}};
   if (account.above) columns.push_back({.heading = "above idle", .align = Align::right});
   if (account.wall > base::Seconds(0))
     columns.push_back({.heading = "mean power", .align = Align::right});
   columns.push_back({.heading = "energy in kWh", .align = Align::right});
   const std::size_t least = account.above ? 3 : 2;
-  text::Table table(std::move(columns));
+  terminal::Table table(std::move(columns));
   const energy::Totals above = account.above.value_or(energy::Totals{});
   add_total(table, account, account.totals.measured, above.measured, unit);
   add_total(table, account, account.totals.modelled, above.modelled, unit);
@@ -133,11 +133,11 @@ std::string device_hours(const measure::Account& account) {
   if (!account.figures) return {};
   const auto of = [](std::string_view label, const std::optional<energy::Intensity>& intensity) {
     return intensity ? fmt::format(", {} {} kWh per device hour", label,
-                                   text::rounded(intensity->kilowatt_hours_per_device_hour))
+                                   terminal::rounded(intensity->kilowatt_hours_per_device_hour))
                      : std::string();
   };
   return fmt::format("{} accelerators, {} device hours{}{}", account.accelerators,
-                     text::rounded(account.figures->device_hours),
+                     terminal::rounded(account.figures->device_hours),
                      of("measured", account.figures->measured),
                      of("modelled", account.figures->modelled));
 }
@@ -151,8 +151,8 @@ std::string notes(const measure::Account& account, std::size_t columns) {
 }
 
 /// Meters of whole nodes, and what they have over the parts.
-std::string wholes_of(const measure::Account& account, text::Look look) {
-  account::StretchAccount nodes{.work = {}, .nodes = {}, .totals = {}};
+std::string wholes_of(const measure::Account& account, terminal::Look look) {
+  metrics::StretchAccount nodes{.work = {}, .nodes = {}, .totals = {}};
   for (const measure::NodeEnergy& node : account.nodes) {
     energy::NodeAccount& shown = nodes.nodes.emplace_back(node.command);
     for (energy::Whole& whole : shown.wholes) {  // which are not among the devices
@@ -178,10 +178,11 @@ const std::string_view uncertainty_defined =
     "does not reduce it.";
 
 std::string measure_text(const measure::Account& account, const TextOptions& options) {
-  const text::EnergyUnit unit = text::unit_for(most_of(account));
-  const text::Look look = options.look;
+  const terminal::EnergyUnit unit = terminal::unit_for(most_of(account));
+  const terminal::Look look = options.look;
   const std::size_t columns = options.columns;
-  std::string text = text::rule_text("parajoule measure", std::min<std::size_t>(columns, 78), look);
+  std::string text =
+      terminal::rule_text("parajoule measure", std::min<std::size_t>(columns, 78), look);
   text += head(account, columns) + "\n" + totals(account, unit, options);
   const auto add = [&](std::string& to, std::string_view name, const std::string& line) {
     if (!line.empty()) add_set_in(to, name, line, columns);
@@ -208,9 +209,9 @@ std::string measure_text(const measure::Account& account, const TextOptions& opt
   for (const std::string& reason : unmetered_reasons(account)) add(small, "no sensor", reason);
   for (const std::string& cost : account.metering_cost) add(small, "meter", cost);
   add(small, "±", std::string(uncertainty_defined));
-  text += text::dim(small, look);
+  text += terminal::dim(small, look);
   add(text, "again", options.show_again);
   return text;
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

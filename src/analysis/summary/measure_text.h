@@ -9,7 +9,7 @@
 #include "metering/measure/account.h"
 #include "runs/terminal/table.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// What is made of energies only when somebody gives the number for it. None of it is in any other
 /// number.
@@ -28,11 +28,11 @@ enum class Detail { brief, full };
 struct TextOptions {
   Conversions conversions = {};
   std::string show_again;  ///< the command that prints it once more
-  text::Look look;
+  terminal::Look look;
   std::size_t columns;  ///< the width of the terminal
   Detail detail;
 };
 
 std::string measure_text(const measure::Account& account, const TextOptions& options);
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -16,7 +16,7 @@
 #include "metering/store/utf8.h"
 #include "runs/terminal/output_file.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
 using base::Joules;
@@ -247,7 +247,7 @@ void add_regions(const Hdf5Object& run, const store::Reader& record) {
 
 void write_perun(const store::Reader& record, const std::filesystem::path& file,
                  const std::string& library) {
-  const account::RunAccount account = account::account_of(record);
+  const metrics::RunAccount account = metrics::account_of(record);
   auto series = measure::series_of(record);
   const Hdf5Object root = new_hdf5(library);
   const store::Run& run = record.run();
@@ -274,7 +274,7 @@ void write_perun(const store::Reader& record, const std::filesystem::path& file,
              account.whole.nodes[place++], own->second);
   }
   if (run.kind == store::Kind::measure) add_regions(one.group, record);
-  text::write_file(file, root.whole_file());
+  terminal::write_file(file, root.whole_file());
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

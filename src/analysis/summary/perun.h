@@ -8,7 +8,7 @@
 
 #include "metering/store/reader.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// Raw readings of every source as they are in the record, gaps left out; energy and mean power of
 /// each; energy, mean power and run time of nodes and run, which are of what was measured alone:
@@ -18,4 +18,4 @@ namespace parajoule::show {
 void write_perun(const store::Reader& record, const std::filesystem::path& file,
                  const std::string& library = "");
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "metering/meter/shared_library.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 namespace {
 
@@ -97,7 +97,7 @@ Functions found(const meter::SharedLibrary& library) {
 class Hdf5 {
  public:
   explicit Hdf5(const std::string& library)
-      : library_(foreign::hdf5_library(library)), call(found(library_)) {
+      : library_(importers::hdf5_library(library)), call(found(library_)) {
     text_type = checked(call.copy_type(*call.text_type), "a type of text");
     call.set_size(text_type, variable);
     call.set_letters(text_type, utf8);
@@ -198,4 +198,4 @@ Hdf5Object new_hdf5(const std::string& library) {
   return {std::move(opened), root, true};
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

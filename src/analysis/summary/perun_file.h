@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// The library and the file. Whatever is wrong is an Error{environment}.
 class Hdf5;
@@ -43,4 +43,4 @@ class Hdf5Object {
 /// The root group of a new file.
 Hdf5Object new_hdf5(const std::string& library = "");
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

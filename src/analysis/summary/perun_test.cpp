@@ -18,7 +18,7 @@
 #include "metering/store/record.h"
 #include "metering/testing/test_record.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace perun_test {
 
 using base::Seconds;
@@ -222,7 +222,7 @@ TEST(PerunAndBack, KeepsZeros) {
   record.finish(store::State::done);
   const std::filesystem::path file = folder.path() / "out.h5";
   write_perun(store::Reader(record.path()), file);
-  const auto read = foreign::read(file, 0);
+  const auto read = importers::read(file, 0);
   std::vector<double> back;
   for (const store::Reading& reading : read.file.runs.at(0).readings)
     back.push_back(reading.value.value_or(-1));
@@ -266,10 +266,10 @@ TEST(PerunAndBack, KeepsTheEnergyAndHowExactItIs) {
   record.finish(store::State::done);
   const std::filesystem::path file = folder.path() / "out.h5";
   write_perun(store::Reader(record.path()), file);
-  foreign::Keeper keeper({.folder = others.path(), .version = "1"});
-  const auto kept = keeper.keep(foreign::read(file, 0), file.string());
+  importers::Keeper keeper({.folder = others.path(), .version = "1"});
+  const auto kept = keeper.keep(importers::read(file, 0), file.string());
   const auto total = [](const std::filesystem::path& of) {
-    return *account::account_of(store::Reader(of)).whole.totals.measured;
+    return *metrics::account_of(store::Reader(of)).whole.totals.measured;
   };
   const auto before = total(record.path()), back = total(kept.records.at(0));
   EXPECT_NEAR(before.energy().value, 600 * 25500.0, 1);
@@ -290,4 +290,4 @@ TEST_F(Perun, SaysWhyItCannotBeWritten) {
 }
 
 }  // namespace perun_test
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

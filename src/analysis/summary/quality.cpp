@@ -8,15 +8,16 @@
 
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
-using Align = text::Table::Align;
+using Align = terminal::Table::Align;
 using Scores = std::vector<store::Score>;
 
 /// A share of the samples in percent, anything else as a number.
 std::string metric_value(const store::Score& score) {
-  return score.metric.ends_with("_error") ? text::percent(score.value) : text::rounded(score.value);
+  return score.metric.ends_with("_error") ? terminal::percent(score.value)
+                                          : terminal::rounded(score.value);
 }
 
 std::optional<double> value_of(const Scores& scores, std::string_view set,
@@ -36,35 +37,35 @@ bool of_variable(const store::Score& score) {
 }
 
 std::string rounded_number(double value) {
-  return std::isfinite(value) ? text::rounded(value) : "-";
+  return std::isfinite(value) ? terminal::rounded(value) : "-";
 }
 
 }  // namespace
 
-std::string quality_text(const Scores& scores, text::Look look) {
-  text::Table table({{}, {}, {.align = Align::right}, {}});
+std::string quality_text(const Scores& scores, terminal::Look look) {
+  terminal::Table table({{}, {}, {.align = Align::right}, {}});
   std::string last_set;
   for (const store::Score& score : scores) {
     if (of_variable(score)) continue;
-    table.add({score.set == last_set ? "" : score.set, text::metric_name(score.metric),
+    table.add({score.set == last_set ? "" : score.set, terminal::metric_name(score.metric),
                metric_value(score), fmt::format("after epoch {}", score.epoch + 1)});
     last_set = score.set;
   }
   return table.text(look);
 }
 
-std::string skill_text(const Scores& scores, text::Look look) {
+std::string skill_text(const Scores& scores, terminal::Look look) {
   const auto right = [](const char* heading) {
-    return text::Table::Column{.heading = heading, .align = Align::right};
+    return terminal::Table::Column{.heading = heading, .align = Align::right};
   };
-  text::Table table({{.heading = "set"},
-                     {.heading = "variable"},
-                     right("RMSE"),
-                     right("persistence"),
-                     right("ratio"),
-                     right("climatology"),
-                     right("ACC"),
-                     right("persistence")});
+  terminal::Table table({{.heading = "set"},
+                         {.heading = "variable"},
+                         right("RMSE"),
+                         right("persistence"),
+                         right("ratio"),
+                         right("climatology"),
+                         right("ACC"),
+                         right("persistence")});
   std::string last_set;
   for (const store::Score& score : scores) {
     if (!score.metric.starts_with(error)) continue;
@@ -73,7 +74,7 @@ std::string skill_text(const Scores& scores, text::Look look) {
       return value_of(scores, score.set, metric + name).value_or(NAN);
     };
     const double persistence = value("persistence_rmse_");
-    table.add({score.set == last_set ? "" : score.set, name, text::rounded(score.value),
+    table.add({score.set == last_set ? "" : score.set, name, terminal::rounded(score.value),
                rounded_number(persistence), rounded_number(score.value / persistence),
                rounded_number(value("climatology_rmse_")), rounded_number(value("acc_")),
                rounded_number(value("persistence_acc_"))});
@@ -82,4 +83,4 @@ std::string skill_text(const Scores& scores, text::Look look) {
   return table.empty() ? "" : table.text(look);
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

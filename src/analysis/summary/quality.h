@@ -8,13 +8,13 @@
 #include "metering/store/summary.h"
 #include "runs/terminal/table.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// A line for each metric, without those of single variables.
-std::string quality_text(const std::vector<store::Score>& scores, text::Look look);
+std::string quality_text(const std::vector<store::Score>& scores, terminal::Look look);
 
 /// A line for each variable of a forecast, beside what costs nothing: persistence and climatology.
 /// Empty if the run forecast none.
-std::string skill_text(const std::vector<store::Score>& scores, text::Look look);
+std::string skill_text(const std::vector<store::Score>& scores, terminal::Look look);
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -12,7 +12,7 @@
 #include "metering/store/reader.h"
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
 std::string setting(const store::Reader& record, std::string_view key) {
@@ -28,14 +28,14 @@ std::optional<double> setting_number(const store::Reader& record, std::string_vi
 }
 
 std::string seconds(const std::optional<double>& value) {
-  return value ? text::spoken(base::Seconds(*value)) : "-";
+  return value ? terminal::spoken(base::Seconds(*value)) : "-";
 }
 
-text::Table head(const store::Reader& record, std::string_view show_again) {
-  text::Table table({{}, {}});
+terminal::Table head(const store::Reader& record, std::string_view show_again) {
+  terminal::Table table({{}, {}});
   const auto add = [&](const std::string& name, std::string_view text) {
     bool first = true;
-    for (const std::string& part : text::wrapped(text::shown(text), most_columns - 12)) {
+    for (const std::string& part : terminal::wrapped(terminal::shown(text), most_columns - 12)) {
       table.add({first ? name : "", part});
       first = false;
     }
@@ -43,14 +43,14 @@ text::Table head(const store::Reader& record, std::string_view show_again) {
   const store::Run& run = record.run();
   add("run", fmt::format("{} ({})", run.name, run.id));
   add("state", "rehearsed: all numbers are simulated, nothing was trained or measured");
-  add("started", text::spoken_utc(run.started_utc));
+  add("started", terminal::spoken_utc(run.started_utc));
   add("command", command_text(run.command));
   add("show again", show_again);
   return table;
 }
 
-text::Table work(const store::Reader& record) {
-  text::Table table({{}, {.align = text::Table::Align::right}});
+terminal::Table work(const store::Reader& record) {
+  terminal::Table table({{}, {.align = terminal::Table::Align::right}});
   table.add({"model", setting(record, "model")});
   table.add({"strategy", setting(record, "strategy")});
   table.add({"machine", setting(record, "machine")});
@@ -61,23 +61,23 @@ text::Table work(const store::Reader& record) {
   table.add({"exposed communication per step",
              seconds(setting_number(record, "rehearsal.exposed_seconds_per_step"))});
   const auto bytes = setting_number(record, "rehearsal.bytes_per_step");
-  table.add({"bytes sent per rank and step", bytes ? text::rounded(*bytes) : "-"});
+  table.add({"bytes sent per rank and step", bytes ? terminal::rounded(*bytes) : "-"});
   const auto run = setting_number(record, "rehearsal.whole_run_seconds");
   if (!run) return table;
   const base::Joules energy{
       setting_number(record, "rehearsal.whole_run_device_joules").value_or(0) +
       setting_number(record, "rehearsal.whole_run_host_joules").value_or(0)};
   table.add({"time of the whole run", seconds(run)});
-  table.add({"energy of the whole run", text::watt_hours(energy) + " Wh"});
+  table.add({"energy of the whole run", terminal::watt_hours(energy) + " Wh"});
   return table;
 }
 
-text::Table energies(const account::StretchAccount& whole) {
-  text::Table table({{}, {.align = text::Table::Align::right}, {}});
+terminal::Table energies(const metrics::StretchAccount& whole) {
+  terminal::Table table({{}, {.align = terminal::Table::Align::right}, {}});
   for (const energy::NodeAccount& node : whole.nodes)
     for (const energy::SourceAccount& source : node.sources)
       if (source.energy)
-        table.add({source.description.device, text::watt_hours(*source.energy) + " Wh",
+        table.add({source.description.device, terminal::watt_hours(*source.energy) + " Wh",
                    source.description.formula.value_or("")});
   return table;
 }
@@ -85,8 +85,8 @@ text::Table energies(const account::StretchAccount& whole) {
 }  // namespace
 
 std::string rehearsal_summary(const store::Reader& record, std::string_view show_again,
-                              text::Look look) {
-  const account::RunAccount account = account::account_of(record);
+                              terminal::Look look) {
+  const metrics::RunAccount account = metrics::account_of(record);
   std::vector<std::string> notes;
   for (const store::Note& note : account.notes)
     if (note.text != store::word_for(account.summary.standing)) notes.push_back(note.text);
@@ -95,4 +95,4 @@ std::string rehearsal_summary(const store::Reader& record, std::string_view show
          section("how far to trust it", lines_text(notes), look);
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -14,9 +14,9 @@
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
-std::string run_text(const std::filesystem::path& file, text::Look look, std::size_t columns) {
+std::string run_text(const std::filesystem::path& file, terminal::Look look, std::size_t columns) {
   const store::Reader record(file);
   const std::string again = show_command(file, record.run().id, store::records_folder(""));
   if (record.run().kind == store::Kind::measure) {
@@ -25,11 +25,11 @@ std::string run_text(const std::filesystem::path& file, text::Look look, std::si
                                   std::min(columns, most_columns), Detail::full});
   }
   if (record.run().kind == store::Kind::rehearsal) return rehearsal_summary(record, again, look);
-  const account::RunAccount account = account::account_of(record);
+  const metrics::RunAccount account = metrics::account_of(record);
   return summary_text(account, again, look) +
          section("energy by both definitions", beside_text(record, account, look), look) +
          section("whole training", whole_training_text(whole_training(record), look), look) +
          section("trained weights", lines_text(checkpoint_of(record)), look);
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

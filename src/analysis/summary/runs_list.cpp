@@ -13,10 +13,10 @@
 #include "metering/store/reader.h"
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
-using Align = text::Table::Align;
+using Align = terminal::Table::Align;
 
 constexpr std::size_t name_columns = 17;  // what the other columns leave of a hundred
 constexpr std::size_t narrow_name_columns = 10;
@@ -42,36 +42,36 @@ std::string state_of(const store::Summary& summary) {
 
 template <energy::Label label>
 std::string energy_cell(const std::optional<energy::Total<label>>& total) {
-  return total ? text::watt_hours(total->energy()) : "-";
+  return total ? terminal::watt_hours(total->energy()) : "-";
 }
 
 struct Row {
   std::string id, started, name, state, epochs, error, time, measured, modelled;
 };
 
-Row row_of(const account::RunAccount& account) {
+Row row_of(const metrics::RunAccount& account) {
   const store::Summary& summary = account.summary;
   return {summary.run.id,
-          text::spoken_utc(summary.run.started_utc).substr(0, 16),
+          terminal::spoken_utc(summary.run.started_utc).substr(0, 16),
           summary.run.name,
           state_of(summary),
           std::to_string(summary.epochs),
           error_text(summary),
-          text::clock(summary.whole.length()),
+          terminal::clock(summary.whole.length()),
           energy_cell(account.whole.totals.measured),
           energy_cell(account.whole.totals.modelled)};
 }
 
-text::Table wide_table(const std::vector<Row>& rows) {
-  text::Table table({{.heading = "run", .most = 8},
-                     {.heading = "started (UTC)"},
-                     {.heading = "name", .most = name_columns},
-                     {.heading = "state"},
-                     {.heading = "epochs", .align = Align::right},
-                     {.heading = "error", .align = Align::right},
-                     {.heading = "time", .align = Align::right},
-                     {.heading = "measured", .align = Align::right},
-                     {.heading = "modelled", .align = Align::right}});
+terminal::Table wide_table(const std::vector<Row>& rows) {
+  terminal::Table table({{.heading = "run", .most = 8},
+                         {.heading = "started (UTC)"},
+                         {.heading = "name", .most = name_columns},
+                         {.heading = "state"},
+                         {.heading = "epochs", .align = Align::right},
+                         {.heading = "error", .align = Align::right},
+                         {.heading = "time", .align = Align::right},
+                         {.heading = "measured", .align = Align::right},
+                         {.heading = "modelled", .align = Align::right}});
   for (const Row& row : rows)
     table.add({row.id, row.started, row.name, row.state, row.epochs, row.error, row.time,
                row.measured, row.modelled});
@@ -79,13 +79,13 @@ text::Table wide_table(const std::vector<Row>& rows) {
 }
 
 /// Without what `runs show` tells soonest; what still does not fit is left out from the right.
-text::Table narrow_table(const std::vector<Row>& rows) {
-  text::Table table({{.heading = "run", .most = 8},
-                     {.heading = "name", .most = narrow_name_columns},
-                     {.heading = "state"},
-                     {.heading = "time", .align = Align::right},
-                     {.heading = "measured", .align = Align::right},
-                     {.heading = "modelled", .align = Align::right}});
+terminal::Table narrow_table(const std::vector<Row>& rows) {
+  terminal::Table table({{.heading = "run", .most = 8},
+                         {.heading = "name", .most = narrow_name_columns},
+                         {.heading = "state"},
+                         {.heading = "time", .align = Align::right},
+                         {.heading = "measured", .align = Align::right},
+                         {.heading = "modelled", .align = Align::right}});
   for (const Row& row : rows)
     table.add({row.id, row.name, row.state, row.time, row.measured, row.modelled});
   return table;
@@ -93,13 +93,13 @@ text::Table narrow_table(const std::vector<Row>& rows) {
 
 }  // namespace
 
-std::string list_text(std::span<const std::filesystem::path> records, text::Look look,
+std::string list_text(std::span<const std::filesystem::path> records, terminal::Look look,
                       std::size_t columns) {
   std::vector<Row> rows;
   std::string unreadable;
   for (const std::filesystem::path& file : records) {
     try {
-      rows.push_back(row_of(account::account_of(store::Reader(file))));
+      rows.push_back(row_of(metrics::account_of(store::Reader(file))));
     } catch (const base::Error& error) {
       unreadable += indented(error.what());
     }
@@ -110,8 +110,8 @@ std::string list_text(std::span<const std::filesystem::path> records, text::Look
       wide ? wide_table(rows).text(look) : narrow_table(rows).fitting(look, columns, least_columns);
   const std::string legend = wide ? "error: top-1 error after the last epoch; energies in Wh"
                                   : "energies in Wh; a wider terminal shows more columns";
-  for (const std::string& line : text::wrapped(legend, columns)) text += line + "\n";
+  for (const std::string& line : terminal::wrapped(legend, columns)) text += line + "\n";
   return text + (unreadable.empty() ? "" : "\n" + unreadable);
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

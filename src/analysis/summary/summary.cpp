@@ -15,12 +15,12 @@
 #include "metering/store/tables.h"
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
 constexpr std::size_t most_notes = 8;
 constexpr std::size_t most_bad_samples = 3;
-using Align = text::Table::Align;
+using Align = terminal::Table::Align;
 
 std::string with_spaces(std::string name) {
   std::ranges::replace(name, '_', ' ');
@@ -36,9 +36,9 @@ std::string failure_text(const std::vector<store::Note>& notes) {
   return last == notes.rend() ? failed : last->text;
 }
 
-std::string state_text(const account::RunAccount& account) {
+std::string state_text(const metrics::RunAccount& account) {
   const store::Summary& summary = account.summary;
-  const std::string end = text::spoken(summary.whole.end);
+  const std::string end = terminal::spoken(summary.whole.end);
   switch (summary.standing) {
     case store::Standing::running:
       return fmt::format("running; recorded {} so far", end);
@@ -58,19 +58,19 @@ std::string state_text(const account::RunAccount& account) {
   return std::string(store::word_for(summary.standing));
 }
 
-text::Table head(const account::RunAccount& account, std::string_view show_again) {
+terminal::Table head(const metrics::RunAccount& account, std::string_view show_again) {
   const store::Run& run = account.summary.run;
-  text::Table table({{}, {}});
+  terminal::Table table({{}, {}});
   const auto add = [&](const std::string& name, std::string_view text) {
     bool first = true;
-    for (const std::string& part : text::wrapped(text::shown(text), most_columns - 12)) {
+    for (const std::string& part : terminal::wrapped(terminal::shown(text), most_columns - 12)) {
       table.add({first ? name : "", part});
       first = false;
     }
   };
   add("run", fmt::format("{} ({})", run.name, run.id));
   add("state", state_text(account));
-  add("started", text::spoken_utc(run.started_utc));
+  add("started", terminal::spoken_utc(run.started_utc));
   add("command", command_text(run.command));
   if (!show_again.empty()) add("show again", show_again);
   return table;
@@ -79,20 +79,20 @@ text::Table head(const account::RunAccount& account, std::string_view show_again
 /// One line of the comparison of the whole run with its settled part.
 struct Line {
   std::string name;
-  std::function<std::string(const account::StretchAccount&)> value;
+  std::function<std::string(const metrics::StretchAccount&)> value;
 };
 
-using Number = std::function<std::optional<double>(const account::StretchAccount&)>;
+using Number = std::function<std::optional<double>(const metrics::StretchAccount&)>;
 
 Line line(std::string name, Number number) {
-  return {std::move(name), [number = std::move(number)](const account::StretchAccount& account) {
+  return {std::move(name), [number = std::move(number)](const metrics::StretchAccount& account) {
             const std::optional<double> value = number(account);
-            return value ? text::rounded(*value) : std::string("-");
+            return value ? terminal::rounded(*value) : std::string("-");
           }};
 }
 
 Number of_figures(double energy::Figures::*number) {
-  return [number](const account::StretchAccount& account) {
+  return [number](const metrics::StretchAccount& account) {
     return account.figures ? std::optional(*account.figures.*number) : std::nullopt;
   };
 }
@@ -100,14 +100,14 @@ Number of_figures(double energy::Figures::*number) {
 using OfLabel = std::optional<energy::Intensity> energy::Figures::*;
 
 Number per_device_hour(OfLabel label) {
-  return [label](const account::StretchAccount& account) -> std::optional<double> {
+  return [label](const metrics::StretchAccount& account) -> std::optional<double> {
     if (!account.figures || !(*account.figures.*label)) return {};
     return (*account.figures.*label)->kilowatt_hours_per_device_hour;
   };
 }
 
 Number per_1000_samples(OfLabel label) {
-  return [label](const account::StretchAccount& account) -> std::optional<double> {
+  return [label](const metrics::StretchAccount& account) -> std::optional<double> {
     if (!account.figures || !(*account.figures.*label)) return {};
     return (*account.figures.*label)->watt_hours_per_1000_samples;
   };
@@ -116,7 +116,7 @@ Number per_1000_samples(OfLabel label) {
 std::vector<Line> work_lines() {
   using energy::Figures;
   return {
-      {"wall time", [](const auto& s) { return text::spoken(s.work.length()); }},
+      {"wall time", [](const auto& s) { return terminal::spoken(s.work.length()); }},
       {"devices (ranks that train)", [](const auto& s) { return std::to_string(s.work.devices); }},
       {"training samples", [](const auto& s) { return std::to_string(s.work.samples); }},
       line("device hours", of_figures(&Figures::device_hours)),
@@ -135,15 +135,15 @@ std::vector<Line> share_lines(const store::Stretch& work) {
   std::vector<Line> lines;
   for (std::size_t i = 0; i < work.shares.size(); ++i)
     lines.push_back(
-        {with_spaces(work.shares[i].phase), [i](const account::StretchAccount& account) {
+        {with_spaces(work.shares[i].phase), [i](const metrics::StretchAccount& account) {
            const auto& shares = account.work.shares;
-           return i < shares.size() ? text::percent(shares[i].fraction) : std::string("-");
+           return i < shares.size() ? terminal::percent(shares[i].fraction) : std::string("-");
          }});
   return lines;
 }
 
-text::Table compared(const account::RunAccount& account, const std::vector<Line>& lines) {
-  std::vector<text::Table::Column> columns = {{}, {.align = Align::right}};
+terminal::Table compared(const metrics::RunAccount& account, const std::vector<Line>& lines) {
+  std::vector<terminal::Table::Column> columns = {{}, {.align = Align::right}};
   if (account.settled) {
     columns[1].heading = "whole run";
     const std::int64_t left_out = account.summary.settling_steps;
@@ -152,7 +152,7 @@ text::Table compared(const account::RunAccount& account, const std::vector<Line>
                                       : fmt::format("without the first {} steps", left_out),
                        .align = Align::right});
   }
-  text::Table table(columns);
+  terminal::Table table(columns);
   for (const Line& line : lines) {
     std::vector<std::string> cells = {line.name, line.value(account.whole)};
     if (account.settled) cells.push_back(line.value(*account.settled));
@@ -174,14 +174,14 @@ std::string notes_text(const std::vector<store::Note>& notes, std::size_t most) 
     }
     const std::string rank = note.rank ? fmt::format(" rank {}:", *note.rank) : "";
     text += indented(fmt::format("{} at {},{} {}", store::text_of(note.severity),
-                                 text::spoken(note.seconds), rank, note.text));
+                                 terminal::spoken(note.seconds), rank, note.text));
   }
   if (left > 0) text += fmt::format("{} more in the table `note` of the record\n", left);
   return text;
 }
 
-std::string bad_samples_text(const account::BadSamples& bad, text::Look look) {
-  text::Table table({{}, {.align = Align::right}});
+std::string bad_samples_text(const metrics::BadSamples& bad, terminal::Look look) {
+  terminal::Table table({{}, {.align = Align::right}});
   const auto add = [&](std::string_view what, std::int64_t count) {
     if (count > 0) table.add({std::string(what), std::to_string(count)});
   };
@@ -205,8 +205,8 @@ std::string show_command(const std::filesystem::path& file, std::string_view id,
   return fmt::format("parajoule runs show '{}'", quoted);
 }
 
-std::string summary_text(const account::RunAccount& account, std::string_view show_again,
-                         text::Look look) {
+std::string summary_text(const metrics::RunAccount& account, std::string_view show_again,
+                         terminal::Look look) {
   const store::Stretch& work = account.whole.work;
   std::string text = head(account, show_again).text(look);
   text += section("quality", quality_text(account.summary.scores, look), look);
@@ -227,4 +227,4 @@ std::string summary_text(const account::RunAccount& account, std::string_view sh
   return text;
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -9,7 +9,7 @@
 
 #include "metering/store/tables.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
 using Json = nlohmann::json;
@@ -129,4 +129,4 @@ void write_timeline(const store::Reader& record, const std::filesystem::path& fi
   timeline.finish();
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

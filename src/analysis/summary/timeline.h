@@ -12,7 +12,7 @@
 #include "metering/store/reader.h"
 #include "runs/terminal/output_file.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// Writes events as they come. In the file moments are microseconds; a rank is a process with the
 /// threads `device` and `link`, and a node is one of its own that holds the values of its meters.
@@ -39,7 +39,7 @@ class Timeline {
   void name(int process, std::string_view kind, int number);
   void event(const std::string& json);
 
-  text::OutputFile file_;
+  terminal::OutputFile file_;
   std::set<int> named_;  ///< processes
   double bytes_ = 0;
 };
@@ -49,4 +49,4 @@ class Timeline {
 /// two readings; where a reading is missing the curve has none. Throws as above.
 void write_timeline(const store::Reader& record, const std::filesystem::path& file);
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

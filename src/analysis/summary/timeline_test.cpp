@@ -11,7 +11,7 @@
 #include "metering/store/record.h"
 #include "metering/testing/test_record.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace timeline_test {
 
 using base::Seconds;
@@ -122,4 +122,4 @@ TEST(Timeline, SaysWhichFileCannotBeWritten) {
 }
 
 }  // namespace timeline_test
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

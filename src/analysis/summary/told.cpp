@@ -13,11 +13,11 @@
 #include "metering/store/amend.h"
 #include "runs/terminal/energy_unit.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
 using base::Joules;
-using Align = text::Table::Align;
+using Align = terminal::Table::Align;
 
 std::string key_of(int source, std::string_view what) {
   return fmt::format("told.{}.{}", source, what);
@@ -60,7 +60,7 @@ std::map<int, Count> counted(const store::Reader& record) {
   return counts;
 }
 
-std::string change_of(const Recomputed& source, const text::EnergyUnit& unit) {
+std::string change_of(const Recomputed& source, const terminal::EnergyUnit& unit) {
   if (!source.told && !source.now.energy) return "no number";
   if (!source.told) return "none was saved";
   if (!source.now.energy) return "no number now";
@@ -70,11 +70,11 @@ std::string change_of(const Recomputed& source, const text::EnergyUnit& unit) {
                      100 * more.value / source.told->value);
 }
 
-text::EnergyUnit unit_of(std::span<const Recomputed> sources) {
+terminal::EnergyUnit unit_of(std::span<const Recomputed> sources) {
   Joules most{};
   for (const Recomputed& source : sources)
     most = std::max({most, source.told.value_or(most), source.now.energy.value_or(most)});
-  return text::unit_for(most);
+  return terminal::unit_for(most);
 }
 
 std::string verdict(std::span<const Recomputed> sources) {
@@ -125,7 +125,7 @@ void keep_told(const std::filesystem::path& file, std::span<const energy::NodeAc
 
 std::string keep_told(const std::filesystem::path& file) {
   try {
-    keep_told(file, account::account_of(store::Reader(file)).whole.nodes);
+    keep_told(file, metrics::account_of(store::Reader(file)).whole.nodes);
     return {};
   } catch (const base::Error& error) {
     return fmt::format("cannot save the energies in the record: {}", error.what());
@@ -135,7 +135,7 @@ std::string keep_told(const std::filesystem::path& file) {
 std::vector<Recomputed> recomputed(const store::Reader& record) {
   const std::vector<store::Source> sources = in_order(record);
   const std::vector<energy::SourceAccount> accounts =
-      all_of(account::account_of(record).whole.nodes);
+      all_of(metrics::account_of(record).whole.nodes);
   const auto settings = record.rows<store::Setting>();
   auto counts = counted(record);
   std::vector<Recomputed> all;
@@ -163,17 +163,18 @@ Recount recount_of(std::span<const Recomputed> sources) {
 }
 
 std::string recomputed_text(const store::Reader& record, std::span<const Recomputed> sources,
-                            text::Look look) {
-  const text::EnergyUnit unit = unit_of(sources);
-  std::string text = fmt::format("{} ({})\n\n", text::shown(record.run().name), record.run().id);
-  text::Table table({{.heading = "node", .align = Align::right},
-                     {.heading = "device", .most = 16},
-                     {.heading = "label"},
-                     {.heading = "readings", .align = Align::right},
-                     {.heading = "gaps", .align = Align::right},
-                     {.heading = "saved", .align = Align::right},
-                     {.heading = "recomputed", .align = Align::right},
-                     {.heading = "difference"}});
+                            terminal::Look look) {
+  const terminal::EnergyUnit unit = unit_of(sources);
+  std::string text =
+      fmt::format("{} ({})\n\n", terminal::shown(record.run().name), record.run().id);
+  terminal::Table table({{.heading = "node", .align = Align::right},
+                         {.heading = "device", .most = 16},
+                         {.heading = "label"},
+                         {.heading = "readings", .align = Align::right},
+                         {.heading = "gaps", .align = Align::right},
+                         {.heading = "saved", .align = Align::right},
+                         {.heading = "recomputed", .align = Align::right},
+                         {.heading = "difference"}});
   for (const Recomputed& one : sources) {
     const auto shown_energy = [&](const std::optional<Joules>& energy) {
       return energy ? unit.text(*energy) : std::string("-");
@@ -187,4 +188,4 @@ std::string recomputed_text(const store::Reader& record, std::span<const Recompu
   return text + table.text(look) + "\n" + verdict(sources);
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

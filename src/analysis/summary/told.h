@@ -14,7 +14,7 @@
 #include "metering/store/reader.h"
 #include "runs/terminal/table.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// Keeps the energies of `nodes`, which were computed from this record. Throws as `store::amend`.
 void keep_told(const std::filesystem::path& record, std::span<const energy::NodeAccount> nodes);
@@ -46,6 +46,6 @@ enum class Recount { same = 1, differs, unknown };
 Recount recount_of(std::span<const Recomputed> sources);
 
 std::string recomputed_text(const store::Reader& record, std::span<const Recomputed> sources,
-                            text::Look look);
+                            terminal::Look look);
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -8,7 +8,7 @@
 #include "metering/store/record.h"
 #include "metering/testing/test_record.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace told_test {
 
 using base::Seconds;
@@ -34,7 +34,7 @@ std::filesystem::path record_of(const TemporaryFolder& folder,
 
 std::string text_of(const std::filesystem::path& file) {
   const store::Reader record(file);
-  return recomputed_text(record, recomputed(record), text::Look::plain);
+  return recomputed_text(record, recomputed(record), terminal::Look::plain);
 }
 
 Recount recount(const std::filesystem::path& file) {
@@ -110,4 +110,4 @@ TEST(Recompute, ARecordThatCannotBeAmendedIsToldInALine) {
 }
 
 }  // namespace told_test
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

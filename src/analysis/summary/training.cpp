@@ -7,10 +7,10 @@
 
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
-using Align = text::Table::Align;
+using Align = terminal::Table::Align;
 using base::Joules;
 using base::Seconds;
 using measure::PhaseUse;
@@ -23,7 +23,7 @@ std::string phase_name(std::string name) {
 }
 
 std::string milliseconds(Seconds time) {
-  return fmt::format("{} ms", text::rounded(1e3 * time.count()));
+  return fmt::format("{} ms", terminal::rounded(1e3 * time.count()));
 }
 
 /// An energy as certain as the whole run's.
@@ -33,7 +33,7 @@ std::string energy_with_label(std::string_view label, const std::optional<Joules
   if (!energy) return {};
   const double certain =
       total && total->energy().value > 0 ? total->uncertainty().whole() / total->energy() : 0;
-  return fmt::format(", {} J {}", text::rounded(energy->value, certain * energy->value), label);
+  return fmt::format(", {} J {}", terminal::rounded(energy->value, certain * energy->value), label);
 }
 
 std::string energies_text(const PhaseUse& use, const energy::Totals& totals) {
@@ -48,7 +48,7 @@ PhaseUse divided(PhaseUse use, double by) {
   return use;
 }
 
-std::string table_text(const Training& training, const text::EnergyUnit& unit,
+std::string table_text(const Training& training, const terminal::EnergyUnit& unit,
                        const TextOptions& options) {
   const auto has = [&](auto energy) {
     return std::ranges::any_of(training.phases,
@@ -56,18 +56,19 @@ std::string table_text(const Training& training, const text::EnergyUnit& unit,
   };
   const bool measured = has(&PhaseUse::measured);
   const bool modelled = has(&PhaseUse::modelled);
-  std::vector<text::Table::Column> columns = {{.heading = "phase of training"},
-                                              {.heading = "time per rank", .align = Align::right},
-                                              {.heading = "part", .align = Align::right}};
+  std::vector<terminal::Table::Column> columns = {
+      {.heading = "phase of training"},
+      {.heading = "time per rank", .align = Align::right},
+      {.heading = "part", .align = Align::right}};
   if (measured) columns.push_back({.heading = "measured", .align = Align::right});
   if (modelled) columns.push_back({.heading = "modelled", .align = Align::right});
-  text::Table table(std::move(columns));
+  terminal::Table table(std::move(columns));
   Seconds all{0};
   for (const PhaseUse& use : training.phases) all += use.time;
   for (const PhaseUse& use : training.phases) {
     std::vector<std::string> cells = {phase_name(use.phase),
-                                      text::spoken(use.time / double(training.ranks.size())),
-                                      text::percent(use.time / all)};
+                                      terminal::spoken(use.time / double(training.ranks.size())),
+                                      terminal::percent(use.time / all)};
     const auto add = [&](const std::optional<Joules>& energy) {
       cells.push_back(energy ? unit.text(*energy) : "no number");
     };
@@ -107,7 +108,7 @@ json rank_json(const measure::TrainingRank& rank) {
 
 }  // namespace
 
-std::string training_table(const measure::Account& account, const text::EnergyUnit& unit,
+std::string training_table(const measure::Account& account, const terminal::EnergyUnit& unit,
                            const TextOptions& options) {
   return account.training ? table_text(*account.training, unit, options) : "";
 }
@@ -159,4 +160,4 @@ json training_json(const measure::Account& account) {
           {"slowest_rank", slow ? json(slow->rank) : json(nullptr)}};
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -11,10 +11,10 @@
 #include "metering/measure/account.h"
 #include "runs/terminal/energy_unit.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 /// A row a phase; empty without a training.
-std::string training_table(const measure::Account& account, const text::EnergyUnit& unit,
+std::string training_table(const measure::Account& account, const terminal::EnergyUnit& unit,
                            const TextOptions& options);
 
 /// What a step and a sample took, and which rank is slow.
@@ -27,4 +27,4 @@ std::vector<NamedLine> training_lines(const measure::Account& account);
 /// All of it, with the times of each rank; null without a training.
 nlohmann::json training_json(const measure::Account& account);
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -15,16 +15,16 @@
 #include "runs/launch/run_folder.h"
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace {
 
 namespace fs = std::filesystem;
-using Align = text::Table::Align;
+using Align = terminal::Table::Align;
 
 constexpr std::string_view earlier = "continues";
 
 WholeTraining::Start start_of(const store::Reader& record) {
-  const account::RunAccount account = account::account_of(record);
+  const metrics::RunAccount account = metrics::account_of(record);
   return {.id = record.run().id,
           .standing = account.summary.standing,
           .wall = account.whole.work.length(),
@@ -66,16 +66,16 @@ std::optional<WholeTraining> whole_training(const store::Reader& record) {
   return training;
 }
 
-std::string whole_training_text(const std::optional<WholeTraining>& training, text::Look look) {
+std::string whole_training_text(const std::optional<WholeTraining>& training, terminal::Look look) {
   if (!training) return {};
-  text::Table table({{.heading = "start"},
-                     {.heading = ""},
-                     {.heading = "wall time", .align = Align::right},
-                     {.heading = "measured", .align = Align::right},
-                     {.heading = "modelled", .align = Align::right}});
+  terminal::Table table({{.heading = "start"},
+                         {.heading = ""},
+                         {.heading = "wall time", .align = Align::right},
+                         {.heading = "measured", .align = Align::right},
+                         {.heading = "modelled", .align = Align::right}});
   const auto add = [&](const std::string& name, std::string_view state, base::Seconds wall,
                        const energy::Totals& totals) {
-    table.add({name, std::string(state), text::spoken(wall), total_text(totals.measured),
+    table.add({name, std::string(state), terminal::spoken(wall), total_text(totals.measured),
                total_text(totals.modelled)});
   };
   const bool changed = std::ranges::any_of(training->starts, [&](const auto& start) {
@@ -109,4 +109,4 @@ std::vector<std::string> checkpoint_of(const store::Reader& record) {
   return lines;
 }
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -10,7 +10,7 @@
 #include "metering/store/reader.h"
 #include "runs/terminal/table.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 
 struct WholeTraining {
   struct Start {
@@ -32,10 +32,10 @@ struct WholeTraining {
 std::optional<WholeTraining> whole_training(const store::Reader& record);
 
 /// A table of the starts and their sum, measured and modelled apart. Empty without one.
-std::string whole_training_text(const std::optional<WholeTraining>& training, text::Look look);
+std::string whole_training_text(const std::optional<WholeTraining>& training, terminal::Look look);
 
 /// The newest checkpoint in the folder of the record's run, with the trained weights, the best ones
 /// if they were kept, and how to read them; nothing if there is none on this machine.
 std::vector<std::string> checkpoint_of(const store::Reader& record);
 
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

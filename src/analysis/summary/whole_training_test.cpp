@@ -11,7 +11,7 @@
 #include "metering/store/record.h"
 #include "metering/testing/test_record.h"
 
-namespace parajoule::show {
+namespace parajoule::summary {
 namespace whole_training_test {
 
 using base::Seconds;
@@ -73,7 +73,7 @@ TEST(WholeTraining, NamesTheRecordThatIsMissing) {
   ASSERT_TRUE(training);
   EXPECT_EQ(training->missing, "deadbeef");
   EXPECT_EQ(training->starts.size(), 1u);
-  EXPECT_THAT(whole_training_text(training, text::Look::plain),
+  EXPECT_THAT(whole_training_text(training, terminal::Look::plain),
               HasSubstr("not included: the record deadbeef"));
 }
 
@@ -112,4 +112,4 @@ TEST(TrainedWeights, AreNotSpokenOfWhereThereAreNone) {
 }
 
 }  // namespace whole_training_test
-}  // namespace parajoule::show
+}  // namespace parajoule::summary

@@ -26,7 +26,7 @@ void check(const Read& read, const std::string& text) {
 
 extern "C" int LLVMFuzzerTestOneInput(const char* letters, std::size_t count) {
   const std::string text(letters, count);
-  check(rehearse::machine_in, text);
-  check(rehearse::profile_in, text);
+  check(simulate::machine_in, text);
+  check(simulate::profile_in, text);
   return 0;
 }

@@ -11,7 +11,7 @@
 #include "analysis/importers/formats.h"
 #include "base/error.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 /// What a file with this text is read as.
 inline OldFile read_text(std::string_view text, const std::string& name = "old.csv",
@@ -58,4 +58,4 @@ inline std::string refusal_of(std::string_view text) {
   return "";
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

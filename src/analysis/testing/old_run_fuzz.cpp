@@ -10,16 +10,16 @@
 #include "base/error.h"
 
 using namespace parajoule;
-using foreign::claim;
+using importers::claim;
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  if (foreign::is_hdf5(text)) return 0;  // which perun_fuzz.cpp has
+  if (importers::is_hdf5(text)) return 0;  // which perun_fuzz.cpp has
   try {
-    const foreign::OldFile file = foreign::read(text, "old", 0).file;
-    foreign::claim_sound(file);
-    for (const foreign::OldRun& run : file.runs)
-      for (const foreign::Theirs& theirs : run.theirs) claim(theirs.energy.has_value());
+    const importers::OldFile file = importers::read(text, "old", 0).file;
+    importers::claim_sound(file);
+    for (const importers::OldRun& run : file.runs)
+      for (const importers::Theirs& theirs : run.theirs) claim(theirs.energy.has_value());
   } catch (const base::Error& error) {
     claim(error.fault == base::Fault::input);
   }

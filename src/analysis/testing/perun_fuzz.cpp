@@ -17,16 +17,17 @@
 using namespace parajoule;
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  static const meter::SharedLibrary library = foreign::hdf5_library(HDF5_STUB);
+  static const meter::SharedLibrary library = importers::hdf5_library(HDF5_STUB);
   static auto* const serve = library.symbol<decltype(hdf5_stub_serve)>("hdf5_stub_serve");
   const std::string tree(reinterpret_cast<const char*>(data), size);
   if (tree.find("crash") != tree.npos) return 0;
   serve(tree.data(), tree.size());
   try {
-    foreign::claim_sound(foreign::perun_of(foreign::Hdf5Item(foreign::hdf5_tree("old", HDF5_STUB)),
-                                           {.bytes = {}, .path = "old", .zone = 0}));
+    importers::claim_sound(
+        importers::perun_of(importers::Hdf5Item(importers::hdf5_tree("old", HDF5_STUB)),
+                            {.bytes = {}, .path = "old", .zone = 0}));
   } catch (const base::Error& error) {
-    foreign::claim(error.fault == base::Fault::input);
+    importers::claim(error.fault == base::Fault::input);
   }
   return 0;
 }

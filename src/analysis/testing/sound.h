@@ -7,7 +7,7 @@
 
 #include "analysis/importers/old_run.h"
 
-namespace parajoule::foreign {
+namespace parajoule::importers {
 
 inline void claim(bool holds) {
   if (!holds) std::abort();
@@ -35,4 +35,4 @@ inline void claim_sound(const OldFile& file) {
   for (const OldRun& run : file.runs) claim_sound(run);
 }
 
-}  // namespace parajoule::foreign
+}  // namespace parajoule::importers

@@ -43,11 +43,12 @@ int examine(const DoctorArguments& arguments) {
     return launch::done;
   }
   const Findings findings = examined(patient);
-  const std::size_t columns = text::standard_output().columns().value_or(show::most_columns);
+  const std::size_t columns = terminal::standard_output().columns().value_or(summary::most_columns);
   std::cout << (arguments.json
                     ? doctor_json(findings)
-                    : doctor_text(findings, std::clamp(columns, fewest_columns, show::most_columns),
-                                  text::look_of(STDOUT_FILENO)));
+                    : doctor_text(findings,
+                                  std::clamp(columns, fewest_columns, summary::most_columns),
+                                  terminal::look_of(STDOUT_FILENO)));
   const bool wrong = std::ranges::count(findings, Finding::State::wrong, &Finding::state) > 0;
   return wrong ? launch::no_environment : launch::done;
 }

@@ -83,7 +83,7 @@ std::vector<AdminLine> admin_lines(const Patient& patient);
 std::string_view name_of(Finding::State state);
 
 /// In lines of at most `columns`, with a count at the end.
-std::string doctor_text(const Findings& findings, std::size_t columns, text::Look look);
+std::string doctor_text(const Findings& findings, std::size_t columns, terminal::Look look);
 
 /// {"format": "parajoule doctor", "version": 1, ...}
 std::string doctor_json(const Findings& findings);

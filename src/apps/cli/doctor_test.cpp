@@ -337,10 +337,10 @@ TEST(Doctor, TextFitsCountsAndCannotSteerTheTerminal) {
   const Findings findings = {{State::ok, "a", "well"},
                              {State::worth_knowing, "b", "so and \x1b[2J so", "do this\nand that"},
                              {State::wrong, "c", std::string(200, 'x')}};
-  std::istringstream lines(doctor_text(findings, 60, text::Look::plain));
+  std::istringstream lines(doctor_text(findings, 60, terminal::Look::plain));
   std::string last;
   for (std::string line; std::getline(lines, line); last = line) {
-    EXPECT_LE(text::columns_of(line), 60u) << line;
+    EXPECT_LE(terminal::columns_of(line), 60u) << line;
     EXPECT_THAT(line, Not(HasSubstr("\x1b")));
   }
   EXPECT_EQ(last, "1 ok, 1 worth knowing, 1 wrong");

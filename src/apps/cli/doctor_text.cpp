@@ -16,9 +16,11 @@ constexpr std::size_t doctor_indent = 15;  ///< past the longest state
 
 std::string text_of(const Finding& finding, std::size_t columns) {
   std::string text = fmt::format("{:<{}}", name_of(finding.state), doctor_indent);
-  text += text::set_in(fmt::format("{}: {}", finding.about, finding.what), doctor_indent, columns)
-              .substr(doctor_indent);
-  if (!finding.remedy.empty()) text += text::set_in(finding.remedy, doctor_indent, columns, "→ ");
+  text +=
+      terminal::set_in(fmt::format("{}: {}", finding.about, finding.what), doctor_indent, columns)
+          .substr(doctor_indent);
+  if (!finding.remedy.empty())
+    text += terminal::set_in(finding.remedy, doctor_indent, columns, "→ ");
   return text;
 }
 
@@ -44,10 +46,10 @@ std::string_view name_of(State state) {
   return "wrong";
 }
 
-std::string doctor_text(const Findings& findings, std::size_t columns, text::Look look) {
+std::string doctor_text(const Findings& findings, std::size_t columns, terminal::Look look) {
   std::string text;
   for (const Finding& finding : findings) text += text_of(finding, columns);
-  text += text::rule_text("", columns, look);
+  text += terminal::rule_text("", columns, look);
   text += fmt::format("{} ok, {} worth knowing, {} wrong\n", count(findings, State::ok),
                       count(findings, State::worth_knowing), count(findings, State::wrong));
   return text;
@@ -76,7 +78,8 @@ std::string admin_text(const std::vector<AdminLine>& lines) {
       "out.\n";
   for (const AdminLine& each : lines) {
     text += "\n";
-    for (const std::string& line : text::wrapped(text::shown("Opens " + each.opens) + ".", columns))
+    for (const std::string& line :
+         terminal::wrapped(terminal::shown("Opens " + each.opens) + ".", columns))
       text += "# " + line + "\n";
     text += fmt::format("{}{}\n", each.needed ? "" : "#   ", each.line);
   }

@@ -53,7 +53,7 @@ void add_forecast(CLI::App& app, Chosen& chosen) {
   command
       ->add_option("-o,--to", arguments->to, "folder for the page of results (default: forecast)")
       ->type_name("DIR")
-      ->check(text::wrong_folder);
+      ->check(terminal::wrong_folder);
   command
       ->add_option("--set", arguments->set,
                    "a setting that was used in training: fourcastnet.width=96")

@@ -40,7 +40,7 @@ struct ImportArguments {
 
 double zone_in(const std::string& text) {
   if (text.empty()) return 0;
-  if (const auto zone = foreign::zone_of(text)) return *zone;
+  if (const auto zone = importers::zone_of(text)) return *zone;
   throw base::Error(
       base::Fault::usage,
       fmt::format("--zone '{}' is not a time zone; write UTC or an offset such as +01:00", text));
@@ -48,14 +48,14 @@ double zone_in(const std::string& text) {
 
 void require_profile(const std::string& profile) {
   std::vector<std::string_view> names;
-  for (const foreign::Format& format : foreign::formats()) names.push_back(format.name);
+  for (const importers::Format& format : importers::formats()) names.push_back(format.name);
   if (profile.empty() || std::ranges::find(names, profile) != names.end()) return;
   throw base::Error(base::Fault::usage,
                     fmt::format("no profile '{}'{}", profile, base::hint(profile, names)));
 }
 
 /// To standard error: the first lines that could not be read; all stand in the record's notes.
-void tell_bad(const std::string& file, const std::vector<foreign::BadLine>& bad) {
+void tell_bad(const std::string& file, const std::vector<importers::BadLine>& bad) {
   for (std::size_t i = 0; i < std::min(bad.size(), most_told); ++i)
     std::cerr << fmt::format(
         "parajoule: {}\n",
@@ -98,20 +98,20 @@ class ImportProgress {
 
 /// A line for each of the first of many runs.
 std::string runs_text(const std::vector<std::filesystem::path>& records) {
-  text::Table table({{.heading = "run", .most = 8},
-                     {.heading = "name", .most = 30},
-                     {.heading = "theirs", .align = text::Table::Align::right},
-                     {.heading = "ours", .align = text::Table::Align::right},
-                     {.heading = ""},
-                     {.heading = "difference", .align = text::Table::Align::right}});
+  terminal::Table table({{.heading = "run", .most = 8},
+                         {.heading = "name", .most = 30},
+                         {.heading = "theirs", .align = terminal::Table::Align::right},
+                         {.heading = "ours", .align = terminal::Table::Align::right},
+                         {.heading = ""},
+                         {.heading = "difference", .align = terminal::Table::Align::right}});
   for (std::size_t i = 0; i < std::min(records.size(), most_shown); ++i) {
     const store::Reader record(records[i]);
-    for (const show::Beside& row : show::beside(record, account::account_of(record))) {
+    for (const summary::Beside& row : summary::beside(record, metrics::account_of(record))) {
       if (row.what != "whole run") continue;
       const auto difference = row.difference();
       table.add({record.run().id, record.run().name,
-                 row.theirs ? show::joules_text(*row.theirs) : "-",
-                 row.ours ? show::joules_text(*row.ours) : "-", std::string(row.label),
+                 row.theirs ? summary::joules_text(*row.theirs) : "-",
+                 row.ours ? summary::joules_text(*row.ours) : "-", std::string(row.label),
                  difference ? fmt::format("{:+.4f} %", 100 * *difference) : "-"});
     }
   }
@@ -119,8 +119,8 @@ std::string runs_text(const std::vector<std::filesystem::path>& records) {
   if (records.size() > most_shown)
     more =
         fmt::format("and {} more: `parajoule runs list` shows all\n", records.size() - most_shown);
-  return table.text(text::look_of(STDOUT_FILENO)) + more +
-         show::definitions_text(store::Reader(records.front()));
+  return table.text(terminal::look_of(STDOUT_FILENO)) + more +
+         summary::definitions_text(store::Reader(records.front()));
 }
 
 /// The energies of a single one.
@@ -128,24 +128,25 @@ std::string run_text(const std::filesystem::path& file) {
   const store::Reader record(file);
   return fmt::format("run {} ({}): {}\n", base::one_line(record.run().name), record.run().id,
                      file.string()) +
-         show::beside_text(record, account::account_of(record), text::look_of(STDOUT_FILENO));
+         summary::beside_text(record, metrics::account_of(record),
+                              terminal::look_of(STDOUT_FILENO));
 }
 
 /// What a reader of the numbers should know, of the first runs that have anything of the kind.
-void tell_warnings(const std::vector<foreign::OldRun>& runs) {
+void tell_warnings(const std::vector<importers::OldRun>& runs) {
   std::size_t told = 0;
-  for (const foreign::OldRun& run : runs)
+  for (const importers::OldRun& run : runs)
     for (const store::Note& note : run.notes)
       if (note.severity == store::Severity::warning && told++ < most_told)
-        std::cout << show::indented(base::one_line(fmt::format("{}: {}", run.name, note.text)));
+        std::cout << summary::indented(base::one_line(fmt::format("{}: {}", run.name, note.text)));
   if (told > most_told)
     std::cout << fmt::format("and {} more remarks: `parajoule runs show` has those of each run\n",
                              told - most_told);
 }
 
 void import_file(const std::string& file, const ImportArguments& arguments,
-                 foreign::Keeper& keeper) {
-  const foreign::Imported imported = foreign::read(
+                 importers::Keeper& keeper) {
+  const importers::Imported imported = importers::read(
       std::filesystem::path(file), zone_in(arguments.zone), notation_of(arguments.notation));
   if (!arguments.profile.empty() && arguments.profile != imported.format->name)
     throw base::Error(
@@ -154,7 +155,7 @@ void import_file(const std::string& file, const ImportArguments& arguments,
             "--profile {} does not fit this file: '{}' is {}; leave it out or use --profile {}",
             arguments.profile, file, imported.format->what, imported.format->name));
   tell_bad(file, imported.file.bad);
-  foreign::Kept kept;
+  importers::Kept kept;
   {
     ImportProgress progress(file, imported.file.runs.size());
     kept = keeper.keep(imported, file, [&](std::size_t done) { progress.show(done); });
@@ -181,9 +182,9 @@ int import_files(const ImportArguments& arguments) {
   require_profile(arguments.profile);
   zone_in(arguments.zone);  // or each file would tell what is wrong with it
   notation_of(arguments.notation);
-  foreign::Keeper keeper({.folder = store::records_folder(arguments.records),
-                          .version = PARAJOULE_VERSION,
-                          .profile = arguments.profile});
+  importers::Keeper keeper({.folder = store::records_folder(arguments.records),
+                            .version = PARAJOULE_VERSION,
+                            .profile = arguments.profile});
   int status = launch::done;
   for (const std::string& file : arguments.files) try {
       import_file(file, arguments, keeper);

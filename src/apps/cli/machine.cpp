@@ -49,7 +49,7 @@ void add_machine(CLI::App& app, Chosen& chosen) {
   auto arguments = std::make_shared<MachineArguments>();
   command->add_option("--write", arguments->write, "write a machine file for `parajoule rehearse`")
       ->type_name("FILE")
-      ->check(text::wrong_name);
+      ->check(terminal::wrong_name);
   command
       ->add_option("--ranks", arguments->ranks,
                    "ranks on this node, which share its cores (default: 2, or 1 on a single core)")
@@ -61,10 +61,10 @@ void add_machine(CLI::App& app, Chosen& chosen) {
       ->type_name("GB/S,SECONDS")
       ->delimiter(',')
       ->expected(2)
-      ->check(text::within(0, 1e6));
+      ->check(terminal::within(0, 1e6));
   command->add_option("--seconds", arguments->seconds, "measure for about this long (default: 30)")
       ->type_name("N")
-      ->check(text::within(0.1, 3600));
+      ->check(terminal::within(0.1, 3600));
   add_other_meters(*command, arguments->meters, WallFiles::none);
   command->footer(
       "Close other programs first. To measure the network too, start the same command on two nodes "

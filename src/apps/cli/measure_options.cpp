@@ -53,7 +53,7 @@ void require_files_of_their_own(const MeasureArguments& arguments) {
       {"--prometheus", arguments.prometheus}};
   for (const auto& [option, file] : files)
     for (const auto& [other, taken] : files)
-      if (option < other && !file.empty() && !taken.empty() && text::same_output(file, taken))
+      if (option < other && !file.empty() && !taken.empty() && terminal::same_output(file, taken))
         throw base::Error(base::Fault::usage, fmt::format("{} and {} both write '{}': name another "
                                                           "file for one of them",
                                                           option, other, file));
@@ -86,7 +86,7 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
          "limit the power of each NVIDIA GPU of the command while it runs; needs root")
       ->type_name("WATTS");
   const auto add_file = [&](const char* option, std::string& to, const char* help) {
-    app.add_option(option, to, help)->type_name("FILE")->check(text::wrong_name);
+    app.add_option(option, to, help)->type_name("FILE")->check(terminal::wrong_name);
   };
   add_file("--output", arguments.output,
            "write the table to this file instead of standard error; -: standard output");
@@ -141,7 +141,7 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
                       "measure needs a command: parajoule measure [options] -- COMMAND...");
   require_positive("--pue", arguments.pue, 1);
   const tables::Notation notation = notation_of(arguments.notation);
-  const show::Conversions conversions{
+  const summary::Conversions conversions{
       .pue = arguments.pue,
       .carbon = plan::factor_of(plan::Tariff::Of::carbon, arguments.carbon, notation),
       .price = plan::factor_of(plan::Tariff::Of::price, arguments.price, notation)};
@@ -152,7 +152,7 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
   if (arguments.power_cap) measurement.power_cap = power_cap_in(*arguments.power_cap);
   for (const std::string& file :
        {arguments.output, arguments.json, arguments.csv, arguments.prometheus})
-    if (const auto given = text::given_open(file)) measurement.kept_files.push_back(*given);
+    if (const auto given = terminal::given_open(file)) measurement.kept_files.push_back(*given);
   measurement.meter.hertz = rate_in(arguments.rate);
   NamedMeters named = named_meters(arguments.meters);
   measurement.meter.sources = std::move(named.sources);
@@ -172,7 +172,7 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
   if (const auto cap = measurement.power_cap)
     measurement.meter.settings.push_back(
         {"power_cap_watts", fmt::format("{}", cap->value), "command line"});
-  for (store::Setting& setting : show::settings_of(conversions))
+  for (store::Setting& setting : summary::settings_of(conversions))
     measurement.meter.settings.push_back(std::move(setting));
   return measurement;
 }

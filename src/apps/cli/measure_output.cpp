@@ -31,20 +31,20 @@ namespace {
 
 std::size_t width_of(int file) {
   winsize size{};
-  if (ioctl(file, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) return show::most_columns;
-  return std::min<std::size_t>(size.ws_col, show::most_columns);
+  if (ioctl(file, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) return summary::most_columns;
+  return std::min<std::size_t>(size.ws_col, summary::most_columns);
 }
 
 /// What has to stand between the rows of others and ours: the names of the columns in a new file,
 /// an end of the line where a writer was killed within one. Rows of other columns are refused.
 std::string before_rows(const std::string& name, int file) {
-  if (text::given_open(name)) return show::measure_csv_head();
+  if (terminal::given_open(name)) return summary::measure_csv_head();
   struct stat status {};
   if (fstat(file, &status) != 0) return "";
-  if (status.st_size == 0) return show::measure_csv_head();
+  if (status.st_size == 0) return summary::measure_csv_head();
   std::ifstream there(name, std::ios::binary);
   if (!there) return "";  // who may write need not be allowed to read
-  const std::string head = show::measure_csv_head();
+  const std::string head = summary::measure_csv_head();
   std::string first(head.size(), '\0');
   there.read(first.data(), std::streamsize(first.size()));
   if (first != head)
@@ -59,10 +59,10 @@ std::string before_rows(const std::string& name, int file) {
 using Attempt = std::function<void(const std::function<void()>&)>;
 
 /// The factors for this run. Those of tables are only known now: they are added to its record.
-show::Conversions kept_conversions(const std::filesystem::path& record,
-                                   const MeasureArguments& arguments, const Attempt& attempt) {
+summary::Conversions kept_conversions(const std::filesystem::path& record,
+                                      const MeasureArguments& arguments, const Attempt& attempt) {
   using Of = plan::Tariff::Of;
-  show::Conversions all{.pue = arguments.pue};
+  summary::Conversions all{.pue = arguments.pue};
   if (arguments.carbon.empty() && arguments.price.empty()) return all;
   attempt([&] {
     const store::Reader run(record);
@@ -70,17 +70,17 @@ show::Conversions kept_conversions(const std::filesystem::path& record,
     attempt([&] { all.carbon = plan::factor_of(Of::carbon, arguments.carbon, notation, &run); });
     attempt([&] { all.price = plan::factor_of(Of::price, arguments.price, notation, &run); });
   });
-  attempt([&] { store::amend(record, {.settings = show::settings_of(all)}); });
+  attempt([&] { store::amend(record, {.settings = summary::settings_of(all)}); });
   return all;
 }
 
 }  // namespace
 
 void append_rows(const std::string& name, const measure::Account& account) {
-  text::OutputFile output(name, text::OutputFile::Way::appended);
+  terminal::OutputFile output(name, terminal::OutputFile::Way::appended);
   while (flock(output.file(), LOCK_EX) != 0 && errno == EINTR) {
   }
-  output.text() << before_rows(name, output.file()) + show::measure_csv_rows(account);
+  output.text() << before_rows(name, output.file()) + summary::measure_csv_rows(account);
   output.end();
 }
 
@@ -95,34 +95,35 @@ std::vector<std::string> tell_measurement(const std::filesystem::path& record,
     }
   };
   attempt([&] {
-    const show::Conversions conversions = kept_conversions(record, arguments, attempt);
+    const summary::Conversions conversions = kept_conversions(record, arguments, attempt);
     const measure::Account account = measure::account_of(store::Reader(record));
-    const std::string again = show::show_command(record, account.run.id, store::records_folder(""));
-    const auto text = [&](text::Look look, std::size_t columns, show::Detail detail) {
-      return show::measure_text(account, {conversions, again, look, columns, detail});
+    const std::string again =
+        summary::show_command(record, account.run.id, store::records_folder(""));
+    const auto text = [&](terminal::Look look, std::size_t columns, summary::Detail detail) {
+      return summary::measure_text(account, {conversions, again, look, columns, detail});
     };
     if (!arguments.output.empty())
       attempt([&] {
-        text::write_file(arguments.output,
-                         text(text::Look::plain, show::most_columns, show::Detail::full));
+        terminal::write_file(arguments.output, text(terminal::Look::plain, summary::most_columns,
+                                                    summary::Detail::full));
       });
     else if (!arguments.quiet)
       // If it cannot be written there is nobody to tell.
-      text::write_all(STDERR_FILENO, text(text::look_of(STDERR_FILENO), width_of(STDERR_FILENO),
-                                          show::Detail::brief));
+      terminal::write_all(STDERR_FILENO, text(terminal::look_of(STDERR_FILENO),
+                                              width_of(STDERR_FILENO), summary::Detail::brief));
     if (!arguments.json.empty())
       attempt([&] {
-        text::write_file(arguments.json, show::measure_json(account, conversions, record));
+        terminal::write_file(arguments.json, summary::measure_json(account, conversions, record));
       });
     if (!arguments.csv.empty()) attempt([&] { append_rows(arguments.csv, account); });
     if (!arguments.prometheus.empty())
       attempt([&] {
-        text::write_for_all(arguments.prometheus,
-                            serve::prometheus_text(serve::exposed_of(account)));
+        terminal::write_for_all(arguments.prometheus,
+                                serve::prometheus_text(serve::exposed_of(account)));
       });
     std::vector<energy::NodeAccount> nodes;
     for (const measure::NodeEnergy& node : account.nodes) nodes.push_back(node.command);
-    attempt([&] { show::keep_told(record, nodes); });
+    attempt([&] { summary::keep_told(record, nodes); });
   });
   return troubles;
 }

@@ -71,9 +71,9 @@ measure::Account account_with(std::vector<energy::SourceAccount> sources) {
 }
 
 std::string text_of(const measure::Account& account, std::size_t columns = 100,
-                    show::Conversions conversions = {}) {
-  return show::measure_text(account,
-                            {conversions, "", text::Look::plain, columns, show::Detail::full});
+                    summary::Conversions conversions = {}) {
+  return summary::measure_text(
+      account, {conversions, "", terminal::Look::plain, columns, summary::Detail::full});
 }
 
 measure::Account mixed() {
@@ -156,14 +156,14 @@ TEST(MeasureText, FitsItsTerminal) {
     const std::string text = text_of(account, columns);
     std::istringstream lines(text);
     for (std::string line; std::getline(lines, line);)
-      EXPECT_LE(text::columns_of(line), columns) << line;
+      EXPECT_LE(terminal::columns_of(line), columns) << line;
     EXPECT_THAT(text, HasSubstr("above idle"));
     EXPECT_THAT(text, HasSubstr("1000 ± 101 J"));
   }
 }
 
 TEST(MeasureText, ConvertsOnLinesOfTheirOwnAndByLabel) {
-  const show::Conversions conversions{.pue = 2, .carbon = 3600, .price = 36};
+  const summary::Conversions conversions{.pue = 2, .carbon = 3600, .price = 36};
   const std::string plain = text_of(mixed());
   const std::string text = text_of(mixed(), 100, conversions);
   // 1234 J are 342.8 microjoules of a megawatt hour, or 3.428e-4 kWh; with PUE 2 twice as much.
@@ -184,7 +184,7 @@ TEST(MeasureJson, SaysWhichNumbersMakeASum) {
   measure::Account account = account_with(
       {source("package-0", Label::measured, 1234), source("package-1", Label::measured, 500),
        source("psys", Label::measured, {}), source("memory", Label::modelled, 321)});
-  const auto all = nlohmann::json::parse(show::measure_json(account, {}, "/r.db"));
+  const auto all = nlohmann::json::parse(summary::measure_json(account, {}, "/r.db"));
   std::map<std::string, double> sums;
   for (const auto& device : all.at("devices"))
     if (device.at("counted")) sums[device.at("label")] += device.at("energy_joules").get<double>();
@@ -197,7 +197,7 @@ TEST(MeasureJson, MarksAPartialTotalAsTheTextDoes) {
   energy::SourceAccount failing = source("package-0", Label::measured, 150);
   failing.covered = Seconds(5);
   const auto account = account_with({failing, source("package-1", Label::measured, 300)});
-  const auto all = nlohmann::json::parse(show::measure_json(account, {}, "/r.db"));
+  const auto all = nlohmann::json::parse(summary::measure_json(account, {}, "/r.db"));
   const auto& total = all.at("totals").at("measured");
   EXPECT_EQ(total.at("energy_joules"), 450);
   EXPECT_EQ(total.at("partial").dump(), R"(["package-0: 5.00 s of 10.00 s"])");
@@ -205,9 +205,9 @@ TEST(MeasureJson, MarksAPartialTotalAsTheTextDoes) {
 }
 
 TEST(MeasureJson, HasWhatEnergiesAreConvertedToAsNumbersByLabel) {
-  const show::Conversions given{.pue = 2, .carbon = 3600};
+  const summary::Conversions given{.pue = 2, .carbon = 3600};
   const auto all =
-      nlohmann::json::parse(show::measure_json(mixed(), given, "/r.db")).at("conversions");
+      nlohmann::json::parse(summary::measure_json(mixed(), given, "/r.db")).at("conversions");
   EXPECT_EQ(all.at("pue"), 2);
   EXPECT_EQ(all.at("price_per_kilowatt_hour"), nullptr);
   ASSERT_EQ(all.at("amounts").size(), 4u);
@@ -222,22 +222,22 @@ TEST(MeasureJson, HasWhatEnergiesAreConvertedToAsNumbersByLabel) {
 
 TEST(Conversions, AreKeptInTheRecord) {
   measure::Account account = mixed();
-  const show::Conversions given{.pue = 1.25, .price = 0.3};
-  account.settings = show::settings_of(given);
-  const show::Conversions found = show::conversions_in(account);
+  const summary::Conversions given{.pue = 1.25, .price = 0.3};
+  account.settings = summary::settings_of(given);
+  const summary::Conversions found = summary::conversions_in(account);
   EXPECT_EQ(found.pue, given.pue);
   EXPECT_EQ(found.carbon, std::nullopt);
   EXPECT_EQ(found.price, given.price);
 }
 
 TEST(EnergyUnit, GoesWithTheSize) {
-  EXPECT_EQ(text::unit_for(Joules{9000}).text(Joules{9000}), "9000 J");
-  EXPECT_EQ(text::unit_for(Joules{36'000}).text(Joules{36'000}), "10.00 Wh");
-  EXPECT_EQ(text::unit_for(Joules{3.6e7}).text(Joules{3.6e7}), "10.00 kWh");
+  EXPECT_EQ(terminal::unit_for(Joules{9000}).text(Joules{9000}), "9000 J");
+  EXPECT_EQ(terminal::unit_for(Joules{36'000}).text(Joules{36'000}), "10.00 Wh");
+  EXPECT_EQ(terminal::unit_for(Joules{3.6e7}).text(Joules{3.6e7}), "10.00 kWh");
 }
 
 TEST(EnergyUnit, ShowsNoDigitsBelowAnUncertaintyThatSwallowsThem) {
-  const text::EnergyUnit unit = text::unit_for(Joules{1});
+  const terminal::EnergyUnit unit = terminal::unit_for(Joules{1});
   EXPECT_EQ(unit.text(Joules{0.00054}, {Joules{20.905}, Joules{0}}), "0.0 ± 21.0 J");
   EXPECT_EQ(unit.text(Joules{-3.21}, {Joules{4.01}, Joules{0}}), "-3.21 ± 4.01 J");
   EXPECT_EQ(unit.text(Joules{15.59}, {Joules{9.231}, Joules{0}}), "15.59 ± 9.24 J");

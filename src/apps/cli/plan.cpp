@@ -56,7 +56,7 @@ plan::Wanted run_wanted(const plan::Options& options, const plan::Planned& plann
   plan::Wanted wanted = plan::wanted_of(options.request, planned);
   wanted.methods = options.methods;
   wanted.with_servers = {"parameter_server"};
-  for (const strategy::Method& method : strategy::methods()) {
+  for (const methods::Method& method : methods::methods()) {
     wanted.strategies.emplace_back(method.name);
     if (method.has_servers) wanted.with_servers.emplace_back(method.name);
   }
@@ -73,22 +73,22 @@ void write(const study::Study& study, const plan::Planned& planned, const plan::
   std::error_code failed;
   fs::create_directories(folder, failed);
   const fs::path file = folder / "experiment.toml";
-  text::write_file(file, plan::planned_experiment({.text = experiment_of(study),
-                                                   .path = study.experiment.string(),
-                                                   .settings = planned.settings},
-                                                  answer, row - 1));
+  terminal::write_file(file, plan::planned_experiment({.text = experiment_of(study),
+                                                       .path = study.experiment.string(),
+                                                       .settings = planned.settings},
+                                                      answer, row - 1));
   std::string start = base::shell_command({"parajoule", "train", file.string()});
   if (study.slurm) {
     study::Slurm slurm = *study.slurm;
     choose_mpi(slurm);
     const std::vector<std::string> train = {launch::own_program(), "train", file.string()};
     const fs::path job = folder / "job";
-    text::write_file(job, study::job_script(slurm, {.study = study.name,
-                                                    .start_in = fs::current_path(),
-                                                    .folder = fs::absolute(folder),
-                                                    .ranks = answer.table[row - 1].devices,
-                                                    .train = base::shell_command(train),
-                                                    .resume = study.resume}));
+    terminal::write_file(job, study::job_script(slurm, {.study = study.name,
+                                                        .start_in = fs::current_path(),
+                                                        .folder = fs::absolute(folder),
+                                                        .ranks = answer.table[row - 1].devices,
+                                                        .train = base::shell_command(train),
+                                                        .resume = study.resume}));
     start = base::shell_command({"sbatch", job.string()});
   }
   std::cerr << fmt::format("run {} is written; to start it: {}\n", row, start);
@@ -126,7 +126,7 @@ int plan_runs(const plan::Options& options) {
   if (options.json) std::cout << plan::answer_json(answer, costs.starts(answer));
   if (answer.table.empty()) return say_why(plan::nothing_left(answer), launch::worse);
   if (!options.json)
-    std::cout << plan::answer_text(answer, text::look_of(STDOUT_FILENO)) << costs.text(answer);
+    std::cout << plan::answer_text(answer, terminal::look_of(STDOUT_FILENO)) << costs.text(answer);
   if (options.write > 0 && study) write(*study, known, answer, options.write);
   return launch::done;
 }
@@ -166,7 +166,7 @@ void add_validate(CLI::App& app, Chosen& chosen) {
       const plan::Validation validation = plan::validate(paths);
       std::cout << (arguments->json
                         ? plan::validation_json(validation)
-                        : plan::validation_text(validation, text::look_of(STDOUT_FILENO)));
+                        : plan::validation_text(validation, terminal::look_of(STDOUT_FILENO)));
       if (!validation.runs.empty()) return int(launch::done);
       return say_why("no run there has a prediction: parajoule plan --write makes runs that do",
                      launch::cannot_tell);

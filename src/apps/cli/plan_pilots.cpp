@@ -194,9 +194,9 @@ class Pilots {
       all.time += cost.time;
       for (const auto& [label, energy] : cost.energy) all.energy[label] += energy;
     }
-    std::string text = fmt::format("the pilot runs took {}", text::spoken(all.time));
+    std::string text = fmt::format("the pilot runs took {}", terminal::spoken(all.time));
     for (const auto& [label, energy] : all.energy)
-      text += fmt::format(", {} Wh {}", text::watt_hours(energy), label);
+      text += fmt::format(", {} Wh {}", terminal::watt_hours(energy), label);
     std::cout << text << "\n\n" << std::flush;
   }
 

@@ -157,7 +157,7 @@ std::string profile_of_model(const std::string& model) {
 
 /// How many vectors the optimizer keeps, by making one of a single number.
 double state_vectors(const std::string& name, const base::Settings& settings) {
-  schedule::Layout layout;
+  layout::Layout layout;
   layout.parameters.push_back({.name = "w", .shape = {1, 1}, .range = {0, 1}});
   int vectors = 0;
   std::vector<double> numbers(16, 0.0);
@@ -168,10 +168,10 @@ double state_vectors(const std::string& name, const base::Settings& settings) {
   return vectors;
 }
 
-rehearse::Slow slow_of(const experiment::Collected& collected, int ranks) {
+simulate::Slow slow_of(const experiment::Collected& collected, int ranks) {
   const base::Settings always("slow", slow_options, collected.values("slow"));
   const base::Settings now("slow.random", random_options, collected.values("slow.random"));
-  rehearse::Slow slow;
+  simulate::Slow slow;
   if (!collected.table("slow").empty()) {
     if (!always.entries().at("rank").given)
       throw base::Error(base::Fault::usage,
@@ -239,9 +239,9 @@ class Rates {
   std::int64_t ended_ = 0;  ///< epochs
 };
 
-strategy::Course course_of(const experiment::Collected& collected,
-                           const experiment::Vocabulary& words, const base::Settings& top,
-                           std::int64_t global_batch_size) {
+methods::Course course_of(const experiment::Collected& collected,
+                          const experiment::Vocabulary& words, const base::Settings& top,
+                          std::int64_t global_batch_size) {
   const std::string name = collected.chosen("schedule");
   Rates rates(
       name, {name, words.alternative(name)->options, collected.values(name)},
@@ -254,14 +254,14 @@ strategy::Course course_of(const experiment::Collected& collected,
   return {.epochs = top.whole("epochs"), .learning_rate = std::move(rates)};
 }
 
-std::int64_t training_ranks(const rehearse::Rehearsal& rehearsal) {
+std::int64_t training_ranks(const simulate::Rehearsal& rehearsal) {
   comm::Nodes nodes;
   for (int rank = 0; rank < rehearsal.ranks; ++rank)
     nodes.node.push_back(rank / rehearsal.ranks_per_node);
   std::int64_t training = 0;
   for (int rank = 0; rank < rehearsal.ranks; ++rank) {
     const auto part =
-        strategy::method(rehearsal.strategy).part(rank, rehearsal.ranks, nodes, rehearsal.options);
+        methods::method(rehearsal.strategy).part(rank, rehearsal.ranks, nodes, rehearsal.options);
     if (part.trains) ++training;
   }
   return training;
@@ -277,7 +277,7 @@ std::int64_t samples_of_epoch(const RehearsalRequest& request, const std::string
 
 /// Also notes after how many steps the run ends, if the experiment says so.
 experiment::Collected collected_of(const RehearsalRequest& request, Sorted& sorted,
-                                   const experiment::Vocabulary& words, rehearse::Length& length) {
+                                   const experiment::Vocabulary& words, simulate::Length& length) {
   sorted.take(experiment::read_wishes(request.experiment));
   sorted.take(request.set);
   experiment::Collected collected(words);
@@ -293,23 +293,23 @@ experiment::Collected collected_of(const RehearsalRequest& request, Sorted& sort
   return collected;
 }
 
-void use_measured_times(const RehearsalRequest& request, rehearse::Plan& plan) {
-  if (request.pass_seconds) rehearse::stretch(plan.layers, base::Seconds(*request.pass_seconds));
+void use_measured_times(const RehearsalRequest& request, simulate::Plan& plan) {
+  if (request.pass_seconds) simulate::stretch(plan.layers, base::Seconds(*request.pass_seconds));
   plan.load = base::Seconds(request.load_seconds.value_or(0));
 }
 
 }  // namespace
 
-rehearse::Experiment rehearsal_of(const RehearsalRequest& request) {
+simulate::Experiment rehearsal_of(const RehearsalRequest& request) {
   const experiment::Vocabulary words = vocabulary();
   Sorted sorted(words);
-  rehearse::Length length;
+  simulate::Length length;
   const experiment::Collected collected = collected_of(request, sorted, words, length);
   const base::Settings top = experiment::top_settings(collected, words);
 
   length.epochs = top.whole("epochs");
   length.samples = samples_of_epoch(request, sorted.data_set, top.number("data_fraction"));
-  rehearse::Experiment result{.rehearsal = {},
+  simulate::Experiment result{.rehearsal = {},
                               .length = length,
                               .name = top.word("name"),
                               .model = sorted.model,
@@ -318,15 +318,15 @@ rehearse::Experiment rehearsal_of(const RehearsalRequest& request) {
                                              : store::records_folder("").string(),
                               .settings = {},
                               .remarks = sorted.remarks(request.profile.has_value())};
-  rehearse::Rehearsal& r = result.rehearsal;
-  r.machine = rehearse::read_machine(request.machine);
+  simulate::Rehearsal& r = result.rehearsal;
+  r.machine = simulate::read_machine(request.machine);
   r.ranks = int(top.whole("ranks"));
   r.ranks_per_node =
       int(experiment::whole_if_given(top, "ranks_per_node").value_or(r.machine.devices));
   r.strategy = collected.chosen("strategy");
   r.options = experiment::method_settings(collected, r.strategy, collected.chosen("overlap"));
   const std::string sum = collected.chosen("sum");
-  r.sum = simulate::sum_named(sum);
+  r.sum = virtual_time::sum_named(sum);
   r.expand = request.expand;
   check_leaders(base::Settings(sum, words.alternative(sum)->options, collected.values(sum)));
 
@@ -336,13 +336,13 @@ rehearse::Experiment rehearsal_of(const RehearsalRequest& request) {
   experiment::check_optimizer(r.strategy, optimizer, rule);
   const experiment::BatchSizes batches = experiment::batch_sizes(collected, top, training_ranks(r));
   const auto profile =
-      rehearse::read_profile(request.profile ? *request.profile : profile_of_model(sorted.model));
+      simulate::read_profile(request.profile ? *request.profile : profile_of_model(sorted.model));
   r.plan = {
-      .layers = rehearse::layer_times(profile, r.machine, top.word("precision"), batches.local),
-      .layout = rehearse::layout_of(profile),
+      .layers = simulate::layer_times(profile, r.machine, top.word("precision"), batches.local),
+      .layout = simulate::layout_of(profile),
       .memory_bytes_per_second = *r.machine.device.memory_bytes_per_second,
       .state_vectors = state_vectors(optimizer, rule),
-      .activation_bytes = rehearse::activation_bytes(profile, top.word("precision"), batches.local),
+      .activation_bytes = simulate::activation_bytes(profile, top.word("precision"), batches.local),
       .momentum = optimize::momentum(rule),
       .learning_rate = top.number("learning_rate"),
       .local_batch_size = batches.local,
@@ -351,7 +351,7 @@ rehearse::Experiment rehearsal_of(const RehearsalRequest& request) {
       .slow = slow_of(collected, r.ranks)};
   result.course = course_of(collected, words, top, batches.global);
   r.plan.steps =
-      experiment::whole_if_given(top, "steps").value_or(rehearse::usual_steps(r, result.course));
+      experiment::whole_if_given(top, "steps").value_or(simulate::usual_steps(r, result.course));
   use_measured_times(request, r.plan);
   if (request.profile)
     result.settings.push_back({"rehearsal.profile", *request.profile, "rehearsal"});

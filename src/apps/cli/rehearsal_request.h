@@ -25,6 +25,6 @@ struct RehearsalRequest {
 };
 
 /// Throws Error{usage} or Error{input} in one line.
-rehearse::Experiment rehearsal_of(const RehearsalRequest& request);
+simulate::Experiment rehearsal_of(const RehearsalRequest& request);
 
 }  // namespace parajoule::cli

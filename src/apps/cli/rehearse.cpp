@@ -67,34 +67,34 @@ void check(const RehearsalRequest& request) {
 }
 
 /// Messages that run one by one take their time, which the formulas tell at once.
-void warn_of_messages(const rehearse::Experiment& plan) {
+void warn_of_messages(const simulate::Experiment& plan) {
   constexpr base::Seconds a_message{1e-5};
   constexpr double many = 1e6;
-  rehearse::Rehearsal formulas = plan.rehearsal;
+  simulate::Rehearsal formulas = plan.rehearsal;
   formulas.expand = false;
-  const double messages = rehearse::run(formulas, plan.course).messages_per_step *
+  const double messages = simulate::run(formulas, plan.course).messages_per_step *
                           double(formulas.ranks) * double(formulas.plan.steps);
   if (messages < many) return;
   std::cerr
       << fmt::format(
              "parajoule: --expand simulates {:.0f} million messages one by one, which takes {} or "
              "more; use fewer --ranks or --steps, or leave --expand out: the formulas are fast\n",
-             messages / 1e6, text::spoken(messages * a_message))
+             messages / 1e6, terminal::spoken(messages * a_message))
       << std::flush;
 }
 
 /// Says how far a long rehearsal is, and how large its picture will be.
 class Progress {
  public:
-  explicit Progress(const std::optional<show::Timeline>& timeline) : timeline_(timeline) {}
+  explicit Progress(const std::optional<summary::Timeline>& timeline) : timeline_(timeline) {}
 
   void operator()(double part) {
     const auto now = std::chrono::steady_clock::now();
-    if (now - said_ < text::Live::between_lines || part == 1) return;
+    if (now - said_ < terminal::Live::between_lines || part == 1) return;
     said_ = now;
     const base::Seconds left = (now - begun_) * ((1 - part) / part);
-    std::cerr << fmt::format("parajoule: {} simulated, {} left", text::percent(part),
-                             text::spoken(left));
+    std::cerr << fmt::format("parajoule: {} simulated, {} left", terminal::percent(part),
+                             terminal::spoken(left));
     if (timeline_)
       std::cerr << fmt::format("; the timeline will have {:.0f} MB",
                                timeline_->bytes() / part / 1e6);
@@ -102,33 +102,34 @@ class Progress {
   }
 
  private:
-  const std::optional<show::Timeline>& timeline_;
+  const std::optional<summary::Timeline>& timeline_;
   std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now(), said_ = begun_;
 };
 
 int rehearse(const RehearseArguments& arguments) {
   check(arguments.request);
-  rehearse::Experiment plan = rehearsal_of(arguments.request);
+  simulate::Experiment plan = rehearsal_of(arguments.request);
   for (const std::string& remark : plan.remarks) std::cerr << "parajoule: " << remark << '\n';
   if (plan.rehearsal.expand) warn_of_messages(plan);
-  std::optional<show::Timeline> timeline;
+  std::optional<summary::Timeline> timeline;
   if (!arguments.timeline.empty()) {
     timeline.emplace(arguments.timeline);
-    plan.rehearsal.on_span = [&](const simulate::Span& span) {
+    plan.rehearsal.on_span = [&](const virtual_time::Span& span) {
       timeline->span(span.rank,
-                     span.lane == simulate::Span::Lane::device ? show::Timeline::Lane::device
-                                                               : show::Timeline::Lane::link,
+                     span.lane == virtual_time::Span::Lane::device ? summary::Timeline::Lane::device
+                                                                   : summary::Timeline::Lane::link,
                      span.what, span.begin, span.end);
     };
   }
   plan.rehearsal.on_step = Progress(timeline);
-  const rehearse::Outcome outcome = rehearse::run(plan.rehearsal, plan.course);
+  const simulate::Outcome outcome = simulate::run(plan.rehearsal, plan.course);
   if (timeline) timeline->finish();
-  std::ostream& table = arguments.timeline == text::standard_output_name ? std::cerr : std::cout;
-  table << rehearse::outcome_text(plan, outcome);
-  if (arguments.why) table << '\n' << rehearse::why_text(plan.rehearsal, outcome);
+  std::ostream& table =
+      arguments.timeline == terminal::standard_output_name ? std::cerr : std::cout;
+  table << simulate::outcome_text(plan, outcome);
+  if (arguments.why) table << '\n' << simulate::why_text(plan.rehearsal, outcome);
   if (arguments.no_record) return launch::done;
-  const auto path = rehearse::write_record(plan, outcome,
+  const auto path = simulate::write_record(plan, outcome,
                                            {.folder = arguments.records.value_or(plan.records),
                                             .version = PARAJOULE_VERSION,
                                             .command = typed(arguments)});
@@ -193,7 +194,7 @@ void add_rehearse(CLI::App& app, Chosen& chosen) {
       ->add_option("--timeline", arguments->timeline,
                    "write a timeline of all ranks, for Perfetto or chrome://tracing")
       ->type_name("FILE")
-      ->check(text::wrong_name);
+      ->check(terminal::wrong_name);
   command
       ->add_option("--records", arguments->records,
                    "folder of the record (default: PARAJOULE_RECORDS, else records)")

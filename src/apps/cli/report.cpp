@@ -41,9 +41,9 @@ struct ReportArguments {
   bool watch = false;
 };
 
-report::Request request_of(const ReportArguments& arguments, account::ReportInput input) {
-  std::vector<std::string> missing = account::told(input.left_out);
-  for (const auto& lines : {account::told(input.lacking), input.missing})
+report::Request request_of(const ReportArguments& arguments, metrics::ReportInput input) {
+  std::vector<std::string> missing = metrics::told(input.left_out);
+  for (const auto& lines : {metrics::told(input.lacking), input.missing})
     missing.insert(missing.end(), lines.begin(), lines.end());
   if (input.rows.empty())
     throw base::Error(base::Fault::input,
@@ -66,9 +66,9 @@ report::Request request_of(const ReportArguments& arguments, account::ReportInpu
 
 /// Gives the line that is said of it.
 std::string make(const ReportArguments& arguments, int refresh_seconds) {
-  account::ReportInput input{.notation = notation_of(arguments.notation)};
+  metrics::ReportInput input{.notation = notation_of(arguments.notation)};
   for (const std::string& path : arguments.inputs) add_path(path, input);
-  account::complete(input);
+  metrics::complete(input);
   plan::add_predictions(input);
   const int running = input.running;
   report::Request request = request_of(arguments, std::move(input));
@@ -196,7 +196,7 @@ void add_report(CLI::App& app, Chosen& chosen) {
       ->type_name("PATH...");
   command->add_option("-o,--to", arguments->to, "folder for the page (default: report)")
       ->type_name("DIR")
-      ->check(text::wrong_folder);
+      ->check(terminal::wrong_folder);
   command
       ->add_option("--devices-per-node", arguments->assumed.devices_per_node,
                    "devices per node, where the input does not say (default: 4)")
@@ -205,7 +205,7 @@ void add_report(CLI::App& app, Chosen& chosen) {
   command
       ->add_option("--bias", arguments->bias,
                    "bias of the sensors, where the input does not say: 0.057 is 5.7 %")
-      ->check(text::within(0, 1))
+      ->check(terminal::within(0, 1))
       ->type_name("X");
   command->add_flag("--population-deviation", arguments->population,
                     "divide by n in standard deviations, as Huber et al. do, not by n - 1");
@@ -213,7 +213,7 @@ void add_report(CLI::App& app, Chosen& chosen) {
       ->add_option("--target-error", arguments->target_error,
                    "compare the energy that runs need to this top-1 error in percent (default: the "
                    "lowest that all reach)")
-      ->check(text::within(least_error, 1e9))
+      ->check(terminal::within(least_error, 1e9))
       ->type_name("X");
   add_notation(*command, arguments->notation);
   command->add_flag("--watch", arguments->watch,

@@ -64,7 +64,9 @@ struct Arguments {
 };
 
 /// Of the terminal that is written to.
-std::size_t own_columns() { return text::standard_output().columns().value_or(show::most_columns); }
+std::size_t own_columns() {
+  return terminal::standard_output().columns().value_or(summary::most_columns);
+}
 
 /// Studies of the current folder keep their runs beside the other records: where to find them.
 std::string studies_beside(const path& folder) {
@@ -80,9 +82,9 @@ std::string studies_beside(const path& folder) {
     } catch (const base::Error&) {  // only a hint: whoever may not read it does without
     }
     if (count > 0)
-      told +=
-          fmt::format("{} more run{} in a study: parajoule runs list --records {}\n", count,
-                      count == 1 ? "" : "s", text::shown(base::shell_word(study.path().string())));
+      told += fmt::format("{} more run{} in a study: parajoule runs list --records {}\n", count,
+                          count == 1 ? "" : "s",
+                          terminal::shown(base::shell_word(study.path().string())));
   }
   return told;
 }
@@ -92,13 +94,13 @@ int list(const Arguments& arguments) {
   const std::vector<path> files = store::records_of_all(folder);
   const std::string elsewhere = arguments.records.empty() ? studies_beside(folder) : "";
   if (files.empty()) {
-    std::cout << fmt::format("no records in the folder '{}'\n", text::shown(folder.string()))
+    std::cout << fmt::format("no records in the folder '{}'\n", terminal::shown(folder.string()))
               << elsewhere;
     return 0;
   }
   const std::size_t count = arguments.all ? files.size() : std::min(files.size(), arguments.newest);
-  std::cout << show::list_text(std::span(files).first(count), text::look_of(STDOUT_FILENO),
-                               own_columns());
+  std::cout << summary::list_text(std::span(files).first(count), terminal::look_of(STDOUT_FILENO),
+                                  own_columns());
   if (count < files.size())
     std::cout << fmt::format("the newest {} of {} runs; --all lists all\n", count, files.size());
   std::cout << elsewhere;
@@ -107,7 +109,7 @@ int list(const Arguments& arguments) {
 
 int show(const Arguments& arguments) {
   const path file = named_record(arguments.records, arguments.run);
-  std::cout << show::run_text(file, text::look_of(STDOUT_FILENO), own_columns());
+  std::cout << summary::run_text(file, terminal::look_of(STDOUT_FILENO), own_columns());
   return 0;
 }
 
@@ -119,7 +121,7 @@ void export_tables(const store::Reader& record, const path& folder) {
                       fmt::format("cannot make the folder '{}': {}; name another place with --to",
                                   folder.string(), failed.message()));
   for (const std::string_view table : store::tables()) {
-    text::OutputFile out(folder / fmt::format("{}.csv", table));
+    terminal::OutputFile out(folder / fmt::format("{}.csv", table));
     store::export_csv(record, table, out.text());
     out.end();
   }
@@ -133,9 +135,9 @@ int export_one_file(const Arguments& arguments) {
                                   arguments.perun.empty() ? "timeline" : "perun"));
   const store::Reader record(named_record(arguments.records, arguments.run));
   if (arguments.perun.empty())
-    show::write_timeline(record, arguments.timeline);
+    summary::write_timeline(record, arguments.timeline);
   else
-    show::write_perun(record, arguments.perun);
+    summary::write_perun(record, arguments.perun);
   return launch::done;
 }
 
@@ -148,8 +150,8 @@ int export_record(const Arguments& arguments) {
                       "runs export needs one of --csv, --json, --perun FILE and --timeline FILE");
   if (one_file) return export_one_file(arguments);
   const std::string to =
-      arguments.to.empty() ? std::string(text::standard_output_name) : arguments.to;
-  const bool to_folder = arguments.csv && to != text::standard_output_name;
+      arguments.to.empty() ? std::string(terminal::standard_output_name) : arguments.to;
+  const bool to_folder = arguments.csv && to != terminal::standard_output_name;
   if (arguments.csv && arguments.table.empty() != to_folder)
     throw base::Error(base::Fault::usage,
                       "runs export --csv needs either --table NAME, to write one table to standard "
@@ -162,7 +164,7 @@ int export_record(const Arguments& arguments) {
     export_tables(record, to);
     return launch::done;
   }
-  text::OutputFile out(to);
+  terminal::OutputFile out(to);
   if (arguments.csv)
     store::export_csv(record, arguments.table, out.text());
   else
@@ -186,8 +188,8 @@ int merge_records(const Arguments& arguments) {
     throw base::Error(
         base::Fault::usage,
         "these records have been merged before, and the folder of records has the result");
-  std::cout << show::run_text(*file, text::look_of(STDOUT_FILENO), own_columns());
-  if (const std::string why = show::keep_told(*file); !why.empty())
+  std::cout << summary::run_text(*file, terminal::look_of(STDOUT_FILENO), own_columns());
+  if (const std::string why = summary::keep_told(*file); !why.empty())
     throw base::Error(base::Fault::environment, why);
   return 0;
 }
@@ -196,28 +198,28 @@ int join_later(const Arguments& arguments) {
   const path file = named_record(arguments.records, arguments.run);
   if (arguments.wall.empty()) {
     measure::join_slurm(file);
-    std::cout << show::run_text(file, text::look_of(STDOUT_FILENO), own_columns());
+    std::cout << summary::run_text(file, terminal::look_of(STDOUT_FILENO), own_columns());
     return launch::done;
   }
   for (const std::string& remark :
        measure::join(file, arguments.wall, arguments.node, notation_of(arguments.notation)))
     std::cerr << fmt::format("parajoule: {}\n", base::one_line(remark));
-  std::cout << show::run_text(file, text::look_of(STDOUT_FILENO), own_columns());
-  if (const std::string why = show::keep_told(file); !why.empty())
+  std::cout << summary::run_text(file, terminal::look_of(STDOUT_FILENO), own_columns());
+  if (const std::string why = summary::keep_told(file); !why.empty())
     throw base::Error(base::Fault::environment, why);
   return launch::done;
 }
 
 int recompute(const Arguments& arguments) {
   const store::Reader record(named_record(arguments.records, arguments.run));
-  const std::vector<show::Recomputed> sources = show::recomputed(record);
-  std::cout << show::recomputed_text(record, sources, text::look_of(STDOUT_FILENO));
-  switch (show::recount_of(sources)) {
-    case show::Recount::differs:
+  const std::vector<summary::Recomputed> sources = summary::recomputed(record);
+  std::cout << summary::recomputed_text(record, sources, terminal::look_of(STDOUT_FILENO));
+  switch (summary::recount_of(sources)) {
+    case summary::Recount::differs:
       return launch::worse;
-    case show::Recount::unknown:
+    case summary::Recount::unknown:
       return launch::cannot_tell;
-    case show::Recount::same:
+    case summary::Recount::same:
       break;
   }
   return launch::done;
@@ -245,20 +247,20 @@ void add_export_options(CLI::App& exporting, Arguments& arguments, const std::st
   exporting.add_flag("--json", arguments.json, "write all tables as one JSON text");
   exporting.add_option("--perun", arguments.perun, "write an HDF5 file in perun's format")
       ->type_name("FILE")
-      ->check(text::wrong_name);
+      ->check(terminal::wrong_name);
   exporting
       .add_option("--timeline", arguments.timeline,
                   "write a timeline of what each rank did and each node's power, for Perfetto or "
                   "chrome://tracing")
       ->type_name("FILE")
-      ->check(text::wrong_name);
+      ->check(terminal::wrong_name);
   exporting.add_option("--table", arguments.table, "the table that --csv writes")
       ->type_name("NAME");
   exporting
       .add_option("--to", arguments.to,
                   "folder for --csv, file for --json, instead of standard output")
       ->type_name("PATH")
-      ->check(text::wrong_name);
+      ->check(terminal::wrong_name);
 }
 
 void add_compare_options(CLI::App& comparing, Arguments& arguments) {

@@ -24,25 +24,25 @@ using report::Judgement;
 using report::Point;
 
 std::vector<Point> side_of(const std::string& records, const std::string& side) {
-  account::ReportInput input;
+  metrics::ReportInput input;
   if (std::filesystem::exists(side))
-    account::add_path(side, input);
+    metrics::add_path(side, input);
   else
-    account::add_path(named_record(records, side), input);
-  std::vector<std::string> lines = account::told(input.left_out);
+    metrics::add_path(named_record(records, side), input);
+  std::vector<std::string> lines = metrics::told(input.left_out);
   lines.insert(lines.end(), input.missing.begin(), input.missing.end());
   for (const std::string& line : lines)
-    std::cerr << fmt::format("parajoule: {}\n", text::shown(line));
+    std::cerr << fmt::format("parajoule: {}\n", terminal::shown(line));
   if (input.rows.empty())
     throw base::Error(base::Fault::input, fmt::format("'{}' contains no runs", side));
-  account::complete(input);
+  metrics::complete(input);
   std::vector<Point> points = report::distinct(report::grouped(input.rows));
   for (const Point& point : points)
     if (!point.partial.empty())
       std::cerr << fmt::format(
           "parajoule: {}: its energy is not compared, because it was metered for only a part of "
           "the time ({})\n",
-          text::shown(point.series), text::shown(point.partial.front()));
+          terminal::shown(point.series), terminal::shown(point.partial.front()));
   return points;
 }
 
@@ -117,10 +117,10 @@ void tell_programs(const std::vector<Comparison>& all,
 
 void tell_people(const std::vector<Comparison>& all, const std::vector<ConditionAnswer>& answers,
                  bool limited) {
-  text::Table table({{"quantity"},
-                     {"configurations", text::Table::Align::right},
-                     {"repeats", text::Table::Align::right},
-                     {"change from first to second", text::Table::Align::right}});
+  terminal::Table table({{"quantity"},
+                         {"configurations", terminal::Table::Align::right},
+                         {"repeats", terminal::Table::Align::right},
+                         {"change from first to second", terminal::Table::Align::right}});
   for (const Comparison& each : all)
     table.add({each.quantity, std::to_string(each.configurations), std::to_string(each.repeats),
                report::change_text(each)});
@@ -128,7 +128,7 @@ void tell_people(const std::vector<Comparison>& all, const std::vector<Condition
     const bool energy = all[0].change_percent || !all[1].change_percent;
     std::cout << sentence_of(energy ? all[0] : all[1], energy ? "energy" : "time") << "\n\n";
   }
-  std::cout << table.text(text::look_of(STDOUT_FILENO));
+  std::cout << table.text(terminal::look_of(STDOUT_FILENO));
   if (!limited) return;
   for (const ConditionAnswer& answer : answers)
     std::cout << fmt::format("{}: {}\n", answer.of, judgement_text(answer.found, answer.judgement));
@@ -138,7 +138,7 @@ void tell_people(const std::vector<Comparison>& all, const std::vector<Condition
 
 std::filesystem::path named_record(const std::string& records, const std::string& word) {
   return store::find_record(store::records_folder(records), word, [](const std::string& why) {
-    std::cerr << fmt::format("parajoule: {}; using the record before it\n", text::shown(why));
+    std::cerr << fmt::format("parajoule: {}; using the record before it\n", terminal::shown(why));
   });
 }
 

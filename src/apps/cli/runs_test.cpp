@@ -71,9 +71,10 @@ std::filesystem::path made_record(const TemporaryFolder& folder, std::string_vie
   return record.path();
 }
 
-std::string summary_of(const std::filesystem::path& file, text::Look look = text::Look::plain) {
-  return show::summary_text(account::account_of(store::Reader(file)), "parajoule runs show x",
-                            look);
+std::string summary_of(const std::filesystem::path& file,
+                       terminal::Look look = terminal::Look::plain) {
+  return summary::summary_text(metrics::account_of(store::Reader(file)), "parajoule runs show x",
+                               look);
 }
 
 /// The line of `text` that begins with `name`, without what is between its words.
@@ -144,9 +145,9 @@ TEST(Summary, FitsAHundredColumnsAndAPipe) {
   const std::string text = summary_of(made_record(folder, std::string(300, 'x') + "\x1b[31m\n", 1));
   std::istringstream lines(text);
   for (std::string line; std::getline(lines, line);)
-    EXPECT_LE(text::columns_of(line), 100u) << line;
+    EXPECT_LE(terminal::columns_of(line), 100u) << line;
   EXPECT_TRUE(std::ranges::none_of(text, [](char c) { return c >= 0 && c < ' ' && c != '\n'; }));
-  EXPECT_THAT(summary_of(made_record(folder), text::Look::terminal), HasSubstr("\x1b[1m"));
+  EXPECT_THAT(summary_of(made_record(folder), terminal::Look::terminal), HasSubstr("\x1b[1m"));
 }
 
 TEST(Summary, CountsBadSamplesAndSaysWhatMeteringCost) {
@@ -188,9 +189,10 @@ TEST(ShowCommand, NamesAnIdOnlyWhereItIsFound) {
   const TemporaryFolder folder;
   const auto file = made_record(folder);
   const std::string id = store::Reader(file).run().id;
-  EXPECT_EQ(show::show_command(file, id, folder.path()), "parajoule runs show " + id);
-  EXPECT_EQ(show::show_command(file, id, "records"), "parajoule runs show '" + file.string() + "'");
-  EXPECT_EQ(show::show_command("/it's/a.db", "a", "records"),
+  EXPECT_EQ(summary::show_command(file, id, folder.path()), "parajoule runs show " + id);
+  EXPECT_EQ(summary::show_command(file, id, "records"),
+            "parajoule runs show '" + file.string() + "'");
+  EXPECT_EQ(summary::show_command("/it's/a.db", "a", "records"),
             "parajoule runs show '/it'\\''s/a.db'");
 }
 
@@ -199,13 +201,13 @@ TEST(List, HasALineForEachRunAndTheReasonForWhatCannotBeRead) {
   const auto file = made_record(folder, "a rather long name of an experiment");
   std::ofstream(folder.path() / "broken.db") << "this is no database, but long enough";
   const std::vector<std::filesystem::path> files = {folder.path() / "broken.db", file};
-  const std::string text = show::list_text(files, text::Look::plain, 100);
+  const std::string text = summary::list_text(files, terminal::Look::plain, 100);
   EXPECT_THAT(line_of(text, store::Reader(file).run().id),
               testing::MatchesRegex(".* a rather long na… done 1 14.00 % 0:40 1.111 0.04000"));
   EXPECT_THAT(text, HasSubstr("broken.db' is not a record of a run"));
   std::istringstream lines(text.substr(0, text.find("\n\n")));
   for (std::string line; std::getline(lines, line);)
-    EXPECT_LE(text::columns_of(line), 100u) << line;
+    EXPECT_LE(terminal::columns_of(line), 100u) << line;
 }
 
 TEST(List, FitsANarrowTerminal) {
@@ -214,13 +216,13 @@ TEST(List, FitsANarrowTerminal) {
       made_record(folder, "a rather long name of an experiment")};
   const std::string id = store::Reader(files[0]).run().id;
   for (const std::size_t columns : {60, 70, 80}) {
-    const std::string text = show::list_text(files, text::Look::plain, columns);
+    const std::string text = summary::list_text(files, terminal::Look::plain, columns);
     EXPECT_THAT(line_of(text, id), testing::MatchesRegex(".*done.* 1.111 0.04000"));
     std::istringstream lines(text);
     for (std::string line; std::getline(lines, line);)
-      EXPECT_LE(text::columns_of(line), columns) << line;
+      EXPECT_LE(terminal::columns_of(line), columns) << line;
   }
-  EXPECT_THAT(line_of(show::list_text(files, text::Look::plain, 36), id), HasSubstr("done"));
+  EXPECT_THAT(line_of(summary::list_text(files, terminal::Look::plain, 36), id), HasSubstr("done"));
 }
 
 TEST(Summary, HasTheCauseOfAFailureBesideTheState) {
@@ -284,29 +286,29 @@ TEST(Runs, AnswersBadInputInOneLine) {
 }
 
 TEST(Numbers, AreReadAtAGlance) {
-  EXPECT_EQ(text::rounded(0.0123456), "0.01235");
-  EXPECT_EQ(text::rounded(12.3456), "12.35");
-  EXPECT_EQ(text::rounded(1234567.8), "1234568");
-  EXPECT_EQ(text::rounded(-0.5), "-0.5000");
-  EXPECT_EQ(text::rounded(0), "0");
-  EXPECT_EQ(text::rounded(1.5e-7), "1.500e-07");
-  EXPECT_EQ(text::rounded(12.3456, 0.0101), "12.35 ± 0.02");
-  EXPECT_EQ(text::rounded(12.3456, 1e-9), "12.35 ± 0.01");
-  EXPECT_EQ(text::rounded(12.3456, 0), "12.35");
-  EXPECT_EQ(text::rounded(123456, 20000.5), "123456 ± 20001");
-  EXPECT_EQ(text::rounded(0, 0.5), "0 ± 0.5000");
-  EXPECT_EQ(text::spoken(Seconds(0)), "0.0 s");
-  EXPECT_EQ(text::spoken(Seconds(0.00473)), "4.7 ms");
-  EXPECT_EQ(text::spoken(Seconds(0.0499)), "50 ms");
-  EXPECT_EQ(text::spoken(Seconds(0.05)), "0.1 s");
-  EXPECT_EQ(text::spoken(Seconds(59.94)), "59.9 s");
-  EXPECT_EQ(text::spoken(Seconds(59.96)), "1 min 00 s");
-  EXPECT_EQ(text::spoken(Seconds(3725)), "1 h 02 min 05 s");
-  EXPECT_EQ(text::clock(Seconds(12)), "0:12");
-  EXPECT_EQ(text::clock(Seconds(3725)), "1:02:05");
-  EXPECT_EQ(text::percent(0.14301), "14.30 %");
-  EXPECT_EQ(text::spoken_utc("2025-11-30T10:11:12.123Z"), "2025-11-30 10:11:12 UTC");
-  EXPECT_EQ(text::spoken_utc("once"), "once");
+  EXPECT_EQ(terminal::rounded(0.0123456), "0.01235");
+  EXPECT_EQ(terminal::rounded(12.3456), "12.35");
+  EXPECT_EQ(terminal::rounded(1234567.8), "1234568");
+  EXPECT_EQ(terminal::rounded(-0.5), "-0.5000");
+  EXPECT_EQ(terminal::rounded(0), "0");
+  EXPECT_EQ(terminal::rounded(1.5e-7), "1.500e-07");
+  EXPECT_EQ(terminal::rounded(12.3456, 0.0101), "12.35 ± 0.02");
+  EXPECT_EQ(terminal::rounded(12.3456, 1e-9), "12.35 ± 0.01");
+  EXPECT_EQ(terminal::rounded(12.3456, 0), "12.35");
+  EXPECT_EQ(terminal::rounded(123456, 20000.5), "123456 ± 20001");
+  EXPECT_EQ(terminal::rounded(0, 0.5), "0 ± 0.5000");
+  EXPECT_EQ(terminal::spoken(Seconds(0)), "0.0 s");
+  EXPECT_EQ(terminal::spoken(Seconds(0.00473)), "4.7 ms");
+  EXPECT_EQ(terminal::spoken(Seconds(0.0499)), "50 ms");
+  EXPECT_EQ(terminal::spoken(Seconds(0.05)), "0.1 s");
+  EXPECT_EQ(terminal::spoken(Seconds(59.94)), "59.9 s");
+  EXPECT_EQ(terminal::spoken(Seconds(59.96)), "1 min 00 s");
+  EXPECT_EQ(terminal::spoken(Seconds(3725)), "1 h 02 min 05 s");
+  EXPECT_EQ(terminal::clock(Seconds(12)), "0:12");
+  EXPECT_EQ(terminal::clock(Seconds(3725)), "1:02:05");
+  EXPECT_EQ(terminal::percent(0.14301), "14.30 %");
+  EXPECT_EQ(terminal::spoken_utc("2025-11-30T10:11:12.123Z"), "2025-11-30 10:11:12 UTC");
+  EXPECT_EQ(terminal::spoken_utc("once"), "once");
 }
 
 }  // namespace runs_test

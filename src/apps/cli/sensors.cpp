@@ -51,9 +51,9 @@ int show(const SensorsArguments& arguments) {
     std::cout << sensors_json(found);
     return launch::done;
   }
-  const std::size_t columns = text::standard_output().columns().value_or(show::most_columns);
-  std::cout << sensors_text(found, std::clamp(columns, fewest_columns, show::most_columns),
-                            text::look_of(STDOUT_FILENO), arguments.all);
+  const std::size_t columns = terminal::standard_output().columns().value_or(summary::most_columns);
+  std::cout << sensors_text(found, std::clamp(columns, fewest_columns, summary::most_columns),
+                            terminal::look_of(STDOUT_FILENO), arguments.all);
   return launch::done;
 }
 
@@ -66,7 +66,7 @@ void add_sensors(CLI::App& app, Chosen& chosen) {
   command
       ->add_option("--seconds", arguments->seconds,
                    "watch the meters for this many seconds; slow ones need more (default: 1)")
-      ->check(text::within(0, 3600))
+      ->check(terminal::within(0, 3600))
       ->type_name("N");
   command->add_flag("--all", arguments->all, "also list temperatures, clocks and the like in full");
   command->add_flag("--json", arguments->json, "print JSON, for programs");

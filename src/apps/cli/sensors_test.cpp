@@ -66,7 +66,7 @@ std::size_t widest(const std::string& text) {
   std::istringstream lines(text);
   std::size_t columns = 0;
   for (std::string line; std::getline(lines, line);)
-    columns = std::max(columns, text::columns_of(line));
+    columns = std::max(columns, terminal::columns_of(line));
   return columns;
 }
 
@@ -110,14 +110,14 @@ TEST(Sensed, ACounterThatVanishesFailsWithTheSystemsWords) {
   const SensedSource& package = package_in(found);
   EXPECT_EQ(package.state, SensedSource::State::fails);
   EXPECT_THAT(package.reason, HasSubstr("energy_uj"));
-  EXPECT_THAT(sensors_text(found, 100, text::Look::plain), HasSubstr(package.reason));
+  EXPECT_THAT(sensors_text(found, 100, terminal::Look::plain), HasSubstr(package.reason));
 }
 
 TEST(Sensors, TheTableFitsAndSaysWhatEachCoversAndTheWayToTheRest) {
   MadeUpTree tree;
   one_package(tree);
   const Sensed found = of_running_package(tree);
-  const std::string wide = sensors_text(found, 100, text::Look::plain);
+  const std::string wide = sensors_text(found, 100, terminal::Look::plain);
   EXPECT_LE(widest(wide), 100u);
   EXPECT_THAT(wide, HasSubstr("works       package-0"));
   EXPECT_THAT(wide, HasSubstr("cpu package 0, RAPL powercap (intel-rapl:0)\n"));
@@ -125,7 +125,7 @@ TEST(Sensors, TheTableFitsAndSaysWhatEachCoversAndTheWayToTheRest) {
   EXPECT_THAT(wide, HasSubstr("absent      NVIDIA GPUs"));
   EXPECT_THAT(wide, HasSubstr("→ install their driver"));
   EXPECT_THAT(wide, HasSubstr("not metered"));
-  const std::string narrow = sensors_text(found, 60, text::Look::plain);
+  const std::string narrow = sensors_text(found, 60, terminal::Look::plain);
   EXPECT_LE(widest(narrow), 60u);
   EXPECT_THAT(narrow, HasSubstr("step 61 µJ, new every 1 ms, seen"));
 }
@@ -133,11 +133,11 @@ TEST(Sensors, TheTableFitsAndSaysWhatEachCoversAndTheWayToTheRest) {
 TEST(Sensors, WithoutAnyLiveMeterThatIsSaid) {
   MadeUpTree tree;
   one_package(tree);
-  const std::string running = sensors_text(of_running_package(tree), 100, text::Look::plain);
+  const std::string running = sensors_text(of_running_package(tree), 100, terminal::Look::plain);
   EXPECT_THAT(running, Not(HasSubstr("No meter here measures")));
   double seconds = 0;
   const Sensed dead = sensed(options_of(tree), Seconds(0.5), made_up_pace(seconds));
-  EXPECT_THAT(sensors_text(dead, 100, text::Look::plain),
+  EXPECT_THAT(sensors_text(dead, 100, terminal::Look::plain),
               HasSubstr("No meter here measures energy"));
 }
 
@@ -147,9 +147,9 @@ TEST(Sensors, NumbersBesideTheEnergyAreNamedAndShownOnRequest) {
   tree.write("proc/meminfo", "MemTotal:       16777216 kB\n");
   double seconds = 0;
   const Sensed found = sensed(options_of(tree), Seconds(0.5), made_up_pace(seconds));
-  EXPECT_THAT(sensors_text(found, 100, text::Look::plain),
+  EXPECT_THAT(sensors_text(found, 100, terminal::Look::plain),
               HasSubstr("also        cores: utilisation\n"));
-  EXPECT_THAT(sensors_text(found, 100, text::Look::plain, true),
+  EXPECT_THAT(sensors_text(found, 100, terminal::Look::plain, true),
               testing::ContainsRegex("cores +utilisation +measured"));
 }
 
@@ -179,7 +179,7 @@ TEST(Sensors, WordsOfADeviceCannotSteerTheTerminal) {
                             .sources = {},
                             .unavailable = {{"GPU \x1b[2J\xff", "no\nanswer", "none",
                                              meter::Unavailable::State::unreadable}}});
-  const std::string text = sensors_text(found, 60, text::Look::plain);
+  const std::string text = sensors_text(found, 60, terminal::Look::plain);
   EXPECT_THAT(text, Not(HasSubstr("\x1b")));
   EXPECT_THAT(text, HasSubstr("no\uFFFDanswer"));
   EXPECT_TRUE(nlohmann::json::accept(sensors_json(found)));
@@ -193,7 +193,7 @@ TEST(Sensors, FamiliesThatFoundNothingStandTogether) {
                               .met_devices = false,
                               .sources = {},
                               .unavailable = {}});
-  EXPECT_THAT(sensors_text(found, 100, text::Look::plain),
+  EXPECT_THAT(sensors_text(found, 100, terminal::Look::plain),
               HasSubstr("            one (/dev/null), another (/dev/null)\n"));
 }
 

@@ -14,7 +14,7 @@
 namespace parajoule::cli {
 namespace {
 
-using Align = text::Table::Align;
+using Align = terminal::Table::Align;
 using energy::Quantity;
 using meter::Unavailable;
 
@@ -94,7 +94,7 @@ class Rows {
   }
 
   /// Its heading with the rule below, then a line for each row.
-  std::vector<std::string> lines(text::Look look) const {
+  std::vector<std::string> lines(terminal::Look look) const {
     std::istringstream text(table_.text(look));
     std::vector<std::string> lines;
     for (std::string line; std::getline(text, line);) lines.push_back(line);
@@ -102,29 +102,29 @@ class Rows {
   }
 
  private:
-  static std::vector<text::Table::Column> columns(bool wide) {
-    std::vector<text::Table::Column> columns = {{.heading = "state"},
-                                                {.heading = "device", .most = 20},
-                                                {.heading = "quantity"},
-                                                {.heading = "label"}};
+  static std::vector<terminal::Table::Column> columns(bool wide) {
+    std::vector<terminal::Table::Column> columns = {{.heading = "state"},
+                                                    {.heading = "device", .most = 20},
+                                                    {.heading = "quantity"},
+                                                    {.heading = "label"}};
     if (wide)
       for (const char* heading : {"step", "new every", "seen", "window", "a read"})
         columns.push_back({.heading = heading, .align = Align::right});
     return columns;
   }
 
-  text::Table table_;
+  terminal::Table table_;
 };
 
 std::string row_of(const Unavailable& unavailable, std::size_t columns) {
   std::string text = fmt::format("{:<{}}", state_of(unavailable), sensors_indent);
-  text += text::set_in(unavailable.what, sensors_indent, columns).substr(sensors_indent);
+  text += terminal::set_in(unavailable.what, sensors_indent, columns).substr(sensors_indent);
   std::string_view reason = unavailable.reason;
   constexpr std::string_view said = "dead: ";  // by the state
   if (reason.starts_with(said)) reason.remove_prefix(said.size());
-  text += text::set_in(reason, sensors_indent, columns);
+  text += terminal::set_in(reason, sensors_indent, columns);
   if (!unavailable.remedy.starts_with("none"))
-    text += text::set_in(unavailable.remedy, sensors_indent, columns, "→ ");
+    text += terminal::set_in(unavailable.remedy, sensors_indent, columns, "→ ");
   return text;
 }
 
@@ -139,8 +139,8 @@ std::string beside(const SensedFamily& family, std::size_t columns) {
     const auto repeated = std::ranges::unique(quantities);
     quantities.erase(repeated.begin(), repeated.end());
     text += fmt::format("{:<{}}", "also", sensors_indent);
-    text += text::set_in(fmt::format("{}: {}", device, fmt::join(quantities, ", ")), sensors_indent,
-                         columns)
+    text += terminal::set_in(fmt::format("{}: {}", device, fmt::join(quantities, ", ")),
+                             sensors_indent, columns)
                 .substr(sensors_indent);
   }
   return text;
@@ -151,13 +151,13 @@ bool has_nothing(const SensedFamily& family) {
 }
 
 /// Families that found nothing at all, in one breath.
-std::string not_here(const Sensed& sensed, std::size_t columns, text::Look look) {
+std::string not_here(const Sensed& sensed, std::size_t columns, terminal::Look look) {
   std::vector<std::string> names;
   for (const SensedFamily& family : sensed.families)
     if (has_nothing(family)) names.push_back(fmt::format("{} ({})", family.name, family.reads));
   if (names.empty()) return {};
-  return text::rule_text("not found on this machine", columns, look) +
-         text::set_in(fmt::format("{}", fmt::join(names, ", ")), sensors_indent, columns);
+  return terminal::rule_text("not found on this machine", columns, look) +
+         terminal::set_in(fmt::format("{}", fmt::join(names, ", ")), sensors_indent, columns);
 }
 
 std::string counted(std::size_t count, std::string_view what) {
@@ -194,7 +194,7 @@ std::string last_lines(const Sensed& sensed) {
 }  // namespace
 
 std::string scaled(double value, std::string_view unit) {
-  text::Prefix prefix = text::prefix_of(value, 0.9995);
+  terminal::Prefix prefix = terminal::prefix_of(value, 0.9995);
   if (unit == "s" && prefix.factor > 1) prefix = {1, ""};  // seconds have no kilo
   const double number = value / prefix.factor;
   if (std::abs(number) < 0.9995) return fmt::format("{:.2g} {}", value, unit);
@@ -204,34 +204,34 @@ std::string scaled(double value, std::string_view unit) {
   return fmt::format("{} {}{}", text, prefix.sign, unit);
 }
 
-std::string sensors_text(const Sensed& sensed, std::size_t columns, text::Look look, bool all) {
+std::string sensors_text(const Sensed& sensed, std::size_t columns, terminal::Look look, bool all) {
   const bool wide = columns >= columns_for_numbers;
   const std::vector<std::string> rows = Rows(sensed, wide, all).lines(look);
   auto row = rows.begin() + 2;
   std::string text = rows.front() + "\n";
   for (const SensedFamily& family : sensed.families) {
     if (has_nothing(family)) continue;
-    text += text::rule_text(family.name, columns, look);
+    text += terminal::rule_text(family.name, columns, look);
     const std::string met = family.met_devices ? "" : fmt::format("; {}", meter::untried);
-    text += text::set_in(fmt::format("reads {}{}", family.reads, met), sensors_indent, columns);
+    text += terminal::set_in(fmt::format("reads {}{}", family.reads, met), sensors_indent, columns);
     for (const SensedSource& source : family.sources) {
       if (!all && !energy::energetic(source.description)) continue;
       text += *row++ + "\n";
-      text += text::set_in(covers_of(source, family), sensors_indent, columns);
-      if (!wide) text += text::set_in(numbers_of(source), sensors_indent, columns);
-      if (!source.reason.empty()) text += text::set_in(source.reason, sensors_indent, columns);
+      text += terminal::set_in(covers_of(source, family), sensors_indent, columns);
+      if (!wide) text += terminal::set_in(numbers_of(source), sensors_indent, columns);
+      if (!source.reason.empty()) text += terminal::set_in(source.reason, sensors_indent, columns);
     }
     if (!all) text += beside(family, columns);
     for (const Unavailable& unavailable : family.unavailable) text += row_of(unavailable, columns);
   }
   text += not_here(sensed, columns, look);
-  text += text::rule_text("not metered", columns, look);
-  text +=
-      text::set_in(fmt::format("{}", fmt::join(sensed.unmetered, ", ")), sensors_indent, columns);
-  text += text::rule_text("", columns, look);
+  text += terminal::rule_text("not metered", columns, look);
+  text += terminal::set_in(fmt::format("{}", fmt::join(sensed.unmetered, ", ")), sensors_indent,
+                           columns);
+  text += terminal::rule_text("", columns, look);
   std::istringstream last(last_lines(sensed));
   for (std::string sentence; std::getline(last, sentence);)
-    for (const std::string& line : text::wrapped(sentence, columns)) text += line + "\n";
+    for (const std::string& line : terminal::wrapped(sentence, columns)) text += line + "\n";
   return text;
 }
 

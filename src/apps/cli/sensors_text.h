@@ -12,7 +12,7 @@ namespace parajoule::cli {
 
 /// For a person, in lines of at most `columns`. Numbers that are not of energy or power are named
 /// in a line for each device, or with `all` shown like the others.
-std::string sensors_text(const Sensed& sensed, std::size_t columns, text::Look look,
+std::string sensors_text(const Sensed& sensed, std::size_t columns, terminal::Look look,
                          bool all = false);
 
 /// For programs: {"format": "parajoule sensors", "version": 1, ...}; docs/measuring.md names the

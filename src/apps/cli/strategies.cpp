@@ -10,7 +10,7 @@ namespace parajoule::cli {
 
 void add_strategies(CLI::App& app, Chosen& chosen) {
   std::vector<experiment::Alternative> entries;
-  for (const auto& method : strategy::methods()) {
+  for (const auto& method : methods::methods()) {
     entries.push_back({method.name, method.summary, method.paper, method.own_options()});
   }
   add_listing(app, chosen,

@@ -88,7 +88,7 @@ int sweep(const SweepArguments& arguments) {
               << std::flush;
   Planned planned = plan(study);
   study::Program& program = planned.program;
-  std::cout << study_text(study, program, text::look_of(STDOUT_FILENO)) << '\n' << std::flush;
+  std::cout << study_text(study, program, terminal::look_of(STDOUT_FILENO)) << '\n' << std::flush;
   if (program.runs.empty())
     throw base::Error(base::Fault::usage, arguments.file + ": none of its runs can be started");
   if (study.slurm) choose_mpi(*study.slurm);

@@ -66,7 +66,7 @@ class Sweep {
       if (rested == Rested::still_warm)
         say(i, fmt::format(
                    "the machine is still warmer than {} °C after {} of rest; the run starts anyway",
-                   *study_.cool_to_celsius, text::spoken(study_.cool_down)));
+                   *study_.cool_to_celsius, terminal::spoken(study_.cool_down)));
     }
     if (study_.idle <= base::Seconds(0)) return true;
     forget_idle(runs_[i]);
@@ -106,9 +106,9 @@ class Sweep {
   }
 
   static std::string took(const RunCost& cost) {
-    std::string text = text::spoken(cost.time);
+    std::string text = terminal::spoken(cost.time);
     for (const auto& [label, energy] : cost.energy)
-      text += fmt::format(", {} Wh {}", text::watt_hours(energy), label);
+      text += fmt::format(", {} Wh {}", terminal::watt_hours(energy), label);
     return text;
   }
 
@@ -118,9 +118,9 @@ class Sweep {
     if (!all || runs == 0) return "";
     const base::Seconds between = study_.idle + study_.cool_down;
     std::string text =
-        fmt::format("; about {} left", text::spoken(all->cost.time + double(runs) * between));
+        fmt::format("; about {} left", terminal::spoken(all->cost.time + double(runs) * between));
     if (!all->label.empty())
-      text += fmt::format(", {} Wh {}", text::watt_hours(all->cost.energy), all->label);
+      text += fmt::format(", {} Wh {}", terminal::watt_hours(all->cost.energy), all->label);
     return text;
   }
 

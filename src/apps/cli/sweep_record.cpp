@@ -50,7 +50,7 @@ void tidy(const study::Study& study, const study::Run& run) {
 }
 
 RunCost cost_of(const std::filesystem::path& file) {
-  const account::RunAccount account = account::account_of(store::Reader(file));
+  const metrics::RunAccount account = metrics::account_of(store::Reader(file));
   RunCost cost{.time = account.summary.whole.length()};
   const energy::Totals& totals = account.whole.totals;
   add(cost, "measured", totals.measured);

@@ -96,7 +96,7 @@ std::map<std::string, std::string> idle_settings(const study::Run& run) {
   std::map<std::string, std::string> settings;
   const auto records = store::records_in(idle_folder(run));
   if (records.empty()) return settings;
-  const account::RunAccount account = account::account_of(store::Reader(records.front()));
+  const metrics::RunAccount account = metrics::account_of(store::Reader(records.front()));
   const base::Seconds time = account.summary.whole.length();
   if (time <= base::Seconds(0)) return settings;
   settings["study.idle_seconds"] = fmt::format("{:.6g}", time.count());

@@ -22,14 +22,14 @@ class Output {
  public:
   explicit Output(const std::filesystem::path& file)
       : file_(file, std::ios::binary | std::ios::app),
-        columns_(text::standard_output().columns()) {}
+        columns_(terminal::standard_output().columns()) {}
   ~Output() {
-    if (drawn_) text::write_all(STDOUT_FILENO, "\r\x1b[K");
+    if (drawn_) terminal::write_all(STDOUT_FILENO, "\r\x1b[K");
   }
   Output(const Output&) = delete;
   Output& operator=(const Output&) = delete;
 
-  text::Screen screen() {
+  terminal::Screen screen() {
     return {.write = [this](std::string_view text) { return show(text); },
             .warn =
                 [this](std::string_view text) {
@@ -37,7 +37,7 @@ class Output {
                   show(text);
                 },
             .columns = [] { return std::nullopt; },
-            .now = text::standard_output().now};
+            .now = terminal::standard_output().now};
   }
 
   const std::string& last_warning() const { return last_warning_; }
@@ -45,9 +45,10 @@ class Output {
  private:
   bool show(std::string_view text) {
     file_ << text << std::flush;
-    const std::string line = text::cut(text::shown(base::trimmed(text)), columns_.value_or(1) - 1);
+    const std::string line =
+        terminal::cut(terminal::shown(base::trimmed(text)), columns_.value_or(1) - 1);
     if (columns_ && !line.empty()) {
-      text::write_all(STDOUT_FILENO, "\r\x1b[K" + line);
+      terminal::write_all(STDOUT_FILENO, "\r\x1b[K" + line);
       drawn_ = true;
     }
     return true;
@@ -77,7 +78,7 @@ launch::Command train_command(const study::Study& study, const study::Run& run) 
 
 Ran run_for(const study::Run& run, const launch::Command& command, launch::Signals& signals) {
   Output output(run.folder / "output");
-  text::Live live(output.screen());
+  terminal::Live live(output.screen());
   const base::Seconds begin = output.screen().now();
   const launch::Ended ended = launch::run_ranks(
       command, {.signals = signals, .live = live, .listening = [] { return true; }});

@@ -38,14 +38,14 @@ std::vector<std::string> keys_of(const study::Program& program) {
   return keys;
 }
 
-std::string configurations_text(const study::Program& program, text::Look look) {
+std::string configurations_text(const study::Program& program, terminal::Look look) {
   const auto keys = keys_of(program);
-  std::vector<text::Table::Column> columns = {{.heading = "regime", .most = 40}};
+  std::vector<terminal::Table::Column> columns = {{.heading = "regime", .most = 40}};
   for (const std::string& key : keys)
-    columns.push_back({.heading = key, .align = text::Table::Align::right, .most = 24});
-  columns.push_back({.heading = "runs", .align = text::Table::Align::right});
-  columns.push_back({.heading = "done", .align = text::Table::Align::right});
-  text::Table table(columns);
+    columns.push_back({.heading = key, .align = terminal::Table::Align::right, .most = 24});
+  columns.push_back({.heading = "runs", .align = terminal::Table::Align::right});
+  columns.push_back({.heading = "done", .align = terminal::Table::Align::right});
+  terminal::Table table(columns);
   for (const auto& [number, row] : rows_of(program)) {
     std::vector<std::string> cells = {fmt::format("{}", fmt::join(row.run->point.series, "; "))};
     for (const std::string& key : keys) {
@@ -62,7 +62,7 @@ std::string configurations_text(const study::Program& program, text::Look look) 
 std::string refused_text(const study::Program& program) {
   std::string text;
   for (const study::Point& point : program.refused)
-    text += show::indented(
+    text += summary::indented(
         fmt::format("cannot be run: {}: {}", study::spoken(point.set), point.refused));
   return text;
 }
@@ -78,7 +78,7 @@ std::string earlier_text(const study::Program& program) {
             : fmt::format("had {}, but the study now has {} and runs {} again",
                           launch::setting_text(changed.key, changed.here),
                           launch::setting_text(changed.key, changed.there), one ? "it" : "them");
-    text += show::indented(fmt::format(
+    text += summary::indented(fmt::format(
         "{} earlier run{} {}; {} kept, but left out of the study's report", earlier.runs.size(),
         one ? "" : "s", why, one ? "its record is" : "their records are"));
   }
@@ -87,10 +87,11 @@ std::string earlier_text(const study::Program& program) {
 
 }  // namespace
 
-std::string study_text(const study::Study& study, const study::Program& program, text::Look look) {
+std::string study_text(const study::Study& study, const study::Program& program,
+                       terminal::Look look) {
   const auto done =
       std::ranges::count_if(program.runs, [](const study::Run& run) { return bool(run.record); });
-  std::string text = fmt::format("{}: {} runs in {}, {} done\n", text::shown(study.name),
+  std::string text = fmt::format("{}: {} runs in {}, {} done\n", terminal::shown(study.name),
                                  program.runs.size(), study.folder.string(), done);
   if (!program.runs.empty()) text += '\n' + configurations_text(program, look);
   for (const std::string& more : {refused_text(program), earlier_text(program)})

@@ -12,6 +12,7 @@ namespace parajoule::cli {
 
 /// A line for each configuration with how many of its runs are done, what cannot be run and why,
 /// and which earlier runs are not of the study any more.
-std::string study_text(const study::Study& study, const study::Program& program, text::Look look);
+std::string study_text(const study::Study& study, const study::Program& program,
+                       terminal::Look look);
 
 }  // namespace parajoule::cli

@@ -28,22 +28,22 @@ struct TraceArguments {
   bool example = false;
 };
 
-std::vector<exact::Line> over_threads(const Tracing& tracing) {
-  std::vector<exact::Line> lines;
+std::vector<trace::Line> over_threads(const Tracing& tracing) {
+  std::vector<trace::Line> lines;
   const comm::Threads threads(tracing.ranks(), {.ranks_per_node = tracing.ranks_per_node()});
   threads.run([&](comm::Communicator& world) {
-    auto known = tracing.take_part(world, exact::real_clock());
+    auto known = tracing.take_part(world, trace::real_clock());
     if (world.rank() == 0) lines = std::move(known);
   });
   return lines;
 }
 
-std::vector<exact::Line> in_virtual_time(const Tracing& tracing) {
-  std::vector<exact::Line> lines;
-  simulate::World virtual_world(
-      tracing.ranks(), exact::virtual_options(tracing.problem(), tracing.ranks_per_node()));
+std::vector<trace::Line> in_virtual_time(const Tracing& tracing) {
+  std::vector<trace::Line> lines;
+  virtual_time::World virtual_world(
+      tracing.ranks(), trace::virtual_options(tracing.problem(), tracing.ranks_per_node()));
   virtual_world.run([&](comm::Communicator& world) {
-    auto known = tracing.take_part(world, exact::clock_of(virtual_world));
+    auto known = tracing.take_part(world, trace::clock_of(virtual_world));
     if (world.rank() == 0) lines = std::move(known);
   });
   return lines;
@@ -81,7 +81,7 @@ TraceWords with_started_ranks(TraceWords words) {
 
 int trace(const TraceArguments& arguments) {
   if (arguments.example) {
-    std::cout << exact::example_problem();
+    std::cout << trace::example_problem();
     return launch::done;
   }
   if (arguments.words.file.empty())

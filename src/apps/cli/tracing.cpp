@@ -16,11 +16,11 @@ namespace {
 
 constexpr std::string_view per_node = "ranks_per_node";
 
-const strategy::Method& method_called(const std::string& name) {
+const methods::Method& method_called(const std::string& name) {
   if (name.empty())
     throw base::Error(base::Fault::usage,
                       "trace needs a method: --strategy NAME; `parajoule strategies` lists them");
-  return strategy::method(name);
+  return methods::method(name);
 }
 
 /// A choice of the trace, with the options that stand in the table of its name.
@@ -120,10 +120,10 @@ comm::Nodes nodes(int ranks, std::optional<int> ranks_per_node) {
 }  // namespace
 
 Tracing::Tracing(const TraceWords& words)
-    : problem_(exact::read_problem(words.file)),
+    : problem_(trace::read_problem(words.file)),
       method_(method_called(words.strategy)),
       steps_(words.steps),
-      ranks_(words.ranks.value_or(exact::trainers_in(problem_).value_or(1))) {
+      ranks_(words.ranks.value_or(trace::trainers_in(problem_).value_or(1))) {
   const auto assignments = assignments_in(words.set);
   sum_ = &comm::sum(top(assignments, "sum").value_or("auto"));
   ranks_per_node_ = ranks_per_node_in(assignments);
@@ -133,10 +133,10 @@ Tracing::Tracing(const TraceWords& words)
   sum_settings_ = sum.settings();
   if (!words.ranks) ranks_ += method_.parameter_servers(settings_);
   check_length(steps_, ranks_, problem_.start.front().size());
-  exact::check(run(), nodes(ranks_, ranks_per_node_));
+  trace::check(run(), nodes(ranks_, ranks_per_node_));
 }
 
-exact::Run Tracing::run() const {
+trace::Run Tracing::run() const {
   return {.problem = problem_,
           .method = method_,
           .settings = settings_,
@@ -145,13 +145,13 @@ exact::Run Tracing::run() const {
           .sum_settings = sum_settings_};
 }
 
-std::vector<exact::Line> Tracing::take_part(comm::Communicator& world,
-                                            const exact::Clock& clock) const {
-  return exact::gathered(world, exact::take_part(world, run(), clock));
+std::vector<trace::Line> Tracing::take_part(comm::Communicator& world,
+                                            const trace::Clock& clock) const {
+  return trace::gathered(world, trace::take_part(world, run(), clock));
 }
 
-void print(const std::vector<exact::Line>& lines) {
-  for (const exact::Line& line : lines) {
+void print(const std::vector<trace::Line>& lines) {
+  for (const trace::Line& line : lines) {
     if (!std::ranges::all_of(line.weights, [](double w) { return std::isfinite(w); }))
       throw base::Error(
           base::Fault::not_a_number,
@@ -159,7 +159,7 @@ void print(const std::vector<exact::Line>& lines) {
                       "the problem",
                       line.rank,
                       line.step ? fmt::format("after step {}", *line.step) : "at the end"));
-    std::cout << exact::text_of(line);
+    std::cout << trace::text_of(line);
   }
 }
 

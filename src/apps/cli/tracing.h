@@ -35,16 +35,16 @@ class Tracing {
   int ranks() const { return ranks_; }
   /// Pretended; none: all are on one node.
   std::optional<int> ranks_per_node() const { return ranks_per_node_; }
-  const exact::Problem& problem() const { return problem_; }
+  const trace::Problem& problem() const { return problem_; }
 
   /// Of each rank: its part; rank 0 is given the lines of all, the others none.
-  std::vector<exact::Line> take_part(comm::Communicator& world, const exact::Clock& clock) const;
+  std::vector<trace::Line> take_part(comm::Communicator& world, const trace::Clock& clock) const;
 
  private:
-  exact::Run run() const;
+  trace::Run run() const;
 
-  exact::Problem problem_;
-  const strategy::Method& method_;
+  trace::Problem problem_;
+  const methods::Method& method_;
   const comm::Sum* sum_;
   base::Settings settings_, sum_settings_;
   std::int64_t steps_;
@@ -53,6 +53,6 @@ class Tracing {
 };
 
 /// On standard output. Throws Error{not_a_number} at the first line that has no numbers.
-void print(const std::vector<exact::Line>& lines);
+void print(const std::vector<trace::Line>& lines);
 
 }  // namespace parajoule::cli

@@ -150,8 +150,8 @@ int report(const launch::Ended& ended, const launch::LaunchFacts& facts,
   }
   say(verdict.line);
   if (verdict.status == launch::done && !notes[0]->text.empty()) {
-    std::cout << show::run_text(notes[0]->text, text::look_of(STDOUT_FILENO)) << std::flush;
-    if (const std::string why = show::keep_told(notes[0]->text); !why.empty()) say(why);
+    std::cout << summary::run_text(notes[0]->text, terminal::look_of(STDOUT_FILENO)) << std::flush;
+    if (const std::string why = summary::keep_told(notes[0]->text); !why.empty()) say(why);
     if (!std::cout)
       say("cannot write to standard output; `parajoule runs show last` shows the result");
     std::cout.clear();
@@ -173,7 +173,7 @@ int launch(const TrainArguments& arguments) {
   launch::clear_notes(launch::notes_in(facts.folder));
   const launch::Command command =
       launch::starter(facts, program({"--run=" + facts.folder.string()}, arguments));
-  text::Live live(text::standard_output());
+  terminal::Live live(terminal::standard_output());
   const auto listening = [&facts] {
     // Where the notes are gone with their folder, it is late enough.
     if (std::error_code error; !std::filesystem::exists(facts.folder, error)) return true;

@@ -118,11 +118,11 @@ report::Table numbers_of(const Forecasts& f) {
       table.rows.push_back({{f.interval.text(std::int64_t(step + 1))},
                             {variable.name},
                             {variable.unit},
-                            {text::rounded(skill.rmse)},
-                            {text::rounded(skill.persistence_rmse)},
-                            {text::rounded(skill.climatology_rmse)},
-                            {text::rounded(skill.acc)},
-                            {text::rounded(skill.persistence_acc)}});
+                            {terminal::rounded(skill.rmse)},
+                            {terminal::rounded(skill.persistence_rmse)},
+                            {terminal::rounded(skill.climatology_rmse)},
+                            {terminal::rounded(skill.acc)},
+                            {terminal::rounded(skill.persistence_acc)}});
     }
   return table;
 }
@@ -149,26 +149,26 @@ void judge(const Forecasts& f, std::size_t step, report::Page& page) {
 
 }  // namespace
 
-text::Table skill_table(const Forecasts& f) {
+terminal::Table skill_table(const Forecasts& f) {
   // So many lead times fit a terminal beside the first; equally far apart, they end with the last.
   constexpr std::size_t most = 5;
   const std::size_t last = f.skills.size();
   const std::size_t apart = std::max<std::size_t>(1, (last - 1 + most - 1) / most);
-  std::vector<text::Table::Column> columns = {{.heading = "RMSE (of persistence)"}};
+  std::vector<terminal::Table::Column> columns = {{.heading = "RMSE (of persistence)"}};
   std::vector<std::size_t> steps;
   for (std::size_t step = 1; step <= last; ++step) {
     if (step != 1 && (last - step) % apart != 0) continue;
     steps.push_back(step - 1);
     columns.push_back({.heading = f.interval.text(std::int64_t(steps.back() + 1)),
-                       .align = text::Table::Align::right});
+                       .align = terminal::Table::Align::right});
   }
-  text::Table table(columns);
+  terminal::Table table(columns);
   for (std::size_t c = 0; c < f.grid.variables.size(); ++c) {
     std::vector<std::string> cells = {with_unit(f.grid.variables[c])};
     for (const std::size_t step : steps) {
       const Skill& skill = f.skills[step][c];
-      cells.push_back(
-          fmt::format("{} ({})", text::rounded(skill.rmse), text::rounded(skill.persistence_rmse)));
+      cells.push_back(fmt::format("{} ({})", terminal::rounded(skill.rmse),
+                                  terminal::rounded(skill.persistence_rmse)));
     }
     table.add(cells);
   }

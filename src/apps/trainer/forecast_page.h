@@ -11,7 +11,7 @@
 namespace parajoule::trainer {
 
 /// RMSE of each variable by lead time, beside that of persistence.
-text::Table skill_table(const train::Forecasts& forecasts);
+terminal::Table skill_table(const train::Forecasts& forecasts);
 
 /// `weights`: what made them, for the title.
 report::Page forecast_page(const train::Forecasts& forecasts, const std::string& name);

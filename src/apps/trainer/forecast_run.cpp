@@ -30,7 +30,7 @@ int forecast_run(const experiment::Request& request, const ForecastWords& words)
   std::cout << fmt::format("{} forecasts of {} in the {} period, with {}\n\n", forecasts.cases,
                            forecasts.interval.text(words.steps), forecasts.period,
                            forecasts.weights.string())
-            << skill_table(forecasts).text(text::look_of(STDOUT_FILENO));
+            << skill_table(forecasts).text(terminal::look_of(STDOUT_FILENO));
   const report::Page page = forecast_page(forecasts, experiment.name);
   const std::string left_out = report::write_page({.shown = page, .kept = page}, words.to);
   if (!left_out.empty()) std::cerr << fmt::format("parajoule: {}\n", base::one_line(left_out));

@@ -45,9 +45,9 @@ train::Inference begin_inference(const experiment::Experiment& experiment, int c
 }
 
 void print_table(const train::Inference& inference, const std::string& what,
-                 const text::Table& table) {
+                 const terminal::Table& table) {
   std::cout << fmt::format("{}, with {}\n\n", what, base::one_line(inference.weights.string()))
-            << table.text(text::look_of(STDOUT_FILENO));
+            << table.text(terminal::look_of(STDOUT_FILENO));
 }
 
 Json images_json(const std::vector<train::Classified>& images) {
@@ -64,8 +64,8 @@ Json images_json(const std::vector<train::Classified>& images) {
   return all;
 }
 
-text::Table images_table(const std::vector<train::Classified>& images) {
-  text::Table table({{"image"}, {"class"}, {"probability", text::Table::Align::right}});
+terminal::Table images_table(const std::vector<train::Classified>& images) {
+  terminal::Table table({{"image"}, {"class"}, {"probability", terminal::Table::Align::right}});
   for (const train::Classified& image : images)
     for (const auto& each : image.classes)
       table.add({&each == image.classes.data() ? image.file.string() : "", each.name,
@@ -90,9 +90,9 @@ int evaluate_run(const experiment::Request& request, const InferenceWords& words
                 {"metrics", metrics}});
     return launch::done;
   }
-  text::Table table({{"metric"}, {"value", text::Table::Align::right}, {""}});
+  terminal::Table table({{"metric"}, {"value", terminal::Table::Align::right}, {""}});
   for (const train::Metric& metric : found.metrics)
-    table.add({text::metric_name(metric.name), metric_digits(metric), metric.unit});
+    table.add({terminal::metric_name(metric.name), metric_digits(metric), metric.unit});
   print_table(inference,
               fmt::format("{} validation sample{}", found.samples, found.samples == 1 ? "" : "s"),
               table);

@@ -58,9 +58,9 @@ class Power {
                   {.hertz = std::clamp(few_readings / round.count(), 10., 100.)}) {}
 
   void during(std::vector<Drawn>& phase, const std::function<void()>& round) {
-    metering_.begin(regions_.size(), inside::now(), false);
+    metering_.begin(regions_.size(), regions::now(), false);
     round();
-    metering_.end(regions_.size(), inside::now());
+    metering_.end(regions_.size(), regions::now());
     regions_.push_back(&phase);
   }
 
@@ -75,7 +75,7 @@ class Power {
  private:
   static constexpr double few_readings = 10;  // a round
 
-  inside::Metering metering_;
+  regions::Metering metering_;
   std::vector<std::vector<Drawn>*> regions_;
 };
 
@@ -90,7 +90,7 @@ class Measuring {
       options = cli::named_meters(meters).sources;
       options.cores = place.cores;
       options.gpu_variables = place.gpus;
-      links_ = std::make_unique<rehearse::LinkMeter>(world, values_of_a_sum, inside::now);
+      links_ = std::make_unique<simulate::LinkMeter>(world, values_of_a_sum, regions::now);
     });
     describe(meter::machine(options), words);
     for (const auto& [name, type] : precisions)
@@ -125,7 +125,7 @@ class Measuring {
     const nn::Backend backend = nn::backend();
     const std::string file = std::filesystem::path(words.write).stem().string();
     found_.name =
-        file.empty() || words.write == text::standard_output_name ? store::host_name() : file;
+        file.empty() || words.write == terminal::standard_output_name ? store::host_name() : file;
     found_.processor = machine.processor;
     blas_ = backend.blas == "unknown" ? "the BLAS of libtorch " + backend.torch
                                       : fmt::format("{} ({})", backend.blas, backend.kernel);
@@ -136,15 +136,15 @@ class Measuring {
     found_.threads = backend.threads;
     found_.memory_bytes = machine.memory_gib * double(1 << 30);
     if (!words.network.empty())
-      found_.network = simulate::Link{.latency = base::Seconds(words.network[1]),
-                                      .bytes_per_second = 1e9 * words.network[0],
-                                      .shared_by = found_.ranks_per_node};
+      found_.network = virtual_time::Link{.latency = base::Seconds(words.network[1]),
+                                          .bytes_per_second = 1e9 * words.network[0],
+                                          .shared_by = found_.ranks_per_node};
   }
 
   void phase(std::string_view what) {
     if (world_.rank() == 0)
       std::cerr << fmt::format("parajoule: measuring {}, about {} left\n", what,
-                               text::spoken(left_))
+                               terminal::spoken(left_))
                 << std::flush;
     left_ -= phase_;
   }
@@ -158,11 +158,11 @@ class Measuring {
 
   /// What a rank does by itself, in each round so often a second.
   std::vector<double> per_second(std::vector<Drawn>* power, const std::function<void()>& act) {
-    return rehearse::per_second(
+    return simulate::per_second(
         world_,
         {.count = rounds,
          .length = phase_ / rounds,
-         .clock = inside::now,
+         .clock = regions::now,
          .run = [&](const std::function<void()>& round) { metered(power, round); }},
         act);
   }
@@ -209,7 +209,7 @@ class Measuring {
   MeasuredMachine found_;
   std::vector<std::pair<std::string, at::ScalarType>> precisions_;
   std::string blas_, onednn_;  ///< what multiplies
-  std::unique_ptr<rehearse::LinkMeter> links_;
+  std::unique_ptr<simulate::LinkMeter> links_;
   std::optional<Power> power_;  ///< of the first rank alone
   base::Seconds phase_{0};
   base::Seconds left_{0};
@@ -231,12 +231,12 @@ void check_ranks(comm::Communicator& world, const MachineWords& words) {
 
 int measure_as_rank(const MachineWords& words, const cli::OtherMeters& meters) {
   std::optional<MeasuredMachine> found;
-  std::unique_ptr<text::OutputFile> file;
+  std::unique_ptr<terminal::OutputFile> file;
   as_rank({}, [&](comm::Communicator& world) {
     together(world, [&] {
       check_ranks(world, words);
       if (world.rank() == 0 && !words.write.empty())
-        file = std::make_unique<text::OutputFile>(words.write);
+        file = std::make_unique<terminal::OutputFile>(words.write);
     });
     take_cores(world);
     MeasuredMachine measured = Measuring(world, words, meters).all();
@@ -244,10 +244,11 @@ int measure_as_rank(const MachineWords& words, const cli::OtherMeters& meters) {
   });
   if (!found) return launch::done;
   const DescribedMachine machine = described(*found);
-  const bool only_file = words.write == text::standard_output_name;
-  (only_file ? std::cerr : std::cout) << table(machine, text::look_of(STDOUT_FILENO)) << std::flush;
+  const bool only_file = words.write == terminal::standard_output_name;
+  (only_file ? std::cerr : std::cout)
+      << table(machine, terminal::look_of(STDOUT_FILENO)) << std::flush;
   if (!file) return launch::done;
-  file->text() << rehearse::written(machine.machine);
+  file->text() << simulate::written(machine.machine);
   file->end();
   if (!only_file)
     std::cout << "\nmachine file " << words.write << "; use it with `parajoule rehearse EXPERIMENT "

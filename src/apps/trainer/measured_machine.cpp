@@ -32,18 +32,18 @@ double four_digits(double value) {
 
 std::string amount(double value, std::string_view unit) {
   if (value == 0) return fmt::format("0 {}", unit);
-  const text::Prefix prefix = text::prefix_of(value);
+  const terminal::Prefix prefix = terminal::prefix_of(value);
   return fmt::format("{:.4g} {}{}", value / prefix.factor, prefix.sign, unit);
 }
 
-std::string amount(const simulate::Link& link) {
+std::string amount(const virtual_time::Link& link) {
   std::string text = amount(link.latency.count(), "s");
   if (link.bytes_per_second) text += ", " + amount(*link.bytes_per_second, "B/s");
   return text;
 }
 
 std::string spread(const std::vector<double>& rounds) {
-  const double middle = rehearse::median(rounds);
+  const double middle = simulate::median(rounds);
   const auto off = [&](double value) { return middle > 0 ? 100 * (value / middle - 1) : 0; };
   return fmt::format("median of {} rounds, {:+.1f} to {:+.1f} %", rounds.size(),
                      off(std::ranges::min(rounds)), off(std::ranges::max(rounds)));
@@ -91,14 +91,14 @@ class Description {
 
   void speed() {
     for (const Multiplied& one : found_.multiplied) {
-      const double rate = four_digits(rehearse::median(one.flops_per_second));
+      const double rate = four_digits(simulate::median(one.flops_per_second));
       machine_.flops_per_second[one.precision] = rate;
       rows_.push_back(
           {"flops_per_second." + one.precision, amount(rate, "FLOP/s"), "measured",
            fmt::format("{}; all ranks multiply {} x {} matrices with {}",
                        spread(one.flops_per_second), found_.matrix, found_.matrix, one.library)});
     }
-    const double rate = four_digits(rehearse::median(found_.copied_bytes_per_second));
+    const double rate = four_digits(simulate::median(found_.copied_bytes_per_second));
     machine_.device.memory_bytes_per_second = rate;
     rows_.push_back(
         {"memory_bytes_per_second", amount(rate, "B/s"), "measured",
@@ -124,9 +124,9 @@ class Description {
 
   void power() {
     const Told told = meter();
-    simulate::Device& device = machine_.device;
+    virtual_time::Device& device = machine_.device;
     const auto of = [&](const std::vector<Drawn>& phase) {
-      return base::Watts{of_device(rehearse::median(watts(phase, told)))};
+      return base::Watts{of_device(simulate::median(watts(phase, told)))};
     };
     device.compute = of(found_.busy);
     device.communicate = of(found_.talks);
@@ -167,7 +167,7 @@ class Description {
       rows_.push_back(
           {"host_watts", "0 W", "measured", "the power of the devices is that of whole nodes"});
     } else if (told == &Drawn::parts && !rest.empty()) {
-      machine_.host = base::Watts{four_digits(rehearse::median(rest))};
+      machine_.host = base::Watts{four_digits(simulate::median(rest))};
       rows_.push_back({"host_watts", amount(machine_.host->value, "W"), "measured",
                        fmt::format("{}; a node without its processors and memory, while the ranks "
                                    "multiply matrices",
@@ -179,7 +179,7 @@ class Description {
   }
 
   void links() {
-    const rehearse::Links links = rehearse::fitted(found_.links);
+    const simulate::Links links = simulate::fitted(found_.links);
     if (links.node)
       add_link("link.node", machine_.node, *links.node, found_.links.near,
                found_.links.ranks_per_node, links);
@@ -199,15 +199,15 @@ class Description {
     }
   }
 
-  void add_link(std::string key, std::optional<simulate::Link>& place, simulate::Link link,
-                const std::vector<rehearse::Transfer>& transfers, int ranks,
-                const rehearse::Links& links) {
+  void add_link(std::string key, std::optional<virtual_time::Link>& place, virtual_time::Link link,
+                const std::vector<simulate::Transfer>& transfers, int ranks,
+                const simulate::Links& links) {
     std::vector<double> off;
     std::size_t largest = 0;
-    for (const rehearse::Transfer& one : transfers) {
+    for (const simulate::Transfer& one : transfers) {
       const base::Seconds virtually =
-          rehearse::simulated(one, ranks, found_.links.ranks_per_node, links);
-      off.push_back(100 * std::abs(virtually.count() / rehearse::median(one.seconds) - 1));
+          simulate::simulated(one, ranks, found_.links.ranks_per_node, links);
+      off.push_back(100 * std::abs(virtually.count() / simulate::median(one.seconds) - 1));
       largest = std::max(largest, one.count);
     }
     link.latency = base::Seconds(four_digits(link.latency.count()));
@@ -218,12 +218,12 @@ class Description {
          fmt::format("fitted to {} sums and messages of up to {} among {} ranks, medians of {} "
                      "rounds; it is off by {:.1f} % in the median and {:.1f} % at most",
                      transfers.size(), amount(4 * double(largest), "B"), ranks,
-                     transfers.front().seconds.size(), rehearse::median(off),
+                     transfers.front().seconds.size(), simulate::median(off),
                      std::ranges::max(off))});
   }
 
   const MeasuredMachine& found_;
-  rehearse::Machine machine_;
+  simulate::Machine machine_;
   std::vector<Row> rows_;
 };
 
@@ -245,15 +245,15 @@ Drawn drawn(const energy::NodeAccount& account) {
 
 DescribedMachine described(const MeasuredMachine& measured) { return Description(measured).all(); }
 
-std::string table(const DescribedMachine& described, text::Look look) {
+std::string table(const DescribedMachine& described, terminal::Look look) {
   constexpr std::size_t most_columns = 100;
-  text::Table table({{}, {.align = text::Table::Align::right}, {}});
+  terminal::Table table({{}, {.align = terminal::Table::Align::right}, {}});
   std::string remarks;
   for (const Row& row : described.rows) {
     table.add({row.key, row.number.empty() ? "-" : row.number, row.origin});
     if (row.number.empty())
-      remarks +=
-          text::set_in(fmt::format("{}: {}; {}", row.key, row.origin, row.how), 2, most_columns);
+      remarks += terminal::set_in(fmt::format("{}: {}; {}", row.key, row.origin, row.how), 2,
+                                  most_columns);
   }
   return table.text(look) + (remarks.empty() ? "" : "\n" + remarks);
 }

@@ -49,12 +49,12 @@ struct MeasuredMachine {
   double array_bytes = 0;                               ///< of those that a rank copied
   std::vector<double> copied_bytes_per_second = {};     ///< by a rank, read and written
   std::vector<Drawn> idle = {}, busy = {}, talks = {};  ///< the first node
-  rehearse::LinkTimes links = {};
-  std::optional<simulate::Link> network = {};  ///< stated, not measured
+  simulate::LinkTimes links = {};
+  std::optional<virtual_time::Link> network = {};  ///< stated, not measured
 };
 
 struct DescribedMachine {
-  rehearse::Machine machine;  ///< its source has a line for each of the rows
+  simulate::Machine machine;  ///< its source has a line for each of the rows
   struct Row {
     std::string key;
     std::string number;  ///< with its unit; empty: not known
@@ -67,6 +67,6 @@ struct DescribedMachine {
 /// Throws Error{environment} if nothing told the power.
 DescribedMachine described(const MeasuredMachine& measured);
 
-std::string table(const DescribedMachine& described, text::Look look);
+std::string table(const DescribedMachine& described, terminal::Look look);
 
 }  // namespace parajoule::trainer

@@ -77,7 +77,7 @@ const DescribedMachine::Row& row(const DescribedMachine& machine, std::string_vi
 
 TEST(MeasuredMachine, HasTheMedianOfTheRoundsAndEachDeviceItsPart) {
   const DescribedMachine found = described(two_ranks());
-  const rehearse::Machine& machine = found.machine;
+  const simulate::Machine& machine = found.machine;
   EXPECT_EQ(machine.flops_per_second.at("float32"), 100e9);
   EXPECT_EQ(machine.flops_per_second.at("float64"), 50e9);
   EXPECT_EQ(machine.device.memory_bytes_per_second, 21e9);
@@ -97,9 +97,9 @@ TEST(MeasuredMachine, LeavesOutWhatNobodyMeasured) {
   const DescribedMachine found = described(two_ranks());
   EXPECT_FALSE(found.machine.host || found.machine.node || found.machine.network);
   EXPECT_THAT(found.machine.source, HasSubstr("link.network: not measured; all ranks were on one"));
-  EXPECT_THAT(table(found, text::Look::plain), HasSubstr("host_watts: not measured; "));
+  EXPECT_THAT(table(found, terminal::Look::plain), HasSubstr("host_watts: not measured; "));
   MeasuredMachine stated = two_ranks();
-  stated.network = simulate::Link{.latency = Seconds(5e-6), .bytes_per_second = 25e9};
+  stated.network = virtual_time::Link{.latency = Seconds(5e-6), .bytes_per_second = 25e9};
   const DescribedMachine with = described(stated);
   EXPECT_EQ(with.machine.network->bytes_per_second, 25e9);
   EXPECT_EQ(row(with, "link.network").number, "5 µs, 25 GB/s");
@@ -143,17 +143,17 @@ TEST(MeasuredMachine, IdlesWithNoMoreThanItComputesWith) {
 
 TEST(MeasuredMachine, IsReadAsItWasWritten) {
   MeasuredMachine measured = two_ranks();
-  simulate::World virtually(
+  virtual_time::World virtually(
       4, {.ranks_per_node = 2,
           .node = {.latency = Seconds(2e-6), .bytes_per_second = 8e9},
           .network = {.latency = Seconds(4e-5), .bytes_per_second = 1e9, .shared_by = 2}});
   virtually.run([&](comm::Communicator& world) {
-    rehearse::LinkMeter links(world, 100'000, [&] { return virtually.now(); });
+    simulate::LinkMeter links(world, 100'000, [&] { return virtually.now(); });
     links.measure();
     if (world.rank() == 0) measured.links = links.times();
   });
-  const rehearse::Machine written = described(measured).machine;
-  const rehearse::Machine read = rehearse::machine_in(rehearse::written(written), "mine.toml");
+  const simulate::Machine written = described(measured).machine;
+  const simulate::Machine read = simulate::machine_in(simulate::written(written), "mine.toml");
   EXPECT_EQ(read.name, "mine");
   EXPECT_EQ(read.source, written.source);
   EXPECT_EQ(read.flops_per_second, written.flops_per_second);

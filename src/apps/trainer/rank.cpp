@@ -313,7 +313,7 @@ class Rank {
 
   void train(comm::Communicator& world) {
     comm::Summing summing(world, comm::sum(experiment_.sum.name), experiment_.sum.settings);
-    text::Live live(text::standard_output());
+    terminal::Live live(terminal::standard_output());
     Reporting reporting(options_.folder ? to_launcher(STDOUT_FILENO) : to_person(live));
     const train::AskedToStop asked = [this] {
       return stop_.requested() || (handover_ && cluster_->someone_waits());
@@ -344,9 +344,9 @@ class Rank {
     note_->ended(outcome.record);
     if (rank_ != 0 && has_own_terminal()) say("training has finished; rank 0 shows the result");
     if (!options_.folder && rank_ == 0) {
-      text::Live(text::standard_output())
-          .print(show::run_text(outcome.record, text::look_of(STDOUT_FILENO)));
-      if (const std::string why = show::keep_told(outcome.record); !why.empty()) say(why);
+      terminal::Live(terminal::standard_output())
+          .print(summary::run_text(outcome.record, terminal::look_of(STDOUT_FILENO)));
+      if (const std::string why = summary::keep_told(outcome.record); !why.empty()) say(why);
     }
   }
 

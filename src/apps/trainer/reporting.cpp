@@ -17,15 +17,15 @@
 namespace parajoule::trainer {
 namespace {
 
-std::optional<text::Drawn> drawn(const std::optional<base::Watts>& power,
-                                 const std::optional<base::Joules>& energy) {
+std::optional<terminal::Drawn> drawn(const std::optional<base::Watts>& power,
+                                     const std::optional<base::Joules>& energy) {
   if (!power || !energy) return {};
-  return text::Drawn{.power = *power, .energy = *energy};
+  return terminal::Drawn{.power = *power, .energy = *energy};
 }
 
 /// A diverged loss would be hundreds of digits.
 std::string loss_text(double loss) {
-  return std::abs(loss) < 1e6 ? fmt::format("{:.4f}", loss) : text::rounded(loss);
+  return std::abs(loss) < 1e6 ? fmt::format("{:.4f}", loss) : terminal::rounded(loss);
 }
 
 /// Lines on their way to the launcher. Those that it does not take yet wait here.
@@ -74,15 +74,16 @@ class Sending {
 
 Outlet to_launcher(int file) {
   const auto sending = std::make_shared<Sending>(file);
-  return {.show = [sending](const text::Standing& s) { sending->live(text::message(s) + '\n'); },
+  return {.show = [sending](
+                      const terminal::Standing& s) { sending->live(terminal::message(s) + '\n'); },
           .print = [sending](std::string_view lines) { sending->keep(lines); },
-          .now = text::standard_output().now};
+          .now = terminal::standard_output().now};
 }
 
-Outlet to_person(text::Live& live) {
-  return {.show = [&live](const text::Standing& standing) { live.show(standing); },
+Outlet to_person(terminal::Live& live) {
+  return {.show = [&live](const terminal::Standing& standing) { live.show(standing); },
           .print = [&live](std::string_view lines) { live.print(lines); },
-          .now = text::standard_output().now};
+          .now = terminal::standard_output().now};
 }
 
 void Reporting::note(std::string_view text) { outlet_.print(base::one_line(text) + '\n'); }
@@ -106,7 +107,7 @@ void Reporting::evaluated(std::int64_t epoch, const std::vector<train::Metric>& 
   outlet_.print(evaluation_line(epoch, metrics) + '\n');
 }
 
-text::Standing standing_of(const train::LiveState& state) {
+terminal::Standing standing_of(const train::LiveState& state) {
   return {.epoch = state.epoch + 1,
           .epochs = state.epochs,
           .step = state.step,
@@ -122,7 +123,7 @@ text::Standing standing_of(const train::LiveState& state) {
 std::string metric_digits(const train::Metric& metric) {
   if (metric.unit == "%") return fmt::format("{:.2f}", metric.value);
   // Details have the units of weather variables, and so any magnitude.
-  return metric.detail ? text::rounded(metric.value) : loss_text(metric.value);
+  return metric.detail ? terminal::rounded(metric.value) : loss_text(metric.value);
 }
 
 std::string evaluation_line(std::int64_t epoch, const std::vector<train::Metric>& metrics) {
@@ -132,7 +133,7 @@ std::string evaluation_line(std::int64_t epoch, const std::vector<train::Metric>
     if (metric.detail) continue;
     if (!set.empty()) line += metric.set == set ? "," : ";";
     if (metric.set != set) line += fmt::format(" {}", set = metric.set);
-    line += fmt::format(" {} {}{}", text::metric_name(metric.name), metric_digits(metric),
+    line += fmt::format(" {} {}{}", terminal::metric_name(metric.name), metric_digits(metric),
                         metric.unit == "%" ? " %" : "");
   }
   return line;

@@ -17,15 +17,15 @@ namespace parajoule::trainer {
 
 /// Where a rank's words go: to a person, or to the launcher, which owns the terminal.
 struct Outlet {
-  std::function<void(const text::Standing&)> show;  ///< the live line
-  std::function<void(std::string_view)> print;      ///< whole lines
+  std::function<void(const terminal::Standing&)> show;  ///< the live line
+  std::function<void(std::string_view)> print;          ///< whole lines
   std::function<base::Seconds()> now;
 };
 /// Through `file`, which does not block from then on: a launcher may not read for a while, as
 /// behind a paused terminal, or be gone, and the rank neither waits for it nor dies with it.
 Outlet to_launcher(int file);
 /// `live` must outlive it.
-Outlet to_person(text::Live& live);
+Outlet to_person(terminal::Live& live);
 
 class Reporting final : public train::Reporter {
  public:
@@ -41,12 +41,12 @@ class Reporting final : public train::Reporter {
 
  private:
   Outlet outlet_;
-  text::Standing last_;
+  terminal::Standing last_;
   std::optional<base::Seconds> evaluation_told_at_;
 };
 
 /// What a state of training looks like on the live line.
-text::Standing standing_of(const train::LiveState& state);
+terminal::Standing standing_of(const train::LiveState& state);
 
 /// The value of a metric without its unit: "14.30", "0.4120".
 std::string metric_digits(const train::Metric& metric);

@@ -19,8 +19,8 @@ class ReportingTest : public testing::Test {
  protected:
   Seconds now{0};
   std::vector<std::string> lines;
-  std::vector<text::Standing> standings;
-  Reporting reporting{{.show = [this](const text::Standing& s) { standings.push_back(s); },
+  std::vector<terminal::Standing> standings;
+  Reporting reporting{{.show = [this](const terminal::Standing& s) { standings.push_back(s); },
                        .print = [this](std::string_view line) { lines.emplace_back(line); },
                        .now = [this] { return now; }}};
 };
@@ -89,12 +89,12 @@ TEST(ToLauncher, WaitsForNoReaderAndLosesNoWords) {
       outlet.print("epoch " + std::to_string(epoch) + "\n");
     }
     read = read_all(ends[0]);
-    EXPECT_THAT(read,
-                StartsWith(text::message({.step = 0}) + "\n" + text::message({.step = 1}) + "\n"));
+    EXPECT_THAT(read, StartsWith(terminal::message({.step = 0}) + "\n" +
+                                 terminal::message({.step = 1}) + "\n"));
     outlet.show({.step = 2000});  // the words go first
   }
   read += read_all(ends[0]);
-  EXPECT_THAT(read, testing::EndsWith("\n" + words + text::message({.step = 2000}) + "\n"));
+  EXPECT_THAT(read, testing::EndsWith("\n" + words + terminal::message({.step = 2000}) + "\n"));
   close(ends[0]);
   close(ends[1]);
 }

@@ -75,7 +75,7 @@ std::string model_profile(const ProfileWords& words) {
   const std::string source = fmt::format(
       "counted by parajoule models {} --profile: {}samples of {}, {} {}, float32", words.name,
       options, shape_of(input, " x "), outputs, nn::word(model.usual.output));
-  return rehearse::written(nn::profile_of(net), words.name, source);
+  return simulate::written(nn::profile_of(net), words.name, source);
 }
 
 }  // namespace parajoule::trainer

@@ -14,7 +14,7 @@ namespace parajoule::trainer {
 
 int trace_rank(const cli::TraceWords& words) {
   const cli::Tracing tracing(words);
-  std::vector<exact::Line> lines;
+  std::vector<trace::Line> lines;
   as_rank({.ranks_per_node = tracing.ranks_per_node()}, [&](comm::Communicator& world) {
     const std::string own =
         fmt::format("--strategy {} --steps {}{}{}", words.strategy, words.steps,
@@ -26,7 +26,7 @@ int trace_rank(const cli::TraceWords& words) {
           base::Fault::usage,
           fmt::format("{}, but rank 0 has {}: all ranks need the same options", own, first));
     });
-    lines = tracing.take_part(world, exact::real_clock());
+    lines = tracing.take_part(world, trace::real_clock());
   });
   cli::print(lines);
   return launch::done;

@@ -40,28 +40,28 @@ std::string steps_left_out(const weather::Weather& weather) {
 }
 
 std::string variables_table(const weather::Weather& weather) {
-  using enum text::Table::Align;
-  text::Table table({{"variable", left},
-                     {"unit", left},
-                     {"mean", right},
-                     {"deviation", right},
-                     {"min", right},
-                     {"max", right},
-                     {"missing steps", right},
-                     {"fill values", right},
-                     {"NaN", right},
-                     {"masked cells", right}});
+  using enum terminal::Table::Align;
+  terminal::Table table({{"variable", left},
+                         {"unit", left},
+                         {"mean", right},
+                         {"deviation", right},
+                         {"min", right},
+                         {"max", right},
+                         {"missing steps", right},
+                         {"fill values", right},
+                         {"NaN", right},
+                         {"masked cells", right}});
   for (const weather::Weather::Found& found : weather.found) {
     const weather::Surveyed& values = found.surveyed;
     const auto number = [&](double value) {
-      return values.values == 0 ? "" : text::rounded(value);
+      return values.values == 0 ? "" : terminal::rounded(value);
     };
     table.add({found.variable.name, found.variable.unit, number(values.mean),
                number(values.deviation), number(values.least), number(values.most),
                std::to_string(values.absent), std::to_string(values.marked),
                std::to_string(values.not_a_number), std::to_string(found.masked)});
   }
-  return table.text(text::look_of(STDOUT_FILENO));
+  return table.text(terminal::look_of(STDOUT_FILENO));
 }
 
 std::string text_of(const weather::Weather& weather) {

@@ -56,7 +56,7 @@ parajoule_region begun(const char* name, bool exact) noexcept {
   parajoule_region region = 0;
   guarded([&] {
     need(name, "the name of a region");
-    region = inside::Program::here().begin(name, exact);
+    region = regions::Program::here().begin(name, exact);
   });
   return region;
 }
@@ -69,7 +69,7 @@ double or_none(const std::optional<base::Joules>& energy) {
 
 /// Texts that the energies point into.
 struct parajoule_result {
-  inside::RegionEnergy region;
+  regions::RegionEnergy region;
   std::vector<std::string> remarks;
 };
 
@@ -86,17 +86,17 @@ int parajoule_start(const parajoule_options* options) {
                           "parajoule_options.size is not sizeof(parajoule_options)");
       if (options->hertz != 0) hertz = options->hertz;
     }
-    inside::Program::here().start({}, hertz);
+    regions::Program::here().start({}, hertz);
   });
 }
 
 int parajoule_stop(void) {
-  return guarded([] { inside::Program::here().stop(); });
+  return guarded([] { regions::Program::here().stop(); });
 }
 
 int parajoule_active(void) {
   int active = 0;
-  guarded([&] { active = int(inside::Program::here().active()); });
+  guarded([&] { active = int(regions::Program::here().active()); });
   return active;
 }
 
@@ -104,14 +104,14 @@ parajoule_region parajoule_begin(const char* name) { return begun(name, false); 
 parajoule_region parajoule_begin_exact(const char* name) { return begun(name, true); }
 
 int parajoule_end(parajoule_region region) {
-  return guarded([&] { inside::Program::here().end(region); });
+  return guarded([&] { regions::Program::here().end(region); });
 }
 
 int parajoule_synchronise_with(void (*synchronise)(void*), void* context) {
   return guarded([&] {
     std::function<void()> wait;
     if (synchronise) wait = [synchronise, context] { synchronise(context); };
-    inside::Program::here().synchronise_with(std::move(wait));
+    regions::Program::here().synchronise_with(std::move(wait));
   });
 }
 
@@ -120,7 +120,7 @@ int parajoule_energy_of(parajoule_region region, parajoule_result** result) {
     need(result, "the result");
     *result = nullptr;
     auto found = std::make_unique<parajoule_result>();
-    found->region = inside::Program::here().energy_of(region);
+    found->region = regions::Program::here().energy_of(region);
     for (const energy::SourceAccount& source : found->region.account.sources)
       found->remarks.push_back(fmt::format("{}", fmt::join(source.remarks, "\n")));
     *result = found.release();
@@ -130,7 +130,7 @@ int parajoule_energy_of(parajoule_region region, parajoule_result** result) {
 void parajoule_result_free(parajoule_result* result) { delete result; }
 
 int parajoule_forget(parajoule_region region) {
-  return guarded([&] { inside::Program::here().forget(region); });
+  return guarded([&] { regions::Program::here().forget(region); });
 }
 
 double parajoule_result_seconds(const parajoule_result* result) {

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-namespace parajoule::inside {
+namespace parajoule::regions {
 
 using base::Seconds;
 using energy::Row;
@@ -255,4 +255,4 @@ void Metering::read_exactly(Region& region) {
   region.exact_cost = now() - begin;
 }
 
-}  // namespace parajoule::inside
+}  // namespace parajoule::regions

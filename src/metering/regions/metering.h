@@ -17,7 +17,7 @@
 #include "metering/energy/account.h"
 #include "metering/meter/sampler.h"
 
-namespace parajoule::inside {
+namespace parajoule::regions {
 
 /// What a region took.
 struct RegionEnergy {
@@ -113,4 +113,4 @@ class Metering {
   std::unique_ptr<meter::Sampler> sampler_;  ///< last: gone before what its thread fills
 };
 
-}  // namespace parajoule::inside
+}  // namespace parajoule::regions

@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "metering/testing/made_up_source.h"
 
-namespace parajoule::inside {
+namespace parajoule::regions {
 namespace metering_test {
 
 using base::Seconds;
@@ -227,4 +227,4 @@ TEST(Metering, APaceThatIsNoneIsRefused) {
 }
 
 }  // namespace metering_test
-}  // namespace parajoule::inside
+}  // namespace parajoule::regions

@@ -10,7 +10,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::inside {
+namespace parajoule::regions {
 
 using base::Error;
 using base::Fault;
@@ -185,4 +185,4 @@ std::shared_ptr<Metering> Program::metering_of(std::uint64_t id) const {
   return next != meterings_.begin() && id < next_id_ ? std::prev(next)->second : nullptr;
 }
 
-}  // namespace parajoule::inside
+}  // namespace parajoule::regions

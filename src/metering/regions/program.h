@@ -17,7 +17,7 @@
 #include "metering/regions/metering.h"
 #include "metering/regions/region_file.h"
 
-namespace parajoule::inside {
+namespace parajoule::regions {
 
 /// Functions throw base::Error{usage} for what may not be asked.
 class Program {
@@ -65,4 +65,4 @@ class Program {
   std::uint64_t next_id_ = 1;
 };
 
-}  // namespace parajoule::inside
+}  // namespace parajoule::regions

@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "metering/testing/made_up_tree.h"
 
-namespace parajoule::inside {
+namespace parajoule::regions {
 namespace program_test {
 
 namespace fs = std::filesystem;
@@ -257,4 +257,4 @@ TEST(Program, AChildOfAForkBeginsAnewAndTheParentGoesOn) {
 }
 
 }  // namespace program_test
-}  // namespace parajoule::inside
+}  // namespace parajoule::regions

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-namespace parajoule::inside {
+namespace parajoule::regions {
 namespace {
 
 bool plain(char c) {
@@ -65,4 +65,4 @@ bool RegionFile::write(const std::string& line) const {
   return ::write(descriptor_, line.data(), line.size()) == ssize_t(line.size());
 }
 
-}  // namespace parajoule::inside
+}  // namespace parajoule::regions

@@ -16,7 +16,7 @@
 
 #include "base/quantity.h"
 
-namespace parajoule::inside {
+namespace parajoule::regions {
 
 /// `name` in letters, digits and `-._~`, all other bytes as %XX.
 std::string percent_encoded(std::string_view name);
@@ -40,4 +40,4 @@ class RegionFile {
   int descriptor_;
 };
 
-}  // namespace parajoule::inside
+}  // namespace parajoule::regions

@@ -4,7 +4,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 
 using base::Vector;
 
@@ -48,4 +48,4 @@ void Device::scatter(Vector, Vector, std::span<const std::int64_t>) const {
   base::ensure(false, "methods in programs with a device scatter nothing");
 }
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

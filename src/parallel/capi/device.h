@@ -5,7 +5,7 @@
 #include "base/vector.h"
 #include "parallel/capi/requests.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 
 /// Each operation is one request. Only those with a result make the host wait for the device.
 class Device final : public base::Operations {
@@ -35,4 +35,4 @@ class Device final : public base::Operations {
   Requests& requests_;
 };
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

@@ -13,7 +13,7 @@
 #include "base/archive.h"
 #include "base/error.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 namespace device_test {
 
 using base::Vector;
@@ -116,4 +116,4 @@ TEST(Device, NobodyFollowsItsAddresses) {
 }
 
 }  // namespace device_test
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

@@ -9,9 +9,9 @@
 #include "parallel/capi/running.h"
 
 namespace base = parajoule::base;
-namespace strategy = parajoule::strategy;
-using parajoule::python::Running;
-using parajoule::python::Setup;
+namespace methods = parajoule::methods;
+using parajoule::capi::Running;
+using parajoule::capi::Setup;
 
 struct parajoule_method : Running {
   using Running::Running;
@@ -43,7 +43,7 @@ const parajoule_request* request_of(const Act& act) {
   return request ? request : &failed;
 }
 
-strategy::Progress progress_of(const parajoule_progress& given) {
+methods::Progress progress_of(const parajoule_progress& given) {
   return {.step = given.step,
           .epoch = given.epoch,
           .samples = given.samples,
@@ -63,7 +63,7 @@ void* piece_of(std::span<std::byte> piece, uint64_t* bytes) {
 }  // namespace
 
 const char* parajoule_method_name(int32_t number) {
-  const auto methods = strategy::methods();
+  const auto methods = methods::methods();
   // Names are literals of the catalog, so they end with a zero.
   return std::size_t(number) < methods.size() ? methods[std::size_t(number)].name.data() : nullptr;
 }

@@ -15,7 +15,7 @@
 
 #include "parallel/capi/parajoule_method.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 namespace method_test {
 
 constexpr double rate = 0.1, target = 3;
@@ -191,4 +191,4 @@ TEST(Method, GoesOnFromWhatItHasSaved) {
 }
 
 }  // namespace method_test
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

@@ -126,7 +126,7 @@ typedef struct parajoule_traits {
   int32_t fences;         /* weights that are not finite stay out of all averages */
 } parajoule_traits;
 
-/* strategy::Progress, of the step that begins. */
+/* methods::Progress, of the step that begins. */
 typedef struct parajoule_progress {
   int64_t step, epoch, epochs, last_of_epoch;
   int64_t samples, samples_of_all, batch;

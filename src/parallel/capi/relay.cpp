@@ -5,7 +5,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 
 class Relay::Sending final : public comm::Wire::Load {
  public:
@@ -184,4 +184,4 @@ void Relay::close() {
   for (auto& [process, peer] : peers_) post(peer, packed({}, {}));
 }
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

@@ -17,7 +17,7 @@
 
 #include "parallel/comm/transport/wire.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 
 /// One for a process, whose ranks are the one that trains and perhaps a server. For each process of
 /// another machine, one thread of the program sends what `outgoing` returns, and another receives
@@ -88,4 +88,4 @@ class Relay {
   bool failure_told_ = false;
 };
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

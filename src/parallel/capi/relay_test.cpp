@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "parallel/capi/shared.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 namespace relay_test {
 
 /// Two processes that share no memory. Rank 2 is a server in the first.
@@ -81,4 +81,4 @@ TEST(Relay, ABrokenConnectionEndsTheWaiting) {
 }
 
 }  // namespace relay_test
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

@@ -6,13 +6,13 @@
 #include "base/error.h"
 #include "parallel/virtual_time/announce.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 
-Requests::Requests() : stacks_(1, simulate::stack_bytes()) {}
+Requests::Requests() : stacks_(1, virtual_time::stack_bytes()) {}
 
 const parajoule_request& Requests::begin(std::function<void()> task) {
   task_ = std::move(task);
-  fiber_ = std::make_unique<simulate::Fiber>(stacks_.bottom(0), stacks_.bytes(), &run, this);
+  fiber_ = std::make_unique<virtual_time::Fiber>(stacks_.bottom(0), stacks_.bytes(), &run, this);
   return resume();
 }
 
@@ -51,4 +51,4 @@ void Requests::run(void* self) {
   requests.request_ = last;
 }
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

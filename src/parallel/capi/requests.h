@@ -11,7 +11,7 @@
 #include "parallel/virtual_time/fiber.h"
 #include "parallel/virtual_time/stacks.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 
 /// Runs one task at a time on a stack of its own. Where the task asks for something, the program
 /// gets control back with the request, and its answer lets the task go on. A task that is not gone
@@ -35,8 +35,8 @@ class Requests {
   static void run(void* self);
   const parajoule_request& resume();
 
-  simulate::Stacks stacks_;
-  std::unique_ptr<simulate::Fiber> fiber_;
+  virtual_time::Stacks stacks_;
+  std::unique_ptr<virtual_time::Fiber> fiber_;
   std::function<void()> task_;
   bool running_ = false;
   parajoule_request request_{};
@@ -45,4 +45,4 @@ class Requests {
   std::string failure_;
 };
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

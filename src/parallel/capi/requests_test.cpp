@@ -7,7 +7,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 namespace requests_test {
 
 parajoule_request of(int kind) {
@@ -57,4 +57,4 @@ TEST(Requests, NobodyAsksOutsideATask) {
 }
 
 }  // namespace requests_test
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

@@ -8,14 +8,14 @@
 
 #include "base/error.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 namespace {
 
 /// Nobody may come any more to what is under way. Only while an exception unwinds them are
 /// transfers not waited for.
-void abandon(std::unique_ptr<strategy::Strategy> method) {
+void abandon(std::unique_ptr<methods::Strategy> method) {
   struct Last {
-    std::unique_ptr<strategy::Strategy> method;
+    std::unique_ptr<methods::Strategy> method;
   };
   try {
     [[maybe_unused]] const Last last{std::move(method)};
@@ -168,4 +168,4 @@ base::Vector Running::vector(int which) {
   return vectors[which];
 }
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

@@ -14,7 +14,7 @@
 #include "parallel/capi/worker.h"
 #include "parallel/capi/world.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 
 struct Running {
   /// A server is given what the rank of its process has met.
@@ -35,7 +35,7 @@ struct Running {
   bool shares_memory = false;
   World world;
   std::unique_ptr<Worker> worker;
-  std::unique_ptr<strategy::Strategy> method;
+  std::unique_ptr<methods::Strategy> method;
   base::Archive saved, given;
 
  private:
@@ -51,4 +51,4 @@ struct Running {
   std::atomic<bool> finished_ = false;
 };
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

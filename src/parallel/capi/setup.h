@@ -10,7 +10,7 @@
 #include "parallel/capi/worker.h"
 #include "parallel/methods/catalog.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 
 struct Setup {
   /// Throws Error{usage} that names an unknown method or a wrong option.
@@ -27,7 +27,7 @@ struct Setup {
   }
   parajoule_traits traits() const;
 
-  const strategy::Method& method;
+  const methods::Method& method;
   base::Settings settings;
   int trainers;              ///< the program's ranks
   int servers;               ///< further ranks, each a thread in the process of one that trains
@@ -44,4 +44,4 @@ struct Setup {
 /// transport of its own. It looks at all ranks, so all of them throw the same.
 void check(const Setup& setup);
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

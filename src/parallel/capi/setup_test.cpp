@@ -8,7 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace parajoule::python {
+namespace parajoule::capi {
 namespace setup_test {
 
 using testing::HasSubstr;
@@ -55,7 +55,7 @@ std::string refusal(const Wanted& wanted) {
 }
 
 TEST(Setup, EveryMethodRunsOrSaysWhyNot) {
-  for (const strategy::Method& method : strategy::methods()) {
+  for (const methods::Method& method : methods::methods()) {
     const std::string why = refusal({.method = method.name.data()});
     if (method.name == "lsgd")
       EXPECT_THAT(why, HasSubstr("rank 1 would train nothing"));
@@ -108,4 +108,4 @@ TEST(Setup, NamesWhatIsWrong) {
 }
 
 }  // namespace setup_test
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

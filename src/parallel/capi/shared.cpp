@@ -11,7 +11,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 namespace {
 
 using comm::Segment;
@@ -171,4 +171,4 @@ comm::Pending interruptible(Requests& requests, comm::Pending transfer) {
   return comm::Pending(std::make_unique<Interruptible>(requests, std::move(transfer)));
 }
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

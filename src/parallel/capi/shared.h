@@ -15,7 +15,7 @@
 #include "parallel/comm/group.h"
 #include "parallel/comm/switchboard.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 
 /// The ranks of this process: the one that trains, and perhaps a server.
 class Shared {
@@ -64,4 +64,4 @@ class Shared {
 /// look whether the other ranks still come, and whether somebody wants to interrupt it.
 comm::Pending interruptible(Requests& requests, comm::Pending transfer);
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

@@ -13,7 +13,7 @@
 
 #include "parallel/comm/threads.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 namespace shared_test {
 
 /// That no other process has.
@@ -91,4 +91,4 @@ TEST(Shared, WhoeverWaitsInVainGivesUp) {
 }
 
 }  // namespace shared_test
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

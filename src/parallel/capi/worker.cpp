@@ -5,7 +5,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 namespace {
 
 // What the program answers while it computes gradients.
@@ -21,7 +21,7 @@ Worker::Worker(Requests& requests, World& world, Model model)
       gradients_(spare()),
       buffers_(world.allocate(model_.element, model_.buffers)) {}
 
-void Worker::compute_gradients(strategy::Watch& watch) {
+void Worker::compute_gradients(methods::Watch& watch) {
   parajoule_request asked{};
   asked.kind = PARAJOULE_GRADIENTS;
   asked.gradients = gradients_.data();
@@ -57,4 +57,4 @@ base::Seconds Worker::now() const {
   return std::chrono::steady_clock::now().time_since_epoch();
 }
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

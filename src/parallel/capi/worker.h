@@ -8,13 +8,13 @@
 #include "parallel/capi/world.h"
 #include "parallel/methods/worker.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 
-class Worker final : public strategy::Worker {
+class Worker final : public methods::Worker {
  public:
   struct Model {
     base::Element element = base::Element::float32;  ///< of weights, gradients and buffers
-    schedule::Layout layout;
+    layout::Layout layout;
     std::size_t buffers = 0;
     std::optional<double> momentum;
   };
@@ -24,21 +24,21 @@ class Worker final : public strategy::Worker {
   base::Vector weights() override { return weights_; }
   base::Vector gradients() override { return gradients_; }
   base::Vector buffers() override { return buffers_; }
-  const schedule::Layout& layout() const override { return model_.layout; }
+  const layout::Layout& layout() const override { return model_.layout; }
   base::Vector spare() override { return world_.allocate(model_.element, weights_.count()); }
 
-  using strategy::Worker::compute_gradients;
+  using methods::Worker::compute_gradients;
   /// The program computes, and meanwhile tells by `ready` what is final.
-  void compute_gradients(strategy::Watch& watch) override;
+  void compute_gradients(methods::Watch& watch) override;
   const parajoule_request& ready(base::Range range);
 
-  using strategy::Worker::update;
+  using methods::Worker::update;
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   std::optional<double> momentum() const override { return model_.momentum; }
 
-  strategy::Progress progress() const override { return progress_; }
-  void begin_step(const strategy::Progress& progress) {
+  methods::Progress progress() const override { return progress_; }
+  void begin_step(const methods::Progress& progress) {
     progress_ = progress;
     steps_ = true;
   }
@@ -49,9 +49,9 @@ class Worker final : public strategy::Worker {
   World& world_;
   Model model_;
   base::Vector weights_, gradients_, buffers_;
-  strategy::Progress progress_;
+  methods::Progress progress_;
   base::Range ready_;
   bool steps_ = false;
 };
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

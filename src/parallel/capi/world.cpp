@@ -6,7 +6,7 @@
 #include "base/error.h"
 #include "parallel/capi/shared.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 namespace {
 
 using comm::Collective;
@@ -214,4 +214,4 @@ std::unique_ptr<comm::Communicator> World::group(std::span<const int> ranks) {
   return group;
 }
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

@@ -9,7 +9,7 @@
 #include "parallel/capi/requests.h"
 #include "parallel/comm/communicator.h"
 
-namespace parajoule::python {
+namespace parajoule::capi {
 
 /// A group of them. What the program's transport does not offer is refused: which messages have
 /// come, messages from anyone, codecs and parts of unequal length.
@@ -58,4 +58,4 @@ class World final : public comm::Communicator {
   std::unique_ptr<comm::Communicator> own_;  ///< what `shared_` is, of a group made from another
 };
 
-}  // namespace parajoule::python
+}  // namespace parajoule::capi

@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "parallel/layout/matrix_file.h"
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 namespace {
 
 std::vector<Mixing> transposed(const std::vector<Mixing>& rows) {
@@ -63,4 +63,4 @@ std::optional<Edges> fixed_edges(std::string_view topology, int rank, int ranks)
   return edges;
 }
 
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

@@ -9,7 +9,7 @@
 
 #include "parallel/layout/topology.h"
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 
 /// Of one rank in one step. What it keeps and what it sends add up to 1.
 struct Edges {
@@ -28,4 +28,4 @@ Edges one_peer_exponential(int rank, int ranks, std::int64_t step);
 /// column adds up to 1, each rank keeps something, and every rank reaches every other.
 std::optional<Edges> fixed_edges(std::string_view topology, int rank, int ranks);
 
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

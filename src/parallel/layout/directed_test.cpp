@@ -13,7 +13,7 @@
 #include "base/error.h"
 #include "parallel/layout/matrix_file.h"
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 namespace directed_test {
 
 using testing::HasSubstr;
@@ -92,4 +92,4 @@ TEST(ShuffledRing, IsADoublyStochasticRing) {
 }
 
 }  // namespace directed_test
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

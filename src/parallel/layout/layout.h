@@ -9,7 +9,7 @@
 
 #include "base/vector.h"
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 
 /// What a parameter is to its layer. Optimizers may leave biases and normalisation out of weight
 /// decay; layer-wise ones treat vectors and matrices differently.
@@ -40,4 +40,4 @@ struct Layout {
   std::size_t buffer_count() const { return buffers.empty() ? 0 : buffers.back().range.end; }
 };
 
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

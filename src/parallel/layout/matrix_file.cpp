@@ -16,7 +16,7 @@
 #include "base/plain_file.h"
 #include "base/text.h"
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 namespace {
 
 /// Enough for 4,000 ranks.
@@ -137,4 +137,4 @@ std::vector<Mixing> read_rows(const std::filesystem::path& file, int ranks) {
   return rows;
 }
 
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

@@ -8,7 +8,7 @@
 
 #include "parallel/layout/topology.h"
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 
 /// Throws Error{usage}, which names the `known` graphs, if `topology` is a word and not a path.
 void need_file(std::string_view topology, const std::vector<std::string_view>& known);
@@ -19,4 +19,4 @@ void need_file(std::string_view topology, const std::vector<std::string_view>& k
 /// names the file and the line.
 std::vector<Mixing> read_rows(const std::filesystem::path& file, int ranks);
 
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

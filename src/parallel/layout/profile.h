@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 
 /// One layer, per sample. Multiplying and adding one product counts as two operations; the
 /// operations of normalisation, ReLU and pooling do not count, as in published figures.
@@ -34,4 +34,4 @@ struct Profile {
   }
 };
 
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

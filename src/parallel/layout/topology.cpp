@@ -11,7 +11,7 @@
 #include "base/seed.h"
 #include "parallel/layout/matrix_file.h"
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 namespace {
 
 constexpr double tolerance = 1e-9;
@@ -144,4 +144,4 @@ std::string fault_of(std::span<const Mixing> rows) {
   return "";
 }
 
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

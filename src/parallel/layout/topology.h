@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 
 /// Row i of W: what rank i takes of its own and of its neighbours' values. The weights add up to 1.
 struct Mixing {
@@ -55,4 +55,4 @@ bool connected(std::span<const Mixing> rows);
 /// empty if they are. `rows` are in the order of the ranks.
 std::string fault_of(std::span<const Mixing> rows);
 
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

@@ -10,7 +10,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 namespace topology_test {
 
 using Matrix = std::vector<std::vector<double>>;
@@ -151,4 +151,4 @@ TEST(Topology, AnswersAnUnknownNameWithTheNearest) {
 }
 
 }  // namespace topology_test
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

@@ -5,7 +5,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 namespace {
 
 using base::Seconds;
@@ -100,4 +100,4 @@ Seconds wait_free(const Iteration& i) {
   return std::max(i.input + i.copy, i.forward + std::max(end, ready) + i.update);
 }
 
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

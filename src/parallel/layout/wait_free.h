@@ -9,7 +9,7 @@
 
 #include "base/quantity.h"
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 
 /// A sum of s bytes over all ranks takes a + b s.
 struct SumCost {
@@ -80,4 +80,4 @@ base::Seconds in_turn(const Iteration& iteration);
 base::Seconds reading_ahead(const Iteration& iteration);
 base::Seconds wait_free(const Iteration& iteration);
 
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

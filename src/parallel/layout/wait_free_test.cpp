@@ -13,7 +13,7 @@
 
 #include "base/seed.h"
 
-namespace parajoule::schedule {
+namespace parajoule::layout {
 namespace wait_free_test {
 
 using base::Seconds;
@@ -224,4 +224,4 @@ TEST(Fitted, IsTheLineThroughTheSums) {
 }
 
 }  // namespace wait_free_test
-}  // namespace parajoule::schedule
+}  // namespace parajoule::layout

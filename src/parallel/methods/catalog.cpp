@@ -26,7 +26,7 @@
 #include "parallel/methods/synchronous/pipe_sgd.h"
 #include "parallel/methods/synchronous/synchronous.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 using base::Option;
@@ -253,8 +253,8 @@ const std::vector<Method> without_server{
      .make = [](comm::Communicator& group, const Settings& settings) -> Made {
        return std::make_unique<Oldsgd>(
            group, Oldsgd::Options{.period = settings.whole("period"),
-                                  .mixing = schedule::mixing(settings.word("topology"),
-                                                             group.rank(), group.size())});
+                                  .mixing = layout::mixing(settings.word("topology"), group.rank(),
+                                                           group.size())});
      }},
     {.name = "biased_local_sgd",
      .summary =
@@ -374,4 +374,4 @@ const Method& method(std::string_view name) {
                                             base::hint(name, names));
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -14,7 +14,7 @@
 #include "parallel/methods/stages.h"
 #include "parallel/methods/strategy.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// What one rank does in a method, known before anything starts.
 struct Part {
@@ -76,4 +76,4 @@ std::span<const Method> methods();
 /// Throws Error{usage} that names the known ones.
 const Method& method(std::string_view name);
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -13,7 +13,7 @@
 #include "parallel/testing/failing.h"
 #include "parallel/testing/toy_run.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace failing_ranks_test {
 
 using toy::Given;
@@ -162,4 +162,4 @@ INSTANTIATE_TEST_SUITE_P(
     [](const auto& tested) { return std::string(tested.param.name); });
 
 }  // namespace failing_ranks_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

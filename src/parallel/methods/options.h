@@ -6,7 +6,7 @@
 
 #include "base/settings.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 inline base::Option whole(std::string_view name, std::string_view fallback, std::string_view help,
                           double least) {
@@ -28,4 +28,4 @@ inline base::Option part_of_one(std::string_view name, std::string_view fallback
           .most = 1};
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 std::int64_t any_drift(const base::Settings&) { return usual_drift; }
 std::int64_t no_limit(const base::Settings&) { return std::numeric_limits<std::int64_t>::max(); }
@@ -39,4 +39,4 @@ Part part_by_speed(int rank, int trainers, const std::vector<std::int64_t>& spee
   return {.trains = rank, .share = double(speeds[std::size_t(rank)]) / double(all)};
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -7,7 +7,7 @@
 
 #include "parallel/methods/catalog.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Ranks may be as far apart as they like; whoever decides together waits at some point.
 constexpr std::int64_t usual_drift = 32;
@@ -25,4 +25,4 @@ base::Option speeds();
 /// unless there is a speed for each.
 Part part_by_speed(int rank, int trainers, const std::vector<std::int64_t>& speeds);
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

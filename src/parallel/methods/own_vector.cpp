@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void OwnVector::make(base::Vector vector) {
   vector_ = vector;
@@ -24,4 +24,4 @@ void OwnVector::load(const base::Archive& archive, std::string_view name) {
   if (found != archive.entries().end()) loaded_ = found->second;
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

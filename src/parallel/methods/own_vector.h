@@ -8,7 +8,7 @@
 #include "base/archive.h"
 #include "base/vector.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// A vector of a method's own. It comes to be in the first step, as only then the worker is known;
 /// what a checkpoint holds of it waits until then.
@@ -31,4 +31,4 @@ class OwnVector {
   std::optional<base::Archive::Entry> loaded_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "parallel/layout/topology.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 using base::Settings;
 
@@ -67,7 +67,7 @@ Part part_of_post_local_sgd(int rank, int ranks, const comm::Nodes& nodes,
 }
 
 Part part_on_graph(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
-  schedule::mixing(settings.word("topology"), rank, ranks);
+  layout::mixing(settings.word("topology"), rank, ranks);
   return equal_parts(rank, ranks, nodes, settings);
 }
 
@@ -121,4 +121,4 @@ Part part_of_daso(int rank, int ranks, const comm::Nodes& nodes, const Settings&
   return equal_parts(rank, ranks, nodes, settings);
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -10,7 +10,7 @@
 #include "parallel/methods/local/daso_pace.h"
 #include "parallel/methods/local/post_local_sgd.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Every rank trains and takes the same share; nothing is refused.
 Part equal_parts(int rank, int ranks, const comm::Nodes&, const base::Settings&);
@@ -30,4 +30,4 @@ BiasedLocalSgd::Options biased_local(const base::Settings&);
 DasoCycle::Options daso_cycle(const base::Settings&);
 PostLocalSgd::Options post_local(const base::Settings&);
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -7,7 +7,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/worker.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Asks transfers under way between the layers of a pass, there and back: a transfer moves only
 /// when it is asked.
@@ -27,4 +27,4 @@ class Push final : public Watch {
   std::span<comm::Pending> transfers_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -1,6 +1,6 @@
 #include "parallel/methods/replicated.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void Replicated::average(base::Vector weights, base::Vector buffers) {
   group_.mean(weights);
@@ -18,4 +18,4 @@ void Replicated::finish(Worker& worker) {
   average(worker.weights(), worker.buffers());
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -5,7 +5,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/strategy.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// What is evaluated is the mean of the replicas; the end takes it, and drops what is under way.
 class Replicated : public Strategy {
@@ -25,4 +25,4 @@ class Replicated : public Strategy {
   comm::Communicator& group_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 constexpr std::int64_t longest = 1'000'000;
@@ -40,4 +40,4 @@ Rounds rounds_of(std::span<const Part> parts) {
                     "million; choose numbers of steps that have a common multiple");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

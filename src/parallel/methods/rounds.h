@@ -8,7 +8,7 @@
 
 #include "parallel/methods/catalog.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Steps are counted as the ranks with the largest share take them. In each `length` of those a
 /// rank takes `steps`, spread evenly and each as late as can be: when the quickest have taken s,
@@ -27,4 +27,4 @@ struct Rounds {
 /// to a million.
 Rounds rounds_of(std::span<const Part> parts);
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -4,7 +4,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace rounds_test {
 
 /// Ranks whose shares are in the ratio of these numbers; 0 serves.
@@ -55,4 +55,4 @@ TEST(Rounds, RefuseSharesWithoutACommonMeasure) {
 }
 
 }  // namespace rounds_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

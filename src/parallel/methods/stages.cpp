@@ -7,7 +7,7 @@
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/parts.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 /// Where the rate first decays, in epochs; the end, if it never does.
@@ -80,4 +80,4 @@ std::vector<Stage> stages_of_daso(const base::Settings& settings, const Course& 
   return stages;
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

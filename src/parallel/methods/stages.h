@@ -10,7 +10,7 @@
 
 #include "base/settings.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 struct Method;
 
@@ -39,4 +39,4 @@ std::vector<Stage> stages_of_post_local_sgd(const base::Settings& settings, cons
 /// As with a loss that does not fall.
 std::vector<Stage> stages_of_daso(const base::Settings& settings, const Course& course);
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

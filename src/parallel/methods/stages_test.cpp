@@ -9,7 +9,7 @@
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/local/post_local_sgd.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace stages_test {
 
 using Given = std::map<std::string, base::Value>;
@@ -90,4 +90,4 @@ TEST(Stages, OfOtherMethodsAreOneWhoseRoundIsAMultipleOfTheirPeriod) {
 }
 
 }  // namespace stages_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

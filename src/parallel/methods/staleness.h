@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <optional>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Of one rank. The staleness of a gradient is how often the weights that it is applied to have
 /// been changed, by a server's update or by an average, since the rank took the copy that it
@@ -26,4 +26,4 @@ struct Staleness {
   }
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

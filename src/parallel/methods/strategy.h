@@ -9,7 +9,7 @@
 #include "parallel/methods/staleness.h"
 #include "parallel/methods/worker.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// The method drives and the worker obeys, so that `step` reads like the paper's algorithm.
 class Strategy {
@@ -53,4 +53,4 @@ class Strategy {
   virtual std::vector<Staleness> staleness() const { return {}; }
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -13,7 +13,7 @@
 #include "parallel/methods/synchronous/merge.h"
 #include "parallel/testing/toy_worker.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace strategy_test {
 
 using base::Range;
@@ -35,7 +35,7 @@ TEST(Worker, RefusesToChooseSamplesUnlessItCan) {
 }
 
 TEST(MergedRanges, CoverTheParametersFromTheLastToTheFirst) {
-  schedule::Layout layout;
+  layout::Layout layout;
   std::size_t begin = 0;
   for (std::size_t count : {5, 1, 700, 3, 64, 64, 1, 900, 2}) {
     layout.parameters.push_back({.name = "p", .shape = {}, .range = {begin, begin + count}});
@@ -63,4 +63,4 @@ TEST(Catalog, AnswersAnUnknownMethodWithTheNearest) {
 }
 
 }  // namespace strategy_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

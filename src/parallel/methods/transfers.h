@@ -8,7 +8,7 @@
 #include "parallel/methods/push.h"
 #include "parallel/methods/worker.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Transfers {
  public:
@@ -31,4 +31,4 @@ class Transfers {
   std::vector<comm::Pending> under_way_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -2,7 +2,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 base::Vector Worker::losses() {
   throw base::Error(base::Fault::usage,
@@ -16,4 +16,4 @@ void Worker::draw(std::span<const std::int64_t>) {
                     "is fixed before a step: set biased = false");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -11,7 +11,7 @@
 #include "base/vector.h"
 #include "parallel/layout/layout.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Told what happens inside one pass, for methods that act there. Empty by default.
 class Watch {
@@ -50,7 +50,7 @@ class Worker {
   virtual base::Vector weights() = 0;
   virtual base::Vector gradients() = 0;
   virtual base::Vector buffers() = 0;
-  virtual const schedule::Layout& layout() const = 0;
+  virtual const layout::Layout& layout() const = 0;
 
   /// One more vector like `weights()`, in the communicator's memory, for the whole run.
   virtual base::Vector spare() = 0;
@@ -99,4 +99,4 @@ class Worker {
   virtual void draw(std::span<const std::int64_t> samples);
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

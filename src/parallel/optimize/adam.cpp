@@ -42,7 +42,7 @@ PARAJOULE_VECTORISED void update_adam(const Elements<double>& e, const Coefficie
 
 class Adam final : public Optimizer {
  public:
-  Adam(const base::Settings& settings, const schedule::Layout& layout, const Memory& memory)
+  Adam(const base::Settings& settings, const layout::Layout& layout, const Memory& memory)
       : betas_(settings, "adam"),
         decay_(settings, layout),
         moments_(layout.parameter_count(), memory) {}
@@ -74,7 +74,7 @@ class Adam final : public Optimizer {
 
 }  // namespace
 
-std::unique_ptr<Optimizer> make_adam(const base::Settings& settings, const schedule::Layout& layout,
+std::unique_ptr<Optimizer> make_adam(const base::Settings& settings, const layout::Layout& layout,
                                      const Memory& memory) {
   return std::make_unique<Adam>(settings, layout, memory);
 }

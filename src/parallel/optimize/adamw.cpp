@@ -43,7 +43,7 @@ PARAJOULE_VECTORISED void update_adamw(const Elements<double>& e, const Coeffici
 
 class AdamW final : public Optimizer {
  public:
-  AdamW(const base::Settings& settings, const schedule::Layout& layout, const Memory& memory)
+  AdamW(const base::Settings& settings, const layout::Layout& layout, const Memory& memory)
       : betas_(settings, "adamw"),
         decay_(settings, layout),
         moments_(layout.parameter_count(), memory) {}
@@ -75,8 +75,8 @@ class AdamW final : public Optimizer {
 
 }  // namespace
 
-std::unique_ptr<Optimizer> make_adamw(const base::Settings& settings,
-                                      const schedule::Layout& layout, const Memory& memory) {
+std::unique_ptr<Optimizer> make_adamw(const base::Settings& settings, const layout::Layout& layout,
+                                      const Memory& memory) {
   return std::make_unique<AdamW>(settings, layout, memory);
 }
 

@@ -20,7 +20,7 @@ struct Entry {
   std::string_view paper;
   std::vector<base::Option> options;
   /// Throws Error{usage} for settings that exclude each other.
-  std::unique_ptr<Optimizer> (*make)(const base::Settings&, const schedule::Layout&, const Memory&);
+  std::unique_ptr<Optimizer> (*make)(const base::Settings&, const layout::Layout&, const Memory&);
 };
 
 std::span<const Entry> optimizers();

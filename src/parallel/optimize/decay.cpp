@@ -4,12 +4,12 @@
 
 namespace parajoule::optimize {
 
-Decay::Decay(const base::Settings& settings, const schedule::Layout& layout) {
+Decay::Decay(const base::Settings& settings, const layout::Layout& layout) {
   const double strength = settings.number("weight_decay");
   const bool all = settings.word("decay") == "all";
-  for (const schedule::Parameter& parameter : layout.parameters) {
+  for (const layout::Parameter& parameter : layout.parameters) {
     const bool spared =
-        parameter.kind == schedule::Kind::bias || parameter.kind == schedule::Kind::normalisation;
+        parameter.kind == layout::Kind::bias || parameter.kind == layout::Kind::normalisation;
     const double pulled = spared && !all ? 0 : strength;
     if (!pieces_.empty() && pieces_.back().strength == pulled)
       pieces_.back().range.end = parameter.range.end;

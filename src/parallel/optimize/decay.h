@@ -20,7 +20,7 @@ class Decay {
   };
 
   /// Reads `weight_decay` and `decay`.
-  Decay(const base::Settings& settings, const schedule::Layout& layout);
+  Decay(const base::Settings& settings, const layout::Layout& layout);
 
   /// The pieces of `range`, in order, without gaps.
   std::vector<Piece> within(base::Range range) const;

@@ -47,7 +47,7 @@ PARAJOULE_VECTORISED void change_of_lamb(const Elements<double>& e, const Coeffi
 
 class Lamb final : public Optimizer {
  public:
-  Lamb(const base::Settings& settings, const schedule::Layout& layout, const Memory& memory)
+  Lamb(const base::Settings& settings, const layout::Layout& layout, const Memory& memory)
       : betas_(settings, "lamb"),
         layers_("lamb", settings, layout),
         decay_(settings, layout),
@@ -90,7 +90,7 @@ class Lamb final : public Optimizer {
 
 }  // namespace
 
-std::unique_ptr<Optimizer> make_lamb(const base::Settings& settings, const schedule::Layout& layout,
+std::unique_ptr<Optimizer> make_lamb(const base::Settings& settings, const layout::Layout& layout,
                                      const Memory& memory) {
   return std::make_unique<Lamb>(settings, layout, memory);
 }

@@ -44,7 +44,7 @@ PARAJOULE_VECTORISED void update_lars(const LarsPiece<double>& p) { lars_loop(p)
 
 class Lars final : public Optimizer {
  public:
-  Lars(const base::Settings& settings, const schedule::Layout& layout, const Memory& memory)
+  Lars(const base::Settings& settings, const layout::Layout& layout, const Memory& memory)
       : trust_(settings.number("trust")),
         momentum_(settings.number("momentum")),
         layers_("lars", settings, layout),
@@ -96,7 +96,7 @@ class Lars final : public Optimizer {
 
 }  // namespace
 
-std::unique_ptr<Optimizer> make_lars(const base::Settings& settings, const schedule::Layout& layout,
+std::unique_ptr<Optimizer> make_lars(const base::Settings& settings, const layout::Layout& layout,
                                      const Memory& memory) {
   return std::make_unique<Lars>(settings, layout, memory);
 }

@@ -8,6 +8,6 @@
 
 namespace parajoule::optimize {
 
-std::unique_ptr<Optimizer> make_lars(const base::Settings&, const schedule::Layout&, const Memory&);
+std::unique_ptr<Optimizer> make_lars(const base::Settings&, const layout::Layout&, const Memory&);
 
 }  // namespace parajoule::optimize

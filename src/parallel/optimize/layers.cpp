@@ -9,12 +9,12 @@
 namespace parajoule::optimize {
 
 Layers::Layers(std::string_view optimizer, const base::Settings& settings,
-               const schedule::Layout& layout)
+               const layout::Layout& layout)
     : optimizer_(optimizer) {
   const bool all = settings.word("adapt") == "all";
-  for (const schedule::Parameter& parameter : layout.parameters) {
+  for (const layout::Parameter& parameter : layout.parameters) {
     const bool vector =
-        parameter.kind == schedule::Kind::bias || parameter.kind == schedule::Kind::normalisation;
+        parameter.kind == layout::Kind::bias || parameter.kind == layout::Kind::normalisation;
     layers_.push_back({parameter.name, parameter.range, all || !vector});
   }
 }

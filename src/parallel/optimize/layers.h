@@ -23,8 +23,7 @@ class Layers {
   };
 
   /// Reads `adapt`; `optimizer` is for messages.
-  Layers(std::string_view optimizer, const base::Settings& settings,
-         const schedule::Layout& layout);
+  Layers(std::string_view optimizer, const base::Settings& settings, const layout::Layout& layout);
 
   /// The layers of `range`, in order. The norm of a layer is that of all of it, and in a range that
   /// is summed and updated by itself the rest is not known: one that cuts a layer throws

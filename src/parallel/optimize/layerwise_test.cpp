@@ -22,8 +22,8 @@ using Given = std::map<std::string, base::Value>;
 using Numbers = std::vector<long double>;
 
 /// A layer that starts as zero among others.
-schedule::Layout layout() {
-  using schedule::Kind;
+layout::Layout layout() {
+  using layout::Kind;
   return {.parameters =
               {{.name = "conv", .shape = {4, 9}, .range = {0, 36}},
                {.name = "scale", .shape = {4}, .range = {36, 40}, .kind = Kind::normalisation},
@@ -34,8 +34,8 @@ schedule::Layout layout() {
 constexpr std::size_t count = 58;
 constexpr double rates[] = {0.1, 0.1, 0.05, 0.2, 0.2, 0.02};
 
-bool is_vector(const schedule::Parameter& parameter) {
-  return parameter.kind == schedule::Kind::bias || parameter.kind == schedule::Kind::normalisation;
+bool is_vector(const layout::Parameter& parameter) {
+  return parameter.kind == layout::Kind::bias || parameter.kind == layout::Kind::normalisation;
 }
 
 template <class T>

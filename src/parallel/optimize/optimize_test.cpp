@@ -21,8 +21,8 @@ using base::Vector;
 using Given = std::map<std::string, base::Value>;
 
 /// A convolution, its normalisation, and a linear layer: matrices and vectors in turn.
-schedule::Layout layout() {
-  using schedule::Kind;
+layout::Layout layout() {
+  using layout::Kind;
   return {.parameters =
               {{.name = "conv", .shape = {4, 9}, .range = {0, 36}},
                {.name = "scale", .shape = {4}, .range = {36, 40}, .kind = Kind::normalisation},

@@ -66,7 +66,7 @@ PARAJOULE_VECTORISED void nesterov(const SgdPiece<double>& p) { nesterov_loop(p)
 
 class Sgd final : public Optimizer {
  public:
-  Sgd(const base::Settings& settings, const schedule::Layout& layout, const Memory& memory)
+  Sgd(const base::Settings& settings, const layout::Layout& layout, const Memory& memory)
       : momentum_(settings.number("momentum")),
         nesterov_(settings.flag("nesterov")),
         parameters_(layout.parameter_count()),
@@ -120,7 +120,7 @@ class Sgd final : public Optimizer {
 
 }  // namespace
 
-std::unique_ptr<Optimizer> make_sgd(const base::Settings& settings, const schedule::Layout& layout,
+std::unique_ptr<Optimizer> make_sgd(const base::Settings& settings, const layout::Layout& layout,
                                     const Memory& memory) {
   return std::make_unique<Sgd>(settings, layout, memory);
 }

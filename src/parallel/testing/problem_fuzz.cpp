@@ -14,14 +14,14 @@ using namespace parajoule;
 
 namespace {
 
-void take_pass(const exact::Problem& problem, int trainer) {
-  const schedule::Layout layout = exact::layout_of(problem);
-  if (layout.parameter_count() != exact::parameters(problem)) std::abort();
-  exact::Row weights = exact::of_rank(problem.start, trainer), gradients(weights.size());
-  const auto part = [](exact::Row& row, base::Range range) {
+void take_pass(const trace::Problem& problem, int trainer) {
+  const layout::Layout layout = trace::layout_of(problem);
+  if (layout.parameter_count() != trace::parameters(problem)) std::abort();
+  trace::Row weights = trace::of_rank(problem.start, trainer), gradients(weights.size());
+  const auto part = [](trace::Row& row, base::Range range) {
     return std::span(row).subspan(range.begin, range.size());
   };
-  const auto pass = exact::begin_pass(problem, trainer, 0);
+  const auto pass = trace::begin_pass(problem, trainer, 0);
   for (const auto& layer : layout.parameters)
     pass->forward(layer.range, part(weights, layer.range));
   for (auto layer = layout.parameters.rbegin(); layer != layout.parameters.rend(); ++layer)
@@ -32,12 +32,12 @@ void take_pass(const exact::Problem& problem, int trainer) {
 
 extern "C" int LLVMFuzzerTestOneInput(const char* letters, std::size_t count) {
   try {
-    const exact::Problem problem = exact::problem_in({letters, count}, "fuzz");
-    const int trainers = exact::trainers_in(problem).value_or(1);
-    exact::check_ranks(problem, trainers, 1 << 30);
+    const trace::Problem problem = trace::problem_in({letters, count}, "fuzz");
+    const int trainers = trace::trainers_in(problem).value_or(1);
+    trace::check_ranks(problem, trainers, 1 << 30);
     for (int trainer = 0; trainer < trainers; ++trainer) {
-      if (exact::samples_of(problem, trainer, 0) > 0) take_pass(problem, trainer);
-      exact::duration_of(problem, trainer, 3);
+      if (trace::samples_of(problem, trainer, 0) > 0) take_pass(problem, trainer);
+      trace::duration_of(problem, trainer, 3);
     }
   } catch (const base::Error& error) {
     const std::string_view what = error.what();

@@ -17,7 +17,7 @@
 #include "parallel/methods/catalog.h"
 #include "parallel/testing/toy_worker.h"
 
-namespace parajoule::strategy::toy {
+namespace parajoule::methods::toy {
 
 using Given = std::map<std::string, base::Value>;
 using Rows = std::vector<Replicas::Row>;
@@ -215,4 +215,4 @@ inline void expect_resumes(Trial trial) {
   }
 }
 
-}  // namespace parajoule::strategy::toy
+}  // namespace parajoule::methods::toy

@@ -17,7 +17,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/worker.h"
 
-namespace parajoule::strategy::toy {
+namespace parajoule::methods::toy {
 
 inline constexpr double rate = 0.1;
 
@@ -28,8 +28,8 @@ inline double target(int rank, std::size_t k) {
   return of_four[rank % 4] + 0.3 * (rank / 4) + 0.1 * double(k);
 }
 
-inline schedule::Layout layout_of(std::size_t count) {
-  schedule::Layout layout;
+inline layout::Layout layout_of(std::size_t count) {
+  layout::Layout layout;
   for (std::size_t i = 0; i < count; ++i)
     layout.parameters.push_back({.name = "w" + std::to_string(i),
                                  .shape = {1},
@@ -40,7 +40,7 @@ inline schedule::Layout layout_of(std::size_t count) {
 
 /// One rank, in double precision, with u <- m u + g, w <- w - rate u. Its gradient is that of
 /// `trainer`, its number among the ranks that train; by default its rank.
-class Worker : public strategy::Worker {
+class Worker : public methods::Worker {
  public:
   Worker(comm::Communicator& group, std::size_t count, double momentum = 0,
          std::optional<int> trainer = {})
@@ -58,14 +58,14 @@ class Worker : public strategy::Worker {
   base::Vector weights() override { return weights_; }
   base::Vector gradients() override { return gradients_; }
   base::Vector buffers() override { return buffers_; }
-  const schedule::Layout& layout() const override { return layout_; }
+  const layout::Layout& layout() const override { return layout_; }
   base::Vector spare() override {
     return group_.allocate(base::Element::float64, weights_.count());
   }
   Progress progress() const override { return progress_; }
   base::Seconds now() const override { return base::Seconds(0); }
-  using strategy::Worker::compute_gradients;
-  using strategy::Worker::update;
+  using methods::Worker::compute_gradients;
+  using methods::Worker::update;
 
   void compute_gradients(Watch& watch) override {
     const int r = trainer_;
@@ -96,7 +96,7 @@ class Worker : public strategy::Worker {
 
  private:
   int trainer_;
-  schedule::Layout layout_;
+  layout::Layout layout_;
   double momentum_;
   base::Vector weights_, gradients_, velocity_, buffers_;
 };
@@ -139,4 +139,4 @@ inline Replicas::Row mean(const std::vector<Replicas::Row>& rows,
   return sum;
 }
 
-}  // namespace parajoule::strategy::toy
+}  // namespace parajoule::methods::toy

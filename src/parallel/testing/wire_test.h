@@ -7,7 +7,7 @@
 
 #include "parallel/virtual_time/world.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 inline constexpr double latency = 1e-5;
 inline constexpr double bandwidth = 1e9;
@@ -26,4 +26,4 @@ inline std::vector<double> times(const Options& options, const std::vector<doubl
   return times;
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

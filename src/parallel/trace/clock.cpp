@@ -3,7 +3,7 @@
 #include <chrono>
 #include <thread>
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
 Clock real_clock() {
   return {.now = [] { return base::Seconds(std::chrono::steady_clock::now().time_since_epoch()); },
@@ -13,4 +13,4 @@ Clock real_clock() {
               }};
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

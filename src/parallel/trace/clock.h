@@ -6,7 +6,7 @@
 
 #include "base/quantity.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
 struct Clock {
   std::function<base::Seconds()> now;
@@ -17,4 +17,4 @@ struct Clock {
 /// Of this machine: `spend` sleeps.
 Clock real_clock();
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -2,7 +2,7 @@
 
 #include "parallel/trace/problem.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
 std::string_view example_problem() {
   return R"(// A problem for `parajoule trace`: small enough to be checked by hand.
@@ -33,4 +33,4 @@ std::string_view example_problem() {
 )";
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

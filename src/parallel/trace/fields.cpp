@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "base/text.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace {
 
 using nlohmann::json;
@@ -98,4 +98,4 @@ json json_in(std::string_view text, std::string_view name) {
   }
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

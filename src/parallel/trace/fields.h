@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
 /// Throws Error{input}: where in which file, and why.
 [[noreturn]] void fail(std::string_view where, std::string_view why);
@@ -47,4 +47,4 @@ struct Field {
 /// and says where it ends to be JSON, or which key stands twice.
 nlohmann::json json_in(std::string_view text, std::string_view name);
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace {
 
 using base::Range;
@@ -146,4 +146,4 @@ std::unique_ptr<Pass> begin_pass(const Problem& problem, int trainer, std::int64
   return std::visit(Begin{trainer, step}, problem.objective);
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -9,7 +9,7 @@
 #include "base/vector.h"
 #include "parallel/trace/problem.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
 /// One pass. Layers come in order, first all forward, then all backward from the last. Weights and
 /// gradients are those of the layer; `range` is where it lies in the vector of all.
@@ -25,4 +25,4 @@ class Pass {
 /// `problem` outlives the pass.
 std::unique_ptr<Pass> begin_pass(const Problem& problem, int trainer, std::int64_t step);
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace pass_test {
 
 /// The gradient at `weights`, computed in layers of these ranges.
@@ -107,4 +107,4 @@ TEST(Pass, GivenGradientsAreGivenAndTheLastRepeats) {
 }
 
 }  // namespace pass_test
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

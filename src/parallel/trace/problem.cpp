@@ -8,7 +8,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace {
 
 Problem at_zero(Problem::Objective objective, std::size_t count) {
@@ -95,9 +95,9 @@ Problem Problem::linear_network(LinearNetwork network) {
 
 std::size_t parameters(const Problem& problem) { return problem.start.front().size(); }
 
-schedule::Layout layout_of(const Problem& problem) {
+layout::Layout layout_of(const Problem& problem) {
   const auto shapes = shapes_of(problem);
-  schedule::Layout layout;
+  layout::Layout layout;
   std::size_t begin = 0;
   for (std::size_t i = 0; i < shapes.size(); ++i) {
     const auto& shape = shapes[i];
@@ -107,7 +107,7 @@ schedule::Layout layout_of(const Problem& problem) {
     layout.parameters.push_back({.name = fmt::format("layer{}", i),
                                  .shape = shape,
                                  .range = {begin, begin + count},
-                                 .kind = bias ? schedule::Kind::bias : schedule::Kind::matrix,
+                                 .kind = bias ? layout::Kind::bias : layout::Kind::matrix,
                                  .backward = int(shapes.size() - 1 - i)});
     begin += count;
   }
@@ -155,4 +155,4 @@ base::Seconds duration_of(const Problem& problem, int trainer, std::int64_t step
   return base::Seconds(entry(of_rank(problem.durations, trainer), step));
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

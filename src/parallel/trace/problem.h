@@ -14,7 +14,7 @@
 #include "base/quantity.h"
 #include "parallel/layout/layout.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
 using Row = std::vector<double>;
 
@@ -93,7 +93,7 @@ Problem problem_in(std::string_view text, std::string_view name);
 std::string_view example_problem();
 
 std::size_t parameters(const Problem& problem);
-schedule::Layout layout_of(const Problem& problem);
+layout::Layout layout_of(const Problem& problem);
 
 /// How many ranks it has rows for; none if any number may train on it.
 std::optional<int> trainers_in(const Problem& problem);
@@ -118,4 +118,4 @@ const T& of_rank(const std::vector<T>& list, int trainer) {
   return list.size() == 1 ? list.front() : list[std::size_t(trainer)];
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

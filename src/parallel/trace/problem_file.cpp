@@ -18,7 +18,7 @@
 #include "parallel/trace/fields.h"
 #include "parallel/trace/problem.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace {
 
 using nlohmann::json;
@@ -356,4 +356,4 @@ Problem read_problem(const std::filesystem::path& path) {
   return problem_in(text, path.string());
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -8,7 +8,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace problem_test {
 
 using testing::HasSubstr;
@@ -211,4 +211,4 @@ TEST(Problem, RepeatsTheLastEntry) {
 }
 
 }  // namespace problem_test
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace {
 
 /// Of objectives that are a mean over rows.
@@ -140,4 +140,4 @@ double loss_of(const Problem& problem, std::int64_t sample, std::span<const doub
   return std::visit(Loss{sample, weights}, problem.objective);
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

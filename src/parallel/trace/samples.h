@@ -7,7 +7,7 @@
 
 #include "parallel/trace/problem.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
 /// The samples of all ranks that train, numbered in the order of the ranks and of their rows; 0 if
 /// the objective has none that can be told apart.
@@ -23,4 +23,4 @@ Problem::Objective on_samples(const Problem& problem, std::span<const std::int64
 /// The loss of one sample.
 double loss_of(const Problem& problem, std::int64_t sample, std::span<const double> weights);
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

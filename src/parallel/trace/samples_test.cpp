@@ -9,7 +9,7 @@
 #include "parallel/comm/solo.h"
 #include "parallel/trace/worker.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace samples_test {
 
 /// Two ranks with two rows and three.
@@ -96,4 +96,4 @@ TEST(Samples, AreRefusedWhereThereAreNone) {
 }
 
 }  // namespace samples_test
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -12,11 +12,11 @@
 #include "parallel/methods/rounds.h"
 #include "parallel/trace/turns.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace {
 
 struct Parts {
-  std::vector<strategy::Part> of;  ///< each rank
+  std::vector<methods::Part> of;  ///< each rank
   int trainers = 0;
 };
 
@@ -32,7 +32,7 @@ Parts parts(const Run& run, const comm::Nodes& nodes) {
 
 /// What each rank takes while the ranks with the largest share take the steps from `begin` to
 /// `end`.
-std::vector<std::int64_t> steps_of(const strategy::Rounds& rounds, std::int64_t begin,
+std::vector<std::int64_t> steps_of(const methods::Rounds& rounds, std::int64_t begin,
                                    std::int64_t end) {
   std::vector<std::int64_t> steps;
   for (int rank = 0; rank < int(rounds.steps.size()); ++rank)
@@ -48,7 +48,7 @@ class Tracing {
         run_(run),
         clock_(clock),
         parts_(parts(run, world.nodes())),
-        rounds_(strategy::rounds_of(parts_.of)),
+        rounds_(methods::rounds_of(parts_.of)),
         taking_turns_(run.problem.events.empty() ? nullptr : world.group(comm::everyone(world))) {
     make();
   }
@@ -65,7 +65,7 @@ class Tracing {
   }
 
  private:
-  const strategy::Part& part() const { return parts_.of[std::size_t(world_.rank())]; }
+  const methods::Part& part() const { return parts_.of[std::size_t(world_.rank())]; }
 
   void make() {
     strategy_ = run_.method.make(world_, run_.settings);
@@ -153,10 +153,10 @@ class Tracing {
   const Run& run_;
   const Clock& clock_;
   Parts parts_;
-  strategy::Rounds rounds_;
+  methods::Rounds rounds_;
   std::unique_ptr<comm::Communicator> taking_turns_;  ///< none if the order is left to the ranks
   std::int64_t step_ = 0;                             ///< of this rank
-  std::unique_ptr<strategy::Strategy> strategy_;
+  std::unique_ptr<methods::Strategy> strategy_;
   std::unique_ptr<Worker> worker_;
   std::vector<Line> lines_;
 };
@@ -193,7 +193,7 @@ void unpack(const Row& numbers, int rank, std::size_t parameters, std::vector<Li
 void check(const Run& run, const comm::Nodes& nodes) {
   const int ranks = int(nodes.node.size());
   const Parts all = parts(run, nodes);
-  const strategy::Rounds rounds = strategy::rounds_of(all.of);
+  const methods::Rounds rounds = methods::rounds_of(all.of);
   check_ranks(run.problem, all.trainers, ranks);
   if (run.method.check_optimizer)
     run.method.check_optimizer(run.optimizer ? std::nullopt : std::optional(run.problem.momentum));
@@ -245,4 +245,4 @@ std::string text_of(const Line& line) {
   return text + "]}\n";
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -16,7 +16,7 @@
 #include "parallel/trace/problem.h"
 #include "parallel/trace/worker.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
 /// The weights of a rank after one of its steps: those that the method would evaluate there.
 struct Line {
@@ -29,7 +29,7 @@ struct Line {
 /// What all ranks do together. What it refers to outlives it.
 struct Run {
   const Problem& problem;
-  const strategy::Method& method;
+  const methods::Method& method;
   const base::Settings& settings;
   /// Of the ranks with the largest share of the samples; others take theirs (methods/rounds.h).
   std::int64_t steps;
@@ -40,7 +40,7 @@ struct Run {
   /// method and a worker made anew.
   std::optional<std::int64_t> resume_after = {};
   /// For tests: called by each rank before `finish`.
-  std::function<void(strategy::Strategy&, Worker&)> before_finish = {};
+  std::function<void(methods::Strategy&, Worker&)> before_finish = {};
 };
 
 /// Throws what speaks against the run, before anything starts: Error{usage} of the method, and
@@ -57,4 +57,4 @@ std::vector<Line> gathered(comm::Communicator& world, const std::vector<Line>& o
 /// As JSON: a line of the trace, with its newline (docs/trace.md).
 std::string text_of(const Line& line);
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -8,7 +8,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace {
 
 [[noreturn]] void refuse(const std::string& why) { throw base::Error(base::Fault::input, why); }
@@ -68,4 +68,4 @@ void check_turns(const Problem& problem, std::span<const std::int64_t> steps, st
   }
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -9,7 +9,7 @@
 
 #include "parallel/trace/problem.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
 /// The rank of each step: events from the first to the last and then anew, without ranks that have
 /// taken all of theirs. `steps`: of each rank; each that takes any is in an event.
@@ -28,4 +28,4 @@ enum class Second : std::uint8_t { nothing, partner };
 void check_turns(const Problem& problem, std::span<const std::int64_t> steps, std::int64_t lead,
                  Second second = Second::nothing);
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

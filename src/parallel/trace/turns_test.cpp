@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace turns_test {
 
 using testing::ElementsAre;
@@ -45,4 +45,4 @@ TEST(Turns, KeepToTheLeadThatAMethodAllows) {
 }
 
 }  // namespace turns_test
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -1,16 +1,16 @@
 #include "parallel/trace/virtual.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
-Clock clock_of(simulate::World& world) {
+Clock clock_of(virtual_time::World& world) {
   return {.now = [&world] { return world.now(); },
           .spend = [&world](base::Seconds time) { world.spend(time); }};
 }
 
-simulate::Options virtual_options(const Problem& problem, std::optional<int> ranks_per_node) {
-  const simulate::Link link{.latency = problem.link.latency,
-                            .bytes_per_second = problem.link.bytes_per_second};
+virtual_time::Options virtual_options(const Problem& problem, std::optional<int> ranks_per_node) {
+  const virtual_time::Link link{.latency = problem.link.latency,
+                                .bytes_per_second = problem.link.bytes_per_second};
   return {.ranks_per_node = ranks_per_node, .node = link, .network = link};
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -7,13 +7,13 @@
 #include "parallel/virtual_time/options.h"
 #include "parallel/virtual_time/world.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
 /// Of the rank that runs in `world`, which outlives it.
-Clock clock_of(simulate::World& world);
+Clock clock_of(virtual_time::World& world);
 
 /// Ranks whose transfers take what the problem's link says, and whose vector operations take no
 /// time; all on one node if `ranks_per_node` is none.
-simulate::Options virtual_options(const Problem& problem, std::optional<int> ranks_per_node);
+virtual_time::Options virtual_options(const Problem& problem, std::optional<int> ranks_per_node);
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -13,10 +13,10 @@
 #include "parallel/trace/pass.h"
 #include "parallel/trace/samples.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace {
 
-std::unique_ptr<optimize::Optimizer> sgd(double momentum, const schedule::Layout& layout,
+std::unique_ptr<optimize::Optimizer> sgd(double momentum, const layout::Layout& layout,
                                          const optimize::Memory& memory) {
   const optimize::Entry& sgd = optimize::optimizer("sgd");
   const base::Settings settings(sgd.name, sgd.options, {{"momentum", momentum}});
@@ -86,7 +86,7 @@ base::Vector Worker::spare() {
   return group_.allocate(base::Element::float64, layout_.parameter_count());
 }
 
-void Worker::compute_gradients(strategy::Watch& watch) {
+void Worker::compute_gradients(methods::Watch& watch) {
   base::ensure(role_.trainer.has_value(), "a rank that serves has no gradients to compute");
   if (progress_.samples == 0) {
     gradients_.fill(0);
@@ -100,7 +100,7 @@ void Worker::compute_gradients(strategy::Watch& watch) {
   backward(*pass, watch);
 }
 
-void Worker::forward(Pass& pass, strategy::Watch& watch) {
+void Worker::forward(Pass& pass, methods::Watch& watch) {
   seen_.resize(weights_.count());
   for (std::size_t unit = 0; unit < layout_.parameters.size(); ++unit) {
     const base::Range range = layout_.parameters[unit].range;
@@ -110,7 +110,7 @@ void Worker::forward(Pass& pass, strategy::Watch& watch) {
   }
 }
 
-void Worker::backward(Pass& pass, strategy::Watch& watch) {
+void Worker::backward(Pass& pass, methods::Watch& watch) {
   const std::size_t units = layout_.parameters.size();
   const base::Seconds time = duration_of(problem_, *role_.trainer, progress_.step) / double(units);
   for (std::size_t unit = units; unit-- > 0;) {
@@ -128,7 +128,7 @@ void Worker::backward(Pass& pass, strategy::Watch& watch) {
 
 base::Vector Worker::losses() {
   const std::int64_t samples = count_samples(problem_);
-  if (samples == 0) return strategy::Worker::losses();
+  if (samples == 0) return methods::Worker::losses();
   if (losses_.empty()) {
     losses_ = group_.allocate(base::Element::float64, std::size_t(samples));
     losses_.fill(std::numeric_limits<double>::infinity());
@@ -148,7 +148,7 @@ void Worker::keep_losses() {
 }
 
 void Worker::draw(std::span<const std::int64_t> samples) {
-  if (count_samples(problem_) == 0) return strategy::Worker::draw(samples);
+  if (count_samples(problem_) == 0) return methods::Worker::draw(samples);
   drawn_.assign(samples.begin(), samples.end());
   take_drawn();
 }
@@ -203,4 +203,4 @@ Row Worker::current_weights() const {
   return {weights.begin(), weights.end()};
 }
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

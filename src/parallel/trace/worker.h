@@ -17,7 +17,7 @@
 #include "parallel/trace/clock.h"
 #include "parallel/trace/problem.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 
 class Pass;
 
@@ -28,12 +28,12 @@ struct Role {
 };
 
 /// Makes the optimizer of a rank; for tests of methods with another than the problem's own.
-using MakeOptimizer = std::function<std::unique_ptr<optimize::Optimizer>(const schedule::Layout&,
+using MakeOptimizer = std::function<std::unique_ptr<optimize::Optimizer>(const layout::Layout&,
                                                                          const optimize::Memory&)>;
 
 /// The time of a pass is spent in its backward half, evenly over the layers. A rank that serves
 /// begins with the weights of the first that trains and has no samples.
-class Worker final : public strategy::Worker {
+class Worker final : public methods::Worker {
  public:
   struct Options {
     Clock clock = real_clock();
@@ -54,23 +54,23 @@ class Worker final : public strategy::Worker {
   base::Vector weights() override { return weights_; }
   base::Vector gradients() override { return gradients_; }
   base::Vector buffers() override { return buffers_; }
-  const schedule::Layout& layout() const override { return layout_; }
+  const layout::Layout& layout() const override { return layout_; }
   base::Vector spare() override;
   /// A change of the weights between the forward and the backward half is Error{bug}: a model would
   /// silently compute wrong gradients.
-  void compute_gradients(strategy::Watch& watch) override;
+  void compute_gradients(methods::Watch& watch) override;
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   /// None for an optimizer that is not the problem's own.
   std::optional<double> momentum() const override;
-  strategy::Progress progress() const override { return progress_; }
+  methods::Progress progress() const override { return progress_; }
   /// The training set is the rows of all ranks that train, in their order (samples.h). Refused
   /// where the objective has none.
   base::Vector losses() override;
   void draw(std::span<const std::int64_t> samples) override;
   base::Seconds now() const override { return options_.clock.now(); }
-  using strategy::Worker::compute_gradients;
-  using strategy::Worker::update;
+  using methods::Worker::compute_gradients;
+  using methods::Worker::update;
 
   /// Weights, buffers, the optimizer's state and what a method drew, as a checkpoint has them.
   void save(base::Archive& archive) const;
@@ -79,8 +79,8 @@ class Worker final : public strategy::Worker {
   Row current_weights() const;
 
  private:
-  void forward(Pass& pass, strategy::Watch& watch);
-  void backward(Pass& pass, strategy::Watch& watch);
+  void forward(Pass& pass, methods::Watch& watch);
+  void backward(Pass& pass, methods::Watch& watch);
   std::int64_t samples_of_all(std::int64_t step) const;
   std::int64_t largest_batch() const;
   void take_drawn();
@@ -90,11 +90,11 @@ class Worker final : public strategy::Worker {
   const Problem& problem_;
   Role role_;
   Options options_;
-  schedule::Layout layout_;
+  layout::Layout layout_;
   base::Vector weights_, gradients_, buffers_;
   std::list<Row> state_;  ///< of the optimizer
   std::unique_ptr<optimize::Optimizer> optimizer_;
-  strategy::Progress progress_;
+  methods::Progress progress_;
   std::int64_t updates_ = 0;
   Row seen_;                         ///< the weights in the forward half
   base::Vector losses_;              ///< of each sample, once a method has asked
@@ -103,4 +103,4 @@ class Worker final : public strategy::Worker {
   Problem of_batch_;                 ///< which has them alone
 };
 
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

@@ -8,7 +8,7 @@
 #include "parallel/comm/solo.h"
 #include "parallel/optimize/catalog.h"
 
-namespace parajoule::exact {
+namespace parajoule::trace {
 namespace worker_test {
 
 using testing::ElementsAre;
@@ -22,7 +22,7 @@ Problem three_layers() {
 }
 
 /// Writes down what it is told, and looks at the gradients that are said to be ready.
-class Log final : public strategy::Watch {
+class Log final : public methods::Watch {
  public:
   explicit Log(Worker& worker) : worker_(worker) {}
   void before_forward(int unit) override { said.push_back("forward " + std::to_string(unit)); }
@@ -62,8 +62,8 @@ TEST(Worker, LaysLayersEndToEndAndFinishesThemFromTheLast) {
   EXPECT_EQ(layers[0].shape, (std::vector<std::int64_t>{2, 2}));
   EXPECT_THAT((std::vector{layers[0].backward, layers[1].backward, layers[2].backward}),
               ElementsAre(2, 1, 0));
-  EXPECT_EQ(layers[0].kind, schedule::Kind::matrix);
-  EXPECT_EQ(layers[1].kind, schedule::Kind::bias);
+  EXPECT_EQ(layers[0].kind, layout::Kind::matrix);
+  EXPECT_EQ(layers[1].kind, layout::Kind::bias);
   EXPECT_EQ(worker.weights().element(), base::Element::float64);
 }
 
@@ -129,7 +129,7 @@ TEST(Worker, SpendsItsTimeEvenlyBeforeEachLayerIsReady) {
   const Clock clock{.now = [&] { return base::Seconds(time); },
                     .spend = [&](base::Seconds spent) { time += spent.count(); }};
   Worker worker(group, problem, alone, {.clock = clock});
-  struct Times final : strategy::Watch {
+  struct Times final : methods::Watch {
     explicit Times(double& time) : time(time) {}
     void before_forward(int) override { at.push_back(time); }
     void ready(base::Range) override { at.push_back(time); }
@@ -146,7 +146,7 @@ TEST(Worker, NoticesWeightsThatChangeUnderThePass) {
   comm::Solo group;
   const Problem problem = three_layers();
   Worker worker(group, problem, alone);
-  struct Meddler final : strategy::Watch {
+  struct Meddler final : methods::Watch {
     explicit Meddler(Worker& worker) : worker(worker) {}
     void before_backward(int unit) override {
       if (unit == 1) worker.weights().fill(1);
@@ -211,7 +211,7 @@ TEST(Worker, GoesOnFromWhatItSaved) {
 TEST(Worker, TakesAnotherOptimizer) {
   comm::Solo group;
   const Problem problem = three_layers();
-  const auto adam = [](const schedule::Layout& layout, const optimize::Memory& memory) {
+  const auto adam = [](const layout::Layout& layout, const optimize::Memory& memory) {
     const optimize::Entry& entry = optimize::optimizer("adam");
     return entry.make(base::Settings("adam", entry.options, {}), layout, memory);
   };
@@ -223,4 +223,4 @@ TEST(Worker, TakesAnotherOptimizer) {
 }
 
 }  // namespace worker_test
-}  // namespace parajoule::exact
+}  // namespace parajoule::trace

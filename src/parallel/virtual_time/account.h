@@ -8,7 +8,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/virtual_time/options.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// Of one rank, when a world has run.
 struct Account {
@@ -31,4 +31,4 @@ struct Account {
   }
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

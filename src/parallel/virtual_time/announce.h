@@ -6,7 +6,7 @@
 
 #include <cstddef>
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// A stack as a sanitizer knows it.
 struct Announced {
@@ -33,4 +33,4 @@ void announce_arrived(Announced& at, Announced& from);
 /// What fibers allocate may lie on stacks that are abandoned: not to be looked for as leaks.
 void announce_abandoning(bool may_be);
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -4,7 +4,7 @@
 
 #include "parallel/virtual_time/announce.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 std::size_t stack_bytes() { return std::size_t(512) << 10; }
 void announce_new(Announced&) {}
@@ -32,4 +32,4 @@ void announce_abandoning(bool may_be) {
     __lsan_enable();
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

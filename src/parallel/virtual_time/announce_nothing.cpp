@@ -1,6 +1,6 @@
 #include "parallel/virtual_time/announce.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 std::size_t stack_bytes() { return std::size_t(64) << 10; }
 void announce_new(Announced&) {}
@@ -10,4 +10,4 @@ void announce_leaving(Announced&, const Announced&, bool) {}
 void announce_arrived(Announced&, Announced&) {}
 void announce_abandoning(bool) {}
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

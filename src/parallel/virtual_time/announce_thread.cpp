@@ -2,7 +2,7 @@
 
 #include "parallel/virtual_time/announce.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 std::size_t stack_bytes() { return std::size_t(512) << 10; }
 void announce_new(Announced& fiber) { fiber.context = __tsan_create_fiber(0); }
@@ -14,4 +14,4 @@ void announce_leaving(Announced&, const Announced& to, bool) {
 void announce_arrived(Announced&, Announced&) {}
 void announce_abandoning(bool) {}
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -7,7 +7,7 @@
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/virtual_time/world.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace bodies_world_test {
 
 using base::Seconds;
@@ -47,4 +47,4 @@ INSTANTIATE_TEST_SUITE_P(Virtual, EveryBodyOnLinks, testing::ValuesIn(comm::bodi
                          [](const auto& info) { return std::string(info.param.name); });
 
 }  // namespace bodies_world_test
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

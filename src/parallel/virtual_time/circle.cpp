@@ -9,7 +9,7 @@
 #include "parallel/comm/note.h"
 #include "parallel/virtual_time/gathering.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace {
 
 using Kind = comm::Collective::Kind;
@@ -76,4 +76,4 @@ std::shared_ptr<Circle> Circles::join(const std::vector<int>& ranks, int rank, M
   return circle;
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

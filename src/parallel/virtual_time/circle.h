@@ -14,7 +14,7 @@
 #include "parallel/virtual_time/kernel.h"
 #include "parallel/virtual_time/links.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// The members of groups of one list.
 struct Members {
@@ -76,4 +76,4 @@ class Circles {
   std::uint64_t circles_ = 0;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -4,7 +4,7 @@
 
 #include "parallel/comm/collectives/combine.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace {
 
 using Kind = comm::Collective::Kind;
@@ -85,4 +85,4 @@ void combine(const comm::Collective& call, const comm::Topology& topology,
   }
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -7,7 +7,7 @@
 #include "parallel/comm/collectives/topology.h"
 #include "parallel/comm/communicator.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// One member's part in a collective.
 struct Contribution {
@@ -21,4 +21,4 @@ struct Contribution {
 void combine(const comm::Collective& call, const comm::Topology& topology,
              const std::vector<Contribution>& members);
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

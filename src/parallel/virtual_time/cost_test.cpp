@@ -9,7 +9,7 @@
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/testing/wire_test.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace cost_test {
 
 using base::Element;
@@ -345,4 +345,4 @@ TEST(CollectiveCost, OfOtherWaysAndOfOneRankDoesNotWait) {
 }
 
 }  // namespace cost_test
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

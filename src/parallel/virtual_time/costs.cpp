@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <bit>
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace {
 
 using Traffic = comm::Communicator::Traffic;
@@ -167,4 +167,4 @@ Traffic Costs::sent(const comm::Collective& call, int member) const {
   return {};
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -15,7 +15,7 @@
 #include "parallel/virtual_time/rounds.h"
 #include "parallel/virtual_time/sum_cost.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// Sums, minima and maxima cost the formula of the chosen algorithm (sum_cost.h). With n members,
 /// a the latency, B the bandwidth and M bytes the others cost
@@ -58,4 +58,4 @@ class Costs {
   const Round& shift() const;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -7,7 +7,7 @@
 #include <queue>
 #include <vector>
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// Something that happens at a moment. It outlives its entries in the queue.
 class Event {
@@ -56,4 +56,4 @@ class Events {
   std::uint64_t scheduled_ = 0;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

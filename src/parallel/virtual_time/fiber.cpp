@@ -5,7 +5,7 @@
 #include <boost/context/detail/fcontext.hpp>
 #include <cxxabi.h>
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 namespace context = boost::context::detail;
 
@@ -54,4 +54,4 @@ void Fiber::give_way() {
   announce_arrived(own_stack_, outer_stack_);
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -6,7 +6,7 @@
 
 #include "parallel/virtual_time/announce.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// One that has not ended is abandoned by the destructor, never unwound: what lies on its stack is
 /// left as it is.
@@ -45,4 +45,4 @@ class Fiber {
   Announced outer_stack_;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

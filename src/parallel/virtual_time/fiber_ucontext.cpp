@@ -8,7 +8,7 @@
 
 #include "parallel/virtual_time/fiber.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 struct Fiber::Entry {
   /// makecontext hands on nothing but int.
@@ -67,4 +67,4 @@ void Fiber::give_way() {
   announce_arrived(own_stack_, outer_stack_);
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// For the error that names who waits for whom.
 class Gathering::Absent final : public Awaited {
@@ -135,4 +135,4 @@ void Gathering::leave(int member) {
   seals_[std::size_t(member)] = Seal(base::Vector());
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

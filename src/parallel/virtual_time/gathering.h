@@ -14,7 +14,7 @@
 #include "parallel/virtual_time/kernel.h"
 #include "parallel/virtual_time/seal.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// When the last member has come, it is known when each is through: a collective begins when the
 /// values of the earlier ones of each member have passed, so that they follow each other on its
@@ -64,4 +64,4 @@ class Gathering final : public Event {
   std::vector<Runner*> waiting_;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

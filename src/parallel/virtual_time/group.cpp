@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "parallel/virtual_time/service.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace {
 
 constexpr std::align_val_t line{64};
@@ -86,4 +86,4 @@ Messages::Senders Group::senders(int from) const {
   return {.rank = topology().rank_of(from)};
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -12,7 +12,7 @@
 #include "parallel/virtual_time/messages.h"
 #include "parallel/virtual_time/operations.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// What all groups of a world share.
 struct Exchange {
@@ -59,4 +59,4 @@ class Group final : public comm::Communicator {
   std::vector<std::unique_ptr<std::byte[], void (*)(std::byte*)>> memory_;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <bit>
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 using Traffic = comm::Communicator::Traffic;
 
@@ -70,4 +70,4 @@ Traffic HalvingDoubling::sent(std::uint64_t bytes, int place) const {
   return {all.bytes + bytes / 2 + bytes, all.messages + 2};
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -7,7 +7,7 @@
 
 #include "parallel/virtual_time/sum_cost.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// Among a power of two of members: rounds at the distances 1, 2, 4 ... with a half, a quarter ...
 /// of the values. Back it takes as long.
@@ -41,4 +41,4 @@ class HalvingDoubling {
   Round pairs_;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace {
 
 /// Of ranks in a message: the first few.
@@ -244,4 +244,4 @@ void Kernel::nothing_moves() const {
   throw base::Error(base::Fault::bug, "deadlock: " + text);
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

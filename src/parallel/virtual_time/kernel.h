@@ -20,7 +20,7 @@
 #include "parallel/virtual_time/overlap.h"
 #include "parallel/virtual_time/stacks.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 class Kernel;
 
@@ -146,4 +146,4 @@ class Kernel {
   std::exception_ptr failure_;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -5,7 +5,7 @@
 
 #include "parallel/comm/note.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 Places::Places(int ranks, const Options& options)
     : options_(options), per_node_(options.ranks_per_node.value_or(ranks)) {
@@ -129,4 +129,4 @@ void Links::send(int from, int to, std::size_t bytes, std::function<void()> land
   parcel.leave(from, to, bytes, std::move(landed));
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -13,7 +13,7 @@
 #include "parallel/virtual_time/kernel.h"
 #include "parallel/virtual_time/options.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// Seconds of a message of `bytes` on its way.
 struct Hop {
@@ -85,4 +85,4 @@ class Links {
   std::vector<Parcel*> idle_;  ///< of those
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

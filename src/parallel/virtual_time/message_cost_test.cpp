@@ -7,7 +7,7 @@
 
 #include "parallel/testing/wire_test.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace message_cost_test {
 
 using base::Vector;
@@ -64,4 +64,4 @@ TEST(MessageCost, ALaterMessageSharesWhatIsLeft) {
 }
 
 }  // namespace message_cost_test
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "parallel/comm/note.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace {
 
 std::string name_of(Messages::Key key) { return fmt::format("a message with tag {}", key.tag); }
@@ -258,4 +258,4 @@ Messages::Arrived Messages::await(Key key, Senders from) {
   }
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -14,7 +14,7 @@
 #include "parallel/virtual_time/links.h"
 #include "parallel/virtual_time/seal.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// As in the worlds that really run (comm/messages.h): up to Note::room bytes leave when they are
 /// sent and are kept where they arrive; longer values stay where they are until someone receives
@@ -72,4 +72,4 @@ class Messages {
   std::vector<std::map<Key, std::unique_ptr<Box>>> boxes_;  ///< of each rank
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

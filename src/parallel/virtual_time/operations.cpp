@@ -4,7 +4,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace {
 
 const base::Operations& host = base::host_operations();
@@ -79,4 +79,4 @@ void TimedOperations::scatter(base::Vector to, base::Vector from,
   if (take(to, 2 * from.bytes() + index.size_bytes()) && from.data()) host.scatter(to, from, index);
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -5,7 +5,7 @@
 #include "base/vector.h"
 #include "parallel/virtual_time/kernel.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// An operation takes the bytes it reads and writes divided by the device's memory bandwidth, of
 /// the rank that runs. With real numbers it is also done, by the host's loops. Without, vectors
@@ -40,4 +40,4 @@ class TimedOperations final : public base::Operations {
   double seconds_per_byte_;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

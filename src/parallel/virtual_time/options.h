@@ -10,7 +10,7 @@
 
 #include "base/quantity.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// A way between two ranks, as fast in both directions at once unless it is half duplex. A message
 /// of b bytes alone on its way takes latency + b / bytes_per_second.
@@ -79,4 +79,4 @@ struct Options {
 /// Throws Error{input} that names what cannot be meant.
 void check(const Options& options);
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

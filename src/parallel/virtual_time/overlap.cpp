@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 double Overlap::shared(const std::vector<Stretch>& others, Stretch with) {
   double sum = 0;
@@ -29,4 +29,4 @@ void Overlap::forget_until(double transfers, double computing) {
   std::erase_if(transfers_, [&](const Stretch& one) { return one.end <= computing; });
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -4,7 +4,7 @@
 
 #include <vector>
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// Stretches of computing are told in their order, transfers when they are known, before or after
 /// the computing that they overlap.
@@ -28,4 +28,4 @@ class Overlap {
   std::vector<Stretch> transfers_;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -5,7 +5,7 @@
 #include "parallel/virtual_time/account.h"
 #include "parallel/virtual_time/world.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace overlap_test {
 
 using base::Seconds;
@@ -53,4 +53,4 @@ TEST(Account, OfADeviceNeverPassesItsLimit) {
 }
 
 }  // namespace overlap_test
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

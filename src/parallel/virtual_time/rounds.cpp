@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <unordered_map>
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 double Round::seconds(double bytes) const {
   return std::max(near ? near->seconds(bytes) : 0, far ? far->seconds(bytes) : 0);
@@ -58,4 +58,4 @@ Round Ways::exchange(const std::vector<int>& players, int distance) const {
   return round(messages);
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -9,7 +9,7 @@
 #include "parallel/comm/collectives/topology.h"
 #include "parallel/virtual_time/links.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// Each message takes `near` if it stays in its node and `far` if not, with the bandwidth it has
 /// left beside the others of the round; the round takes as long as the slowest.
@@ -47,4 +47,4 @@ class Ways {
   const Places& places_;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

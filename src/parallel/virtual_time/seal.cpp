@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 std::uint64_t Seal::sum_of(base::Vector values) {
   if (!values.data()) return 0;
@@ -29,4 +29,4 @@ void Seal::check(base::Vector values, int rank, std::string_view what) const {
                                                   rank, what));
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

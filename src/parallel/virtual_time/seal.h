@@ -7,7 +7,7 @@
 
 #include "base/vector.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// A checksum of a vector's elements, taken when a transfer starts and compared when it is through.
 /// Over MPI the same mistake gives silently wrong numbers.
@@ -23,4 +23,4 @@ class Seal {
   std::uint64_t sum_ = 0;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

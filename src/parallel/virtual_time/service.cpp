@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace {
 
 class TicketLock final : public comm::Lock, public Awaited {
@@ -79,4 +79,4 @@ std::unique_ptr<comm::Service> service_fiber(Runner& owner,
   return std::make_unique<ServiceFiber>(owner, std::move(group));
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

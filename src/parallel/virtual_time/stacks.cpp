@@ -9,7 +9,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace {
 
 constexpr std::size_t page = 4096;
@@ -49,4 +49,4 @@ bool Stacks::overflown(std::size_t stack) const {
   return any != 0;
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -4,7 +4,7 @@
 
 #include <cstddef>
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// `count` stacks of `bytes` each. Only pages that are touched take memory: huge pages are off,
 /// with them a rank would take 63 KB instead of 4. Up to `most_guarded` stacks have a page below
@@ -31,4 +31,4 @@ class Stacks {
   std::byte* begin_;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

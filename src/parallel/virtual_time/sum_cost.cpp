@@ -7,7 +7,7 @@
 #include "parallel/virtual_time/halving.h"
 #include "parallel/virtual_time/trees.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace {
 
 using Traffic = comm::Communicator::Traffic;
@@ -190,4 +190,4 @@ std::unique_ptr<SumCost> hierarchical_cost(const Ways& ways) {
   return std::make_unique<HierarchicalCost>(ways);
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -12,7 +12,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/virtual_time/rounds.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 class SumCost {
  public:
@@ -50,4 +50,4 @@ std::unique_ptr<SumCost> tree_cost(const Ways& ways);
 /// A tree to the first member of each node, halving and doubling among these, and a tree back.
 std::unique_ptr<SumCost> hierarchical_cost(const Ways& ways);
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 Tree::Tree(const Ways& ways, std::vector<int> players)
     : ways_(ways), players_(std::move(players)), below_(players_.size()) {
   const int count = int(players_.size());
@@ -35,4 +35,4 @@ void Tree::broadcast(double bytes, std::span<double> clocks) const {
   }
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -8,7 +8,7 @@
 
 #include "parallel/virtual_time/rounds.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// The first of `players` is the root. Clocks are those of all members of the group, of which those
 /// of the players move. Exact, however early or late each came.
@@ -31,4 +31,4 @@ class Tree {
   std::vector<std::vector<int>> below_;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -15,7 +15,7 @@
 #include "parallel/virtual_time/messages.h"
 #include "parallel/virtual_time/operations.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace {
 
 constexpr std::array<std::string_view, 6> names{"auto",          "ring", "halving_doubling",
@@ -124,4 +124,4 @@ std::vector<Account> World::accounts() const {
   return accounts;
 }
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

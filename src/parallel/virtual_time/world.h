@@ -11,12 +11,12 @@
 #include "parallel/virtual_time/account.h"
 #include "parallel/virtual_time/options.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 
 /// Ranks are fibers of the calling thread, one runs at a time, and runs are equal to the last bit.
 /// Time passes only in `spend`, in `idle_until`, in vector operations and in waiting.
 ///
-///   simulate::World world(1024, options);
+///   virtual_time::World world(1024, options);
 ///   world.run([&](comm::Communicator& group) { world.spend(base::Seconds(1)); group.barrier(); });
 ///
 /// A method never waits while an exception unwinds its stack. It must not keep a pointer into a
@@ -50,4 +50,4 @@ class World {
   std::unique_ptr<Parts> parts_;
 };
 
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

@@ -10,7 +10,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::simulate {
+namespace parajoule::virtual_time {
 namespace world_test {
 
 using base::Element;
@@ -321,4 +321,4 @@ TEST(CollectiveCost, SendsEachByteOfAllCopies) {
 }
 
 }  // namespace world_test
-}  // namespace parajoule::simulate
+}  // namespace parajoule::virtual_time

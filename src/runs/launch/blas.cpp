@@ -22,7 +22,7 @@ constexpr std::array<std::string_view, 13> sse_kernels = {
 }  // namespace
 
 std::string written(const BackendFacts& facts) {
-  text::Fields fields;
+  terminal::Fields fields;
   fields.put("libtorch", facts.torch);
   fields.put("blas", facts.blas);
   fields.put("kernel", facts.kernel);
@@ -31,7 +31,7 @@ std::string written(const BackendFacts& facts) {
 }
 
 BackendFacts backend_facts_in(std::string_view text) {
-  const text::Fields fields = text::Fields::parse(text);
+  const terminal::Fields fields = terminal::Fields::parse(text);
   BackendFacts facts{.torch = fields.text("libtorch").value_or("unknown"),
                      .blas = fields.text("blas").value_or("unknown"),
                      .kernel = fields.text("kernel").value_or("unknown")};

@@ -123,14 +123,14 @@ class Running {
 
   void hand_on(Child::Stream stream, std::string_view line) {
     if (stream == Child::errors) return tell_person(line);
-    if (const auto standing = text::parse_standing(line)) return live_.show(*standing);
+    if (const auto standing = terminal::parse_standing(line)) return live_.show(*standing);
     live_.print(std::string(line) + "\n");
   }
 
   void tell_person(std::string_view line) { live_.warn(std::string(line) + "\n"); }
 
   Signals& signals_;
-  text::Live& live_;
+  terminal::Live& live_;
   std::function<bool()> listening_;
   std::function<bool()> over_;
   std::chrono::steady_clock::time_point last_under_way_ = std::chrono::steady_clock::now();
@@ -158,7 +158,7 @@ constexpr std::string_view variable = "environment.";
 }  // namespace
 
 std::string written(const LaunchFacts& facts) {
-  text::Fields fields;
+  terminal::Fields fields;
   fields.put("ranks", long(facts.ranks));
   fields.put("threads", long(facts.threads));
   fields.put("ranks_on_node", long(facts.ranks_on_node));
@@ -173,7 +173,7 @@ std::string written(const LaunchFacts& facts) {
 }
 
 LaunchFacts facts_in(std::string_view text) {
-  const text::Fields fields = text::Fields::parse(text);
+  const terminal::Fields fields = terminal::Fields::parse(text);
   const auto ranks = fields.whole("ranks");
   const auto folder = fields.text("folder");
   if (!ranks || !folder) {

@@ -47,7 +47,7 @@ struct Ended {
 /// What whoever runs ranks needs beside them.
 struct Seat {
   Signals& signals;
-  text::Live& live;
+  terminal::Live& live;
   /// Whether all ranks are ready to be asked to stop.
   std::function<bool()> listening;
   /// Whether the run is over, although ranks that it has lost may still hang. They are killed.

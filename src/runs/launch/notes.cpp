@@ -54,7 +54,7 @@ double utc_now() {
   return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
 }
 
-std::string on_one_page(text::Fields fields) {
+std::string on_one_page(terminal::Fields fields) {
   std::string text = fields.written();
   if (text.size() > page) {
     const std::string words = fields.text("text").value_or("");
@@ -66,7 +66,7 @@ std::string on_one_page(text::Fields fields) {
 }
 
 std::string page_of(const Note& note) {
-  text::Fields fields;
+  terminal::Fields fields;
   fields.put("state", name_of(note.state));
   if (note.fault) fields.put("fault", name_of(*note.fault));
   fields.put("utc_seconds", note.utc_seconds);
@@ -94,7 +94,7 @@ void note_crash(int signal) {
 }
 
 std::optional<Note> read_note(const std::filesystem::path& path) {
-  const text::Fields fields = text::Fields::parse(base::text_if_any(path));
+  const terminal::Fields fields = terminal::Fields::parse(base::text_if_any(path));
   const auto state = named(states, fields.text("state"));
   if (!state) return {};
   return Note{.state = *state,

@@ -7,7 +7,7 @@
 
 #include "runs/terminal/numbers.h"
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 
 EnergyUnit unit_for(base::Joules most) {
   if (most.value < 10'000) return {"J", 1};
@@ -40,4 +40,4 @@ std::string EnergyUnit::bare(base::Joules energy) const {
   return fmt::format("{:.{}f}", std::ceil(value / unit - 1e-9) * unit, digits);
 }
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

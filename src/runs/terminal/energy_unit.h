@@ -8,7 +8,7 @@
 #include "base/quantity.h"
 #include "metering/energy/total.h"
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 
 struct EnergyUnit {
   std::string_view name;  ///< J, Wh, kWh
@@ -25,4 +25,4 @@ struct EnergyUnit {
 /// For a table whose greatest number is `most`.
 EnergyUnit unit_for(base::Joules most);
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

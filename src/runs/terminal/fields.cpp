@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace {
 
 std::string escaped(std::string_view value, char end) {
@@ -104,4 +104,4 @@ Fields Fields::parse(std::string_view text, char end) {
   return fields;
 }
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 
 class Fields {
  public:
@@ -38,4 +38,4 @@ class Fields {
   std::vector<std::pair<std::string, std::string>> fields_;
 };
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

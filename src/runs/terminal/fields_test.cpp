@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace fields_test {
 
 TEST(Fields, CarryAnyBytesThroughBothEnds) {
@@ -53,4 +53,4 @@ TEST(Fields, ALaterValueReplacesAnEarlierOne) {
 }
 
 }  // namespace fields_test
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

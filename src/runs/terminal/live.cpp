@@ -13,7 +13,7 @@
 #include "runs/terminal/terminal.h"
 #include "runs/terminal/write_all.h"
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace {
 
 /// Stands where the time left does.
@@ -190,4 +190,4 @@ void Live::finish() {
   heading_.clear();
 }
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

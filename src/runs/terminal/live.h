@@ -10,7 +10,7 @@
 #include "base/quantity.h"
 #include "runs/terminal/standing.h"
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 
 /// The line for a terminal of `columns`, at most `columns` - 1 characters so that it never wraps,
 /// and the heading above it. What does not fit is left out, the least telling first; the numbers
@@ -76,4 +76,4 @@ class Live {
   bool has_reader_ = true;
 };
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

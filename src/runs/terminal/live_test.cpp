@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace live_test {
 
 using testing::HasSubstr;
@@ -181,4 +181,4 @@ TEST(Standing, ComesBackFromItsMessage) {
 }
 
 }  // namespace live_test
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 
 /// For options that take a number from `least` to `most`; the range of CLI11 lets `nan` through.
 inline std::function<std::string(const std::string&)> within(double least, double most) {
@@ -19,4 +19,4 @@ inline std::function<std::string(const std::string&)> within(double least, doubl
   };
 }
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

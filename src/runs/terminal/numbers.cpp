@@ -7,7 +7,7 @@
 
 #include "metering/store/file_name.h"
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace {
 
 /// Of a time that is shown in whole seconds.
@@ -93,4 +93,4 @@ std::string spoken_utc(std::string_view moment) {
   return fmt::format("{} {} UTC", moment.substr(0, 10), moment.substr(11, 8));
 }
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

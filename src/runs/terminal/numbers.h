@@ -7,7 +7,7 @@
 
 #include "base/quantity.h"
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 
 /// Four significant digits without an exponent where that is readable: 0.01235, 12.35, 1234567.
 std::string rounded(double value);
@@ -43,4 +43,4 @@ std::string spoken_utc(std::string_view moment);
 /// top-1 error, of top1_error; other names as they are.
 std::string metric_name(std::string_view metric);
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

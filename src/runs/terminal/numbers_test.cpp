@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace numbers_test {
 
 TEST(Prefix, IsTheLargestThatTheValueFills) {
@@ -20,4 +20,4 @@ TEST(Prefix, OfNothingIsNone) {
 }
 
 }  // namespace numbers_test
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

@@ -19,7 +19,7 @@
 #include "metering/store/file_name.h"
 #include "runs/terminal/write_all.h"
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace {
 
 using std::filesystem::path;
@@ -217,4 +217,4 @@ bool same_output(const path& one, const path& other) {
   return !std::filesystem::exists(first, failed) || std::filesystem::is_regular_file(first, failed);
 }
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 
 /// A text on its way. A plain file, or the one that links lead to, is there as a whole once `end`
 /// was called, and until then it is what it was before. Anything else, a device or a FIFO, is
@@ -66,4 +66,4 @@ std::string wrong_folder(const std::string& folder);
 /// Whether what is written to one name takes the place of what is written to the other.
 bool same_output(const std::filesystem::path& one, const std::filesystem::path& other);
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

@@ -16,7 +16,7 @@
 #include "metering/store/record.h"
 #include "metering/testing/test_record.h"
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace output_file_test {
 
 namespace fs = std::filesystem;
@@ -190,4 +190,4 @@ TEST(OutputFile, ThatIsADeviceStaysOne) {
 }
 
 }  // namespace output_file_test
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

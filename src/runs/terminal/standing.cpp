@@ -2,7 +2,7 @@
 
 #include "runs/terminal/fields.h"
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace {
 
 constexpr char mark = '\x1e';  // record separator: no text for a person begins with it
@@ -57,4 +57,4 @@ std::optional<Standing> parse_standing(std::string_view line) {
   return standing;
 }
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

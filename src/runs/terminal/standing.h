@@ -9,7 +9,7 @@
 
 #include "base/quantity.h"
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 
 /// Power and energy so far of the sources of one kind. Measured and modelled ones are never added.
 struct Drawn {
@@ -40,4 +40,4 @@ std::string message(const Standing& standing);
 /// None if `line` is no such message but something for a person.
 std::optional<Standing> parse_standing(std::string_view line);
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

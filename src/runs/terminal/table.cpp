@@ -9,7 +9,7 @@
 #include "metering/store/utf8.h"
 #include "runs/terminal/terminal.h"
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace {
 
 using store::first_sign;
@@ -228,4 +228,4 @@ std::string Table::fitting(Look look, std::size_t columns, std::size_t least) co
   return fewer.text(look);
 }
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 
 /// `terminal` has bold headings and dim rules; `plain` has no control characters at all.
 enum class Look { plain, terminal };
@@ -79,4 +79,4 @@ class Table {
   std::vector<Line> lines_;  ///< a line without cells is a rule
 };
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace table_test {
 
 TEST(Table, AlignsByWhatATerminalShows) {
@@ -65,4 +65,4 @@ TEST(Text, IsWrappedAtSpacesAndNeverWider) {
 TEST(Text, CombiningAccentsTakeNoColumn) { EXPECT_EQ(columns_of("e\u0301"), 1u); }
 
 }  // namespace table_test
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

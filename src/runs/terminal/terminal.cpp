@@ -9,7 +9,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace {
 
 namespace fs = std::filesystem;
@@ -45,4 +45,4 @@ bool is_terminal(int file) {
   return true;
 }
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

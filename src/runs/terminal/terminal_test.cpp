@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 namespace terminal_test {
 
 /// The side of a new terminal that programs write to.
@@ -55,4 +55,4 @@ TEST(Terminal, IsWhereAPersonReads) {
 }
 
 }  // namespace terminal_test
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

@@ -4,7 +4,7 @@
 
 #include <unistd.h>
 
-namespace parajoule::text {
+namespace parajoule::terminal {
 
 bool write_all(int file, std::string_view text) {
   while (!text.empty()) {
@@ -16,4 +16,4 @@ bool write_all(int file, std::string_view text) {
   return true;
 }
 
-}  // namespace parajoule::text
+}  // namespace parajoule::terminal

@@ -12,7 +12,7 @@ namespace {
 /// What a method shares with others stands in tables of its own.
 std::vector<Alternative> strategies() {
   std::vector<Alternative> entries;
-  for (const auto& method : strategy::methods())
+  for (const auto& method : methods::methods())
     entries.push_back({method.name, method.summary, method.paper, method.own_options()});
   return entries;
 }
@@ -21,12 +21,12 @@ std::vector<Alternative> strategies() {
 
 std::vector<ChoiceKey> method_choices() {
   return {
-      {"strategy", strategy::methods().front().name, "the method of parallel training",
+      {"strategy", methods::methods().front().name, "the method of parallel training",
        strategies()},
-      {"overlap", strategy::usual_overlap,
+      {"overlap", methods::usual_overlap,
        "how sums of gradients overlap with the backward pass, for strategies that sum them "
        "there",
-       alternatives(strategy::overlaps())},
+       alternatives(methods::overlaps())},
       {"sum", comm::sums().front().name, "the all-reduce algorithm", alternatives(comm::sums())},
       {"optimizer", "sgd", "the optimizer", alternatives(optimize::optimizers())},
       {"schedule", "cosine", "the learning rate schedule", alternatives(optimize::schedules())}};

@@ -17,7 +17,7 @@ namespace {
 
 /// The example file names it, and people then choose another method in that file.
 std::string_view usual_overlap() {
-  const auto& options = strategy::methods().front().options;
+  const auto& options = methods::methods().front().options;
   return std::ranges::find(options, "overlap", &base::Option::name)->fallback;
 }
 
@@ -25,7 +25,7 @@ std::string_view usual_overlap() {
 
 base::Settings method_settings(const Collected& collected, const std::string& strategy,
                                const std::string& overlap) {
-  const auto& method = strategy::method(strategy);
+  const auto& method = methods::method(strategy);
   auto given = collected.values(strategy);
   const auto said = collected.table("").find("overlap");
   if (method.overlaps()) {
@@ -42,7 +42,7 @@ base::Settings method_settings(const Collected& collected, const std::string& st
 
 void check_optimizer(const std::string& strategy, const std::string& optimizer,
                      const base::Settings& settings) {
-  const auto check = strategy::method(strategy).check_optimizer;
+  const auto check = methods::method(strategy).check_optimizer;
   if (!check) return;
   const std::optional<double> momentum = optimize::momentum(settings);
   try {
@@ -55,7 +55,7 @@ void check_optimizer(const std::string& strategy, const std::string& optimizer,
 }
 
 void check_precision(const std::string& strategy, const std::string& precision) {
-  if (precision != "float16" || !strategy::method(strategy).servers_update) return;
+  if (precision != "float16" || !methods::method(strategy).servers_update) return;
   throw base::Error(base::Fault::usage,
                     fmt::format("precision = float16: with {} a server updates the weights, and "
                                 "cannot adapt the loss scale of the ranks that train; use bfloat16 "
@@ -64,7 +64,7 @@ void check_precision(const std::string& strategy, const std::string& precision) 
 }
 
 void check_elastic(const std::string& strategy, const base::Settings& settings, int ranks) {
-  if (const strategy::Method& method = strategy::method(strategy); method.elastic) {
+  if (const methods::Method& method = methods::method(strategy); method.elastic) {
     for (const int other : {std::max(1, ranks - 1), ranks + 1}) {
       try {
         method.part(0, other, {std::vector<int>(std::size_t(other))}, settings);
@@ -78,7 +78,7 @@ void check_elastic(const std::string& strategy, const base::Settings& settings, 
     return;
   }
   std::vector<std::string_view> able;
-  for (const strategy::Method& method : strategy::methods())
+  for (const methods::Method& method : methods::methods())
     if (method.elastic) able.push_back(method.name);
   throw base::Error(base::Fault::usage,
                     fmt::format("elastic = true: {} cannot go on when ranks leave or join; leave "

@@ -12,7 +12,7 @@ using testing::HasSubstr;
 using testing::ThrowsMessage;
 
 void check(const std::string& name, const std::map<std::string, base::Value>& given) {
-  check_elastic(name, {name, strategy::method(name).options, given}, 2);
+  check_elastic(name, {name, methods::method(name).options, given}, 2);
 }
 
 TEST(Elastic, NeedsAMethodAndOptionsThatFitAnyNumberOfRanks) {

@@ -60,7 +60,7 @@ comm::Nodes nodes_of(int ranks, const std::optional<int>& per_node) {
 
 /// How many ranks take batches; asking every rank also finds out what the method refuses.
 std::int64_t training_ranks(const Experiment& experiment) {
-  const auto& method = strategy::method(experiment.strategy.name);
+  const auto& method = methods::method(experiment.strategy.name);
   const comm::Nodes nodes = nodes_of(experiment.ranks, experiment.ranks_per_node);
   std::int64_t training = 0;
   for (int rank = 0; rank < experiment.ranks; ++rank) {
@@ -165,7 +165,7 @@ void note_origins(Experiment& e, const Collected& collected, const base::Setting
   for (const Choice* choice : {&e.model, &e.data, &e.sum, &e.optimizer, &e.schedule}) {
     origins.add(choice->name, choice->settings);
   }
-  const auto& method = strategy::method(e.strategy.name);
+  const auto& method = methods::method(e.strategy.name);
   origins.add(e.strategy.name, base::Settings(e.strategy.name, method.own_options(),
                                               collected.values(e.strategy.name)));
   if (method.overlaps())
@@ -240,7 +240,7 @@ bool share_cores(Experiment& experiment, int cores, int sharing) {
 int servers_without_cores(const Experiment& experiment) {
   const auto row = std::ranges::find(experiment.settings, "threads", &Setting::key);
   if (row == experiment.settings.end() || row->origin != from_cores) return 0;
-  return strategy::method(experiment.strategy.name).parameter_servers(experiment.strategy.settings);
+  return methods::method(experiment.strategy.name).parameter_servers(experiment.strategy.settings);
 }
 
 std::string rehearsals_alone(const Request& request) {

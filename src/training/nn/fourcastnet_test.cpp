@@ -68,7 +68,7 @@ class Formulas : public testing::TestWithParam<Case> {
     draw(net);
     const auto& [channels, height, width] = GetParam().input;
     sample = torch::randn({1, channels, height, width}, at::kDouble);
-    for (const schedule::Parameter& parameter : layout_of(net).parameters)
+    for (const layout::Parameter& parameter : layout_of(net).parameters)
       for (std::size_t i = parameter.range.begin; i < parameter.range.end; ++i)
         weights[parameter.name].emplace_back(memory.weights[i], tape);
   }
@@ -104,7 +104,7 @@ TEST_P(Formulas, BackwardIsThatOfPlainSums) {
   for (std::size_t i = 0; i < numbers.size(); ++i)
     loss = loss + numbers[i] * factors.data_ptr<double>()[i];
   const std::vector<double> derivatives = tape.derivatives(loss.place);
-  for (const schedule::Parameter& parameter : layout_of(net).parameters)
+  for (const layout::Parameter& parameter : layout_of(net).parameters)
     for (std::size_t i = 0; i < parameter.range.end - parameter.range.begin; ++i)
       ASSERT_NEAR(memory.gradients[parameter.range.begin + i],
                   derivatives[weights[parameter.name][i].place], 1e-8)
@@ -133,7 +133,7 @@ TEST(FourCastNetModel, HasThePublishedParameters) {
   const Usual& usual = model("fourcastnet").usual;
   Net net = toy::make("fourcastnet", usual.input, usual.outputs);
   std::map<std::string, std::size_t> counts;
-  for (const schedule::Parameter& parameter : layout_of(net).parameters) {
+  for (const layout::Parameter& parameter : layout_of(net).parameters) {
     const std::string& name = parameter.name;
     const bool block = name.starts_with("blocks.");
     counts[block ? "block" : name.substr(0, name.find('.'))] +=
@@ -150,9 +150,9 @@ TEST(FourCastNetModel, HasThePublishedParameters) {
 // 2 operations a multiply-add: perceptrons over tokens 1.835e12, of the filter 0.059e12 (46 of 91
 // zonal wavenumbers), patches and head 0.032e12 each.
 TEST(FourCastNetModel, HasThePublishedOperations) {
-  const schedule::Profile profile = describe(model("fourcastnet"));
+  const layout::Profile profile = describe(model("fourcastnet"));
   std::map<std::string, double> flops;
-  for (const schedule::LayerProfile& layer : profile.layers)
+  for (const layout::LayerProfile& layer : profile.layers)
     flops[layer.name.substr(layer.name.rfind('.') + 1)] += double(layer.forward_flops);
   EXPECT_NEAR(flops["fc1"] + flops["fc2"], 1.835e12, 0.0005e12);
   EXPECT_NEAR(flops["filter"], 0.0586e12, 0.00005e12);
@@ -173,7 +173,7 @@ TEST(FourCastNetModel, IsProfiledByItsShapesAsByItsValues) {
       });
     }
   net.forward(torch::zeros({1, grid.channels, grid.height, grid.width}));
-  const schedule::Profile profile = profile_of(net);
+  const layout::Profile profile = profile_of(net);
   ASSERT_EQ(profile.layers.size(), shapes.size());
   for (std::size_t i = 0; i < shapes.size(); ++i) {
     EXPECT_EQ(profile.layers[i].shape, shapes[i]);
@@ -213,7 +213,7 @@ TEST(FourCastNetModel, TheUnusedNormHasZeroGradients) {
   const at::Tensor loss = net.forward(torch::randn({2, 3, 8, 12})).square().sum();
   EXPECT_THAT(gradients.backward(loss, [&](base::Range) { ++told; }), testing::IsEmpty());
   EXPECT_EQ(told, layout_of(net).parameters.size());
-  for (const schedule::Parameter& parameter : layout_of(net).parameters) {
+  for (const layout::Parameter& parameter : layout_of(net).parameters) {
     double most = 0;
     for (std::size_t i = parameter.range.begin; i < parameter.range.end; ++i)
       most = std::max(most, double(std::abs(memory.gradients[i])));
@@ -244,7 +244,7 @@ TEST(FourCastNetModel, TheGradientOfTwoStepsIsThatOfDifferences) {
   EXPECT_THAT(gradients.backward(loss()), testing::IsEmpty());
   const torch::NoGradGuard no_grad;
   constexpr double step = 1e-6;
-  for (const schedule::Parameter& parameter : layout_of(net).parameters) {
+  for (const layout::Parameter& parameter : layout_of(net).parameters) {
     const auto [begin, end] = parameter.range;
     const std::vector<double> kept = memory.weights;
     double expected = 0;

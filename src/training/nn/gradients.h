@@ -40,7 +40,7 @@ class Gradients {
                                     double scale = 1);
 
  private:
-  schedule::Layout layout_;
+  layout::Layout layout_;
   std::vector<std::string> unused_;                 ///< on purpose
   std::vector<std::shared_ptr<Landing>> landings_;  ///< one a parameter, in the layout's order
 };

@@ -58,7 +58,7 @@ TEST_P(EveryKind, GradientsAreThoseOfFiniteDifferences) {
   Gradients gradients(trained.net, trained.replica);
   gradients.backward(loss_of(trained.net));
   constexpr double step = 1e-6;
-  for (const schedule::Parameter& parameter : layout_of(trained.net).parameters) {
+  for (const layout::Parameter& parameter : layout_of(trained.net).parameters) {
     for (const std::size_t i : {parameter.range.begin, parameter.range.end - 1}) {
       double& weight = trained.memory.weights[i];
       const double middle = weight;
@@ -78,7 +78,7 @@ TEST_P(EveryKind, EachRangeIsToldOnceFromTheEndToTheBeginning) {
   Trained trained(made());
   initialise(trained.net, 2);
   Gradients gradients(trained.net, trained.replica);
-  const schedule::Layout layout = layout_of(trained.net);
+  const layout::Layout layout = layout_of(trained.net);
   for (int pass = 0; pass < 2; ++pass) {
     std::vector<base::Range> told;
     std::vector<double> when_told;
@@ -87,7 +87,7 @@ TEST_P(EveryKind, EachRangeIsToldOnceFromTheEndToTheBeginning) {
       when_told.push_back(trained.memory.gradients[range.begin]);
     });
     ASSERT_EQ(told.size(), layout.parameters.size());
-    for (const schedule::Parameter& parameter : layout.parameters) {
+    for (const layout::Parameter& parameter : layout.parameters) {
       const std::size_t place = std::size_t(parameter.backward);
       EXPECT_EQ(told[place], parameter.range) << parameter.name;
       EXPECT_EQ(when_told[place], trained.memory.gradients[parameter.range.begin])

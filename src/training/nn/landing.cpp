@@ -6,7 +6,7 @@ namespace parajoule::nn {
 
 // The number places it before all other nodes that are ready, as libtorch's own accumulators are,
 // and among those of one layer in the order of the layout.
-Landing::Landing(const at::Tensor& parameter, at::Tensor place, const schedule::Parameter& layout)
+Landing::Landing(const at::Tensor& parameter, at::Tensor place, const layout::Parameter& layout)
     : Node(UINT64_MAX - std::uint64_t(layout.backward)),
       place_(std::move(place)),
       range_(layout.range) {

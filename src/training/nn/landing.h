@@ -21,7 +21,7 @@ class Landing final : public torch::autograd::Node {
  public:
   using Ready = std::function<void(base::Range)>;
 
-  Landing(const at::Tensor& parameter, at::Tensor place, const schedule::Parameter& layout);
+  Landing(const at::Tensor& parameter, at::Tensor place, const layout::Parameter& layout);
 
   /// Begins a pass over `scale` times the loss. `ready` must outlive it.
   void begin(const Ready& ready, double scale);

@@ -6,8 +6,8 @@ namespace parajoule::nn {
 
 namespace {
 
-schedule::LayerProfile profile(Layer& layer, const at::Tensor& input, const at::Tensor& output) {
-  schedule::LayerProfile profile;
+layout::LayerProfile profile(Layer& layer, const at::Tensor& input, const at::Tensor& output) {
+  layout::LayerProfile profile;
   for (const at::Tensor& parameter : layer.parameters(false)) {
     profile.parameters += parameter.numel();
   }
@@ -20,8 +20,8 @@ schedule::LayerProfile profile(Layer& layer, const at::Tensor& input, const at::
 
 }  // namespace
 
-schedule::Profile profile_of(Net& net) {
-  schedule::Profile result;
+layout::Profile profile_of(Net& net) {
+  layout::Profile result;
   const auto modules = net.body().named_modules();
   for (const auto& module : modules) {
     auto* const layer = dynamic_cast<Layer*>(module.value().get());
@@ -43,7 +43,7 @@ schedule::Profile profile_of(Net& net) {
   return result;
 }
 
-schedule::Profile describe(const Model& model) {
+layout::Profile describe(const Model& model) {
   const base::Settings settings(model.name, model.options, {});
   Net net = model.make(settings, model.usual.input, model.usual.outputs);
   return profile_of(net);

@@ -10,9 +10,9 @@ namespace parajoule::nn {
 
 /// Sends one sample of zeros through the net, or its shape where that is enough, and asks the
 /// layers. Weights and running statistics stay as they are; the net is left in training.
-schedule::Profile profile_of(Net& net);
+layout::Profile profile_of(Net& net);
 
 /// Of a model with its usual options, samples and classes: what `parajoule models` shows.
-schedule::Profile describe(const Model& model);
+layout::Profile describe(const Model& model);
 
 }  // namespace parajoule::nn

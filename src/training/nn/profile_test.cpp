@@ -17,11 +17,11 @@ constexpr Input cifar = {.channels = 3, .height = 32, .width = 32};
 
 // 4.0892e9 multiply-adds at 224 x 224 (torchvision's documentation calls them 4.09 GFLOPS).
 TEST(Profile, OfResNet50IsThePublishedOne) {
-  const schedule::Profile profile = describe(model("resnet50"));
-  const schedule::LayerProfile total = profile.total();
+  const layout::Profile profile = describe(model("resnet50"));
+  const layout::LayerProfile total = profile.total();
   EXPECT_NEAR(double(total.forward_flops), 2 * 4.0892e9, 2 * 0.00005e9);
   EXPECT_EQ(total.parameters, 25557032);
-  const schedule::LayerProfile& first = profile.layers.front();
+  const layout::LayerProfile& first = profile.layers.front();
   EXPECT_EQ(first.name, "conv1");
   EXPECT_EQ(first.shape, (std::vector<std::int64_t>{64, 112, 112}));
   EXPECT_EQ(first.forward_flops, 2LL * 64 * 112 * 112 * 3 * 49);

@@ -11,12 +11,12 @@ namespace {
 enum class Values : std::uint8_t { move, take };
 
 /// A one-dimensional scale belongs to a normalisation, and so does the shift beside it.
-schedule::Kind kind_of(const torch::nn::Module& module, const at::Tensor& parameter) {
-  if (parameter.dim() > 1) return schedule::Kind::matrix;
+layout::Kind kind_of(const torch::nn::Module& module, const at::Tensor& parameter) {
+  if (parameter.dim() > 1) return layout::Kind::matrix;
   const auto parameters = module.named_parameters(false);
   const at::Tensor* const weight = parameters.find("weight");
   const bool scale = weight != nullptr && weight->dim() == 1;
-  return scale ? schedule::Kind::normalisation : schedule::Kind::bias;
+  return scale ? layout::Kind::normalisation : layout::Kind::bias;
 }
 
 std::string joined(const std::string& module, const std::string& name) {
@@ -36,7 +36,7 @@ void attach(at::Tensor& tensor, const at::Tensor& place, Values values) {
 }
 
 void attach(Net& net, const Replica& replica, Values values) {
-  const schedule::Layout layout = layout_of(net);
+  const layout::Layout layout = layout_of(net);
   base::ensure(replica.weights.count() == layout.parameter_count() &&
                    replica.buffers.count() == layout.buffer_count(),
                "a replica has the size of its net");
@@ -58,8 +58,8 @@ void attach(Net& net, const Replica& replica, Values values) {
 
 }  // namespace
 
-schedule::Layout layout_of(Net& net) {
-  schedule::Layout layout;
+layout::Layout layout_of(Net& net) {
+  layout::Layout layout;
   std::size_t weights = 0, buffers = 0;
   for (const auto& module : net.body().named_modules()) {
     for (const auto& item : module.value()->named_parameters(false)) {
@@ -78,7 +78,7 @@ schedule::Layout layout_of(Net& net) {
     }
   }
   int place = int(layout.parameters.size());
-  for (schedule::Parameter& parameter : layout.parameters) parameter.backward = --place;
+  for (layout::Parameter& parameter : layout.parameters) parameter.backward = --place;
   return layout;
 }
 

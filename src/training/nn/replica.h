@@ -18,7 +18,7 @@ struct Replica {
 /// How the parameters lie in a replica: in the order of the forward pass, so that the backward pass
 /// finishes them from the end of the vector to its beginning; and the running statistics. Whole
 /// numbers that a model counts with are no part of it.
-schedule::Layout layout_of(Net& net);
+layout::Layout layout_of(Net& net);
 
 /// Moves the values of the net into `replica` and makes its parameters, their gradients and its
 /// running statistics views of that memory. From here on the net computes in the element type of

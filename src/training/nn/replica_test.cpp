@@ -62,12 +62,12 @@ class FlatModel : public testing::TestWithParam<std::string> {};
 
 TEST_P(FlatModel, LayoutHasNoGapsAndTheNamesAndShapesOfTheNet) {
   Net net = made(GetParam());
-  const schedule::Layout layout = layout_of(net);
+  const layout::Layout layout = layout_of(net);
   const auto named = net.body().named_parameters();
   ASSERT_EQ(layout.parameters.size(), named.size());
   std::size_t end = 0;
   std::set<int> places;
-  for (const schedule::Parameter& parameter : layout.parameters) {
+  for (const layout::Parameter& parameter : layout.parameters) {
     EXPECT_EQ(parameter.range.begin, end) << parameter.name;
     end = parameter.range.end;
     const at::Tensor* const tensor = named.find(parameter.name);
@@ -104,19 +104,19 @@ INSTANTIATE_TEST_SUITE_P(Models, FlatModel,
 
 TEST(Layout, KnowsWhatAParameterIsToItsLayer) {
   Net net = made("resnet18");
-  for (const schedule::Parameter& parameter : layout_of(net).parameters) {
+  for (const layout::Parameter& parameter : layout_of(net).parameters) {
     const bool norm = parameter.name.find("bn") != std::string::npos ||
                       parameter.name.find("downsample.1") != std::string::npos;
-    const schedule::Kind expected = norm                          ? schedule::Kind::normalisation
-                                    : parameter.name == "fc.bias" ? schedule::Kind::bias
-                                                                  : schedule::Kind::matrix;
+    const layout::Kind expected = norm                          ? layout::Kind::normalisation
+                                  : parameter.name == "fc.bias" ? layout::Kind::bias
+                                                                : layout::Kind::matrix;
     EXPECT_EQ(parameter.kind, expected) << parameter.name;
   }
 }
 
 TEST(Layout, HasTheNamesOfTorchvision) {
   Net net = made("resnet50");
-  const schedule::Layout layout = layout_of(net);
+  const layout::Layout layout = layout_of(net);
   EXPECT_EQ(layout.parameters[0].name, "conv1.weight");
   EXPECT_EQ(layout.parameters[1].name, "bn1.weight");
   EXPECT_EQ(layout.parameters[3].name, "layer1.0.conv1.weight");

@@ -31,13 +31,13 @@ inline const std::vector<Option> step_options = {
 /// A small world beside the real strategies.
 inline Vocabulary small() {
   std::vector<Alternative> strategies;
-  for (const auto& method : strategy::methods()) {
+  for (const auto& method : methods::methods()) {
     strategies.push_back({method.name, method.summary, method.paper, method.own_options()});
   }
   return {.choices = {{"model", "net", "the model", {{"net", "a net", "", net_options}}},
                       {"data", "set", "the data set", {{"set", "a set", "", set_options}}},
                       {"strategy", strategies.front().name, "how ranks train", strategies},
-                      {"overlap", "merged", "sums in the pass", alternatives(strategy::overlaps())},
+                      {"overlap", "merged", "sums in the pass", alternatives(methods::overlaps())},
                       {"sum", "auto", "the all-reduce algorithm", alternatives(comm::sums())},
                       {"optimizer", "sgd", "the rule", {{"sgd", "plain", "", sgd_options}}},
                       {"schedule",

@@ -26,7 +26,7 @@ class Memory {
   static constexpr T unset = -77;
 
   explicit Memory(Net& net) : Memory(layout_of(net)) {}
-  explicit Memory(const schedule::Layout& layout)
+  explicit Memory(const layout::Layout& layout)
       : weights(layout.parameter_count(), unset),
         gradients(layout.parameter_count(), unset),
         buffers(layout.buffer_count(), unset) {}

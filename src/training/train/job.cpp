@@ -17,17 +17,17 @@
 namespace parajoule::train {
 namespace {
 
-strategy::Part part_of(const experiment::Experiment& experiment, const comm::Communicator& group,
-                       int rank) {
-  return strategy::method(experiment.strategy.name)
+methods::Part part_of(const experiment::Experiment& experiment, const comm::Communicator& group,
+                      int rank) {
+  return methods::method(experiment.strategy.name)
       .part(rank, group.size(), group.nodes(), experiment.strategy.settings);
 }
 
-strategy::Rounds rounds_of(const experiment::Experiment& experiment,
-                           const comm::Communicator& group) {
-  std::vector<strategy::Part> parts;
+methods::Rounds rounds_of(const experiment::Experiment& experiment,
+                          const comm::Communicator& group) {
+  std::vector<methods::Part> parts;
   for (int r = 0; r < group.size(); ++r) parts.push_back(part_of(experiment, group, r));
-  return strategy::rounds_of(parts);
+  return methods::rounds_of(parts);
 }
 
 std::vector<int> trainers_of(const experiment::Experiment& experiment,
@@ -73,7 +73,7 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
     : experiment(experiment),
       fault(InjectedFault::of_environment(world.rank())),
       group(world, phases, fault),
-      method(strategy::method(experiment.strategy.name)),
+      method(methods::method(experiment.strategy.name)),
       part(part_of(experiment, world, world.rank())),
       rounds(rounds_of(experiment, world)),
       trainers(trainers_of(experiment, world)),

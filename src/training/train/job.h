@@ -75,9 +75,9 @@ class Job {
   Phases phases;
   InjectedFault fault;
   Timed group;  ///< what the method speaks through
-  const strategy::Method& method;
-  strategy::Part part;
-  strategy::Rounds rounds;    ///< who takes which steps
+  const methods::Method& method;
+  methods::Part part;
+  methods::Rounds rounds;     ///< who takes which steps
   std::vector<int> trainers;  ///< the ranks that train, in the order of their numbers
   std::unique_ptr<comm::Communicator> together;  ///< the ranks that train; none on one that serves
   std::unique_ptr<data::Dataset> training, validation;
@@ -88,13 +88,13 @@ class Job {
   std::unique_ptr<nn::Task> task;
   nn::Net net, evaluated;
   data::Axes axes;
-  schedule::Layout layout;
+  layout::Layout layout;
   nn::Replica replica, copies;
   std::deque<std::vector<double>>
       optimizer_blocks;  ///< its state: of this rank alone, never summed
   std::unique_ptr<optimize::Optimizer> optimizer;
   optimize::LearningRate rate;
-  std::unique_ptr<strategy::Strategy> strategy;
+  std::unique_ptr<methods::Strategy> strategy;
   ModelWorker worker;
 
  private:

@@ -20,7 +20,7 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
  protected:
   /// `method` with an optimizer that it can work with.
   experiment::Experiment experiment_of(std::string_view name) const {
-    const strategy::Method& method = strategy::method(GetParam());
+    const methods::Method& method = methods::method(GetParam());
     experiment::Experiment made = experiment(name);
     made.strategy = choice(method);
     // Which gradients are dropped depends on time.
@@ -42,12 +42,12 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
   }
   /// So many that each run gives the same bits: where ranks do not wait for each other, one trains.
   static int reproducible() {
-    const strategy::Method& method = strategy::method(GetParam());
+    const methods::Method& method = methods::method(GetParam());
     if (method.answers({method.name, method.options, {}})) return 1;
     return method.lead ? 2 : 3;
   }
   static int trainers(int ranks) {
-    const strategy::Method& method = strategy::method(GetParam());
+    const methods::Method& method = methods::method(GetParam());
     const base::Settings settings(method.name, method.options, {});
     const comm::Nodes one_node{std::vector<int>(std::size_t(ranks), 0)};
     int trainers = 0;
@@ -132,7 +132,7 @@ TEST_P(EveryMethod, ALastBatchSmallerThanTheRanksIsTakenByAll) {
 }
 
 TEST_P(EveryMethod, GoesOnWithAnotherNumberOfRanks) {
-  const bool alone = !strategy::method(GetParam()).has_servers;
+  const bool alone = !methods::method(GetParam()).has_servers;
   for (const int before : {alone ? 1 : 2, 4}) {
     experiment::Experiment made = experiment_of("from " + std::to_string(before));
     made.data = small_pictures();
@@ -147,7 +147,7 @@ TEST_P(EveryMethod, GoesOnWithAnotherNumberOfRanks) {
 
 TEST_F(Train, ALossThatIsNoNumberIsNamedWhileTheServerIsAtACheckpoint) {
   experiment::Experiment made = experiment("asp");
-  made.strategy = choice(strategy::method("asp"));
+  made.strategy = choice(methods::method("asp"));
   made.data = small_pictures();
   made.checkpoint_every_steps = 2;
   setenv("PARAJOULE_FAULT", "rank=1 step=1 kind=nan", 1);
@@ -159,7 +159,7 @@ TEST_F(Train, ALossThatIsNoNumberIsNamedWhileTheServerIsAtACheckpoint) {
 TEST_F(Train, GossipFinishesWithoutARankWhoseLossIsNoNumberAndThenFails) {
   for (const char* name : {"adpsgd", "dpsgd", "prague"}) {
     experiment::Experiment made = experiment(name);
-    made.strategy = choice(strategy::method(name));
+    made.strategy = choice(methods::method(name));
     made.data = small_pictures();
     made.epochs = 10;
     made.steps.reset();
@@ -186,7 +186,7 @@ TEST_F(Train, GossipFinishesWithoutARankWhoseLossIsNoNumberAndThenFails) {
 TEST_F(Train, RecordsTheStalenessOfEachRank) {
   const auto recorded = [&](const char* name, const Given& given) {
     experiment::Experiment made = experiment(name);
-    made.strategy = choice(strategy::method(name), given);
+    made.strategy = choice(methods::method(name), given);
     made.data = small_pictures();
     std::map<std::string, double> found;
     for (const auto& row : store::Reader(run(made, 3).outcome.record).rows<store::Setting>())
@@ -208,7 +208,7 @@ TEST_F(Train, RecordsTheStalenessOfEachRank) {
 
 std::vector<std::string_view> every_method() {
   std::vector<std::string_view> names;
-  for (const strategy::Method& method : strategy::methods()) names.push_back(method.name);
+  for (const methods::Method& method : methods::methods()) names.push_back(method.name);
   return names;
 }
 

@@ -53,7 +53,7 @@ TEST_F(Train, GoesOnWithAnyRanksFromASynchronousCheckpoint) {
 // Replicas that differ have no successors among other ranks: the weights that are evaluated go on.
 TEST_F(Train, GoesOnWithOtherRanksFromTheMeanOfReplicasThatDiffer) {
   experiment::Experiment made = experiment("apart");
-  made.strategy = choice(strategy::method("local_sgd"), {{"period", std::int64_t(7)}});
+  made.strategy = choice(methods::method("local_sgd"), {{"period", std::int64_t(7)}});
   made.checkpoint_every_steps = 9;  // two steps after the last mean
   run(made, 2);
   forget_the_end(made, 21);

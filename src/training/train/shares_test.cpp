@@ -30,10 +30,10 @@ class Shares : public Train {
     experiment::Experiment made = experiment(name);
     made.data = small_pictures();
     made.strategy =
-        choice(strategy::method("biased_local_sgd"), {{"slow_ranks", std::vector<std::int64_t>{1}},
-                                                      {"slow_steps", std::int64_t(1)},
-                                                      {"fast_steps", std::int64_t(5)},
-                                                      {"biased", biased}});
+        choice(methods::method("biased_local_sgd"), {{"slow_ranks", std::vector<std::int64_t>{1}},
+                                                     {"slow_steps", std::int64_t(1)},
+                                                     {"fast_steps", std::int64_t(5)},
+                                                     {"biased", biased}});
     made.global_batch_size = made.reference_batch_size = 30;
     made.epochs = 3;
     made.steps.reset();

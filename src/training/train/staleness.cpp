@@ -8,14 +8,14 @@
 namespace parajoule::train {
 
 std::vector<std::pair<std::string, std::string>> staleness_settings(
-    comm::Communicator& group, const std::vector<strategy::Staleness>& own) {
+    comm::Communicator& group, const std::vector<methods::Staleness>& own) {
   enum Column : std::size_t { mean, most, lead, width };
   constexpr double unknown = -1;
   std::vector<double> table(std::size_t(group.size()) * width, unknown);
   const auto row_of = [&](int rank) {
     return std::span(table).subspan(std::size_t(rank) * width, width);
   };
-  for (const strategy::Staleness& of : own) {
+  for (const methods::Staleness& of : own) {
     if (of.gradients == 0) continue;
     const std::span<double> row = row_of(of.rank);
     row[mean] = double(of.sum) / double(of.gradients);

@@ -14,6 +14,6 @@ namespace parajoule::train {
 /// Collective. From what each rank has counted, `own`, the keys and values of the record's settings
 /// `staleness.R.*`. Empty if no rank has counted any.
 std::vector<std::pair<std::string, std::string>> staleness_settings(
-    comm::Communicator& group, const std::vector<strategy::Staleness>& own);
+    comm::Communicator& group, const std::vector<methods::Staleness>& own);
 
 }  // namespace parajoule::train

@@ -163,7 +163,7 @@ std::int64_t Training::samples_of_all(std::int64_t own) {
   return std::int64_t(trainers_->sum(double(own)));
 }
 
-strategy::Progress Training::progress(std::int64_t own_samples, std::int64_t of_all) const {
+methods::Progress Training::progress(std::int64_t own_samples, std::int64_t of_all) const {
   const std::int64_t taken = shares_.taken(at_.step);
   return {
       .step = shares_.own_steps(at_.step),

@@ -172,7 +172,7 @@ TEST_F(Train, EvaluatesTheStatisticsAndViewsThatWereAskedFor) {
   EXPECT_NE(loss(experiment::Buffers::first, false), usual);
   EXPECT_NE(loss(experiment::Buffers::mean, true), usual);
   // A method that evaluates the mean of its replicas has no say in it.
-  made.strategy = choice(strategy::method("local_sgd"));
+  made.strategy = choice(methods::method("local_sgd"));
   const Result first = trained(experiment::Buffers::first, false);
   const Result mean = trained(experiment::Buffers::mean, false);
   EXPECT_NE(first.metrics.front().numerator, mean.metrics.front().numerator);

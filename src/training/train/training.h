@@ -56,7 +56,7 @@ class Training {
   void take_step();
   void compute_step();
   std::int64_t samples_of_all(std::int64_t own);
-  strategy::Progress progress(std::int64_t own_samples, std::int64_t of_all) const;
+  methods::Progress progress(std::int64_t own_samples, std::int64_t of_all) const;
   void record_step(std::int64_t samples);
   void agree();
   void absorb(const Standing& standing);

@@ -13,7 +13,7 @@
 
 namespace parajoule::train {
 
-nn::Replica allocate_replica(comm::Communicator& group, const schedule::Layout& layout,
+nn::Replica allocate_replica(comm::Communicator& group, const layout::Layout& layout,
                              base::Element element) {
   return {.weights = group.allocate(element, layout.parameter_count()),
           .gradients = group.allocate(element, layout.parameter_count()),
@@ -45,7 +45,7 @@ base::Vector ModelWorker::spare() {
 }
 
 void ModelWorker::begin_step(const data::Loader::Batch& batch, data::Axes axes,
-                             const strategy::Progress& progress) {
+                             const methods::Progress& progress) {
   progress_ = progress;
   passes_ = false;
   loss_sum_ = 0;
@@ -97,7 +97,7 @@ void ModelWorker::load(const base::Archive& archive) {
     archive.get("losses", losses());
 }
 
-void ModelWorker::compute_gradients(strategy::Watch& watch) {
+void ModelWorker::compute_gradients(methods::Watch& watch) {
   passes_ = true;
   if (progress_.samples == 0) {
     gradients().fill(0);
@@ -107,7 +107,7 @@ void ModelWorker::compute_gradients(strategy::Watch& watch) {
   backward(forward(watch), watch);
 }
 
-at::Tensor ModelWorker::forward(strategy::Watch& watch) {
+at::Tensor ModelWorker::forward(methods::Watch& watch) {
   const auto span = parts_.phases.enter(Phase::forward);
   parts_.fault.reach(FaultPlace::forward, progress_.step);
   const nn::Lowered lowered(parts_.precision);
@@ -129,7 +129,7 @@ at::Tensor ModelWorker::forward(strategy::Watch& watch) {
   return loss;
 }
 
-void ModelWorker::backward(const at::Tensor& loss, strategy::Watch& watch) {
+void ModelWorker::backward(const at::Tensor& loss, methods::Watch& watch) {
   const auto span = parts_.phases.enter(Phase::backward);
   const auto without = backward_.backward(
       loss, [&](base::Range range) { watch.ready(range); }, parts_.loss_scale.scale());

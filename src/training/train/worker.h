@@ -27,19 +27,19 @@ namespace parajoule::train {
 
 /// Memory in which `replica.h` of nn/ lays a model, handed out by the communicator: sums then work
 /// in place on it. With `gradients` it can be trained.
-nn::Replica allocate_replica(comm::Communicator& group, const schedule::Layout& layout,
+nn::Replica allocate_replica(comm::Communicator& group, const layout::Layout& layout,
                              base::Element element);
 
-class ModelWorker final : public strategy::Worker {
+class ModelWorker final : public methods::Worker {
  public:
   struct Parts {
     comm::Communicator& group;
     nn::Net& net;  ///< bound to `replica`
     nn::Replica replica;
-    schedule::Layout layout;
+    layout::Layout layout;
     const nn::Task& task;
     optimize::Optimizer& optimizer;
-    std::optional<double> momentum;  ///< of the optimizer, see strategy::Worker
+    std::optional<double> momentum;  ///< of the optimizer, see methods::Worker
     Phases& phases;
     InjectedFault& fault;
     nn::Precision precision = nn::Precision::float32;
@@ -52,7 +52,7 @@ class ModelWorker final : public strategy::Worker {
 
   /// Before each step of the method.
   void begin_step(const data::Loader::Batch& batch, data::Axes axes,
-                  const strategy::Progress& progress);
+                  const methods::Progress& progress);
 
   /// What methods that choose samples have asked for and the run must go on with. The names are the
   /// same on all ranks at any time.
@@ -68,32 +68,32 @@ class ModelWorker final : public strategy::Worker {
   base::Vector weights() override { return parts_.replica.weights; }
   base::Vector gradients() override { return parts_.replica.gradients; }
   base::Vector buffers() override { return parts_.replica.buffers; }
-  const schedule::Layout& layout() const override { return parts_.layout; }
+  const layout::Layout& layout() const override { return parts_.layout; }
   base::Vector spare() override;
-  void compute_gradients(strategy::Watch& watch) override;
+  void compute_gradients(methods::Watch& watch) override;
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   std::optional<double> momentum() const override { return parts_.momentum; }
-  strategy::Progress progress() const override { return progress_; }
+  methods::Progress progress() const override { return progress_; }
   /// Single losses come from the pass that trains: what they cost is in its time.
   base::Vector losses() override;
   /// The rank waits for the batch as for any other.
   void draw(std::span<const std::int64_t> samples) override;
   base::Seconds now() const override { return monotonic_now(); }
-  using strategy::Worker::compute_gradients;
-  using strategy::Worker::update;
+  using methods::Worker::compute_gradients;
+  using methods::Worker::update;
 
  private:
   void take(const data::Loader::Batch& batch);
   void keep_losses(const at::Tensor& outputs);
-  at::Tensor forward(strategy::Watch& watch);
-  void backward(const at::Tensor& loss, strategy::Watch& watch);
+  at::Tensor forward(methods::Watch& watch);
+  void backward(const at::Tensor& loss, methods::Watch& watch);
   void refuse(const std::vector<std::string>& without_gradient) const;
   bool takes_step(base::Vector gradients);
 
   Parts parts_;
   nn::Gradients backward_;
-  strategy::Progress progress_;
+  methods::Progress progress_;
   at::Tensor inputs_;
   at::Tensor targets_;
   std::vector<std::int64_t> indices_;  ///< of the batch, in the training set

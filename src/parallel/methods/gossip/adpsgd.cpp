@@ -18,7 +18,7 @@
 #include "base/error.h"
 #include "base/seed.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 bool passive(int rank) { return rank % 2 == 0; }
@@ -35,7 +35,7 @@ Partners round_the_ring(int rank, int ranks, int reach) {
 }
 
 Partners of_matrix(std::string_view file, int rank, int ranks) {
-  const schedule::Mixing row = schedule::mixing(file, rank, ranks, {"shuffled_ring"});
+  const layout::Mixing row = layout::mixing(file, rank, ranks, {"shuffled_ring"});
   for (const auto& [other, weight] : row.neighbours)
     if (passive(other) == passive(rank))
       throw base::Error(base::Fault::input,
@@ -118,4 +118,4 @@ void Adpsgd::prepare(Worker& worker) {
   if (partners_.empty()) sent_ = worker.spare();
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -7,17 +7,17 @@
 #include "parallel/methods/gossip/answering.h"
 #include "parallel/methods/transfers.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Whom an active rank may ask, each with its odds.
 struct Partners {
-  std::vector<schedule::Mixing::Neighbour> listed = {};
+  std::vector<layout::Mixing::Neighbour> listed = {};
   /// Instead of the list: any of the passive ranks 0, 2, 4 ... below this number, all as likely.
   int any_below = 0;
   bool empty() const { return listed.empty() && any_below == 0; }
 };
 
-/// Of `rank` in this topology; none for a passive one. Throws as schedule::mixing does, and
+/// Of `rank` in this topology; none for a passive one. Throws as layout::mixing does, and
 /// Error{input} for a matrix that joins two active or two passive ranks.
 Partners partners_of(std::string_view topology, int rank, int ranks);
 
@@ -46,4 +46,4 @@ class Adpsgd : public Answering {
   Transfers transfers_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -1,6 +1,6 @@
 #include "parallel/methods/gossip/answering.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 Answering::Answering(comm::Communicator& group)
     : Fenced(group),
@@ -86,4 +86,4 @@ void Answering::load(const base::Archive& archive) {
   x_.load(archive, "weights");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

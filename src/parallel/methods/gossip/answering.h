@@ -10,7 +10,7 @@
 #include "parallel/methods/gossip/fenced.h"
 #include "parallel/methods/own_vector.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// A service may not write to weights that a pass is reading. So a rank's weights x lie in a vector
 /// of their own, under a lock, and `worker.weights()` is the snapshot of x that the last step took
@@ -71,4 +71,4 @@ class Answering : public Fenced {
   Staleness staleness_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

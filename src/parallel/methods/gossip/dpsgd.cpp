@@ -13,11 +13,11 @@
 
 #include "base/seed.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void Dpsgd::step(Worker& worker) {
   constexpr int tag = 1;
-  const schedule::Mixing mixing = row(worker.progress().seed);
+  const layout::Mixing mixing = row(worker.progress().seed);
   for (std::size_t i = 0; i < mixing.neighbours.size(); ++i) {
     if (i == theirs_.size()) theirs_.push_back(worker.spare());
     transfers_.add(group_.start_receive(theirs_[i], mixing.neighbours[i].rank, tag));
@@ -30,13 +30,13 @@ void Dpsgd::step(Worker& worker) {
   ++steps_;
 }
 
-schedule::Mixing Dpsgd::row(std::uint64_t seed) const {
+layout::Mixing Dpsgd::row(std::uint64_t seed) const {
   if (mixing_) return *mixing_;
-  return schedule::shuffled_ring(group_.rank(), group_.size(),
-                                 base::stream(seed, base::Purpose::strategy, steps_)());
+  return layout::shuffled_ring(group_.rank(), group_.size(),
+                               base::stream(seed, base::Purpose::strategy, steps_)());
 }
 
-void Dpsgd::mix(base::Vector weights, const schedule::Mixing& row) const {
+void Dpsgd::mix(base::Vector weights, const layout::Mixing& row) const {
   double own = row.self;
   std::vector<std::size_t> taken;
   for (std::size_t i = 0; i < row.neighbours.size(); ++i) {
@@ -50,4 +50,4 @@ void Dpsgd::mix(base::Vector weights, const schedule::Mixing& row) const {
   for (const std::size_t i : taken) weights.add(theirs_[i], row.neighbours[i].weight);
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -8,12 +8,12 @@
 #include "parallel/methods/gossip/fenced.h"
 #include "parallel/methods/transfers.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Dpsgd final : public Fenced {
  public:
   /// `mixing`: this rank's row of W; none: a ring that is shuffled in every step.
-  Dpsgd(comm::Communicator& group, std::optional<schedule::Mixing> mixing)
+  Dpsgd(comm::Communicator& group, std::optional<layout::Mixing> mixing)
       : Fenced(group), mixing_(std::move(mixing)) {}
 
   void step(Worker& worker) override;
@@ -21,13 +21,13 @@ class Dpsgd final : public Fenced {
   void load(const base::Archive& archive) override { steps_ = archive.whole("steps"); }
 
  private:
-  schedule::Mixing row(std::uint64_t seed) const;
-  void mix(base::Vector weights, const schedule::Mixing& row) const;
+  layout::Mixing row(std::uint64_t seed) const;
+  void mix(base::Vector weights, const layout::Mixing& row) const;
 
-  std::optional<schedule::Mixing> mixing_;
+  std::optional<layout::Mixing> mixing_;
   std::int64_t steps_ = 0;
   std::vector<base::Vector> theirs_;  ///< of each neighbour
   Transfers transfers_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

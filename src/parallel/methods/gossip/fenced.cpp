@@ -2,7 +2,7 @@
 
 #include <limits>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 std::optional<double> part_in_mean(comm::Communicator& group, base::Vector tally, bool finite,
                                    double weight) {
@@ -39,4 +39,4 @@ void Fenced::average(base::Vector weights, base::Vector buffers) {
   }
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

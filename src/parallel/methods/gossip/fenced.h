@@ -6,7 +6,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/replicated.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Collective. The part that this rank's values have in a mean over those ranks of `group` whose
 /// values are finite, each counting `weight` times; 0 unless `finite`. None if no rank's are.
@@ -34,4 +34,4 @@ class Fenced : public Replicated {
   base::Vector tally_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -17,7 +17,7 @@
 #include "parallel/methods/own_pace.h"
 #include "parallel/methods/parts.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 using base::Option;
@@ -111,9 +111,9 @@ constexpr std::string_view graph_of_ranks =
     "which ranks are neighbours: ring, exponential, shuffled_ring, complete, or a file with the "
     "mixing matrix (W)";
 
-std::optional<schedule::Mixing> mixing_of(const Settings& settings, int rank, int ranks) {
+std::optional<layout::Mixing> mixing_of(const Settings& settings, int rank, int ranks) {
   if (settings.word("topology") == "shuffled_ring") return std::nullopt;
-  return schedule::mixing(settings.word("topology"), rank, ranks, {"shuffled_ring"});
+  return layout::mixing(settings.word("topology"), rank, ranks, {"shuffled_ring"});
 }
 
 Method dpsgd() {
@@ -176,7 +176,7 @@ Method hierarchical_adpsgd() {
 }
 
 Sgp::Options sgp_options(const Settings& settings, int rank, int ranks) {
-  return {.edges = schedule::fixed_edges(settings.word("topology"), rank, ranks),
+  return {.edges = layout::fixed_edges(settings.word("topology"), rank, ranks),
           .late = settings.whole("late")};
 }
 
@@ -300,4 +300,4 @@ std::vector<Method> gossip_methods() {
   return all;
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

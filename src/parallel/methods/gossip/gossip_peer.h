@@ -6,7 +6,7 @@
 
 #include "base/seed.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// The rank that `rank` chooses in its exchange number `exchange`: any other, all as likely. Every
 /// rank can work it out for every other. Of at least two ranks.
@@ -15,4 +15,4 @@ inline int gossip_peer(std::uint64_t seed, std::int64_t exchange, int rank, int 
   return (rank + 1 + int(stream.below(ranks - 1))) % ranks;
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

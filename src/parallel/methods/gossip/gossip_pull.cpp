@@ -12,7 +12,7 @@
 
 #include "parallel/methods/gossip/gossip_peer.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void GossipPullInRounds::step(Worker& worker) {
   const bool pulls = ++steps_ % period_ == 0 && group_.size() > 1;
@@ -70,4 +70,4 @@ void FreeGossipPull::prepare(Worker& worker) {
   sent_ = worker.spare();
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -5,7 +5,7 @@
 #include "parallel/methods/gossip/answering.h"
 #include "parallel/methods/transfers.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// All ranks pull in the same step.
 class GossipPullInRounds final : public Fenced {
@@ -45,4 +45,4 @@ class FreeGossipPull final : public Answering {
   Transfers transfers_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -17,7 +17,7 @@
 
 #include "parallel/methods/gossip/gossip_peer.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 base::Vector vector_of(double& number) { return base::Vector(std::span(&number, 1)); }
@@ -126,4 +126,4 @@ void FreeGossipPush::load(const base::Archive& archive) {
   mass_ = archive.number("mass");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -6,7 +6,7 @@
 #include "parallel/methods/gossip/answering.h"
 #include "parallel/methods/transfers.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 struct GossipPushOptions {
   std::int64_t period = 1;  ///< tau
@@ -70,4 +70,4 @@ class FreeGossipPush final : public Answering {
   Transfers transfers_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -13,7 +13,7 @@
 
 #include <algorithm>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 bool leads(int rank, const comm::Nodes& nodes) {
@@ -54,4 +54,4 @@ void HierarchicalAdpsgd::step(Worker& worker) {
   if (node_->rank() > 0) x_->copy(worker.weights());
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

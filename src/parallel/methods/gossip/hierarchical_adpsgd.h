@@ -6,7 +6,7 @@
 
 #include "parallel/methods/gossip/adpsgd.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class HierarchicalAdpsgd final : public Adpsgd {
  public:
@@ -29,4 +29,4 @@ class HierarchicalAdpsgd final : public Adpsgd {
   std::vector<int> leaders_;  ///< the first rank of each node; known on leaders only
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -18,7 +18,7 @@
 #include "base/error.h"
 #include "parallel/methods/local/biased_choice.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void Noloco::step(Worker& worker) {
   prepare(worker);
@@ -81,4 +81,4 @@ void Noloco::load(const base::Archive& archive) {
   velocity_.load(archive, "velocity");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

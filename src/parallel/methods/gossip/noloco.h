@@ -6,7 +6,7 @@
 #include "parallel/methods/gossip/fenced.h"
 #include "parallel/methods/own_vector.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Noloco final : public Fenced {
  public:
@@ -37,4 +37,4 @@ class Noloco final : public Fenced {
   base::Vector theirs_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -15,7 +15,7 @@
 #include <optional>
 #include <span>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 comm::Nodes nodes_for(const GroupOptions& options, const comm::Communicator& group) {
@@ -143,4 +143,4 @@ void DynamicPrague::left() {
   for (; asked_ < done_; ++asked_) group_.receive(nothing(), group_.rank(), averaged);
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -8,7 +8,7 @@
 #include "parallel/methods/gossip/answering.h"
 #include "parallel/methods/gossip/prague_groups.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class StaticPrague final : public Fenced {
  public:
@@ -51,4 +51,4 @@ class DynamicPrague final : public Answering {
   std::unique_ptr<comm::Service> generator_;  ///< on rank 0
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -9,7 +9,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 std::vector<Members> by_digits(int size, int rank, int ranks) {
@@ -144,4 +144,4 @@ std::vector<Members> GroupGenerator::by_nodes(const std::vector<int>& ranks, boo
   return groups;
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

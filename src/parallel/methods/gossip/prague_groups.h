@@ -8,7 +8,7 @@
 #include "base/seed.h"
 #include "parallel/comm/communicator.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Ranks in ascending order.
 using Members = std::vector<int>;
@@ -58,4 +58,4 @@ class GroupGenerator {
   std::vector<int> free_;               ///< those for which none does
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace prague_groups_test {
 
 double distance(const std::vector<double>& x) {
@@ -109,4 +109,4 @@ TEST(GroupTable, GivesPowersOfTheGroupSizeTheirExactMean) {
 }
 
 }  // namespace prague_groups_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -12,7 +12,7 @@
 // rank's own.
 #include "parallel/methods/gossip/sgp.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 constexpr int tag = 1;
@@ -36,7 +36,7 @@ void Sgp::step(Worker& worker) {
 }
 
 void Sgp::push(base::Vector x) {
-  const schedule::Edges now = edges(steps_);
+  const layout::Edges now = edges(steps_);
   Transfers& transfers = under_way_[std::size_t(steps_) % under_way_.size()];
   for (std::size_t i = 0; i < now.from.size(); ++i)
     transfers.add(group_.start_receive(room(*received_, steps_, i), now.from[i], tag));
@@ -68,16 +68,16 @@ void Sgp::take(base::Vector x, std::int64_t step) {
   if (x.place() == base::Place::nowhere) w_ = options_.late == 0 ? 1 : 0.5;
 }
 
-schedule::Edges Sgp::edges(std::int64_t step) const {
+layout::Edges Sgp::edges(std::int64_t step) const {
   if (options_.edges) return *options_.edges;
-  return schedule::one_peer_exponential(group_.rank(), group_.size(), step);
+  return layout::one_peer_exponential(group_.rank(), group_.size(), step);
 }
 
 void Sgp::prepare(Worker& worker) {
   if (received_.made()) return;
   const base::Vector weights = worker.weights();
   length_ = weights.count() + 1;
-  const schedule::Edges any = edges(0);
+  const layout::Edges any = edges(0);
   const std::size_t each = under_way_.size() * length_;
   sent_ = group_.allocate(weights.element(), any.to.size() * each);
   received_.make(group_.allocate(weights.element(), any.from.size() * each));
@@ -108,4 +108,4 @@ void Sgp::load(const base::Archive& archive) {
   received_.load(archive, "received");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -9,13 +9,13 @@
 #include "parallel/methods/own_vector.h"
 #include "parallel/methods/transfers.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Sgp final : public Fenced {
  public:
   struct Options {
     /// Of this rank, in every step; none: the one-peer exponential graph.
-    std::optional<schedule::Edges> edges = {};
+    std::optional<layout::Edges> edges = {};
     std::int64_t late = 0;  ///< tau
   };
   Sgp(comm::Communicator& group, Options options);
@@ -25,7 +25,7 @@ class Sgp final : public Fenced {
   void load(const base::Archive& archive) override;
 
  private:
-  schedule::Edges edges(std::int64_t step) const;
+  layout::Edges edges(std::int64_t step) const;
   void prepare(Worker& worker);
   /// Room for x and, behind it, w: number `i` of those that `step` sends or receives.
   base::Vector room(base::Vector all, std::int64_t step, std::size_t i) const;
@@ -43,4 +43,4 @@ class Sgp final : public Fenced {
   std::vector<Transfers> under_way_;  ///< of the last late + 1 steps
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -10,7 +10,7 @@
 #include "parallel/testing/failing.h"
 #include "parallel/testing/toy_run.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace averaging_test {
 
 using toy::Trial;
@@ -114,4 +114,4 @@ TEST(Averaging, DoesNotHideWhatIsNoNumber) {
 }
 
 }  // namespace averaging_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -6,7 +6,7 @@
 #include <numeric>
 #include <utility>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 std::vector<std::int64_t> drawn(std::int64_t count, std::int64_t of, base::Stream& stream) {
   std::vector<std::int64_t> samples(static_cast<std::size_t>(of));
@@ -31,4 +31,4 @@ std::vector<std::int64_t> hardest(std::int64_t count, std::vector<std::int64_t> 
   return shuffled;
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

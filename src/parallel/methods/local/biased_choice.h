@@ -8,7 +8,7 @@
 
 #include "base/seed.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// `count` of the samples 0 ... of - 1, each at most once, all as likely, in a random order.
 std::vector<std::int64_t> drawn(std::int64_t count, std::int64_t of, base::Stream& stream);
@@ -19,4 +19,4 @@ std::vector<std::int64_t> drawn(std::int64_t count, std::int64_t of, base::Strea
 std::vector<std::int64_t> hardest(std::int64_t count, std::vector<std::int64_t> candidates,
                                   std::span<const double> losses, base::Stream& stream);
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

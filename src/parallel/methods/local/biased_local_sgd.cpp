@@ -28,7 +28,7 @@
 #include "base/seed.h"
 #include "parallel/methods/local/biased_choice.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 bool BiasedLocalSgd::Options::slow(int rank) const {
   return std::ranges::find(slow_ranks, rank) != slow_ranks.end();
@@ -126,4 +126,4 @@ void BiasedLocalSgd::load(const base::Archive& archive) {
   batch_ = archive.whole("batch");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -6,7 +6,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/replicated.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class BiasedLocalSgd final : public Replicated {
  public:
@@ -49,4 +49,4 @@ class BiasedLocalSgd final : public Replicated {
   std::int64_t batch_ = 0;  ///< samples of a step when the last round ended; 0: none has
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

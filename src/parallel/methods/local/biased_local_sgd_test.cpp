@@ -12,7 +12,7 @@
 #include "parallel/methods/local/biased_choice.h"
 #include "parallel/testing/toy_run.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace biased_local_sgd_test {
 
 using toy::Given;
@@ -261,4 +261,4 @@ TEST(BiasedLocalSgd, RefusesARoundThatTakesMoreThanThereIs) {
 }
 
 }  // namespace biased_local_sgd_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -18,7 +18,7 @@
 
 #include "parallel/methods/push.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void CocodSgd::step(Worker& worker) {
   if (!start_.made()) {
@@ -57,4 +57,4 @@ void CocodSgd::load(const base::Archive& archive) {
   mean_.load(archive, "mean");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -6,7 +6,7 @@
 #include "parallel/methods/own_vector.h"
 #include "parallel/methods/replicated.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class CocodSgd final : public Replicated {
  public:
@@ -32,4 +32,4 @@ class CocodSgd final : public Replicated {
   comm::Pending sum_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

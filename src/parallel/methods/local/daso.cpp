@@ -26,7 +26,7 @@
 
 #include "parallel/methods/push.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 Daso::Daso(comm::Communicator& group, Options options)
     : Replicated(group), options_(options), cycle_(options.cycle) {
@@ -186,4 +186,4 @@ void Daso::load(const base::Archive& archive) {
   }
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -9,7 +9,7 @@
 #include "parallel/methods/own_vector.h"
 #include "parallel/methods/replicated.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Daso final : public Replicated {
  public:
@@ -61,4 +61,4 @@ class Daso final : public Replicated {
   bool apart_ = false;                 ///< the last batch did not end with a common mean
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

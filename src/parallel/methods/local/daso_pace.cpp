@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 constexpr double threshold = 0.05;      // part of the best loss by which a better one is lower
 constexpr std::int64_t patience = 2;    // epochs without one that are let pass
@@ -60,4 +60,4 @@ void DasoCycle::load(const base::Archive& archive) {
   worse_epochs_ = archive.whole("worse_epochs");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -7,7 +7,7 @@
 
 #include "base/archive.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Batches between two exchanges of the nodes, between two mean gradients within a node, and until
 /// an exchange is merged. All 0: the nodes average after every batch and wait for it.
@@ -49,4 +49,4 @@ class DasoCycle {
   std::int64_t worse_epochs_ = 0;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

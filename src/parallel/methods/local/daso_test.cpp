@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "parallel/testing/toy_run.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace daso_test {
 
 using toy::Given;
@@ -114,4 +114,4 @@ TEST(Daso, RefusesNodesOfDifferentSizesAndAWaitTooLong) {
 }
 
 }  // namespace daso_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -15,7 +15,7 @@
 
 #include "parallel/methods/push.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void DelayedAveraging::step(Worker& worker) {
   if (mean_.empty()) mean_ = worker.spare();
@@ -28,4 +28,4 @@ void DelayedAveraging::step(Worker& worker) {
   if (worker.progress().samples > 0) worker.update();
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -3,7 +3,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/replicated.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class DelayedAveraging final : public Replicated {
  public:
@@ -15,4 +15,4 @@ class DelayedAveraging final : public Replicated {
   base::Vector mean_;  ///< of all replicas, from the weights at the beginning of the step
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -26,7 +26,7 @@
 #include "base/error.h"
 #include "parallel/methods/push.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void HierarchicalParallelSgd::check_optimizer(std::optional<double> momentum) {
   if (momentum == 0.0) return;
@@ -119,4 +119,4 @@ void HierarchicalParallelSgd::finish(Worker& worker) {
   worker.weights().copy(*global_);
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

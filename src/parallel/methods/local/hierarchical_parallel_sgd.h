@@ -7,7 +7,7 @@
 #include "parallel/methods/own_vector.h"
 #include "parallel/methods/strategy.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class HierarchicalParallelSgd final : public Strategy {
  public:
@@ -45,4 +45,4 @@ class HierarchicalParallelSgd final : public Strategy {
   std::optional<std::int64_t> arrived_after_;  ///< so many steps of it, P, on this rank
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

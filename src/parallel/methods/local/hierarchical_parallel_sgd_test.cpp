@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "parallel/testing/toy_run.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace hierarchical_parallel_sgd_test {
 
 using toy::Replicas;
@@ -168,4 +168,4 @@ TEST(HierarchicalParallelSgd, RefusesMomentumAndTwoKindsOfPeriod) {
 }
 
 }  // namespace hierarchical_parallel_sgd_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

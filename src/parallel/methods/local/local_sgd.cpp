@@ -9,7 +9,7 @@
 // the mean of the replicas, as in the paper's analysis.
 #include "parallel/methods/local/local_sgd.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void LocalSgd::step(Worker& worker) {
   worker.compute_gradients();
@@ -17,4 +17,4 @@ void LocalSgd::step(Worker& worker) {
   if (++steps_ % period_ == 0) average(worker.weights(), worker.buffers());
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -5,7 +5,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/replicated.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class LocalSgd final : public Replicated {
  public:
@@ -25,4 +25,4 @@ class LocalSgd final : public Replicated {
   std::int64_t steps_ = 0;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -15,7 +15,7 @@
 
 #include "parallel/methods/push.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 constexpr int tag = 1;
 
@@ -81,4 +81,4 @@ void Oldsgd::load(const base::Archive& archive) {
   received_.load(archive, "received");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

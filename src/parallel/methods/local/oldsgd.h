@@ -8,13 +8,13 @@
 #include "parallel/methods/own_vector.h"
 #include "parallel/methods/replicated.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Oldsgd final : public Replicated {
  public:
   struct Options {
     std::int64_t period = 4;
-    schedule::Mixing mixing;  ///< this rank's row of W
+    layout::Mixing mixing;  ///< this rank's row of W
   };
   Oldsgd(comm::Communicator& group, Options options)
       : Replicated(group), options_(std::move(options)) {}
@@ -37,4 +37,4 @@ class Oldsgd final : public Replicated {
   std::vector<comm::Pending> transfers_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

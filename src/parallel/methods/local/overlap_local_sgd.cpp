@@ -18,7 +18,7 @@
 
 #include "parallel/methods/push.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void OverlapLocalSgd::step(Worker& worker) {
   prepare(worker);
@@ -64,4 +64,4 @@ void OverlapLocalSgd::load(const base::Archive& archive) {
   velocity_.load(archive, "velocity");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -6,7 +6,7 @@
 #include "parallel/methods/own_vector.h"
 #include "parallel/methods/replicated.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class OverlapLocalSgd final : public Replicated {
  public:
@@ -35,4 +35,4 @@ class OverlapLocalSgd final : public Replicated {
   comm::Pending sum_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

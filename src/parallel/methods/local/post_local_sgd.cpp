@@ -18,7 +18,7 @@
 
 #include <algorithm>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 bool FirstDecay::after(double rate) {
   // A cosine that changes once an epoch, of ten or more, falls by less until its middle.
@@ -94,4 +94,4 @@ void PostLocalSgd::load(const base::Archive& archive) {
   local_steps_ = archive.whole("local_steps");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -6,7 +6,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/replicated.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Finds the first decay of the learning rate: the step in which a rate that held falls by a
 /// fifth or more. One that falls gradually has decayed when it has come down to half its highest.
@@ -51,4 +51,4 @@ class PostLocalSgd final : public Replicated {
   std::int64_t local_steps_ = 0;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

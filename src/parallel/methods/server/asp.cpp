@@ -20,7 +20,7 @@
 
 #include <string>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 Asp::Asp(comm::Communicator& world, Options options)
     : Served(world, options.servers, options.speeds),
@@ -78,4 +78,4 @@ void Asp::load(const base::Archive& archive) {
     copies_[rank].load(archive, "weights" + std::to_string(rank));
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -7,7 +7,7 @@
 #include "parallel/methods/own_vector.h"
 #include "parallel/methods/server/served.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Asp final : public Served {
  public:
@@ -36,4 +36,4 @@ class Asp final : public Served {
   base::Vector change_;  ///< room to compute in
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

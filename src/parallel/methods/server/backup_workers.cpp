@@ -17,7 +17,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 constexpr int steps_over = 11;  // a tag, beside those of served.cpp
@@ -84,4 +84,4 @@ void BackupWorkers::let_go(Worker& worker, int rank) {
   world_.send(vector_of(applied_), rank, steps_over);
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

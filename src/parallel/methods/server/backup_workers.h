@@ -6,7 +6,7 @@
 
 #include "parallel/methods/server/served.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class BackupWorkers final : public Served {
  public:
@@ -37,4 +37,4 @@ class BackupWorkers final : public Served {
   base::Vector sum_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

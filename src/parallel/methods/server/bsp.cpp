@@ -10,7 +10,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void Bsp::pushed(Worker& worker, const Push& push) {
   if (sum_.empty()) sum_ = worker.spare();
@@ -32,4 +32,4 @@ void Bsp::left(Worker&) {
   base::ensure(round_.empty(), "ranks that take each step together leave together");
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -4,7 +4,7 @@
 
 #include "parallel/methods/server/served.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Bsp final : public Served {
  public:
@@ -20,4 +20,4 @@ class Bsp final : public Served {
   base::Vector sum_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -23,7 +23,7 @@
 #include <cmath>
 #include <limits>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 std::int64_t Dssp::extra_steps(const Times& quick, const Times& slow, std::int64_t most) {
   const double of_quick = quick.latest - quick.earlier, of_slow = slow.latest - slow.earlier;
@@ -71,4 +71,4 @@ std::int64_t Dssp::controller(int rank) const {
   return extra_steps(times_.at(rank), times_.at(slow), most);
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -5,7 +5,7 @@
 
 #include "parallel/methods/server/ssp.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Dssp final : public Ssp {
  public:
@@ -36,4 +36,4 @@ class Dssp final : public Ssp {
   std::map<int, std::int64_t> extra_;  ///< r_p
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

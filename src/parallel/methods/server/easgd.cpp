@@ -10,7 +10,7 @@
 // evaluated, and kept at the end, is the centre.
 #include "parallel/methods/server/easgd.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 Easgd::Easgd(comm::Communicator& world, Options options)
     : Served(world, options.servers, options.speeds),
@@ -36,4 +36,4 @@ void Easgd::pushed(Worker& worker, const Push& push) {
   settle();
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -4,7 +4,7 @@
 
 #include "parallel/methods/server/served.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Easgd final : public Served {
  public:
@@ -29,4 +29,4 @@ class Easgd final : public Served {
   base::Vector difference_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -6,7 +6,7 @@
 #include "base/error.h"
 #include "parallel/methods/own_pace.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 // Tags. Before a push come its numbers, so that a server can choose what it takes when; an
@@ -124,7 +124,7 @@ void Served::evaluation_weights(Worker& worker, base::Vector weights, base::Vect
 
 void Served::finish(Worker& worker) { gather(worker, worker.weights()); }
 
-std::vector<base::Range> cut_between_layers(const schedule::Layout& layout, int parts) {
+std::vector<base::Range> cut_between_layers(const layout::Layout& layout, int parts) {
   const auto& layers = layout.parameters;
   if (std::size_t(parts) > layers.size())
     throw base::Error(base::Fault::usage, "servers = " + std::to_string(parts) +
@@ -149,4 +149,4 @@ std::vector<base::Range> cut_between_layers(const schedule::Layout& layout, int 
   return ranges;
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -11,7 +11,7 @@
 #include "parallel/methods/server/server_log.h"
 #include "parallel/methods/strategy.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Ranks that train push gradients to ranks that serve, which hold the weights and send them back
 /// when the method lets the others go on. Each server has some whole layers: all do the same with
@@ -93,6 +93,6 @@ class Served : public Strategy {
 
 /// Cuts the weights between parameters into `parts` ranges of about equal length. Throws
 /// Error{usage} if there are too few.
-std::vector<base::Range> cut_between_layers(const schedule::Layout& layout, int parts);
+std::vector<base::Range> cut_between_layers(const layout::Layout& layout, int parts);
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -11,7 +11,7 @@
 #include "parallel/methods/server/served.h"
 #include "parallel/methods/server/ssp.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 using base::Option;
@@ -228,4 +228,4 @@ std::vector<Method> served_methods() {
   return {bsp(), asp(), ssp(), dssp(), easgd(), backup_workers()};
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -6,8 +6,8 @@
 
 #include "parallel/methods/catalog.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 std::vector<Method> served_methods();
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void ServerLog::begin(int workers) {
   with_count_ = {{0, workers}};
@@ -22,4 +22,4 @@ void ServerLog::left(std::int64_t count) {
   if (--with_count_[count] == 0) with_count_.erase(count);
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -8,7 +8,7 @@
 
 #include "parallel/methods/staleness.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Staleness is counted when a push arrives, also of one that is then dropped.
 class ServerLog {
@@ -31,4 +31,4 @@ class ServerLog {
   std::vector<Staleness> staleness_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -13,7 +13,7 @@
 
 #include <algorithm>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void Ssp::pushed(Worker& worker, const Push& push) {
   take(push.from, worker.gradients());
@@ -37,4 +37,4 @@ std::pair<int, std::int64_t> Ssp::slowest() const {
   return *std::ranges::min_element(pushes(), {}, [](const auto& of) { return of.second; });
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

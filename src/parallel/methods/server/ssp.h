@@ -6,7 +6,7 @@
 
 #include "parallel/methods/server/served.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Ssp : public Served {
  public:
@@ -34,4 +34,4 @@ class Ssp : public Served {
   std::vector<int> waiting_;  ///< in the order of their pushes
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -34,7 +34,7 @@
 #include "base/error.h"
 #include "parallel/methods/synchronous/merge.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 using base::Range;
 using base::Vector;
@@ -194,4 +194,4 @@ void CoarseSparse::load(const base::Archive& archive) {
   archive.get("important", Vector(std::as_writable_bytes(std::span(important_))));
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

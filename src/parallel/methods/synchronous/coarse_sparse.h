@@ -8,7 +8,7 @@
 #include "parallel/methods/own_vector.h"
 #include "parallel/methods/strategy.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class CoarseSparse final : public Strategy {
  public:
@@ -53,4 +53,4 @@ class CoarseSparse final : public Strategy {
   std::vector<std::uint8_t> important_;  ///< of each chunk, equal on all ranks
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "parallel/testing/toy_run.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace coarse_sparse_test {
 
 using testing::HasSubstr;
@@ -118,7 +118,7 @@ TEST(CoarseSparse, ChoosesTheFirstChunksWhereAllAreAlike) {
     void update(base::Vector, base::Vector, base::Range range, double) override {
       ranges.push_back(range);
     }
-    using strategy::Worker::update;
+    using methods::Worker::update;
     std::vector<base::Range> ranges;
   };
   comm::Threads(2).run([](comm::Communicator& group) {
@@ -142,7 +142,7 @@ TEST(CoarseSparse, WhatIsHeldBackFadesByTheMomentum) {
         sent.push_back(gradients.as<double>()[k]);
       weights[range].add(gradients[range]);
     }
-    using strategy::Worker::update;
+    using methods::Worker::update;
     std::vector<double> sent;
   };
   comm::Threads(3).run([](comm::Communicator& group) {
@@ -197,4 +197,4 @@ TEST(CoarseSparse, RefusesWhatCannotBeMeant) {
 }
 
 }  // namespace coarse_sparse_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

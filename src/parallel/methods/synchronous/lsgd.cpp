@@ -26,7 +26,7 @@
 
 #include "base/error.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 constexpr int upwards = 1, downwards = 2, evaluated = 3;  // tags
@@ -165,4 +165,4 @@ void Lsgd::finish(Worker& worker) {
   if (!communicators_) receive_and_update(worker);
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

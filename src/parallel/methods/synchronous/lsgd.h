@@ -9,7 +9,7 @@
 #include "parallel/methods/own_vector.h"
 #include "parallel/methods/strategy.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Lsgd final : public Strategy {
  public:
@@ -48,4 +48,4 @@ class Lsgd final : public Strategy {
   double rate_ = 0;  ///< of its step
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -8,7 +8,7 @@
 #include "base/error.h"
 #include "parallel/testing/toy_run.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace lsgd_test {
 
 using testing::ElementsAre;
@@ -193,4 +193,4 @@ TEST(Lsgd, RefusesGroupsThatDoNotWorkOut) {
 }
 
 }  // namespace lsgd_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

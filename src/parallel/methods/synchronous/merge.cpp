@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
-std::vector<base::Range> merged_ranges(const schedule::Layout& layout, base::Element element,
+std::vector<base::Range> merged_ranges(const layout::Layout& layout, base::Element element,
                                        std::size_t bytes) {
   const std::size_t each = std::max<std::size_t>(1, bytes / base::bytes_of(element));
   std::vector<base::Range> ranges;
@@ -20,7 +20,7 @@ std::vector<base::Range> merged_ranges(const schedule::Layout& layout, base::Ele
   return ranges;
 }
 
-std::vector<base::Range> lazy_ranges(const schedule::Layout& layout, base::Element element,
+std::vector<base::Range> lazy_ranges(const layout::Layout& layout, base::Element element,
                                      std::size_t threshold) {
   std::vector<base::Range> ranges;
   std::size_t end = layout.parameter_count();
@@ -73,4 +73,4 @@ void MergedSum::finish() {
   for (comm::Pending& sum : under_way_) sum.wait();
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -11,19 +11,19 @@
 #include "parallel/layout/layout.h"
 #include "parallel/methods/worker.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// Cuts the parameters, from the last to the first (the order in which a backward pass finishes
 /// them), into ranges of at least `bytes`; the first is smaller, so that the sums begin early. A
 /// pure function of the layout: the same on all ranks.
-std::vector<base::Range> merged_ranges(const schedule::Layout& layout, base::Element element,
+std::vector<base::Range> merged_ranges(const layout::Layout& layout, base::Element element,
                                        std::size_t bytes);
 
 /// Lazy all-reduce: the same, but a range ends as soon as it has more than `threshold` bytes. P.
 /// Sun et al., "Optimizing Network Performance for Distributed DNN Training on GPU Clusters", 2019,
 /// arXiv:1902.06855 (GradientFlow), section 3. The flat vector of the gradients is the paper's
 /// pool, filled from its end; nothing is copied.
-std::vector<base::Range> lazy_ranges(const schedule::Layout& layout, base::Element element,
+std::vector<base::Range> lazy_ranges(const layout::Layout& layout, base::Element element,
                                      std::size_t threshold);
 
 /// Watches one pass and starts the sum of each merged range once it is final. Sums are started in
@@ -59,4 +59,4 @@ class MergedSum final : public Watch {
   std::size_t oldest_ = 0;  ///< of those under way that was not done when it was last asked
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "parallel/methods/synchronous/merge.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace {
 
 using base::Option;
@@ -59,11 +59,11 @@ std::vector<Overlap> made_overlaps() {
   };
 }
 
-std::vector<base::Range> by_layer(const schedule::Layout& layout) {
-  std::vector<schedule::Parameter> parameters = layout.parameters;
-  std::ranges::stable_sort(parameters, {}, &schedule::Parameter::backward);
+std::vector<base::Range> by_layer(const layout::Layout& layout) {
+  std::vector<layout::Parameter> parameters = layout.parameters;
+  std::ranges::stable_sort(parameters, {}, &layout::Parameter::backward);
   std::vector<base::Range> ranges;
-  for (const schedule::Parameter& parameter : parameters)
+  for (const layout::Parameter& parameter : parameters)
     if (parameter.range.size() > 0) ranges.push_back(parameter.range);
   return ranges;
 }
@@ -148,7 +148,7 @@ Cut::Cut(const base::Settings& settings) {
   }
 }
 
-std::optional<std::vector<base::Range>> Cut::ranges(const schedule::Layout& layout,
+std::optional<std::vector<base::Range>> Cut::ranges(const layout::Layout& layout,
                                                     base::Element element) const {
   switch (kind) {
     case Kind::none:
@@ -181,7 +181,7 @@ void OverlappedSum::compute_gradients(Worker& worker, double factor) {
 }
 
 void OverlappedSum::decide(Worker& worker) {
-  const schedule::Layout& layout = worker.layout();
+  const layout::Layout& layout = worker.layout();
   const base::Element element = worker.gradients().element();
   ranges_ = cut_.ranges(layout, element);
   if (!ranges_ && steps_ == measured_steps_) agree(layout, base::bytes_of(element));
@@ -213,28 +213,27 @@ void OverlappedSum::time_sums(Worker& worker) {
   keep_least(times_, seconds);
 }
 
-void OverlappedSum::agree(const schedule::Layout& layout, std::size_t bytes_of_element) {
+void OverlappedSum::agree(const layout::Layout& layout, std::size_t bytes_of_element) {
   std::vector<base::Seconds> times;
   for (double seconds : times_) times.emplace_back(seconds);
-  const schedule::SumCost own =
-      sizes_.empty() ? schedule::SumCost() : schedule::fitted(sizes_, times);
+  const layout::SumCost own = sizes_.empty() ? layout::SumCost() : layout::fitted(sizes_, times);
   std::vector<double> agreed = ready_;
   agreed.resize(layout.parameters.size());
   agreed.push_back(own.start.count());
   agreed.push_back(own.per_byte.count());
   group_.broadcast(base::Vector(std::span(agreed)), 0);
-  std::vector<schedule::Gradient> gradients;
+  std::vector<layout::Gradient> gradients;
   const auto& parameters = layout.parameters;
   for (std::size_t i = 0; i < parameters.size(); ++i) {
     const std::size_t size = parameters[parameters.size() - 1 - i].range.size();
     gradients.push_back({base::Seconds(agreed[i]), double(size * bytes_of_element)});
   }
-  const schedule::SumCost cost{.start = base::Seconds(agreed[parameters.size()]),
-                               .per_byte = base::Seconds(agreed[parameters.size() + 1])};
+  const layout::SumCost cost{.start = base::Seconds(agreed[parameters.size()]),
+                             .per_byte = base::Seconds(agreed[parameters.size() + 1])};
   ranges_.emplace();
   std::size_t end = layout.parameter_count();
   std::size_t before = parameters.size();
-  for (std::size_t merged : schedule::merged_sums(gradients, cost)) {
+  for (std::size_t merged : layout::merged_sums(gradients, cost)) {
     before -= merged;
     const std::size_t begin = parameters[before].range.begin;
     if (end > begin) ranges_->push_back({begin, end});
@@ -267,4 +266,4 @@ void OverlappedSum::load(const base::Archive& archive) {
   }
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

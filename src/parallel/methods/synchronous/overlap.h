@@ -15,7 +15,7 @@
 #include "parallel/layout/wait_free.h"
 #include "parallel/methods/worker.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 /// A way to overlap sums with the backward pass. Option names are unique over all of them.
 struct Overlap {
@@ -42,7 +42,7 @@ struct Cut {
   explicit Cut(const base::Settings& settings);
 
   /// In the order in which they are summed; nothing if they follow from measured times.
-  std::optional<std::vector<base::Range>> ranges(const schedule::Layout& layout,
+  std::optional<std::vector<base::Range>> ranges(const layout::Layout& layout,
                                                  base::Element element) const;
 
   Kind kind = Kind::none;  ///< `none`: one sum, after the pass; the others begin during the pass
@@ -74,7 +74,7 @@ class OverlappedSum {
   void decide(Worker& worker);
   void compute_measured(Worker& worker, double factor);
   void time_sums(Worker& worker);
-  void agree(const schedule::Layout& layout, std::size_t bytes_of_element);
+  void agree(const layout::Layout& layout, std::size_t bytes_of_element);
 
   comm::Communicator& group_;
   Cut cut_;
@@ -88,4 +88,4 @@ class OverlappedSum {
   std::vector<double> times_;  ///< and their seconds
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -14,7 +14,7 @@
 #include "parallel/methods/synchronous/merge.h"
 #include "parallel/testing/toy_run.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace overlap_test {
 
 using base::Range;
@@ -171,7 +171,7 @@ TEST(MergedSums, MoveWheneverAGradientIsFinal) {
 }
 
 TEST(LazyRanges, EndAsSoonAsTheyExceedTheThreshold) {
-  schedule::Layout layout;
+  layout::Layout layout;
   std::size_t begin = 0;
   for (std::size_t size : {5, 1, 700, 3, 64, 64, 1, 900, 2}) {
     layout.parameters.push_back({.name = "p", .shape = {}, .range = {begin, begin + size}});
@@ -200,4 +200,4 @@ TEST(Overlap, EachEntryIsCompleteAndNamesItsOptions) {
 }
 
 }  // namespace overlap_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -29,7 +29,7 @@
 
 #include "parallel/methods/push.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 PipeSgd::PipeSgd(comm::Communicator& group, Options options) : group_(group), options_(options) {
   if (options_.codec) ring_ = std::make_unique<comm::Summing>(group);
@@ -108,4 +108,4 @@ void PipeSgd::finish(Worker& worker) {
   while (!pipe_.empty()) apply_oldest(worker);
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

@@ -11,7 +11,7 @@
 #include "parallel/methods/own_vector.h"
 #include "parallel/methods/strategy.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class PipeSgd final : public Strategy {
  public:
@@ -48,4 +48,4 @@ class PipeSgd final : public Strategy {
   std::vector<OwnVector> free_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

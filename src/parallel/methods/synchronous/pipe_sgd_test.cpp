@@ -12,7 +12,7 @@
 #include "base/error.h"
 #include "parallel/testing/toy_run.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 namespace pipe_sgd_test {
 
 using testing::HasSubstr;
@@ -108,4 +108,4 @@ TEST(PipeSgd, RefusesToRepeatInAnotherWidthThanTwo) {
 }
 
 }  // namespace pipe_sgd_test
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

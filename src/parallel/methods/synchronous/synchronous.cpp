@@ -8,7 +8,7 @@
 // A rank without samples has the gradient zero and the weight zero, and takes part all the same.
 #include "parallel/methods/synchronous/synchronous.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 void Synchronous::step(Worker& worker) {
   const Progress progress = worker.progress();
@@ -18,4 +18,4 @@ void Synchronous::step(Worker& worker) {
   worker.update();
 }
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods

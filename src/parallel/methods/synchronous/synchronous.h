@@ -4,7 +4,7 @@
 #include "parallel/methods/strategy.h"
 #include "parallel/methods/synchronous/overlap.h"
 
-namespace parajoule::strategy {
+namespace parajoule::methods {
 
 class Synchronous final : public Strategy {
  public:
@@ -20,4 +20,4 @@ class Synchronous final : public Strategy {
   OverlappedSum gradients_;
 };
 
-}  // namespace parajoule::strategy
+}  // namespace parajoule::methods
