@@ -120,7 +120,7 @@ class Bench {
   double pass() {
     const auto everyone = apart();
     SleepingWorker worker(*everyone, plan_, Computes::in_time);
-    methods::Watch nothing;
+    methods::PassHooks nothing;
     return timed(world_, [&] {
       worker.compute_gradients(nothing);
       worker.update();
@@ -140,7 +140,7 @@ class Bench {
 
   /// Seconds a step, from the end of the first to the end of the last.
   double run(const Case& one, Computes computes) {
-    const methods::Method& method = methods::method(one.method);
+    const methods::Entry& method = methods::method(one.method);
     std::int64_t training = 0;
     bool trains = false;
     for (int rank = 0; rank < world_.size(); ++rank) {

@@ -25,7 +25,7 @@ struct Case {
   Hides hides = Hides::nothing;  ///< its sums, behind computing
 };
 
-inline const base::Option& option_of(const methods::Method& method, const std::string& key) {
+inline const base::Option& option_of(const methods::Entry& method, const std::string& key) {
   for (const base::Option& option : method.options)
     if (option.name == key) return option;
   throw base::Error(base::Fault::usage, fmt::format("{} has no option {}", method.name, key));
@@ -37,7 +37,7 @@ inline Case case_in(const std::string& line) {
   Case result;
   words >> result.method;
   result.label = result.method;
-  const methods::Method& method = methods::method(result.method);
+  const methods::Entry& method = methods::method(result.method);
   std::map<std::string, base::Value> given;
   for (std::string word; words >> word && word != ":";) {
     result.label += " " + word;
@@ -62,7 +62,7 @@ inline std::vector<Case> cases_in(const std::string& path) {
   std::vector<Case> cases;
   for (std::string line; std::getline(file, line);)
     if (!line.empty() && line.front() != '#') cases.push_back(case_in(line));
-  for (const methods::Method& method : methods::methods()) {
+  for (const methods::Entry& method : methods::methods()) {
     const bool stands = std::ranges::find(cases, method.name, &Case::method) != cases.end();
     if (!stands) cases.push_back(case_in(std::string(method.name)));
   }

@@ -78,7 +78,7 @@ class Passes {
     for (int piece = 0; piece < pieces; ++piece) work([] {});
   }
   void sum() {
-    for (int piece = 0; piece < pieces; ++piece) world_.sum(part(piece));
+    for (int piece = 0; piece < pieces; ++piece) world_.all_reduce(part(piece));
   }
   void first_all_then_sum() {
     compute();
@@ -88,7 +88,7 @@ class Passes {
     start([](auto&) {});
   }
   void start_and_ask_between() {
-    start([](std::vector<comm::Pending>& sums) {
+    start([](std::vector<comm::Request>& sums) {
       if (!sums.empty()) sums.back().done();
     });
   }
@@ -103,7 +103,7 @@ class Passes {
         std::unique_lock lock(mutex);
         ready.wait(lock, [&] { return finished > piece; });
         lock.unlock();
-        world_.sum(part(piece));
+        world_.all_reduce(part(piece));
       }
     });
     for (int piece = 0; piece < pieces; ++piece) {
@@ -118,12 +118,12 @@ class Passes {
  private:
   template <class Between>
   void start(Between between) {
-    std::vector<comm::Pending> sums;
+    std::vector<comm::Request> sums;
     for (int piece = 0; piece < pieces; ++piece) {
       work([&] { between(sums); });
-      sums.push_back(world_.start_sum(part(piece)));
+      sums.push_back(world_.start_all_reduce(part(piece)));
     }
-    for (comm::Pending& sum : sums) sum.wait();
+    for (comm::Request& sum : sums) sum.wait();
   }
   template <class Between>
   void work(Between between) {

@@ -37,7 +37,7 @@ class SleepingWorker final : public methods::Worker {
   using methods::Worker::compute_gradients;
   using methods::Worker::update;
 
-  void compute_gradients(methods::Watch& watch) override {
+  void compute_gradients(methods::PassHooks& watch) override {
     end_ = Clock::now();
     const int layers = int(plan_.layers.size());
     for (int unit = 0; unit < layers; ++unit) {

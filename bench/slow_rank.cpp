@@ -47,8 +47,8 @@ simulate::Plan plan_of(const comm::Communicator& world) {
   return plan;
 }
 
-std::unique_ptr<methods::Strategy> made(const Way& way, comm::Communicator& world) {
-  const methods::Method& method = methods::method(way.method);
+std::unique_ptr<methods::Method> made(const Way& way, comm::Communicator& world) {
+  const methods::Entry& method = methods::method(way.method);
   return method.make(world, {method.name, method.options, way.options});
 }
 
@@ -68,7 +68,7 @@ double steps_a_second(const Way& way, comm::Communicator& world, int steps) {
   strategy->leave(worker);
   strategy->finish(worker);
   const double end = world.minimum(ends.back());
-  return world.sum(double(std::ranges::upper_bound(ends, end) - ends.begin())) / end;
+  return world.all_reduce(double(std::ranges::upper_bound(ends, end) - ends.begin())) / end;
 }
 
 /// Of a core, on the rank where it is most: rank 0 of `prague` has two services.

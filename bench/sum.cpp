@@ -52,7 +52,7 @@ class Sums {
         copy_(resnet50) {}
 
   std::vector<Way> measured(int repeats) {
-    std::vector<Way> ways = {{"sum in place", [this] { world_.sum(gradients_); }},
+    std::vector<Way> ways = {{"sum in place", [this] { world_.all_reduce(gradients_); }},
                              {"MPI_Allreduce", [this] { allreduce(); }},
                              {"memcpy", [this] { copy(); }},
                              {"bound", [this] { bound(); }}};
@@ -74,7 +74,7 @@ class Sums {
     };
     gradients_.fill(world_.rank() + 1);
     std::ranges::fill(buffer_, float(world_.rank() + 1));
-    world_.sum(gradients_);
+    world_.all_reduce(gradients_);
     allreduce();
     summed(gradients_.as<float>());
     summed(buffer_);

@@ -41,7 +41,7 @@ void time_sums(comm::Communicator& world, int repeats, const char* way,
 
 void over_mpi(int repeats) {
   comm::Mpi().run([&](comm::Communicator& world) {
-    time_sums(world, repeats, "mpi", [&](base::Vector values) { world.sum(values); });
+    time_sums(world, repeats, "mpi", [&](base::Vector values) { world.all_reduce(values); });
     time_sums(world, repeats, "MPI_Allreduce", [](base::Vector values) {
       MPI_Allreduce(MPI_IN_PLACE, values.data(), summed, MPI_FLOAT, MPI_SUM, MPI_COMM_WORLD);
     });
@@ -51,7 +51,7 @@ void over_mpi(int repeats) {
 void over_ucx(int repeats, const comm::Contact& contact) {
   comm::Cluster cluster(contact);
   cluster.run({}, [&](comm::Communicator& world) {
-    time_sums(world, repeats, "ucx", [&](base::Vector values) { world.sum(values); });
+    time_sums(world, repeats, "ucx", [&](base::Vector values) { world.all_reduce(values); });
   });
   cluster.leave();
 }

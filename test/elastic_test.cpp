@@ -67,7 +67,7 @@ class Learner final : public methods::Worker {
   methods::Progress progress() const override {
     return {.samples = std::int64_t(taken.size()), .learning_rate = 0.1};
   }
-  void compute_gradients(methods::Watch&) override {
+  void compute_gradients(methods::PassHooks&) override {
     gradients_.fill(0);
     for (const std::int64_t sample : taken) {
       const double guess = 1 / (1 + std::exp(-data_.score(weights_.as<double>(), sample)));
@@ -125,7 +125,7 @@ class Course {
   bool train(comm::Communicator& world, const comm::Cluster& cluster, train::Handover& handover) {
     const int id = cluster.welcome().id;
     Learner learner(world, data_);
-    const methods::Method& known = methods::method(method_);
+    const methods::Entry& known = methods::method(method_);
     std::map<std::string, base::Value> given;
     if (averages_all()) given["period"] = period;
     const auto method = known.make(world, {known.name, known.options, given});
@@ -157,7 +157,7 @@ class Course {
 
   /// In the middle of the average, if this step has one.
   [[noreturn]] void die(comm::Communicator& world, Learner& learner, std::int64_t steps) const {
-    comm::Pending begun;
+    comm::Request begun;
     if (averages_all() && (steps + 1) % period == 0) begun = world.start_mean(learner.weights());
     throw comm::Killed();
   }

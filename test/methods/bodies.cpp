@@ -26,7 +26,7 @@ struct Setting {
             .optimizer = wanted.optimizer,
             .resume_after = wanted.resume_after} {}
 
-  const methods::Method& method;
+  const methods::Entry& method;
   base::Settings settings;
   const comm::Sum& sum;
   trace::Run run;
@@ -93,7 +93,7 @@ Outcome take_part(const Case& wanted, comm::Communicator& world, const trace::Cl
   Setting setting(wanted);
   Row evaluated;
   if (wanted.evaluate)
-    setting.run.before_finish = [&](methods::Strategy& strategy, trace::Worker& worker) {
+    setting.run.before_finish = [&](methods::Method& strategy, trace::Worker& worker) {
       const base::Vector weights = worker.spare();
       const base::Vector buffers =
           world.allocate(base::Element::float64, worker.layout().buffer_count());

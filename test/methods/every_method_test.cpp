@@ -22,7 +22,7 @@ std::string told(const Case& each) {
 
 TEST(EveryMethod, IsAmongThoseTried) {
   std::set<std::string_view> known, tried;
-  for (const methods::Method& method : methods::methods()) known.insert(method.name);
+  for (const methods::Entry& method : methods::methods()) known.insert(method.name);
   for (const Case& each : every_method(4)) tried.insert(each.method);
   EXPECT_EQ(tried, known);
 }
@@ -53,21 +53,21 @@ void take_part(const Case& each, comm::Communicator& everyone, const trace::Cloc
   comm::Summing summing(everyone);
   Tally tally;
   Tallied group(summing, tally);
-  const methods::Method& method = methods::method(each.method);
+  const methods::Entry& method = methods::method(each.method);
   const base::Settings settings(method.name, method.options, each.settings);
-  std::vector<methods::Part> parts;
+  std::vector<methods::Role> parts;
   int trainers = 0;
   for (int rank = 0; rank < each.ranks; ++rank) {
     parts.push_back(method.part(rank, each.ranks, group.nodes(), settings));
     trainers += parts.back().trains.has_value();
   }
-  const methods::Part& own = parts[std::size_t(group.rank())];
+  const methods::Role& own = parts[std::size_t(group.rank())];
   const auto strategy = method.make(group, settings);
   trace::Worker worker(group, each.problem, {.trainer = own.trains, .trainers = trainers},
                        {.clock = clock, .epochs = 2});
   if (own.trains) {
     double largest = 0;
-    for (const methods::Part& part : parts) largest = std::max(largest, part.share);
+    for (const methods::Role& part : parts) largest = std::max(largest, part.share);
     const auto steps = std::int64_t(double(each.steps) * own.share / largest + 0.5);
     for (std::int64_t step = 0; step < steps; ++step) {
       worker.begin_step(step);
@@ -81,7 +81,7 @@ void take_part(const Case& each, comm::Communicator& everyone, const trace::Cloc
   EXPECT_EQ(tally.over.load(), tally.begun.load())
       << told(each) << ": of what rank " << group.rank() << " began";
   // A message to somebody who never takes it would be under way for ever.
-  EXPECT_EQ(everyone.sum(double(tally.sent - tally.received)), 0) << told(each);
+  EXPECT_EQ(everyone.all_reduce(double(tally.sent - tally.received)), 0) << told(each);
 }
 
 TEST(EveryMethod, LeavesNothingUnderWayAfterTheEnd) {

@@ -22,7 +22,7 @@ constexpr int stretch = 100;
 using GoesOn = std::function<bool(std::int64_t steps)>;
 
 void take_part(const Case& made, comm::Communicator& world, const GoesOn& goes_on) {
-  const methods::Method& method = methods::method(made.method);
+  const methods::Entry& method = methods::method(made.method);
   const auto strategy = method.make(world, {method.name, method.options, made.settings});
   base::Stream stream{std::uint64_t(world.rank())};
   const auto sleep = [&](base::Seconds) {

@@ -19,7 +19,7 @@ struct Timed {
 
 /// Ranks take `steps` steps each; those of rank r take `seconds[r]`.
 Timed timed(const Case& made, const Row& seconds) {
-  const methods::Method& method = methods::method(made.method);
+  const methods::Entry& method = methods::method(made.method);
   const base::Settings settings(method.name, method.options, made.settings);
   Problem problem = varied(int(seconds.size()), 100);
   problem.durations.clear();

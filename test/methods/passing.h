@@ -24,11 +24,11 @@ class Passing : public comm::Communicator {
   base::Vector allocate(base::Element element, std::size_t count) override {
     return inner_->allocate(element, count);
   }
-  comm::Pending start(const comm::Collective& call) override { return inner_->start(call); }
-  comm::Pending start_send(base::Vector values, int to, int tag) override {
+  comm::Request start(const comm::Collective& call) override { return inner_->start(call); }
+  comm::Request start_send(base::Vector values, int to, int tag) override {
     return inner_->start_send(values, to, tag);
   }
-  comm::Pending start_receive(base::Vector values, int from, int tag) override {
+  comm::Request start_receive(base::Vector values, int from, int tag) override {
     return inner_->start_receive(values, from, tag);
   }
   std::optional<Arrived> arrived(int from, int tag) override { return inner_->arrived(from, tag); }
@@ -55,12 +55,12 @@ class Tallied final : public Passing {
  public:
   Tallied(comm::Communicator& inner, Tally& tally) : Passing(inner), tally_(tally) {}
 
-  comm::Pending start(const comm::Collective& call) override { return begin(Passing::start(call)); }
-  comm::Pending start_send(base::Vector values, int to, int tag) override {
+  comm::Request start(const comm::Collective& call) override { return begin(Passing::start(call)); }
+  comm::Request start_send(base::Vector values, int to, int tag) override {
     ++tally_.sent;
     return begin(Passing::start_send(values, to, tag));
   }
-  comm::Pending start_receive(base::Vector values, int from, int tag) override {
+  comm::Request start_receive(base::Vector values, int from, int tag) override {
     ++tally_.received;
     return begin(Passing::start_receive(values, from, tag));
   }
@@ -89,9 +89,9 @@ class Tallied final : public Passing {
   Tallied(std::unique_ptr<comm::Communicator> inner, Tally& tally)
       : Passing(std::move(inner)), tally_(tally) {}
 
-  class Transfer final : public comm::Pending::Transfer {
+  class Transfer final : public comm::Request::Transfer {
    public:
-    Transfer(comm::Pending inner, Tally& tally) : inner_(std::move(inner)), tally_(tally) {
+    Transfer(comm::Request inner, Tally& tally) : inner_(std::move(inner)), tally_(tally) {
       ++tally_.begun;
     }
     bool done() override { return over_ || (inner_.done() && end()); }
@@ -110,13 +110,13 @@ class Tallied final : public Passing {
       return true;
     }
 
-    comm::Pending inner_;
+    comm::Request inner_;
     Tally& tally_;
     bool over_ = false;
   };
 
-  comm::Pending begin(comm::Pending started) {
-    return comm::Pending(std::make_unique<Transfer>(std::move(started), tally_));
+  comm::Request begin(comm::Request started) {
+    return comm::Request(std::make_unique<Transfer>(std::move(started), tally_));
   }
 
   Tally& tally_;

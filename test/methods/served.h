@@ -59,7 +59,7 @@ class Listening final : public Passing {
   }
 
   /// An announcement with numbers is that of a push; one without says that a rank leaves.
-  comm::Pending start_receive(base::Vector values, int from, int tag) override {
+  comm::Request start_receive(base::Vector values, int from, int tag) override {
     constexpr int announcement = 1;
     if (tag == announcement && values.empty()) pushes_.erase(from);
     if (tag == announcement && !values.empty()) {
@@ -82,7 +82,7 @@ class Listening final : public Passing {
 
 /// One rank of the case, from its first step through `finish`.
 inline void take_part(const Case& made, comm::Communicator& group, const trace::Clock& clock) {
-  const methods::Method& method = methods::method(made.method);
+  const methods::Entry& method = methods::method(made.method);
   const base::Settings settings(method.name, method.options, made.settings);
   const trace::Run run{
       .problem = made.problem, .method = method, .settings = settings, .steps = made.steps};

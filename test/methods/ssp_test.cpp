@@ -71,7 +71,7 @@ std::int64_t largest_gap(const World& world, std::string_view method, const Give
   world.run(made, [&](comm::Communicator& group, const trace::Clock& clock) {
     Listening server(group, clock, trainers);
     take_part(made, server, clock);
-    const double gap = group.sum(group.rank() == trainers ? double(server.largest_gap) : 0);
+    const double gap = group.all_reduce(group.rank() == trainers ? double(server.largest_gap) : 0);
     if (group.rank() == 0) found = {gap};
   });
   return std::int64_t(world.share(found)[0]);

@@ -18,7 +18,7 @@ constexpr std::size_t parameters = 4000;
 /// When the last rank has taken its last step. What outcomes take to be gathered is not in it.
 base::Seconds end_of(std::string_view name, const Given& given, const Problem& problem,
                      std::int64_t steps) {
-  const methods::Method& method = methods::method(name);
+  const methods::Entry& method = methods::method(name);
   const base::Settings settings(method.name, method.options, given);
   const comm::Sum& sum = comm::sum("ring");
   const trace::Run run{.problem = problem,

@@ -17,7 +17,7 @@ using base::Vector;
 Transfer sum_of(std::size_t count) {
   return {fmt::format("sum of {} B", 4 * count), count,
           [count](comm::Communicator& group, Vector own, Vector) {
-            group.sum(own[{0, count}]);
+            group.all_reduce(own[{0, count}]);
           }};
 }
 

@@ -45,7 +45,7 @@ class Run {
         nodes_(nodes_of(rehearsal.ranks, rehearsal.ranks_per_node)),
         notes_(rehearsal.ranks) {
     outcome_.steps.resize(std::size_t(std::min(rehearsal.ranks, Outcome::most_recorded)));
-    std::vector<methods::Part> parts;
+    std::vector<methods::Role> parts;
     for (int rank = 0; rank < rehearsal.ranks; ++rank)
       parts.push_back(method_.part(rank, rehearsal.ranks, nodes_, rehearsal.options));
     rounds_ = methods::rounds_of(parts);
@@ -106,7 +106,7 @@ class Run {
  private:
   bool trains(int rank) const { return rounds_.steps[std::size_t(rank)] > 0; }
 
-  void train(methods::Strategy& strategy, Worker& worker, int rank) {
+  void train(methods::Method& strategy, Worker& worker, int rank) {
     const bool recorded = std::size_t(rank) < outcome_.steps.size();
     const std::int64_t steps = rounds_.taken(rank, rehearsal_.plan.steps);
     const std::int64_t first = rounds_.taken(rank, first_), end = rounds_.taken(rank, end_);
@@ -138,7 +138,7 @@ class Run {
   }
 
   /// It counts no steps: those that count have their part of all it does.
-  void serve(methods::Strategy& strategy, Worker& worker) {
+  void serve(methods::Method& strategy, Worker& worker) {
     strategy.serve(worker);
     notes_.counted.add({}, world_.so_far(), double(end_ - first_) / double(rehearsal_.plan.steps));
   }
@@ -146,7 +146,7 @@ class Run {
   const Rehearsal& rehearsal_;
   virtual_time::World& world_;
   Outcome& outcome_;
-  const methods::Method& method_;
+  const methods::Entry& method_;
   comm::Nodes nodes_;
   methods::Rounds rounds_;
   std::int64_t first_ = 0, end_ = 1;  ///< steps that count, of the ranks with the largest share
@@ -231,13 +231,13 @@ Outcome nothing_like(const Outcome& one) {
   return nothing;
 }
 
-std::int64_t round_of(const std::vector<methods::Stage>& stages) {
+std::int64_t round_of(const std::vector<methods::Regime>& stages) {
   std::int64_t round = 1;
-  for (const methods::Stage& stage : stages) round = std::lcm(round, stage.round);
+  for (const methods::Regime& stage : stages) round = std::lcm(round, stage.round);
   return round;
 }
 
-std::vector<methods::Stage> stages_of(const Rehearsal& rehearsal, const methods::Course& course) {
+std::vector<methods::Regime> stages_of(const Rehearsal& rehearsal, const methods::Course& course) {
   return methods::stages_of(methods::method(rehearsal.strategy), rehearsal.options, course);
 }
 
@@ -250,12 +250,12 @@ std::int64_t usual_steps(const Rehearsal& rehearsal, const methods::Course& cour
 }
 
 Outcome run(const Rehearsal& rehearsal, const methods::Course& course) {
-  const methods::Method& method = methods::method(rehearsal.strategy);
+  const methods::Entry& method = methods::method(rehearsal.strategy);
   const auto stages = stages_of(rehearsal, course);
   std::optional<Outcome> sum;
   base::Seconds begin{0};
   double done = 0;
-  for (const methods::Stage& stage : stages) {
+  for (const methods::Regime& stage : stages) {
     Rehearsal part = rehearsal;
     part.options = methods::options_in(stage, method, rehearsal.options);
     part.round = stage.round;

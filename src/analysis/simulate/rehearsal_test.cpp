@@ -279,7 +279,7 @@ TEST(Rehearsal, NeedsTheLinksThatItsRanksUse) {
 }
 
 TEST(Rehearsal, EveryMethodOfTheCatalogRunsOrSaysWhyNot) {
-  for (const methods::Method& method : methods::methods()) {
+  for (const methods::Entry& method : methods::methods()) {
     Rehearsal rehearsal = small(std::string(method.name));
     try {
       const Outcome once = run(rehearsal);

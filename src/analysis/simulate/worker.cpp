@@ -41,7 +41,7 @@ void Worker::await_batch() {
 
 void Worker::begin_step(std::int64_t step) { progress_ = plan_.progress(step); }
 
-void Worker::compute_gradients(methods::Watch& watch) {
+void Worker::compute_gradients(methods::PassHooks& watch) {
   const double slower = plan_.slow.of(group_.rank(), progress_.step);
   const int layers = int(plan_.layers.size());
   for (int unit = 0; unit < layers; ++unit) {

@@ -26,7 +26,7 @@ class Worker final : public methods::Worker {
   base::Vector spare() override;
   using methods::Worker::compute_gradients;
   using methods::Worker::update;
-  void compute_gradients(methods::Watch& watch) override;
+  void compute_gradients(methods::PassHooks& watch) override;
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   std::optional<double> momentum() const override { return plan_.momentum; }

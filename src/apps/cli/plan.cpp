@@ -56,7 +56,7 @@ plan::Wanted run_wanted(const plan::Options& options, const plan::Planned& plann
   plan::Wanted wanted = plan::wanted_of(options.request, planned);
   wanted.methods = options.methods;
   wanted.with_servers = {"parameter_server"};
-  for (const methods::Method& method : methods::methods()) {
+  for (const methods::Entry& method : methods::methods()) {
     wanted.strategies.emplace_back(method.name);
     if (method.has_servers) wanted.with_servers.emplace_back(method.name);
   }

@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::string_view per_node = "ranks_per_node";
 
-const methods::Method& method_called(const std::string& name) {
+const methods::Entry& method_called(const std::string& name) {
   if (name.empty())
     throw base::Error(base::Fault::usage,
                       "trace needs a method: --strategy NAME; `parajoule strategies` lists them");

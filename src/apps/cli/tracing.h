@@ -44,7 +44,7 @@ class Tracing {
   trace::Run run() const;
 
   trace::Problem problem_;
-  const methods::Method& method_;
+  const methods::Entry& method_;
   const comm::Sum* sum_;
   base::Settings settings_, sum_settings_;
   std::int64_t steps_;

@@ -13,7 +13,7 @@ namespace parajoule::trainer {
 namespace {
 
 std::string broadcast(comm::Communicator& world, int root, std::string text) {
-  text.resize(std::size_t(world.sum(world.rank() == root ? double(text.size()) : 0)));
+  text.resize(std::size_t(world.all_reduce(world.rank() == root ? double(text.size()) : 0)));
   const std::span letters(reinterpret_cast<std::byte*>(text.data()), text.size());
   world.broadcast(base::Vector(letters), root);
   return text;
@@ -38,7 +38,7 @@ void together(comm::Communicator& world, const std::function<void()>& act) {
   }
   const int first = int(world.minimum(own ? world.rank() : world.size()));
   if (first == world.size()) return;
-  const double fault = world.sum(world.rank() == first ? double(own->fault) : 0);
+  const double fault = world.all_reduce(world.rank() == first ? double(own->fault) : 0);
   throw Refused(
       first, {base::Fault(int(fault)), broadcast(world, first, own ? own->text : std::string())});
 }
@@ -50,7 +50,7 @@ std::string from_first(comm::Communicator& world, const std::string& text) {
 int ranks_with(comm::Communicator& world, const std::string& text, Counts own) {
   std::vector<double> prints(std::size_t(world.size()));
   prints[std::size_t(world.rank())] = own == Counts::yes ? fingerprint(text) : -1;
-  world.sum(base::Vector(std::span(prints)));
+  world.all_reduce(base::Vector(std::span(prints)));
   return int(std::ranges::count(prints, fingerprint(text)));
 }
 

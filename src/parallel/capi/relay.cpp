@@ -7,7 +7,7 @@
 
 namespace parajoule::capi {
 
-class Relay::Sending final : public comm::Wire::Load {
+class Relay::Sending final : public comm::Transport::Load {
  public:
   Sending(Relay& relay, std::shared_ptr<Parcel> parcel)
       : relay_(relay), parcel_(std::move(parcel)) {}
@@ -21,7 +21,7 @@ class Relay::Sending final : public comm::Wire::Load {
   std::shared_ptr<Parcel> parcel_;
 };
 
-class Relay::Receiving final : public comm::Wire::Load {
+class Relay::Receiving final : public comm::Transport::Load {
  public:
   Receiving(Relay& relay, const Head& wanted, std::span<std::byte> values)
       : relay_(relay), wanted_(wanted), values_(values) {}
@@ -44,7 +44,7 @@ class Relay::Receiving final : public comm::Wire::Load {
   bool done_ = false;
 };
 
-class Relay::Line final : public comm::Wire {
+class Relay::Line final : public comm::Transport {
  public:
   Line(Relay& relay, int rank) : relay_(relay), rank_(rank) {}
 
@@ -96,7 +96,9 @@ Relay::Relay(std::vector<int> process, const std::vector<int>& peers)
   for (const int peer : peers) peers_.try_emplace(peer);
 }
 
-std::unique_ptr<comm::Wire> Relay::wire(int rank) { return std::make_unique<Line>(*this, rank); }
+std::unique_ptr<comm::Transport> Relay::wire(int rank) {
+  return std::make_unique<Line>(*this, rank);
+}
 
 /// With a copy: a send may be abandoned while the program still reads its values.
 std::shared_ptr<Relay::Parcel> Relay::packed(Head head, std::span<const std::byte> body) {

@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "parallel/comm/transport/wire.h"
+#include "parallel/comm/transport/transport.h"
 
 namespace parajoule::capi {
 
@@ -29,7 +29,7 @@ class Relay {
   Relay(std::vector<int> process, const std::vector<int>& peers);
 
   /// Of a rank of this process. The relay outlives it.
-  std::unique_ptr<comm::Wire> wire(int rank);
+  std::unique_ptr<comm::Transport> wire(int rank);
   /// `wake` is called when something has come or gone. Before the threads start.
   void on_news(std::function<void()> wake) { wake_ = std::move(wake); }
 

@@ -51,7 +51,7 @@ TEST(Relay, CarriesSumsAndMessagesFromAnyone) {
       comm::Communicator& world = two.of(rank).world(rank);
       const base::Vector values = world.allocate(base::Element::float64, 1001);
       values.fill(rank + 1);
-      world.sum(values);
+      world.all_reduce(values);
       EXPECT_THAT(values.as<double>(), testing::Each(6));
       values.fill(rank);
       if (rank == 1) world.send(values, 2, 7);

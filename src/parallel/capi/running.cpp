@@ -13,9 +13,9 @@ namespace {
 
 /// Nobody may come any more to what is under way. Only while an exception unwinds them are
 /// transfers not waited for.
-void abandon(std::unique_ptr<methods::Strategy> method) {
+void abandon(std::unique_ptr<methods::Method> method) {
   struct Last {
-    std::unique_ptr<methods::Strategy> method;
+    std::unique_ptr<methods::Method> method;
   };
   try {
     [[maybe_unused]] const Last last{std::move(method)};
@@ -136,7 +136,7 @@ void Running::leave_servers() {
 /// Equal weights do not make equal statistics. Servers have none.
 void Running::average_buffers(base::Vector buffers) {
   if (setup.serves()) buffers.fill(0);
-  world.sum(buffers, 1.0 / setup.trainers);
+  world.all_reduce(buffers, 1.0 / setup.trainers);
 }
 
 void Running::evaluate() {

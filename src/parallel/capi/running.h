@@ -35,7 +35,7 @@ struct Running {
   bool shares_memory = false;
   World world;
   std::unique_ptr<Worker> worker;
-  std::unique_ptr<methods::Strategy> method;
+  std::unique_ptr<methods::Method> method;
   base::Archive saved, given;
 
  private:

@@ -17,7 +17,7 @@ namespace {
 
 [[noreturn]] void refuse(const std::string& why) { throw base::Error(base::Fault::usage, why); }
 
-base::Settings settings_of(const methods::Method& method, const parajoule_setup& given) {
+base::Settings settings_of(const methods::Entry& method, const parajoule_setup& given) {
   std::map<std::string, base::Value> values;
   for (int i = 0; i < given.options; ++i) {
     const std::string key = given.keys[i];
@@ -80,9 +80,9 @@ void check_options(const Setup& setup) {
   }
 }
 
-std::vector<methods::Part> parts_of(const Setup& setup) {
+std::vector<methods::Role> parts_of(const Setup& setup) {
   const comm::Nodes nodes = setup.place.nodes();
-  std::vector<methods::Part> parts;
+  std::vector<methods::Role> parts;
   try {
     for (int rank = 0; rank < setup.trainers; ++rank)
       parts.push_back(setup.method.part(rank, int(nodes.node.size()), nodes, setup.settings));
@@ -136,16 +136,16 @@ void check(const Setup& setup) {
         fmt::format("{}.speeds: the program divides the samples; leave this option out, and "
                     "let each rank take as many steps as it can",
                     setup.method.name));
-  const std::vector<methods::Part> parts = parts_of(setup);
+  const std::vector<methods::Role> parts = parts_of(setup);
   const auto refuse_if = [&](auto differs, std::string_view why) {
     const auto found = std::ranges::find_if(parts, differs);
     if (found != parts.end())
       refuse(fmt::format("{}: rank {} would {}", setup.method.name, found - parts.begin(), why));
   };
-  refuse_if([](const methods::Part& part) { return !part.trains; },
+  refuse_if([](const methods::Role& part) { return !part.trains; },
             "train nothing and only serve the others, but all ranks run the same loop; choose "
             "another method");
-  refuse_if([&](const methods::Part& part) { return std::abs(part.share * ranks - 1) > 1e-9; },
+  refuse_if([&](const methods::Role& part) { return std::abs(part.share * ranks - 1) > 1e-9; },
             "take another share of the samples than the others, but the program divides them "
             "equally; choose options with equal shares");
   methods::cut_between_layers(setup.model.layout, setup.servers);

@@ -27,7 +27,7 @@ struct Setup {
   }
   parajoule_traits traits() const;
 
-  const methods::Method& method;
+  const methods::Entry& method;
   base::Settings settings;
   int trainers;              ///< the program's ranks
   int servers;               ///< further ranks, each a thread in the process of one that trains

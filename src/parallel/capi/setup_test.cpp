@@ -55,7 +55,7 @@ std::string refusal(const Wanted& wanted) {
 }
 
 TEST(Setup, EveryMethodRunsOrSaysWhyNot) {
-  for (const methods::Method& method : methods::methods()) {
+  for (const methods::Entry& method : methods::methods()) {
     const std::string why = refusal({.method = method.name.data()});
     if (method.name == "lsgd")
       EXPECT_THAT(why, HasSubstr("rank 1 would train nothing"));

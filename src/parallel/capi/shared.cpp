@@ -94,9 +94,9 @@ Segments in_shared_memory(comm::Communicator& processes, const Shared::Wanted& w
   return segments;
 }
 
-class Interruptible final : public comm::Pending::Transfer {
+class Interruptible final : public comm::Request::Transfer {
  public:
-  Interruptible(Requests& requests, comm::Pending inner)
+  Interruptible(Requests& requests, comm::Request inner)
       : requests_(requests), inner_(std::move(inner)) {}
   bool done() override { return inner_.done(); }
   void wait() override {
@@ -118,7 +118,7 @@ class Interruptible final : public comm::Pending::Transfer {
 
  private:
   Requests& requests_;
-  comm::Pending inner_;
+  comm::Request inner_;
 };
 
 }  // namespace
@@ -166,9 +166,9 @@ void Shared::leave_at_once(int rank) {
   board.seat().node.leave();
 }
 
-comm::Pending interruptible(Requests& requests, comm::Pending transfer) {
+comm::Request interruptible(Requests& requests, comm::Request transfer) {
   if (transfer.done()) return {};
-  return comm::Pending(std::make_unique<Interruptible>(requests, std::move(transfer)));
+  return comm::Request(std::make_unique<Interruptible>(requests, std::move(transfer)));
 }
 
 }  // namespace parajoule::capi

@@ -62,6 +62,6 @@ class Shared {
 
 /// A transfer in shared memory. While it is waited for, the program gets control now and then: to
 /// look whether the other ranks still come, and whether somebody wants to interrupt it.
-comm::Pending interruptible(Requests& requests, comm::Pending transfer);
+comm::Request interruptible(Requests& requests, comm::Request transfer);
 
 }  // namespace parajoule::capi

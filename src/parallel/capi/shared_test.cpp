@@ -36,7 +36,7 @@ TEST(Shared, RanksThatMeetAddUp) {
     comm::Communicator& world = shared->world(ranks.rank());
     const base::Vector values = world.allocate(base::Element::float64, 2);
     values.fill(ranks.rank() + 1);
-    world.sum(values);
+    world.all_reduce(values);
     EXPECT_EQ(values.as<double>()[1], 6);
     shared->leave(ranks.rank());
   });
@@ -59,11 +59,11 @@ TEST(Shared, WhoeverWaitsGivesControlBackNowAndThen) {
     const base::Vector word = ranks.allocate(base::Element::float64, 1);
     if (ranks.rank() == 1) {
       ranks.receive(word, 0, tag);
-      return ranks.sum(values);
+      return ranks.all_reduce(values);
     }
     Requests requests;
     const parajoule_request* request =
-        &requests.begin([&] { interruptible(requests, ranks.start_sum(values)).wait(); });
+        &requests.begin([&] { interruptible(requests, ranks.start_all_reduce(values)).wait(); });
     EXPECT_EQ(request->kind, PARAJOULE_PAUSE);
     ranks.send(word, 1, tag);  // only now the other one comes
     while (request->kind == PARAJOULE_PAUSE) request = &requests.answer(0);
@@ -80,7 +80,7 @@ TEST(Shared, WhoeverWaitsInVainGivesUp) {
     const base::Vector values = ranks.allocate(base::Element::float64, 1);
     Requests requests;
     const parajoule_request* request =
-        &requests.begin([&] { interruptible(requests, ranks.start_sum(values)).wait(); });
+        &requests.begin([&] { interruptible(requests, ranks.start_all_reduce(values)).wait(); });
     for (int pauses = 0; request->kind == PARAJOULE_PAUSE && pauses < 5; ++pauses)
       request = &requests.answer(0);
     EXPECT_EQ(request->kind, PARAJOULE_FAILED);

@@ -21,7 +21,7 @@ Worker::Worker(Requests& requests, World& world, Model model)
       gradients_(spare()),
       buffers_(world.allocate(model_.element, model_.buffers)) {}
 
-void Worker::compute_gradients(methods::Watch& watch) {
+void Worker::compute_gradients(methods::PassHooks& watch) {
   parajoule_request asked{};
   asked.kind = PARAJOULE_GRADIENTS;
   asked.gradients = gradients_.data();

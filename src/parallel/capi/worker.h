@@ -29,7 +29,7 @@ class Worker final : public methods::Worker {
 
   using methods::Worker::compute_gradients;
   /// The program computes, and meanwhile tells by `ready` what is final.
-  void compute_gradients(methods::Watch& watch) override;
+  void compute_gradients(methods::PassHooks& watch) override;
   const parajoule_request& ready(base::Range range);
 
   using methods::Worker::update;

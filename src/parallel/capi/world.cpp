@@ -27,7 +27,7 @@ parajoule_request request(int kind, base::Vector values) {
 }
 
 /// One that the program has started. It moves on by itself, so nothing need be pushed.
-class Transfer : public comm::Pending::Transfer {
+class Transfer : public comm::Request::Transfer {
  public:
   Transfer(Requests& requests, std::int64_t number) : requests_(requests), number_(number) {}
   bool done() override {
@@ -56,7 +56,7 @@ class Transfer : public comm::Pending::Transfer {
 };
 
 /// A sum of short floats, added up in float32 and rounded once.
-class WideSum final : public comm::Pending::Transfer {
+class WideSum final : public comm::Request::Transfer {
  public:
   /// `wide` is one of `free` again when the sum is over.
   WideSum(base::Vector values, base::Vector wide, std::vector<base::Vector>& free)
@@ -64,7 +64,7 @@ class WideSum final : public comm::Pending::Transfer {
     this->wide().cast(values);
   }
   base::Vector wide() const { return wide_[{0, values_.count()}]; }
-  void begin(comm::Pending sum) { sum_ = std::move(sum); }
+  void begin(comm::Request sum) { sum_ = std::move(sum); }
   bool done() override {
     if (!rounded_ && sum_.done()) wait();
     return rounded_;
@@ -82,7 +82,7 @@ class WideSum final : public comm::Pending::Transfer {
  private:
   base::Vector values_, wide_;
   std::vector<base::Vector>& free_;
-  comm::Pending sum_;
+  comm::Request sum_;
   bool rounded_ = false;
 };
 
@@ -129,15 +129,15 @@ base::Vector World::allocate(base::Element element, std::size_t count) {
   return {place, count, element};
 }
 
-comm::Pending World::start(int kind, base::Vector values, int peer, int tag) {
+comm::Request World::start(int kind, base::Vector values, int peer, int tag) {
   parajoule_request asked = request(kind, values);
   asked.group = place_.group;
   asked.peer = place_.ranks[std::size_t(peer)];
   asked.tag = tag;
-  return comm::Pending(std::make_unique<Transfer>(requests_, requests_.ask(asked)));
+  return comm::Request(std::make_unique<Transfer>(requests_, requests_.ask(asked)));
 }
 
-comm::Pending World::start(const Collective& call) {
+comm::Request World::start(const Collective& call) {
   if (call.kind == Collective::Kind::sum && size() > 1) requests_.begin_sum();
   if (shared_) return interruptible(requests_, shared_->start(call));
   const int kind = kind_of(call);
@@ -148,15 +148,15 @@ comm::Pending World::start(const Collective& call) {
   if (sum && narrow && size() > 1) return start_wide(call);
   if (sum && call.factor != 1) call.values.scale(call.factor);
   const bool nothing = call.values.empty() && call.kind != Collective::Kind::barrier;
-  return size() == 1 || nothing ? comm::Pending() : start(kind, call.values, call.root, 0);
+  return size() == 1 || nothing ? comm::Request() : start(kind, call.values, call.root, 0);
 }
 
-comm::Pending World::start_wide(const Collective& call) {
+comm::Request World::start_wide(const Collective& call) {
   auto sum = std::make_unique<WideSum>(call.values, wide(call.values.count()), wide_);
   Collective wide = call;
   wide.values = sum->wide();
   sum->begin(start(wide));  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the sum owns it
-  return comm::Pending(std::move(sum));
+  return comm::Request(std::move(sum));
 }
 
 /// A vector of at least `count` elements. What is allocated stays, so it is used again.
@@ -169,12 +169,12 @@ base::Vector World::wide(std::size_t count) {
   return wide;
 }
 
-comm::Pending World::start_send(base::Vector values, int to, int tag) {
+comm::Request World::start_send(base::Vector values, int to, int tag) {
   if (shared_) return interruptible(requests_, shared_->start_send(values, to, tag));
   return start(PARAJOULE_SEND, values, to, tag);
 }
 
-comm::Pending World::start_receive(base::Vector values, int from, int tag) {
+comm::Request World::start_receive(base::Vector values, int from, int tag) {
   if (shared_) return interruptible(requests_, shared_->start_receive(values, from, tag));
   if (from == anyone) not_offered("a message from any rank");
   return start(PARAJOULE_RECEIVE, values, from, tag);

@@ -35,9 +35,9 @@ class World final : public comm::Communicator {
   int size() const override { return int(place_.ranks.size()); }
   comm::Nodes nodes() const override { return place_.nodes(); }
   base::Vector allocate(base::Element element, std::size_t count) override;
-  comm::Pending start(const comm::Collective& call) override;
-  comm::Pending start_send(base::Vector values, int to, int tag) override;
-  comm::Pending start_receive(base::Vector values, int from, int tag) override;
+  comm::Request start(const comm::Collective& call) override;
+  comm::Request start_send(base::Vector values, int to, int tag) override;
+  comm::Request start_receive(base::Vector values, int from, int tag) override;
   std::optional<Arrived> arrived(int from, int tag) override;
   Arrived await(int from, int tag) override;
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override;
@@ -46,8 +46,8 @@ class World final : public comm::Communicator {
   Traffic traffic() const override { return {}; }
 
  private:
-  comm::Pending start(int kind, base::Vector values, int peer, int tag);
-  comm::Pending start_wide(const comm::Collective& call);
+  comm::Request start(int kind, base::Vector values, int peer, int tag);
+  comm::Request start_wide(const comm::Collective& call);
   base::Vector wide(std::size_t count);
 
   Requests& requests_;

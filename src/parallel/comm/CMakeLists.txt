@@ -27,7 +27,7 @@ endif()
 part(comm_processes FILES rendezvous/settle.cpp USES comm)
 part(comm_cluster
   FILES rendezvous/channel.cpp rendezvous/cluster.cpp rendezvous/coordinator.cpp rendezvous/member.cpp rendezvous/roster.cpp rendezvous/secret.cpp rendezvous/sockets.cpp transport/ucx.cpp
-    transport/ucx_wire.cpp
+    transport/ucx_transport.cpp
   USES comm_processes
   LINKS cluster_libraries
   TESTS ${bodies} rendezvous/cluster_test.cpp rendezvous/secret_test.cpp)
@@ -37,7 +37,7 @@ if(NOT PARAJOULE_MPI)
   return()
 endif()
 part(comm_mpi FAST
-  FILES transport/mpi.cpp transport/mpi_wire.cpp
+  FILES transport/mpi.cpp transport/mpi_transport.cpp
   USES comm_processes
   LINKS mpi
   TESTS transport/mpi_fault_test.cpp)

@@ -143,7 +143,7 @@ void memory_of_some_ranks_only(Communicator& world) {
 void parts_of_a_vector(Communicator& world) {
   const Vector values = world.allocate(Element::float32, 1000);
   values.fill(1);
-  world.sum(values[{333, 777}]);
+  world.all_reduce(values[{333, 777}]);
   const auto result = values.as<float>();
   for (std::size_t i = 0; i < 1000; ++i)
     ASSERT_EQ(result[i], i >= 333 && i < 777 ? world.size() : 1) << i;
@@ -164,14 +164,14 @@ void several_in_flight(Communicator& world) {
   constexpr std::size_t many = 100;
   const Vector values = world.allocate(Element::float32, many * 50);
   for (std::size_t i = 0; i < many; ++i) values[{50 * i, 50 * i + 50}].fill(double(i));
-  std::vector<Pending> sums;
+  std::vector<Request> sums;
   for (std::size_t i = 0; i < many; ++i)
-    sums.push_back(world.start_sum(values[{50 * i, 50 * i + 50}]));
-  const double also = world.sum(1.0);
+    sums.push_back(world.start_all_reduce(values[{50 * i, 50 * i + 50}]));
+  const double also = world.all_reduce(1.0);
   EXPECT_EQ(also, world.size());
   // The last first, by waiting; the others by asking.
   sums.back().wait();
-  for (Pending& sum : sums)
+  for (Request& sum : sums)
     while (!sum.done()) {
     }
   for (std::size_t i = 0; i < values.count(); ++i)
@@ -181,10 +181,10 @@ void several_in_flight(Communicator& world) {
 void a_pending_dropped_is_waited_for(Communicator& world) {
   const Vector values = world.allocate(Element::float32, 5000);
   values.fill(1);
-  { Pending dropped = world.start_sum(values); }
+  { Request dropped = world.start_all_reduce(values); }
   EXPECT_EQ(values.as<float>()[4999], world.size());
-  Pending moved = world.start_sum(values);
-  moved = Pending();
+  Request moved = world.start_all_reduce(values);
+  moved = Request();
   EXPECT_EQ(values.as<float>()[0], world.size() * world.size());
 }
 

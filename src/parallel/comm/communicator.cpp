@@ -15,14 +15,14 @@ std::vector<int> everyone(const Communicator& group) {
   return ranks;
 }
 
-Pending& Pending::operator=(Pending&& other) {
+Request& Request::operator=(Request&& other) {
   if (this == &other) return *this;
   wait();
   transfer_ = std::move(other.transfer_);
   return *this;
 }
 
-Pending::~Pending() {
+Request::~Request() {
   if (std::uncaught_exceptions() > 0) return;
   try {
     wait();
@@ -84,14 +84,14 @@ void Communicator::all_gather(base::Vector values, std::vector<std::size_t> leng
 void Communicator::barrier() { start({.kind = Collective::Kind::barrier}).wait(); }
 
 void Communicator::exchange(base::Vector out, int to, base::Vector in, int from, int tag) {
-  Pending receiving = start_receive(in, from, tag);
-  Pending sending = start_send(out, to, tag);
+  Request receiving = start_receive(in, from, tag);
+  Request sending = start_send(out, to, tag);
   receiving.wait();
   sending.wait();
 }
 
-double Communicator::sum(double value) {
-  sum(base::Vector(std::span(&value, 1)));
+double Communicator::all_reduce(double value) {
+  all_reduce(base::Vector(std::span(&value, 1)));
   return value;
 }
 double Communicator::minimum(double value) {

@@ -23,7 +23,7 @@ class Codec;
 /// memory is neither written nor, unless it is being sent, read. The destructor waits and swallows
 /// failures; while an exception unwinds it does not wait: the rank is leaving, and the transfer is
 /// abandoned.
-class [[nodiscard]] Pending {
+class [[nodiscard]] Request {
  public:
   class Transfer {
    public:
@@ -35,11 +35,11 @@ class [[nodiscard]] Pending {
     virtual void wait_or(const std::function<bool()>& enough) = 0;
   };
 
-  Pending() = default;  ///< done
-  explicit Pending(std::unique_ptr<Transfer> transfer) : transfer_(std::move(transfer)) {}
-  Pending(Pending&&) = default;
-  Pending& operator=(Pending&& other);
-  ~Pending();
+  Request() = default;  ///< done
+  explicit Request(std::unique_ptr<Transfer> transfer) : transfer_(std::move(transfer)) {}
+  Request(Request&&) = default;
+  Request& operator=(Request&& other);
+  ~Request();
 
   bool done() { return !transfer_ || transfer_->done(); }
   void wait() {
@@ -122,10 +122,10 @@ class Communicator {
   /// Throws Error{environment} that names both sizes if the node has too little shared memory.
   virtual base::Vector allocate(base::Element element, std::size_t count) = 0;
 
-  virtual Pending start(const Collective& call) = 0;
-  virtual Pending start_send(base::Vector values, int to, int tag) = 0;
+  virtual Request start(const Collective& call) = 0;
+  virtual Request start_send(base::Vector values, int to, int tag) = 0;
   /// `from` may be `anyone`. The count is that of the message; another one is a bug.
-  virtual Pending start_receive(base::Vector values, int from, int tag) = 0;
+  virtual Request start_receive(base::Vector values, int from, int tag) = 0;
   /// The rank and length in bytes of a message with this tag that has arrived and not been
   /// received, if there is one. Does not wait, and throws as a waiting call does.
   struct Arrived {
@@ -152,11 +152,13 @@ class Communicator {
   };
   virtual Traffic traffic() const = 0;
 
-  Pending start_sum(base::Vector values, double factor = 1) {
+  Request start_all_reduce(base::Vector values, double factor = 1) {
     return start({.kind = Collective::Kind::sum, .values = values, .factor = factor});
   }
-  Pending start_mean(base::Vector values) { return start_sum(values, 1.0 / size()); }
-  void sum(base::Vector values, double factor = 1) { start_sum(values, factor).wait(); }
+  Request start_mean(base::Vector values) { return start_all_reduce(values, 1.0 / size()); }
+  void all_reduce(base::Vector values, double factor = 1) {
+    start_all_reduce(values, factor).wait();
+  }
   void mean(base::Vector values) { start_mean(values).wait(); }
   void minimum(base::Vector values);
   void maximum(base::Vector values);
@@ -171,7 +173,7 @@ class Communicator {
   void exchange(base::Vector out, int to, base::Vector in, int from, int tag);
 
   /// Of one number each, for what ranks decide together.
-  double sum(double value);
+  double all_reduce(double value);
   double minimum(double value);
   double maximum(double value);
 };

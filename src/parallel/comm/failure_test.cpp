@@ -64,7 +64,7 @@ TEST(Failure, OfOneRankReleasesTheOthersAndIsRethrown) {
     const Outcome told = outcome(world, 3, [](Communicator& group) {
       if (group.rank() == 2) throw Error(Fault::input, "image 7 is broken");
       const Vector values = group.allocate(Element::float32, 1000);
-      group.sum(values);
+      group.all_reduce(values);
     });
     EXPECT_EQ(told.caller, "image 7 is broken");
     EXPECT_EQ(told.fault, Fault::input);
@@ -91,7 +91,7 @@ TEST(Failure, DoesNotWaitForWhatIsUnderWayWhileItUnwinds) {
       return;
     }
     const Vector values = group.allocate(Element::float32, 1000);
-    const Pending under_way = group.start_sum(values);
+    const Request under_way = group.start_all_reduce(values);
     throw std::runtime_error("stopped");
   });
   EXPECT_EQ(told.caller, "stopped");
@@ -138,7 +138,7 @@ TEST(Stall, IsReportedByNameAndGoesOn) {
     std::string line;
     Threads(4, options).run([&](Communicator& group) {
       const Vector values = group.allocate(Element::float32, 1000);
-      group.sum(values);
+      group.all_reduce(values);
       if (group.rank() == 1) pause(0.2);  // late, but not the one who is missed
       if (group.rank() == 3) line = first.get_future().get();
       group.start({.values = values, .name = "gradients 5"}).wait();
@@ -229,8 +229,8 @@ TEST(DifferentCalls, OfUnlikeElementsAreNamedInSumsOfMessages) {
   std::vector<float> narrow(2000, 1.0F);
   const Outcome told = outcome(Threads(2), 2, [&](Communicator& group) {
     Summing summing(group, sum("ring"), {});
-    summing.sum(group.rank() == 0 ? Vector(std::span<double>{wide})
-                                  : Vector(std::span<float>{narrow}));
+    summing.all_reduce(group.rank() == 0 ? Vector(std::span<double>{wide})
+                                         : Vector(std::span<float>{narrow}));
   });
   EXPECT_EQ(told.fault, Fault::bug);
   EXPECT_THAT(told.caller, AllOf(HasSubstr("float64"), HasSubstr("float32")));
@@ -261,11 +261,11 @@ TEST(Usage, ThatCannotBeRightIsRefused) {
               HasSubstr("named once"));
   EXPECT_THAT(told([&](auto& group) { group.reduce_scatter(one, {2}); }), HasSubstr("add up to"));
   EXPECT_THAT(told([&](auto& group) {
-                group.sum(Vector(&value, 1, Element::float64, base::Place::device));
+                group.all_reduce(Vector(&value, 1, Element::float64, base::Place::device));
               }),
               HasSubstr("on the host"));
   std::int64_t whole = 1;
-  EXPECT_THAT(told([&](auto& group) { group.sum(Vector(std::span(&whole, 1)), 0.5); }),
+  EXPECT_THAT(told([&](auto& group) { group.all_reduce(Vector(std::span(&whole, 1)), 0.5); }),
               HasSubstr("factor 1"));
 }
 
@@ -288,10 +288,10 @@ TEST(Failing, BreaksAtTheCallItIsTold) {
   for (std::int64_t at : {1, 2, 3, 4}) {
     const Outcome told = outcome(Threads(2), 2, [at](Communicator& world) {
       Failing broken(world, world.rank() == 1 ? at : 0, [] { throw std::runtime_error("broken"); });
-      EXPECT_EQ(broken.sum(1.0), 2);
-      EXPECT_EQ(broken.sum(1.0), 2);
+      EXPECT_EQ(broken.all_reduce(1.0), 2);
+      EXPECT_EQ(broken.all_reduce(1.0), 2);
       const int both[] = {0, 1};
-      EXPECT_EQ(broken.group(both)->sum(1.0), 2);
+      EXPECT_EQ(broken.group(both)->all_reduce(1.0), 2);
     });
     EXPECT_EQ(told.caller, at <= 3 ? "broken" : "");
   }

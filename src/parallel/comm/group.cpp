@@ -85,7 +85,7 @@ base::Vector Group::allocate(base::Element element, std::size_t count) {
   return base::Vector(memory.at(allocated_.back()), count, element);
 }
 
-Pending Group::start(const Collective& call) {
+Request Group::start(const Collective& call) {
   base::ensure(!of_service_, "a service makes a group for its collectives");
   const auto held = board_.hold();
   const Occasion occasion{.board = board_,
@@ -96,14 +96,14 @@ Pending Group::start(const Collective& call) {
   return board_.begin(std::make_unique<Call>(occasion, call));
 }
 
-Pending Group::start_send(base::Vector values, int to, int tag) {
+Request Group::start_send(base::Vector values, int to, int tag) {
   check_member(to, "a message goes to");
   const auto held = board_.hold();
   return board_.begin(
       board_.messages().send({context_, 0, tag}, topology_->rank_of(to), on_host(values)));
 }
 
-Pending Group::start_receive(base::Vector values, int from, int tag) {
+Request Group::start_receive(base::Vector values, int from, int tag) {
   const auto held = board_.hold();
   return board_.begin(
       board_.messages().receive({context_, 0, tag}, senders(from), on_host(values)));

@@ -23,9 +23,9 @@ class Group final : public Communicator {
   int size() const override { return topology_->size(); }
   Nodes nodes() const override { return topology_->nodes(); }
   base::Vector allocate(base::Element element, std::size_t count) override;
-  Pending start(const Collective& call) override;
-  Pending start_send(base::Vector values, int to, int tag) override;
-  Pending start_receive(base::Vector values, int from, int tag) override;
+  Request start(const Collective& call) override;
+  Request start_send(base::Vector values, int to, int tag) override;
+  Request start_receive(base::Vector values, int from, int tag) override;
   std::optional<Arrived> arrived(int from, int tag) override;
   Arrived await(int from, int tag) override;
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override;

@@ -26,8 +26,8 @@ void groups(Communicator& world) {
   std::unique_ptr<Communicator> b = world.group(to_left);
   EXPECT_EQ(a->rank(), 0);
   EXPECT_EQ(b->rank(), 1);
-  Pending with_right = a->start_sum(values[{0, 1000}]);
-  Pending with_left = b->start_sum(values[{1000, 2000}]);
+  Request with_right = a->start_all_reduce(values[{0, 1000}]);
+  Request with_left = b->start_all_reduce(values[{1000, 2000}]);
   with_left.wait();
   with_right.wait();
   EXPECT_EQ(values.as<float>()[999], world.rank() + right);
@@ -43,16 +43,16 @@ void groups_of_groups(Communicator& world) {
   for (int rank = turned->rank() % 2; rank < world.size(); rank += 2) every_other.push_back(rank);
   for (int again = 0; again < 3; ++again) {
     const auto part = turned->group(every_other);
-    EXPECT_EQ(part->sum(1.0), double(every_other.size()));
+    EXPECT_EQ(part->all_reduce(1.0), double(every_other.size()));
     const Vector values = part->allocate(Element::int64, 1000);
     EXPECT_EQ(values.as<std::int64_t>()[999], 0);
     values.fill(1);
-    part->sum(values);
+    part->all_reduce(values);
     EXPECT_EQ(values.as<std::int64_t>()[999], std::int64_t(every_other.size()));
     every_kind(*part, values);
   }
   const int only[] = {world.rank()};
-  EXPECT_EQ(world.group(only)->sum(4.0), 4);
+  EXPECT_EQ(world.group(only)->all_reduce(4.0), 4);
 }
 
 void groups_that_are_not_agreed_on(Communicator& world) {
@@ -62,9 +62,9 @@ void groups_that_are_not_agreed_on(Communicator& world) {
   for (int turn = 0; turn < 5; ++turn) {
     if (world.rank() < 2) {
       const auto group = world.group(pair);
-      EXPECT_EQ(group->sum(double(turn)), 2 * turn);
+      EXPECT_EQ(group->all_reduce(double(turn)), 2 * turn);
     }
-    EXPECT_EQ(world.sum(1.0), world.size());
+    EXPECT_EQ(world.all_reduce(1.0), world.size());
   }
 }
 

@@ -21,7 +21,7 @@ void messages_keep_their_order(Communicator& world) {
   constexpr std::int64_t many = 200;
   std::vector<std::int64_t> out(many);
   std::iota(out.begin(), out.end(), 1000 * world.rank());
-  std::vector<Pending> sends;
+  std::vector<Request> sends;
   for (std::int64_t& value : out)
     sends.push_back(world.start_send(Vector(std::span(&value, 1)), right, 1));
   for (std::int64_t i = 0; i < many; ++i) {
@@ -39,8 +39,8 @@ void messages_by_tag_and_size(Communicator& world) {
     const Room in(world, Element::byte, count);
     out.allocated().fill(world.rank() + 1);
     out.on_heap().fill(world.rank() + 101);
-    Pending first = world.start_send(out.allocated(), right, 1);
-    Pending second = world.start_send(out.on_heap(), right, 2);
+    Request first = world.start_send(out.allocated(), right, 1);
+    Request second = world.start_send(out.on_heap(), right, 2);
     world.receive(in.on_heap(), left, 2);
     world.receive(in.allocated(), left, 1);
     if (count == 0) continue;
@@ -86,7 +86,7 @@ void started_receive_from_anyone(Communicator& world) {
   if (world.rank() == 0) {
     std::int64_t sum = 0;
     for (int i = 1; i < world.size(); ++i) {
-      Pending receiving = world.start_receive(Vector(std::span(&in, 1)), Communicator::anyone, 33);
+      Request receiving = world.start_receive(Vector(std::span(&in, 1)), Communicator::anyone, 33);
       receiving.wait();
       sum += in;
     }
@@ -132,9 +132,11 @@ void services_answer_under_a_lock(Communicator& world) {
 void services_have_groups_of_their_own(Communicator& world) {
   const auto service = world.beside();
   double of_services = 0;
-  const auto add_up = [&] { of_services = service->group().group(everyone(world))->sum(1.0); };
+  const auto add_up = [&] {
+    of_services = service->group().group(everyone(world))->all_reduce(1.0);
+  };
   if (world.rank() % 2 == 0) service->start(add_up);
-  const double of_ranks = world.group(everyone(world))->sum(10.0);
+  const double of_ranks = world.group(everyone(world))->all_reduce(10.0);
   if (world.rank() % 2 == 1) service->start(add_up);
   service->join();
   EXPECT_EQ(of_services, world.size());
@@ -152,7 +154,7 @@ void a_service_that_waits_can_be_ended(Communicator& world) {
     world.barrier();
   }
   EXPECT_FALSE(answered);
-  EXPECT_EQ(world.sum(1.0), world.size());
+  EXPECT_EQ(world.all_reduce(1.0), world.size());
 }
 
 constexpr Body message_bodies[] = {

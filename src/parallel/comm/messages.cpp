@@ -86,7 +86,7 @@ class Messages::Send final : public Moving {
   std::int32_t tag_;
   std::uint64_t number_;
   std::optional<std::uint64_t> staged_;  ///< where a copy lies
-  std::unique_ptr<Wire::Load> load_;
+  std::unique_ptr<Transport::Load> load_;
   bool finished_ = false;
 };
 
@@ -165,7 +165,7 @@ class Messages::Receive final : public Moving {
   Key key_;
   std::vector<int> from_;
   base::Vector values_;
-  std::unique_ptr<Wire::Load> load_;
+  std::unique_ptr<Transport::Load> load_;
   bool finished_ = false;
 };
 

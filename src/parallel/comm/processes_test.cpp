@@ -128,7 +128,7 @@ TEST_F(Processes, OneThatIsKilledIsMissedAtOnce) {
     world.barrier();
     if (world.rank() == 1) std::raise(SIGKILL);
     const base::Vector values = world.allocate(base::Element::float32, 100000);
-    world.sum(values);
+    world.all_reduce(values);
   });
   EXPECT_LT(Seconds(std::chrono::steady_clock::now() - begin), Seconds(5));
   EXPECT_TRUE(WIFSIGNALED(statuses[1]));

@@ -9,7 +9,7 @@
 #include "parallel/comm/options.h"
 #include "parallel/comm/shared_memory/memory.h"
 #include "parallel/comm/shared_memory/node.h"
-#include "parallel/comm/transport/wire.h"
+#include "parallel/comm/transport/transport.h"
 
 namespace parajoule::comm {
 
@@ -33,9 +33,9 @@ class Counting {
 struct Seat {
   int rank = 0;
   Nodes nodes;
-  Node node;                   ///< the ranks that share memory with this one
-  std::unique_ptr<Wire> wire;  ///< to the others; null if there are none
-  Memory memory;               ///< of this rank's own segment
+  Node node;                        ///< the ranks that share memory with this one
+  std::unique_ptr<Transport> wire;  ///< to the others; null if there are none
+  Memory memory;                    ///< of this rank's own segment
   Options options = {};
   Counting traffic = {};
 

@@ -32,11 +32,11 @@ Nodes Solo::nodes() const { return parts_->world.nodes(); }
 base::Vector Solo::allocate(base::Element element, std::size_t count) {
   return parts_->world.allocate(element, count);
 }
-Pending Solo::start(const Collective& call) { return parts_->world.start(call); }
-Pending Solo::start_send(base::Vector values, int to, int tag) {
+Request Solo::start(const Collective& call) { return parts_->world.start(call); }
+Request Solo::start_send(base::Vector values, int to, int tag) {
   return parts_->world.start_send(values, to, tag);
 }
-Pending Solo::start_receive(base::Vector values, int from, int tag) {
+Request Solo::start_receive(base::Vector values, int from, int tag) {
   return parts_->world.start_receive(values, from, tag);
 }
 std::optional<Communicator::Arrived> Solo::arrived(int from, int tag) {

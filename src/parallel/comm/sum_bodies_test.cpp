@@ -20,13 +20,13 @@ using Kind = Collective::Kind;
 void weights_of_ranks(Communicator& world) {
   const Vector values = world.allocate(Element::float64, 3000);
   values.fill(8);
-  world.sum(values, world.rank() + 1);
+  world.all_reduce(values, world.rank() + 1);
   const double ranks = world.size();
   EXPECT_EQ(values.as<double>()[0], 8 * ranks * (ranks + 1) / 2);
   values.fill(world.rank());
   world.mean(values);
   EXPECT_NEAR(values.as<double>()[2999], (ranks - 1) / 2, 1e-15 * ranks);
-  EXPECT_EQ(world.sum(3.0), 3 * ranks);
+  EXPECT_EQ(world.all_reduce(3.0), 3 * ranks);
   EXPECT_EQ(world.minimum(double(-world.rank())), 1 - ranks);
   EXPECT_EQ(world.maximum(double(-world.rank())), 0);
 }
@@ -64,7 +64,7 @@ void sums_have_one_order(Communicator& world) {
   base::Stream random{17, std::uint64_t(world.rank())};
   for (float& value : values.as<float>()) value = float(random.normal());
   const std::vector<float> by_hand = sum_by_hand(world, values);
-  world.sum(values);
+  world.all_reduce(values);
   EXPECT_EQ(0, std::memcmp(by_hand.data(), values.data(), values.bytes()));
 }
 
@@ -73,7 +73,7 @@ void narrow_sums_round_once(Communicator& world) {
   if (world.nodes().count() > 1 || world.size() % 2 == 0) return;
   const Vector values = world.allocate(Element::bfloat16, 100);
   values.fill(world.rank() == 0 ? 1 : 0x1p-8);
-  world.sum(values);
+  world.all_reduce(values);
   std::vector<float> wide(100);
   Vector(std::span(wide)).cast(values);
   EXPECT_EQ(wide[99], 1 + (world.size() - 1) * 0x1p-8F);
@@ -110,7 +110,7 @@ void counts_what_moves(Communicator& world) {
   const Vector values = world.allocate(Element::float32, count);
   const auto ranks = std::size_t(world.size());
   const auto nodes = std::size_t(world.nodes().count());
-  const std::size_t summed = traffic([&] { world.sum(values); });
+  const std::size_t summed = traffic([&] { world.all_reduce(values); });
   // On one node each rank reads and writes the others' values of its block; alone on its node it
   // sends each block once to its owner and once back.
   if (nodes == 1 || nodes == ranks) {
@@ -118,7 +118,7 @@ void counts_what_moves(Communicator& world) {
   }
   std::vector<std::byte> message(1000);
   const std::size_t sent = traffic([&] {
-    Pending sending = world.start_send(Vector(std::span(message)), world.rank(), 1);
+    Request sending = world.start_send(Vector(std::span(message)), world.rank(), 1);
     world.receive(Vector(std::span(message)), world.rank(), 1);
   });
   EXPECT_EQ(sent, 1000U);

@@ -30,7 +30,7 @@ std::string ranks_in_words(const std::vector<int>& ranks) {
 }  // namespace
 
 /// The user's end of something under way.
-class Switchboard::Underway final : public Pending::Transfer {
+class Switchboard::Underway final : public Request::Transfer {
  public:
   Underway(Switchboard& board, std::unique_ptr<Moving> moving)
       : board_(board), moving_(std::move(moving)) {
@@ -125,9 +125,9 @@ void Switchboard::forget(std::uint64_t context, std::uint64_t sequence) {
   rendezvous_.erase({context, sequence});
 }
 
-Pending Switchboard::begin(std::unique_ptr<Moving> moving) {
-  if (moving->finished()) return Pending();
-  return Pending(std::make_unique<Underway>(*this, std::move(moving)));
+Request Switchboard::begin(std::unique_ptr<Moving> moving) {
+  if (moving->finished()) return Request();
+  return Request(std::make_unique<Underway>(*this, std::move(moving)));
 }
 
 void Switchboard::take(const Note& note) {

@@ -52,7 +52,7 @@ class Switchboard {
   std::uint64_t count_group(std::uint64_t name) { return groups_[name]++; }
 
   /// Takes over what has been started and goes on with it whenever this rank calls.
-  Pending begin(std::unique_ptr<Moving> moving);
+  Request begin(std::unique_ptr<Moving> moving);
 
   /// Takes what has come and goes on with everything under way, without waiting. Throws Error{peer}
   /// once a rank is known to be out.

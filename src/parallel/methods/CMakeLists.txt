@@ -11,4 +11,4 @@ part(methods FAST
   TESTS
     local/averaging_test.cpp local/biased_local_sgd_test.cpp synchronous/coarse_sparse_test.cpp
     local/daso_test.cpp failing_ranks_test.cpp local/hierarchical_parallel_sgd_test.cpp synchronous/lsgd_test.cpp
-    synchronous/overlap_test.cpp synchronous/pipe_sgd_test.cpp gossip/prague_groups_test.cpp rounds_test.cpp stages_test.cpp strategy_test.cpp)
+    synchronous/overlap_test.cpp synchronous/pipe_sgd_test.cpp gossip/prague_groups_test.cpp rounds_test.cpp stages_test.cpp method_test.cpp)

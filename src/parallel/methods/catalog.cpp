@@ -31,7 +31,7 @@ namespace {
 
 using base::Option;
 using base::Settings;
-using Made = std::unique_ptr<Strategy>;
+using Made = std::unique_ptr<Method>;
 
 const comm::Codec* codec(std::string_view name) {
   if (name == "truncate16") return &comm::truncate16();
@@ -44,7 +44,7 @@ Lsgd::Options lsgd_options(const Settings& settings) {
 
 std::int64_t two_periods(const Settings& settings) { return 2 * settings.whole("period"); }
 
-const std::vector<Method> without_server{
+const std::vector<Entry> without_server{
     {.name = "synchronous",
      .summary = "every step applies the mean gradient of the global batch on all ranks",
      .paper = "arXiv:1706.02677",
@@ -331,32 +331,32 @@ const std::vector<Method> without_server{
 
 }  // namespace
 
-int Method::parameter_servers(const base::Settings& settings) const {
+int Entry::parameter_servers(const base::Settings& settings) const {
   if (!has_servers || !(servers_update || lead)) return 0;
   if (!settings.entries().contains("servers")) return 1;
   return int(std::min<std::int64_t>(settings.whole("servers"), 1 << 30));
 }
 
-bool Method::answers(const base::Settings& settings) const {
+bool Entry::answers(const base::Settings& settings) const {
   return has_services && has_services(settings);
 }
 
-bool Method::counts_samples(const base::Settings& settings) const {
+bool Entry::counts_samples(const base::Settings& settings) const {
   return !lead && !fences && !(servers_update && drift(settings) > 1);
 }
 
-bool Method::overlaps() const {
+bool Entry::overlaps() const {
   return std::ranges::find(options, "overlap", &Option::name) != options.end();
 }
 
-std::span<const base::Option> Method::own_options() const {
+std::span<const base::Option> Entry::own_options() const {
   const auto own = std::ranges::find(options, "overlap", &Option::name) - options.begin();
   return std::span(options).first(std::size_t(own));
 }
 
-std::span<const Method> methods() {
-  static const std::vector<Method> table = [] {
-    std::vector<Method> all = without_server;
+std::span<const Entry> methods() {
+  static const std::vector<Entry> table = [] {
+    std::vector<Entry> all = without_server;
     std::ranges::move(served_methods(), std::back_inserter(all));
     std::ranges::move(gossip_methods(), std::back_inserter(all));
     return all;
@@ -364,12 +364,12 @@ std::span<const Method> methods() {
   return table;
 }
 
-const Method& method(std::string_view name) {
-  const std::span<const Method> table = methods();
-  const auto found = std::ranges::find(table, name, &Method::name);
+const Entry& method(std::string_view name) {
+  const std::span<const Entry> table = methods();
+  const auto found = std::ranges::find(table, name, &Entry::name);
   if (found != table.end()) return *found;
   std::vector<std::string_view> names;
-  for (const Method& known : table) names.push_back(known.name);
+  for (const Entry& known : table) names.push_back(known.name);
   throw base::Error(base::Fault::usage, "strategy: unknown method '" + std::string(name) + "'" +
                                             base::hint(name, names));
 }

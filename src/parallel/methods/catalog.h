@@ -11,21 +11,21 @@
 
 #include "base/settings.h"
 #include "parallel/comm/communicator.h"
+#include "parallel/methods/method.h"
 #include "parallel/methods/stages.h"
-#include "parallel/methods/strategy.h"
 
 namespace parajoule::methods {
 
 /// What one rank does in a method, known before anything starts.
-struct Part {
+struct Role {
   std::optional<int> trains;  ///< its number among the ranks that train; none: it serves
   double share = 0;           ///< of an epoch's samples
 };
 
 /// What a method cannot do is refused here, with the reason: throws Error{usage}.
-using PartOf = Part (*)(int rank, int ranks, const comm::Nodes& nodes, const base::Settings&);
+using PartOf = Role (*)(int rank, int ranks, const comm::Nodes& nodes, const base::Settings&);
 
-struct Method {
+struct Entry {
   std::string_view name;  ///< as in `strategy = "local_sgd"`
   std::string_view summary;
   std::string_view paper;
@@ -34,13 +34,13 @@ struct Method {
   /// Steps by which ranks may drift apart: a decision all ranks take together takes effect this
   /// many steps later, so that taking it does not hold anyone up.
   std::int64_t (*drift)(const base::Settings&);
-  std::unique_ptr<Strategy> (*make)(comm::Communicator&, const base::Settings&);
+  std::unique_ptr<Method> (*make)(comm::Communicator&, const base::Settings&);
   /// Throws Error{usage} if its rule does not hold with an optimizer of this momentum (see
   /// Worker::momentum). Null: it holds with all. Each method asks again in its first step.
   void (*check_optimizer)(std::optional<double> momentum) = nullptr;
   /// Of one that does not do the same from the first step to the last: what it does when. Null: see
   /// `stages_of`.
-  std::vector<Stage> (*stages)(const base::Settings&, const Course&) = nullptr;
+  std::vector<Regime> (*stages)(const base::Settings&, const Course&) = nullptr;
   /// Of one whose ranks take steps one by one: by how many a rank may then be ahead of the slowest.
   /// Traces can choose the order. Null: ranks wait for steps that others take at the same time.
   std::int64_t (*lead)(const base::Settings&) = nullptr;
@@ -71,9 +71,9 @@ struct Method {
 };
 
 /// The usual one comes first.
-std::span<const Method> methods();
+std::span<const Entry> methods();
 
 /// Throws Error{usage} that names the known ones.
-const Method& method(std::string_view name);
+const Entry& method(std::string_view name);
 
 }  // namespace parajoule::methods

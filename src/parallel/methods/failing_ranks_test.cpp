@@ -80,7 +80,7 @@ TEST_P(AMethod, TellsAllRanksOfOneThatFails) {
 /// Has no number in its third step, on one rank.
 struct Lost final : toy::Worker {
   using toy::Worker::Worker;
-  void compute_gradients(Watch& watch) override {
+  void compute_gradients(PassHooks& watch) override {
     if (group_.rank() != 1 || progress_.step != 2) return toy::Worker::compute_gradients(watch);
     gradients().fill(std::numeric_limits<double>::quiet_NaN());
     watch.ready({0, gradients().count()});

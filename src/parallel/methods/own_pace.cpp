@@ -11,9 +11,9 @@ namespace parajoule::methods {
 std::int64_t any_drift(const base::Settings&) { return usual_drift; }
 std::int64_t no_limit(const base::Settings&) { return std::numeric_limits<std::int64_t>::max(); }
 
-std::vector<Stage> all_alike(const base::Settings&, const Course&) { return {Stage()}; }
+std::vector<Regime> all_alike(const base::Settings&, const Course&) { return {Regime()}; }
 
-std::vector<Stage> periods_alike(const base::Settings& settings, const Course&) {
+std::vector<Regime> periods_alike(const base::Settings& settings, const Course&) {
   return {{.round = settings.whole("period")}};
 }
 
@@ -27,7 +27,7 @@ base::Option speeds() {
           .least = 1};
 }
 
-Part part_by_speed(int rank, int trainers, const std::vector<std::int64_t>& speeds) {
+Role part_by_speed(int rank, int trainers, const std::vector<std::int64_t>& speeds) {
   if (!speeds.empty() && speeds.size() != std::size_t(trainers))
     throw base::Error(base::Fault::usage, "speeds = " + base::written(speeds) + ": needs " +
                                               std::to_string(trainers) +

@@ -16,13 +16,13 @@ std::int64_t any_drift(const base::Settings&);
 std::int64_t no_limit(const base::Settings&);
 
 /// Each step is like the others, however far apart the ranks may be.
-std::vector<Stage> all_alike(const base::Settings&, const Course&);
+std::vector<Regime> all_alike(const base::Settings&, const Course&);
 /// The same of each `period` steps.
-std::vector<Stage> periods_alike(const base::Settings&, const Course&);
+std::vector<Regime> periods_alike(const base::Settings&, const Course&);
 
 base::Option speeds();
 /// Of rank `rank` of the `trainers` that train; equal shares without `speeds`. Throws Error{usage}
 /// unless there is a speed for each.
-Part part_by_speed(int rank, int trainers, const std::vector<std::int64_t>& speeds);
+Role part_by_speed(int rank, int trainers, const std::vector<std::int64_t>& speeds);
 
 }  // namespace parajoule::methods

@@ -11,18 +11,18 @@ namespace parajoule::methods {
 
 using base::Settings;
 
-Part equal_parts(int rank, int ranks, const comm::Nodes&, const Settings&) {
+Role equal_parts(int rank, int ranks, const comm::Nodes&, const Settings&) {
   return {.trains = rank, .share = 1.0 / ranks};
 }
 
-Part part_of_pipe_sgd(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+Role part_of_pipe_sgd(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
   if (settings.word("start") == "repeat" && settings.whole("width") != 2)
     throw base::Error(base::Fault::usage,
                       "pipe_sgd.start = repeat: needs width = 2; otherwise use start = \"zero\"");
   return equal_parts(rank, ranks, nodes, settings);
 }
 
-Part part_of_hierarchical_parallel_sgd(int rank, int ranks, const comm::Nodes& nodes,
+Role part_of_hierarchical_parallel_sgd(int rank, int ranks, const comm::Nodes& nodes,
                                        const Settings& settings) {
   if (settings.flag("adaptive") && settings.entries().at("period").given)
     throw base::Error(base::Fault::usage,
@@ -31,7 +31,7 @@ Part part_of_hierarchical_parallel_sgd(int rank, int ranks, const comm::Nodes& n
   return equal_parts(rank, ranks, nodes, settings);
 }
 
-Part part_of_coarse_sparse(int rank, int ranks, const comm::Nodes& nodes,
+Role part_of_coarse_sparse(int rank, int ranks, const comm::Nodes& nodes,
                            const Settings& settings) {
   if (settings.number("sparsity") == 1)
     throw base::Error(base::Fault::usage,
@@ -39,7 +39,7 @@ Part part_of_coarse_sparse(int rank, int ranks, const comm::Nodes& nodes,
   return equal_parts(rank, ranks, nodes, settings);
 }
 
-Part part_of_overlap_local_sgd(int rank, int ranks, const comm::Nodes& nodes,
+Role part_of_overlap_local_sgd(int rank, int ranks, const comm::Nodes& nodes,
                                const Settings& settings) {
   if (settings.number("pull") == 1)
     throw base::Error(base::Fault::usage,
@@ -60,13 +60,13 @@ PostLocalSgd::Options post_local(const Settings& settings) {
   return options;
 }
 
-Part part_of_post_local_sgd(int rank, int ranks, const comm::Nodes& nodes,
+Role part_of_post_local_sgd(int rank, int ranks, const comm::Nodes& nodes,
                             const Settings& settings) {
   post_local(settings);
   return equal_parts(rank, ranks, nodes, settings);
 }
 
-Part part_on_graph(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+Role part_on_graph(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
   layout::mixing(settings.word("topology"), rank, ranks);
   return equal_parts(rank, ranks, nodes, settings);
 }
@@ -81,7 +81,7 @@ BiasedLocalSgd::Options biased_local(const Settings& settings) {
                                                          : BiasedLocalSgd::Weights::steps};
 }
 
-Part part_of_biased_local_sgd(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
+Role part_of_biased_local_sgd(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
   const BiasedLocalSgd::Options options = biased_local(settings);
   std::vector<std::int64_t> slow = options.slow_ranks;
   std::ranges::sort(slow);
@@ -101,7 +101,7 @@ DasoCycle::Options daso_cycle(const Settings& settings) {
           .cooldown_epochs = settings.whole("cooldown_epochs")};
 }
 
-Part part_of_daso(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+Role part_of_daso(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
   const DasoPace start = daso_cycle(settings).start;
   if (!start.blocking() && start.wait > start.global_skip)
     throw base::Error(base::Fault::usage,

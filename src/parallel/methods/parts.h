@@ -13,18 +13,18 @@
 namespace parajoule::methods {
 
 /// Every rank trains and takes the same share; nothing is refused.
-Part equal_parts(int rank, int ranks, const comm::Nodes&, const base::Settings&);
+Role equal_parts(int rank, int ranks, const comm::Nodes&, const base::Settings&);
 
-Part part_of_biased_local_sgd(int rank, int ranks, const comm::Nodes&, const base::Settings&);
-Part part_of_coarse_sparse(int rank, int ranks, const comm::Nodes&, const base::Settings&);
-Part part_of_daso(int rank, int ranks, const comm::Nodes&, const base::Settings&);
-Part part_of_hierarchical_parallel_sgd(int rank, int ranks, const comm::Nodes&,
+Role part_of_biased_local_sgd(int rank, int ranks, const comm::Nodes&, const base::Settings&);
+Role part_of_coarse_sparse(int rank, int ranks, const comm::Nodes&, const base::Settings&);
+Role part_of_daso(int rank, int ranks, const comm::Nodes&, const base::Settings&);
+Role part_of_hierarchical_parallel_sgd(int rank, int ranks, const comm::Nodes&,
                                        const base::Settings&);
-Part part_of_overlap_local_sgd(int rank, int ranks, const comm::Nodes&, const base::Settings&);
-Part part_of_pipe_sgd(int rank, int ranks, const comm::Nodes&, const base::Settings&);
-Part part_of_post_local_sgd(int rank, int ranks, const comm::Nodes&, const base::Settings&);
+Role part_of_overlap_local_sgd(int rank, int ranks, const comm::Nodes&, const base::Settings&);
+Role part_of_pipe_sgd(int rank, int ranks, const comm::Nodes&, const base::Settings&);
+Role part_of_post_local_sgd(int rank, int ranks, const comm::Nodes&, const base::Settings&);
 /// Of methods with a `topology` (layout/topology.h).
-Part part_on_graph(int rank, int ranks, const comm::Nodes&, const base::Settings&);
+Role part_on_graph(int rank, int ranks, const comm::Nodes&, const base::Settings&);
 
 BiasedLocalSgd::Options biased_local(const base::Settings&);
 DasoCycle::Options daso_cycle(const base::Settings&);

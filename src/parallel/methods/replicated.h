@@ -3,12 +3,12 @@
 // What the methods share in which every rank trains a replica of its own.
 
 #include "parallel/comm/communicator.h"
-#include "parallel/methods/strategy.h"
+#include "parallel/methods/method.h"
 
 namespace parajoule::methods {
 
 /// What is evaluated is the mean of the replicas; the end takes it, and drops what is under way.
-class Replicated : public Strategy {
+class Replicated : public Method {
  public:
   explicit Replicated(comm::Communicator& group) : group_(group) {}
 

@@ -15,9 +15,9 @@ constexpr std::int64_t longest = 1'000'000;
 constexpr double tolerance = 1e-13;
 
 /// The steps of each rank in a round of this length, if they are whole.
-std::optional<Rounds> rounds_of(std::span<const Part> parts, double largest, std::int64_t length) {
+std::optional<Rounds> rounds_of(std::span<const Role> parts, double largest, std::int64_t length) {
   Rounds rounds{.length = length, .steps = {}};
-  for (const Part& part : parts) {
+  for (const Role& part : parts) {
     const double steps = part.trains ? part.share / largest * double(length) : 0;
     const double whole = std::round(steps);
     if (std::abs(steps - whole) > tolerance * double(length)) return std::nullopt;
@@ -28,9 +28,9 @@ std::optional<Rounds> rounds_of(std::span<const Part> parts, double largest, std
 
 }  // namespace
 
-Rounds rounds_of(std::span<const Part> parts) {
+Rounds rounds_of(std::span<const Role> parts) {
   double largest = 0;
-  for (const Part& part : parts)
+  for (const Role& part : parts)
     if (part.trains) largest = std::max(largest, part.share);
   base::ensure(largest > 0, "some rank trains");
   for (std::int64_t length = 1; length <= longest; ++length)

@@ -25,6 +25,6 @@ struct Rounds {
 
 /// `parts`: of all ranks. Throws Error{usage} where shares are not in the ratio of whole numbers up
 /// to a million.
-Rounds rounds_of(std::span<const Part> parts);
+Rounds rounds_of(std::span<const Role> parts);
 
 }  // namespace parajoule::methods

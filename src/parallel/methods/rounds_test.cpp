@@ -8,10 +8,10 @@ namespace parajoule::methods {
 namespace rounds_test {
 
 /// Ranks whose shares are in the ratio of these numbers; 0 serves.
-std::vector<Part> parts(const std::vector<int>& ratio) {
+std::vector<Role> parts(const std::vector<int>& ratio) {
   double sum = 0;
   for (const int each : ratio) sum += each;
-  std::vector<Part> parts;
+  std::vector<Role> parts;
   for (const int each : ratio)
     parts.push_back({.trains = each > 0 ? std::optional(int(parts.size())) : std::nullopt,
                      .share = each / sum});
@@ -49,7 +49,7 @@ TEST(Rounds, HaveEquallyManyWholeOnesBehindThemWhereverAllStop) {
 }
 
 TEST(Rounds, RefuseSharesWithoutACommonMeasure) {
-  const std::vector<Part> odd{{.trains = 0, .share = 0.6180339887498949},
+  const std::vector<Role> odd{{.trains = 0, .share = 0.6180339887498949},
                               {.trains = 1, .share = 0.3819660112501051}};
   EXPECT_THROW(rounds_of(odd), base::Error);
 }

@@ -22,7 +22,7 @@ double first_decay(const Course& course) {
   return double(course.epochs);
 }
 
-Stage daso_stage(const DasoPace& pace) {
+Regime daso_stage(const DasoPace& pace) {
   // Before and after the cycle the nodes wait for each other: that is how a skip of 0 goes too.
   if (pace.blocking()) return {.share = 0, .options = {{"global_skip", std::int64_t(0)}}};
   return {.share = 0,
@@ -36,13 +36,13 @@ Stage daso_stage(const DasoPace& pace) {
 
 }  // namespace
 
-std::vector<Stage> stages_of(const Method& method, const base::Settings& settings,
-                             const Course& course) {
+std::vector<Regime> stages_of(const Entry& method, const base::Settings& settings,
+                              const Course& course) {
   if (method.stages) return method.stages(settings, course);
   return {{.round = method.drift(settings)}};
 }
 
-base::Settings options_in(const Stage& stage, const Method& method,
+base::Settings options_in(const Regime& stage, const Entry& method,
                           const base::Settings& settings) {
   std::map<std::string, base::Value> given = stage.options;
   for (const auto& [name, entry] : settings.entries())
@@ -50,7 +50,7 @@ base::Settings options_in(const Stage& stage, const Method& method,
   return {method.name, method.options, given};
 }
 
-std::vector<Stage> stages_of_post_local_sgd(const base::Settings& settings, const Course& course) {
+std::vector<Regime> stages_of_post_local_sgd(const base::Settings& settings, const Course& course) {
   const PostLocalSgd::Options options = post_local(settings);
   const auto epochs = double(course.epochs);
   const double change =
@@ -58,7 +58,7 @@ std::vector<Stage> stages_of_post_local_sgd(const base::Settings& settings, cons
   const auto from_epoch = [](std::int64_t epoch) -> std::map<std::string, base::Value> {
     return {{"first_decay", false}, {"from_epoch", epoch}};
   };
-  std::vector<Stage> stages;
+  std::vector<Regime> stages;
   if (change > 0) stages.push_back({.share = change / epochs, .options = from_epoch(1)});
   if (change < epochs)
     stages.push_back(
@@ -66,16 +66,16 @@ std::vector<Stage> stages_of_post_local_sgd(const base::Settings& settings, cons
   return stages;
 }
 
-std::vector<Stage> stages_of_daso(const base::Settings& settings, const Course& course) {
+std::vector<Regime> stages_of_daso(const base::Settings& settings, const Course& course) {
   DasoCycle cycle(daso_cycle(settings));
-  std::vector<std::pair<DasoPace, Stage>> found;
+  std::vector<std::pair<DasoPace, Regime>> found;
   for (std::int64_t epoch = 0; epoch < course.epochs; ++epoch) {
     cycle.begin_epoch(epoch, course.epochs, 0);
-    auto at = std::ranges::find(found, cycle.pace(), &std::pair<DasoPace, Stage>::first);
+    auto at = std::ranges::find(found, cycle.pace(), &std::pair<DasoPace, Regime>::first);
     if (at == found.end()) at = found.insert(at, {cycle.pace(), daso_stage(cycle.pace())});
     at->second.share += 1 / double(course.epochs);
   }
-  std::vector<Stage> stages;
+  std::vector<Regime> stages;
   for (auto& [pace, stage] : found) stages.push_back(std::move(stage));
   return stages;
 }

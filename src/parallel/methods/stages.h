@@ -12,7 +12,7 @@
 
 namespace parajoule::methods {
 
-struct Method;
+struct Entry;
 
 /// A whole run, as its schedule has it.
 struct Course {
@@ -21,7 +21,7 @@ struct Course {
 };
 
 /// All parts of a run in which the method does the same.
-struct Stage {
+struct Regime {
   double share = 1;  ///< of the run's steps
   /// Options with which the method does from its first step on what it does in this stage.
   std::map<std::string, base::Value> options = {};
@@ -29,14 +29,14 @@ struct Stage {
 };
 
 /// Of a method that says nothing else: one stage, whose round is its drift.
-std::vector<Stage> stages_of(const Method& method, const base::Settings& settings,
-                             const Course& course);
+std::vector<Regime> stages_of(const Entry& method, const base::Settings& settings,
+                              const Course& course);
 
 /// The options of the method in this stage.
-base::Settings options_in(const Stage& stage, const Method& method, const base::Settings& settings);
+base::Settings options_in(const Regime& stage, const Entry& method, const base::Settings& settings);
 
-std::vector<Stage> stages_of_post_local_sgd(const base::Settings& settings, const Course& course);
+std::vector<Regime> stages_of_post_local_sgd(const base::Settings& settings, const Course& course);
 /// As with a loss that does not fall.
-std::vector<Stage> stages_of_daso(const base::Settings& settings, const Course& course);
+std::vector<Regime> stages_of_daso(const base::Settings& settings, const Course& course);
 
 }  // namespace parajoule::methods

@@ -16,8 +16,8 @@ using Given = std::map<std::string, base::Value>;
 
 double cosine(double part) { return 0.1 * (1 + std::cos(std::numbers::pi * part)) / 2; }
 
-std::vector<Stage> stages(const std::string& name, const Given& given, const Course& course) {
-  const Method& known = method(name);
+std::vector<Regime> stages(const std::string& name, const Given& given, const Course& course) {
+  const Entry& known = method(name);
   return stages_of(known, base::Settings(name, known.options, given), course);
 }
 
@@ -71,7 +71,7 @@ TEST(Stages, OfPostLocalSgdChangeWhereTheRateFirstDecays) {
 TEST(Stages, OfDasoAreThePacesOfItsCycle) {
   const Course course{.epochs = 40, .learning_rate = [](double) { return 0.1; }};
   std::map<std::int64_t, double> epochs;
-  for (const Stage& stage : stages("daso", {}, course))
+  for (const Regime& stage : stages("daso", {}, course))
     epochs[std::get<std::int64_t>(stage.options.at("global_skip"))] += 40 * stage.share;
   EXPECT_EQ(epochs.size(), 5U);
   double all = 0;

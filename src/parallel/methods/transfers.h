@@ -12,7 +12,7 @@ namespace parajoule::methods {
 
 class Transfers {
  public:
-  void add(comm::Pending transfer) { under_way_.push_back(std::move(transfer)); }
+  void add(comm::Request transfer) { under_way_.push_back(std::move(transfer)); }
 
   /// Computes the gradients, and lets the transfers go on between the layers.
   void hide_behind_pass(Worker& worker) {
@@ -23,12 +23,12 @@ class Transfers {
   }
 
   void wait() {
-    for (comm::Pending& transfer : under_way_) transfer.wait();
+    for (comm::Request& transfer : under_way_) transfer.wait();
     under_way_.clear();
   }
 
  private:
-  std::vector<comm::Pending> under_way_;
+  std::vector<comm::Request> under_way_;
 };
 
 }  // namespace parajoule::methods

@@ -14,9 +14,9 @@
 namespace parajoule::methods {
 
 /// Told what happens inside one pass, for methods that act there. Empty by default.
-class Watch {
+class PassHooks {
  public:
-  virtual ~Watch() = default;
+  virtual ~PassHooks() = default;
   virtual void before_forward(int /*unit*/) {}
   virtual void before_backward(int /*unit*/) {}
   /// The gradients of `range` are final for this pass. Ranges come in the order in which the
@@ -58,10 +58,10 @@ class Worker {
   /// Forward and backward on this rank's batch of this step. Leaves in `gradients()` the mean over
   /// its samples, zero if it has none. Once a step.
   void compute_gradients() {
-    Watch nothing;
+    PassHooks nothing;
     compute_gradients(nothing);
   }
-  virtual void compute_gradients(Watch& watch) = 0;
+  virtual void compute_gradients(PassHooks& watch) = 0;
 
   /// The optimizer's step: moves `weights()` by `gradients()`.
   void update() { update(weights(), gradients()); }

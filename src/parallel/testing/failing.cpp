@@ -24,15 +24,15 @@ Nodes Failing::nodes() const { return inner_.nodes(); }
 base::Vector Failing::allocate(base::Element element, std::size_t count) {
   return inner_.allocate(element, count);
 }
-Pending Failing::start(const Collective& call) {
+Request Failing::start(const Collective& call) {
   trigger_->called();
   return inner_.start(call);
 }
-Pending Failing::start_send(base::Vector values, int to, int tag) {
+Request Failing::start_send(base::Vector values, int to, int tag) {
   trigger_->called();
   return inner_.start_send(values, to, tag);
 }
-Pending Failing::start_receive(base::Vector values, int from, int tag) {
+Request Failing::start_receive(base::Vector values, int from, int tag) {
   trigger_->called();
   return inner_.start_receive(values, from, tag);
 }

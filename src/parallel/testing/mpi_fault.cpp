@@ -36,10 +36,10 @@ int run(std::string_view how, int broken, const comm::Options& options) {
   try {
     mpi.run([&](comm::Communicator& world) {
       const base::Vector values = world.allocate(base::Element::float32, 100'000);
-      world.sum(values);
+      world.all_reduce(values);
       if (how == "nodes") return say_node(world);
       if (world.rank() == broken) breaks(how);
-      world.sum(values);
+      world.all_reduce(values);
     });
   } catch (const std::exception& error) {
     std::printf("rank %d was told: %s\n", mpi.world().rank(), error.what());

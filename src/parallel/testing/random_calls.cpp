@@ -144,7 +144,7 @@ class Started {
   }
 
   void finish() {
-    for (Pending& pending : pending_) pending.wait();
+    for (Request& pending : pending_) pending.wait();
     const std::vector<double> found = loaded(values_);
     for (std::size_t i = 0; i < found.size(); ++i) {
       ASSERT_EQ(found[i], random_sum(call_, rank_, i, found[i]))
@@ -158,7 +158,7 @@ class Started {
   int rank_;
   base::Vector values_;
   base::Vector sent_;
-  std::vector<Pending> pending_;
+  std::vector<Request> pending_;
 };
 
 }  // namespace

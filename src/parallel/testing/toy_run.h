@@ -22,9 +22,9 @@ namespace parajoule::methods::toy {
 using Given = std::map<std::string, base::Value>;
 using Rows = std::vector<Replicas::Row>;
 
-inline std::unique_ptr<Strategy> make(std::string_view name, const Given& given,
-                                      comm::Communicator& group) {
-  const Method& chosen = method(name);
+inline std::unique_ptr<Method> make(std::string_view name, const Given& given,
+                                    comm::Communicator& group) {
+  const Entry& chosen = method(name);
   return chosen.make(group, base::Settings(name, chosen.options, given));
 }
 
@@ -61,8 +61,8 @@ inline Replicas::Row row(base::Vector vector) {
   return {values.begin(), values.end()};
 }
 
-inline std::unique_ptr<Strategy> resumed(Strategy& strategy, const Trial& trial,
-                                         comm::Communicator& group) {
+inline std::unique_ptr<Method> resumed(Method& strategy, const Trial& trial,
+                                       comm::Communicator& group) {
   base::Archive archive;
   strategy.save(archive);
   auto made = make(trial.method, trial.options, group);
@@ -75,7 +75,7 @@ inline std::unique_ptr<Strategy> resumed(Strategy& strategy, const Trial& trial,
 }
 
 inline std::optional<int> number(const Trial& trial, const comm::Communicator& group, int rank) {
-  const Method& chosen = method(trial.method);
+  const Entry& chosen = method(trial.method);
   const base::Settings settings(trial.method, chosen.options, trial.options);
   return chosen.part(rank, group.size(), group.nodes(), settings).trains;
 }
@@ -87,7 +87,7 @@ inline int count_trainers(const Trial& trial, const comm::Communicator& group) {
   return trainers;
 }
 
-inline std::vector<double> evaluate(Strategy& strategy, Worker& worker, comm::Communicator& group,
+inline std::vector<double> evaluate(Method& strategy, Worker& worker, comm::Communicator& group,
                                     double& buffer) {
   const base::Vector weights = worker.spare();
   const base::Vector buffers = group.allocate(base::Element::float64, 1);

@@ -67,7 +67,7 @@ class Worker : public methods::Worker {
   using methods::Worker::compute_gradients;
   using methods::Worker::update;
 
-  void compute_gradients(Watch& watch) override {
+  void compute_gradients(PassHooks& watch) override {
     const int r = trainer_;
     std::vector<std::size_t> order(weights_.count());
     std::iota(order.begin(), order.end(), 0);

@@ -16,7 +16,7 @@ namespace parajoule::trace {
 namespace {
 
 struct Parts {
-  std::vector<methods::Part> of;  ///< each rank
+  std::vector<methods::Role> of;  ///< each rank
   int trainers = 0;
 };
 
@@ -65,7 +65,7 @@ class Tracing {
   }
 
  private:
-  const methods::Part& part() const { return parts_.of[std::size_t(world_.rank())]; }
+  const methods::Role& part() const { return parts_.of[std::size_t(world_.rank())]; }
 
   void make() {
     strategy_ = run_.method.make(world_, run_.settings);
@@ -156,7 +156,7 @@ class Tracing {
   methods::Rounds rounds_;
   std::unique_ptr<comm::Communicator> taking_turns_;  ///< none if the order is left to the ranks
   std::int64_t step_ = 0;                             ///< of this rank
-  std::unique_ptr<methods::Strategy> strategy_;
+  std::unique_ptr<methods::Method> strategy_;
   std::unique_ptr<Worker> worker_;
   std::vector<Line> lines_;
 };

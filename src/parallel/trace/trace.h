@@ -29,7 +29,7 @@ struct Line {
 /// What all ranks do together. What it refers to outlives it.
 struct Run {
   const Problem& problem;
-  const methods::Method& method;
+  const methods::Entry& method;
   const base::Settings& settings;
   /// Of the ranks with the largest share of the samples; others take theirs (methods/rounds.h).
   std::int64_t steps;
@@ -40,7 +40,7 @@ struct Run {
   /// method and a worker made anew.
   std::optional<std::int64_t> resume_after = {};
   /// For tests: called by each rank before `finish`.
-  std::function<void(methods::Strategy&, Worker&)> before_finish = {};
+  std::function<void(methods::Method&, Worker&)> before_finish = {};
 };
 
 /// Throws what speaks against the run, before anything starts: Error{usage} of the method, and

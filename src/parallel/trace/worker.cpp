@@ -86,7 +86,7 @@ base::Vector Worker::spare() {
   return group_.allocate(base::Element::float64, layout_.parameter_count());
 }
 
-void Worker::compute_gradients(methods::Watch& watch) {
+void Worker::compute_gradients(methods::PassHooks& watch) {
   base::ensure(role_.trainer.has_value(), "a rank that serves has no gradients to compute");
   if (progress_.samples == 0) {
     gradients_.fill(0);
@@ -100,7 +100,7 @@ void Worker::compute_gradients(methods::Watch& watch) {
   backward(*pass, watch);
 }
 
-void Worker::forward(Pass& pass, methods::Watch& watch) {
+void Worker::forward(Pass& pass, methods::PassHooks& watch) {
   seen_.resize(weights_.count());
   for (std::size_t unit = 0; unit < layout_.parameters.size(); ++unit) {
     const base::Range range = layout_.parameters[unit].range;
@@ -110,7 +110,7 @@ void Worker::forward(Pass& pass, methods::Watch& watch) {
   }
 }
 
-void Worker::backward(Pass& pass, methods::Watch& watch) {
+void Worker::backward(Pass& pass, methods::PassHooks& watch) {
   const std::size_t units = layout_.parameters.size();
   const base::Seconds time = duration_of(problem_, *role_.trainer, progress_.step) / double(units);
   for (std::size_t unit = units; unit-- > 0;) {

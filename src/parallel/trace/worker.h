@@ -58,7 +58,7 @@ class Worker final : public methods::Worker {
   base::Vector spare() override;
   /// A change of the weights between the forward and the backward half is Error{bug}: a model would
   /// silently compute wrong gradients.
-  void compute_gradients(methods::Watch& watch) override;
+  void compute_gradients(methods::PassHooks& watch) override;
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   /// None for an optimizer that is not the problem's own.
@@ -79,8 +79,8 @@ class Worker final : public methods::Worker {
   Row current_weights() const;
 
  private:
-  void forward(Pass& pass, methods::Watch& watch);
-  void backward(Pass& pass, methods::Watch& watch);
+  void forward(Pass& pass, methods::PassHooks& watch);
+  void backward(Pass& pass, methods::PassHooks& watch);
   std::int64_t samples_of_all(std::int64_t step) const;
   std::int64_t largest_batch() const;
   void take_drawn();

@@ -22,7 +22,7 @@ Problem three_layers() {
 }
 
 /// Writes down what it is told, and looks at the gradients that are said to be ready.
-class Log final : public methods::Watch {
+class Log final : public methods::PassHooks {
  public:
   explicit Log(Worker& worker) : worker_(worker) {}
   void before_forward(int unit) override { said.push_back("forward " + std::to_string(unit)); }
@@ -129,7 +129,7 @@ TEST(Worker, SpendsItsTimeEvenlyBeforeEachLayerIsReady) {
   const Clock clock{.now = [&] { return base::Seconds(time); },
                     .spend = [&](base::Seconds spent) { time += spent.count(); }};
   Worker worker(group, problem, alone, {.clock = clock});
-  struct Times final : methods::Watch {
+  struct Times final : methods::PassHooks {
     explicit Times(double& time) : time(time) {}
     void before_forward(int) override { at.push_back(time); }
     void ready(base::Range) override { at.push_back(time); }
@@ -146,7 +146,7 @@ TEST(Worker, NoticesWeightsThatChangeUnderThePass) {
   comm::Solo group;
   const Problem problem = three_layers();
   Worker worker(group, problem, alone);
-  struct Meddler final : methods::Watch {
+  struct Meddler final : methods::PassHooks {
     explicit Meddler(Worker& worker) : worker(worker) {}
     void before_backward(int unit) override {
       if (unit == 1) worker.weights().fill(1);

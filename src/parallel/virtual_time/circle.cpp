@@ -25,7 +25,7 @@ void check(const comm::Collective& call, int members) {
   if (!call.lengths.empty()) comm::blocks(call, members);
 }
 
-class Part final : public comm::Pending::Transfer {
+class Part final : public comm::Request::Transfer {
  public:
   Part(std::shared_ptr<Gathering> gathering, int member)
       : gathering_(std::move(gathering)), member_(member) {}
@@ -44,7 +44,7 @@ class Part final : public comm::Pending::Transfer {
 
 }  // namespace
 
-std::unique_ptr<comm::Pending::Transfer> Circle::start(const comm::Collective& call, int member) {
+std::unique_ptr<comm::Request::Transfer> Circle::start(const comm::Collective& call, int member) {
   check(call, members->topology.size());
   const std::uint64_t sequence = ++sequences_[std::size_t(member)];
   comm::Note note{.context = context,

@@ -35,7 +35,7 @@ class Circle {
   }
 
   /// `member`, the rank that runs, comes to its next collective.
-  std::unique_ptr<comm::Pending::Transfer> start(const comm::Collective& call, int member);
+  std::unique_ptr<comm::Request::Transfer> start(const comm::Collective& call, int member);
 
   Kernel& kernel;
   const std::shared_ptr<const Members> members;

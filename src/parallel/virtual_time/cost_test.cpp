@@ -22,7 +22,7 @@ constexpr std::size_t count = 840 * 100;  ///< bytes; every group here has even 
 /// A message of `bytes` to one member and one from another, both at once; -1: none.
 void exchange(Communicator& group, std::size_t bytes, int to, int from) {
   std::vector<std::byte> out(bytes), in(bytes);
-  comm::Pending receiving, sending;
+  comm::Request receiving, sending;
   if (from >= 0) receiving = group.start_receive(Vector(std::span(in)), from, 1);
   if (to >= 0) sending = group.start_send(Vector(std::span(out)), to, 1);
   receiving.wait();
@@ -90,15 +90,15 @@ void binary_blocks(Communicator& group) {
     const Block larger = blocks[at - 1];
     const std::size_t piece = count / std::size_t(larger.size);
     std::vector<std::byte> memory(piece);
-    std::vector<comm::Pending> sends, receives;
+    std::vector<comm::Request> sends, receives;
     for (int other = index; other < larger.size; other += own.size)
       sends.push_back(group.start_send(Vector(std::span(memory)), larger.first + other, 1));
-    for (comm::Pending& one : sends) one.wait();
+    for (comm::Request& one : sends) one.wait();
     std::vector<std::vector<std::byte>> in(std::size_t(larger.size), memory);
     for (int other = index; other < larger.size; other += own.size)
       receives.push_back(
           group.start_receive(Vector(std::span(in[std::size_t(other)])), larger.first + other, 1));
-    for (comm::Pending& one : receives) one.wait();
+    for (comm::Request& one : receives) one.wait();
   }
   if (below >= 0) exchange(group, share, below, -1);
   halving(group, own.first, own.size, true);
@@ -144,7 +144,7 @@ TEST(SumCost, IsThatOfItsMessages) {
       for (const auto& came : arrivals(ranks)) {
         const Options options{.node = wire, .sum = algorithm.sum};
         const auto by_formula = times(options, came, [](Communicator& group) {
-          group.sum(group.allocate(Element::byte, count));
+          group.all_reduce(group.allocate(Element::byte, count));
         });
         const auto by_messages = times(options, came, algorithm.messages);
         for (int rank = 0; rank < ranks; ++rank) {
@@ -168,7 +168,7 @@ TEST(SumCost, IsThatOfTheMessagesOfTheRealAlgorithms) {
           Options options{.ranks_per_node = per_node, .node = wire, .sum = sum_named(sum.name)};
           options.network = {.latency = Seconds(5e-5), .bytes_per_second = 1e8};
           const auto body = [](Communicator& group) {
-            group.sum(group.allocate(Element::byte, count));
+            group.all_reduce(group.allocate(Element::byte, count));
           };
           const auto by_formula = times(options, came, body);
           options.expand = true;
@@ -187,7 +187,8 @@ TEST(SumCost, SendsWhatItsMessagesDo) {
     for (int ranks = 2; ranks <= 8; ++ranks) {
       World by_formula(ranks, {.sum = algorithm.sum});
       World by_messages(ranks, {});
-      by_formula.run([](Communicator& group) { group.sum(group.allocate(Element::byte, count)); });
+      by_formula.run(
+          [](Communicator& group) { group.all_reduce(group.allocate(Element::byte, count)); });
       by_messages.run(algorithm.messages);
       for (std::size_t rank = 0; rank < std::size_t(ranks); ++rank) {
         EXPECT_EQ(by_formula.accounts()[rank].traffic.bytes,
@@ -207,8 +208,9 @@ double seconds(Sum sum, int ranks, std::size_t bytes, const Options& links) {
   Options options = links;
   options.sum = sum;
   options.numbers = Options::Numbers::none;
-  return last(times(options, std::vector<double>(std::size_t(ranks), 0.0),
-                    [&](Communicator& group) { group.sum(group.allocate(Element::byte, bytes)); }));
+  return last(
+      times(options, std::vector<double>(std::size_t(ranks), 0.0),
+            [&](Communicator& group) { group.all_reduce(group.allocate(Element::byte, bytes)); }));
 }
 
 TEST(SumCost, IsThePublishedFormula) {
@@ -249,7 +251,9 @@ TEST(SumCost, OfHalfDuplexLinksSharesThemBetweenBothDirections) {
   EXPECT_NEAR(seconds(Sum::tree, 2, count, {.node = half}), 2 * whole, 1e-15);
   for (const bool expand : {false, true}) {
     const Options options{.node = half, .sum = Sum::ring, .expand = expand};
-    const auto sum = [](Communicator& group) { group.sum(group.allocate(Element::byte, count)); };
+    const auto sum = [](Communicator& group) {
+      group.all_reduce(group.allocate(Element::byte, count));
+    };
     const double round = latency + 2 * (count / 4) / bandwidth;  // sends and receives at once
     EXPECT_NEAR(times(options, {0, 0, 0, 0}, sum)[0], 6 * round, 1e-12);
   }
@@ -261,8 +265,9 @@ TEST(SumCost, OfEagerMessagesGoesBothWaysAtOnce) {
   half.eager_bytes = count / 4;
   const auto take = [&](std::size_t bytes, bool expand) {
     const Options options{.node = half, .sum = Sum::ring, .expand = expand};
-    return times(options, {0, 0, 0, 0},
-                 [&](Communicator& group) { group.sum(group.allocate(Element::byte, bytes)); })[0];
+    return times(options, {0, 0, 0, 0}, [&](Communicator& group) {
+      group.all_reduce(group.allocate(Element::byte, bytes));
+    })[0];
   };
   for (const bool expand : {false, true}) {
     EXPECT_NEAR(take(count, expand), 6 * (latency + count / 4 / bandwidth), 1e-12);
@@ -312,8 +317,8 @@ TEST(CollectiveCost, OfSeveralUnderWayIsThatOfTheirValuesOneAfterTheOther) {
     const Options options{.node = wire, .sum = Sum::ring, .expand = expand};
     const auto through = times(options, {0, 0}, [](Communicator& group) {
       const Vector x = group.allocate(Element::byte, 2 * count);
-      comm::Pending first = group.start_sum(x[{0, count}]);
-      comm::Pending second = group.start_sum(x[{count, 2 * count}]);
+      comm::Request first = group.start_all_reduce(x[{0, count}]);
+      comm::Request second = group.start_all_reduce(x[{count, 2 * count}]);
       second.wait();
       first.wait();
     });
@@ -334,10 +339,10 @@ TEST(CollectiveCost, OfOtherWaysAndOfOneRankDoesNotWait) {
     const auto inside = group.group(std::vector{own / 2 * 2, own / 2 * 2 + 1});
     const auto alone = group.group(std::vector{own});
     const Vector x = group.allocate(Element::byte, 2 * count);
-    comm::Pending sum = across->start_sum(x[{0, count}]);
-    alone->sum(x[{count, 2 * count}]);
+    comm::Request sum = across->start_all_reduce(x[{0, count}]);
+    alone->all_reduce(x[{count, 2 * count}]);
     EXPECT_EQ(world.now().count(), 0);
-    inside->sum(x[{count, 2 * count}]);
+    inside->all_reduce(x[{count, 2 * count}]);
     EXPECT_NEAR(world.now().count(), within, 1e-12);
     sum.wait();
     EXPECT_NEAR(world.now().count(), between, 1e-12);

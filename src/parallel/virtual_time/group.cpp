@@ -35,17 +35,17 @@ base::Vector Group::allocate(base::Element element, std::size_t count) {
   return {memory, count, element, base::Place::host, exchange_.operations};
 }
 
-comm::Pending Group::start(const comm::Collective& call) {
-  return comm::Pending(circle_->start(call, member_));
+comm::Request Group::start(const comm::Collective& call) {
+  return comm::Request(circle_->start(call, member_));
 }
 
-comm::Pending Group::start_send(base::Vector values, int to, int tag) {
+comm::Request Group::start_send(base::Vector values, int to, int tag) {
   check_member(to, "a message goes to");
-  return comm::Pending(exchange_.messages.send(key(tag), topology().rank_of(to), values));
+  return comm::Request(exchange_.messages.send(key(tag), topology().rank_of(to), values));
 }
 
-comm::Pending Group::start_receive(base::Vector values, int from, int tag) {
-  return comm::Pending(exchange_.messages.receive(key(tag), senders(from), values));
+comm::Request Group::start_receive(base::Vector values, int from, int tag) {
+  return comm::Request(exchange_.messages.receive(key(tag), senders(from), values));
 }
 
 std::optional<comm::Communicator::Arrived> Group::arrived(int from, int tag) {

@@ -33,9 +33,9 @@ class Group final : public comm::Communicator {
   comm::Nodes nodes() const override { return topology().nodes(); }
   /// Without real numbers: a length, and no memory.
   base::Vector allocate(base::Element element, std::size_t count) override;
-  comm::Pending start(const comm::Collective& call) override;
-  comm::Pending start_send(base::Vector values, int to, int tag) override;
-  comm::Pending start_receive(base::Vector values, int from, int tag) override;
+  comm::Request start(const comm::Collective& call) override;
+  comm::Request start_send(base::Vector values, int to, int tag) override;
+  comm::Request start_receive(base::Vector values, int from, int tag) override;
   std::optional<Arrived> arrived(int from, int tag) override;
   Arrived await(int from, int tag) override;
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override;

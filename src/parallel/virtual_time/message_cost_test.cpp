@@ -22,7 +22,7 @@ TEST(MessageCost, IsSharedByThoseWhoMeetInAPort) {
     const Vector all{std::span(values)};
     if (group.rank() > 0) return group.send(all, 0, 1);
     std::vector<std::vector<std::byte>> in(4, values);
-    std::vector<comm::Pending> receives;
+    std::vector<comm::Request> receives;
     for (int i = 1; i < 4; ++i)
       receives.push_back(group.start_receive(Vector(std::span(in[std::size_t(i)])), i, 1));
   });
@@ -56,7 +56,7 @@ TEST(MessageCost, ALaterMessageSharesWhatIsLeft) {
         const Vector all{std::span(values)};
         if (group.rank() > 0) return group.send(all, 0, 1);
         std::vector<std::byte> second(count);
-        comm::Pending other = group.start_receive(Vector(std::span(second)), 2, 1);
+        comm::Request other = group.start_receive(Vector(std::span(second)), 2, 1);
         group.receive(all, 1, 1);
       });
   EXPECT_NEAR(through[1], 1.5 * alone, 1e-12);

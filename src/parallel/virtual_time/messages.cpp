@@ -43,7 +43,7 @@ struct Messages::Box {
   std::size_t visible = 0;  ///< of the unmatched
 };
 
-class Messages::SendTransfer final : public comm::Pending::Transfer, public Awaited {
+class Messages::SendTransfer final : public comm::Request::Transfer, public Awaited {
  public:
   SendTransfer(Kernel& kernel, std::shared_ptr<Message> message)
       : kernel_(kernel), message_(std::move(message)) {}
@@ -68,7 +68,7 @@ class Messages::SendTransfer final : public comm::Pending::Transfer, public Awai
   std::shared_ptr<Message> message_;
 };
 
-class Messages::ReceiveTransfer final : public comm::Pending::Transfer, public Awaited {
+class Messages::ReceiveTransfer final : public comm::Request::Transfer, public Awaited {
  public:
   ReceiveTransfer(Kernel& kernel, std::shared_ptr<Receive> receive)
       : kernel_(kernel), receive_(std::move(receive)) {}
@@ -118,7 +118,7 @@ Messages::Box& Messages::box(int rank, Key key) {
   return *box;
 }
 
-std::unique_ptr<comm::Pending::Transfer> Messages::send(Key key, int to, base::Vector values) {
+std::unique_ptr<comm::Request::Transfer> Messages::send(Key key, int to, base::Vector values) {
   kernel_.settle();
   Runner& sender = kernel_.running().owner;
   if (values.bytes() > 0) {
@@ -209,7 +209,7 @@ void Messages::landed(Message& message) {
     std::memset(to.data(), 0, to.bytes());
 }
 
-std::unique_ptr<comm::Pending::Transfer> Messages::receive(Key key, Senders from,
+std::unique_ptr<comm::Request::Transfer> Messages::receive(Key key, Senders from,
                                                            base::Vector values) {
   kernel_.settle();
   Box& box = this->box(kernel_.running().rank, key);

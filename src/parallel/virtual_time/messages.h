@@ -44,8 +44,8 @@ class Messages {
   ~Messages();
 
   /// Ranks are those of the world; the caller is the rank that runs.
-  std::unique_ptr<comm::Pending::Transfer> send(Key key, int to, base::Vector values);
-  std::unique_ptr<comm::Pending::Transfer> receive(Key key, Senders from, base::Vector values);
+  std::unique_ptr<comm::Request::Transfer> send(Key key, int to, base::Vector values);
+  std::unique_ptr<comm::Request::Transfer> receive(Key key, Senders from, base::Vector values);
   /// The first message that has arrived and not been received.
   std::optional<Arrived> arrived(Key key, Senders from);
   Arrived await(Key key, Senders from);

@@ -37,7 +37,7 @@ TEST(Account, OfADeviceNeverPassesItsLimit) {
   World world(2, options);
   world.run([&](comm::Communicator& group) {
     const base::Vector values = group.allocate(base::Element::float32, 1000);
-    comm::Pending sum = group.start_sum(values);
+    comm::Request sum = group.start_all_reduce(values);
     world.spend(Seconds(2));
     sum.wait();
   });

@@ -93,7 +93,7 @@ TEST(World, AskingWithoutEndWaitsForWhatHappensNext) {
     }
     EXPECT_EQ(world.now(), Seconds(5));
     group.receive(one, 1, 2);
-    comm::Pending sum = group.group(std::vector{0})->start_sum(one);
+    comm::Request sum = group.group(std::vector{0})->start_all_reduce(one);
     while (!sum.done()) {
     }
   });
@@ -125,10 +125,10 @@ TEST(World, WithoutNumbersVectorsAreLengths) {
     EXPECT_DOUBLE_EQ(world.now().count(), double(std::size_t(1) << 42) / 1e12);
     EXPECT_EQ(x.sum(), 0);
     EXPECT_TRUE(x.finite());
-    group.sum(x);
+    group.all_reduce(x);
     group.exchange(x, group.rank() ^ 1, x, group.rank() ^ 1, 1);
     // Numbers that ranks decide by are real all the same.
-    EXPECT_EQ(group.sum(double(group.rank())), 6);
+    EXPECT_EQ(group.all_reduce(double(group.rank())), 6);
     EXPECT_EQ(group.maximum(double(group.rank())), 3);
   });
 }
@@ -142,7 +142,7 @@ TEST(World, IsTheSameEveryTime) {
       const Vector x = group.allocate(Element::float32, 1001);
       for (int step = 0; step < 5; ++step) {
         world.spend(Seconds(1e-5 * (1 + (group.rank() * 31 + step * 7) % 5)));
-        comm::Pending sum = group.start_sum(x);
+        comm::Request sum = group.start_all_reduce(x);
         group.exchange(group.allocate(Element::byte, 500), (group.rank() + 1) % 7,
                        group.allocate(Element::byte, 500), (group.rank() + 6) % 7, 1);
         sum.wait();
@@ -224,7 +224,7 @@ TEST(Failure, AskingForWhatNeverComesIsNoticed) {
 TEST(Failure, DifferentCallsAreNamed) {
   EXPECT_EQ(told(2,
                  [](Communicator& group) {
-                   group.sum(group.allocate(Element::float32, group.rank() == 0 ? 10 : 20));
+                   group.all_reduce(group.allocate(Element::float32, group.rank() == 0 ? 10 : 20));
                  }),
             "ranks call different collectives: rank 0 sum number 1 of 10 float32, rank 1 sum "
             "number 1 of 20 float32");
@@ -249,7 +249,7 @@ TEST(Failure, WritingIntoValuesOnTheirWayIsFound) {
         2,
         [&](Communicator& group) {
           const Vector values = group.allocate(Element::float32, 100);
-          comm::Pending pending = start(group, values);
+          comm::Request pending = start(group, values);
           if (group.rank() == 0) values.fill(1);
           pending.wait();
         },
@@ -261,7 +261,8 @@ TEST(Failure, WritingIntoValuesOnTheirWayIsFound) {
             }),
             "rank 0 changed the values of a message with tag 3 while they were being sent; wait "
             "for the transfer first");
-  EXPECT_EQ(write_early([](Communicator& group, Vector values) { return group.start_sum(values); }),
+  EXPECT_EQ(write_early(
+                [](Communicator& group, Vector values) { return group.start_all_reduce(values); }),
             "rank 0 changed the values of sum number 1 of 100 float32 while they were being sent; "
             "wait for the transfer first");
 }

@@ -64,7 +64,7 @@ void check_precision(const std::string& strategy, const std::string& precision) 
 }
 
 void check_elastic(const std::string& strategy, const base::Settings& settings, int ranks) {
-  if (const methods::Method& method = methods::method(strategy); method.elastic) {
+  if (const methods::Entry& method = methods::method(strategy); method.elastic) {
     for (const int other : {std::max(1, ranks - 1), ranks + 1}) {
       try {
         method.part(0, other, {std::vector<int>(std::size_t(other))}, settings);
@@ -78,7 +78,7 @@ void check_elastic(const std::string& strategy, const base::Settings& settings, 
     return;
   }
   std::vector<std::string_view> able;
-  for (const methods::Method& method : methods::methods())
+  for (const methods::Entry& method : methods::methods())
     if (method.elastic) able.push_back(method.name);
   throw base::Error(base::Fault::usage,
                     fmt::format("elastic = true: {} cannot go on when ranks leave or join; leave "

@@ -20,7 +20,7 @@ std::optional<Standing> Agreement::say(const Standing& own) {
   numbers[3] = own.stop;
   numbers[4] = own.not_a_number;
   numbers[5] = own.checkpoint;
-  under_way_[slot] = group_.start_sum(values);
+  under_way_[slot] = group_.start_all_reduce(values);
   if (said_ - taken_ < slots_) return std::nullopt;
   return take_oldest();
 }

@@ -46,7 +46,7 @@ class Agreement {
   comm::Communicator& group_;
   std::size_t slots_;
   base::Vector memory_;                   ///< slots x width, float64
-  std::vector<comm::Pending> under_way_;  ///< of each slot
+  std::vector<comm::Request> under_way_;  ///< of each slot
   std::size_t said_ = 0;
   std::size_t taken_ = 0;
 };

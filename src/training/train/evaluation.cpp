@@ -28,7 +28,7 @@ std::optional<std::vector<nn::Score>> Evaluation::run(nn::Net& net, const Betwee
     const std::size_t begin = std::size_t(batch.number) * metrics * 2;
     add_chunk(net, batch, base::Vector(std::span(sums))[{begin, begin + metrics * 2}]);
   }
-  group_.sum(base::Vector(std::span(sums)));
+  group_.all_reduce(base::Vector(std::span(sums)));
   if (sums.back() > 0) return std::nullopt;
   std::vector<nn::Score> total(metrics);
   for (std::size_t i = 0; i + 1 < sums.size(); i += 2) {

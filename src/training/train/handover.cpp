@@ -20,7 +20,7 @@ void put_back(const std::vector<std::byte>& kept, base::Vector values) {
 /// A string or a vector of plain values, of any length.
 template <class Sequence>
 void broadcast_sequence(comm::Communicator& group, Sequence& values, int root) {
-  values.resize(std::size_t(group.sum(group.rank() == root ? double(values.size()) : 0)));
+  values.resize(std::size_t(group.all_reduce(group.rank() == root ? double(values.size()) : 0)));
   if (values.empty()) return;
   group.broadcast({values.data(), values.size() * sizeof(values[0]), base::Element::byte}, root);
 }
@@ -28,13 +28,14 @@ void broadcast_sequence(comm::Communicator& group, Sequence& values, int root) {
 base::Archive archive_of(int root, comm::Communicator& group, const base::Archive& own) {
   std::vector<std::pair<std::string, base::Archive::Entry>> entries;
   if (group.rank() == root) entries.assign(own.entries().begin(), own.entries().end());
-  entries.resize(std::size_t(group.sum(double(entries.size()))));
+  entries.resize(std::size_t(group.all_reduce(double(entries.size()))));
   base::Archive archive;
   for (auto& [name, entry] : entries) {
     broadcast_sequence(group, name, root);
     broadcast_sequence(group, entry.shape, root);
     broadcast_sequence(group, entry.bytes, root);
-    entry.element = base::Element(int(group.sum(group.rank() == root ? int(entry.element) : 0)));
+    entry.element =
+        base::Element(int(group.all_reduce(group.rank() == root ? int(entry.element) : 0)));
     archive.entries().emplace(name, std::move(entry));
   }
   return archive;
@@ -49,7 +50,7 @@ void Handover::keep_weights(base::Vector weights, base::Vector buffers) {
 
 std::optional<Handover::State> Handover::take_up(comm::Communicator& group, base::Vector weights,
                                                  base::Vector buffers) const {
-  const double keepers = group.sum(double(state_.has_value()));
+  const double keepers = group.all_reduce(double(state_.has_value()));
   if (keepers == 0) return {};
   State state = state_.value_or(State{.steps = -1});
   const auto furthest = std::int64_t(group.maximum(double(state.steps)));
@@ -66,10 +67,10 @@ std::optional<Handover::State> Handover::take_up(comm::Communicator& group, base
     base::Archive of_first = archive_of(first, group, state.own);
     if (!state_) state.own = std::move(of_first);
   }
-  const double counted = group.sum(double(counts));
+  const double counted = group.all_reduce(double(counts));
   for (base::Vector values : {weights, buffers}) {
     if (!counts) values.fill(0);
-    group.sum(values, 1 / counted);
+    group.all_reduce(values, 1 / counted);
   }
   return state;
 }

@@ -17,7 +17,7 @@
 namespace parajoule::train {
 namespace {
 
-methods::Part part_of(const experiment::Experiment& experiment, const comm::Communicator& group,
+methods::Role part_of(const experiment::Experiment& experiment, const comm::Communicator& group,
                       int rank) {
   return methods::method(experiment.strategy.name)
       .part(rank, group.size(), group.nodes(), experiment.strategy.settings);
@@ -25,7 +25,7 @@ methods::Part part_of(const experiment::Experiment& experiment, const comm::Comm
 
 methods::Rounds rounds_of(const experiment::Experiment& experiment,
                           const comm::Communicator& group) {
-  std::vector<methods::Part> parts;
+  std::vector<methods::Role> parts;
   for (int r = 0; r < group.size(); ++r) parts.push_back(part_of(experiment, group, r));
   return methods::rounds_of(parts);
 }
@@ -172,7 +172,7 @@ nn::Net& Job::fill_evaluated() {
     copies.buffers.copy(replica.buffers);  // the method may have left their mean
     group.broadcast(copies.buffers, trainers.front());
   } else {
-    group.sum(copies.buffers, part.trains ? 1.0 / double(trainers.size()) : 0);
+    group.all_reduce(copies.buffers, part.trains ? 1.0 / double(trainers.size()) : 0);
   }
   return evaluated;
 }

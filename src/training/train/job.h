@@ -12,8 +12,8 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/layout/layout.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/method.h"
 #include "parallel/methods/rounds.h"
-#include "parallel/methods/strategy.h"
 #include "parallel/optimize/learning_rate.h"
 #include "parallel/optimize/optimizer.h"
 #include "training/data/catalog.h"
@@ -75,8 +75,8 @@ class Job {
   Phases phases;
   InjectedFault fault;
   Timed group;  ///< what the method speaks through
-  const methods::Method& method;
-  methods::Part part;
+  const methods::Entry& method;
+  methods::Role part;
   methods::Rounds rounds;     ///< who takes which steps
   std::vector<int> trainers;  ///< the ranks that train, in the order of their numbers
   std::unique_ptr<comm::Communicator> together;  ///< the ranks that train; none on one that serves
@@ -94,7 +94,7 @@ class Job {
       optimizer_blocks;  ///< its state: of this rank alone, never summed
   std::unique_ptr<optimize::Optimizer> optimizer;
   optimize::LearningRate rate;
-  std::unique_ptr<methods::Strategy> strategy;
+  std::unique_ptr<methods::Method> strategy;
   ModelWorker worker;
 
  private:

@@ -20,7 +20,7 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
  protected:
   /// `method` with an optimizer that it can work with.
   experiment::Experiment experiment_of(std::string_view name) const {
-    const methods::Method& method = methods::method(GetParam());
+    const methods::Entry& method = methods::method(GetParam());
     experiment::Experiment made = experiment(name);
     made.strategy = choice(method);
     // Which gradients are dropped depends on time.
@@ -42,12 +42,12 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
   }
   /// So many that each run gives the same bits: where ranks do not wait for each other, one trains.
   static int reproducible() {
-    const methods::Method& method = methods::method(GetParam());
+    const methods::Entry& method = methods::method(GetParam());
     if (method.answers({method.name, method.options, {}})) return 1;
     return method.lead ? 2 : 3;
   }
   static int trainers(int ranks) {
-    const methods::Method& method = methods::method(GetParam());
+    const methods::Entry& method = methods::method(GetParam());
     const base::Settings settings(method.name, method.options, {});
     const comm::Nodes one_node{std::vector<int>(std::size_t(ranks), 0)};
     int trainers = 0;
@@ -208,7 +208,7 @@ TEST_F(Train, RecordsTheStalenessOfEachRank) {
 
 std::vector<std::string_view> every_method() {
   std::vector<std::string_view> names;
-  for (const methods::Method& method : methods::methods()) names.push_back(method.name);
+  for (const methods::Entry& method : methods::methods()) names.push_back(method.name);
   return names;
 }
 

@@ -28,7 +28,7 @@ namespace {
 std::vector<std::string> gathered(comm::Communicator& group, const std::string& own) {
   std::vector<double> sizes(std::size_t(group.size()));
   sizes[group.rank()] = double(own.size());
-  group.sum(base::Vector(std::span(sizes)));
+  group.all_reduce(base::Vector(std::span(sizes)));
   const std::vector<std::size_t> lengths(sizes.begin(), sizes.end());
   const auto begin =
       std::accumulate(lengths.begin(), lengths.begin() + group.rank(), std::size_t(0));

@@ -122,7 +122,7 @@ void Recorder::start_meter(const experiment::Experiment& experiment, const Hardw
 int Recorder::number_sources(std::size_t own) {
   std::vector<double> counts(std::size_t(group_.size()));
   counts[group_.rank()] = double(own);
-  group_.sum(base::Vector(std::span(counts)));
+  group_.all_reduce(base::Vector(std::span(counts)));
   int first = numbered_;
   for (int rank = 0; rank < group_.rank(); ++rank) first += int(counts[rank]);
   for (const double count : counts) numbered_ += int(count);

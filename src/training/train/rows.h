@@ -69,7 +69,7 @@ class RowStream {
   Sink sink_;
   Rows waiting_;
   std::vector<std::uint8_t> outgoing_;
-  comm::Pending sending_;
+  comm::Request sending_;
   base::Seconds sent_{0};
   /// Of each rank: drains whose last message has come and that rank 0 has not come to yet. A rank
   /// may be several ahead of it.

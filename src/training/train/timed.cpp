@@ -3,9 +3,9 @@
 namespace parajoule::train {
 namespace {
 
-class TimedTransfer final : public comm::Pending::Transfer {
+class TimedTransfer final : public comm::Request::Transfer {
  public:
-  TimedTransfer(comm::Pending pending, Phases& phases)
+  TimedTransfer(comm::Request pending, Phases& phases)
       : pending_(std::move(pending)), phases_(phases) {}
   bool done() override { return pending_.done(); }
   void wait() override {
@@ -20,26 +20,26 @@ class TimedTransfer final : public comm::Pending::Transfer {
   }
 
  private:
-  comm::Pending pending_;
+  comm::Request pending_;
   Phases& phases_;
 };
 
 }  // namespace
 
-comm::Pending Timed::timed(comm::Pending pending) {
-  return comm::Pending(std::make_unique<TimedTransfer>(std::move(pending), phases_));
+comm::Request Timed::timed(comm::Request pending) {
+  return comm::Request(std::make_unique<TimedTransfer>(std::move(pending), phases_));
 }
 
-comm::Pending Timed::start(const comm::Collective& call) {
+comm::Request Timed::start(const comm::Collective& call) {
   fault_.reach(FaultPlace::communication, step_);
   return timed(inner_->start(call));
 }
 
-comm::Pending Timed::start_send(base::Vector values, int to, int tag) {
+comm::Request Timed::start_send(base::Vector values, int to, int tag) {
   return timed(inner_->start_send(values, to, tag));
 }
 
-comm::Pending Timed::start_receive(base::Vector values, int from, int tag) {
+comm::Request Timed::start_receive(base::Vector values, int from, int tag) {
   return timed(inner_->start_receive(values, from, tag));
 }
 

@@ -26,9 +26,9 @@ class Timed final : public comm::Communicator {
   base::Vector allocate(base::Element element, std::size_t count) override {
     return inner_->allocate(element, count);
   }
-  comm::Pending start(const comm::Collective& call) override;
-  comm::Pending start_send(base::Vector values, int to, int tag) override;
-  comm::Pending start_receive(base::Vector values, int from, int tag) override;
+  comm::Request start(const comm::Collective& call) override;
+  comm::Request start_send(base::Vector values, int to, int tag) override;
+  comm::Request start_receive(base::Vector values, int from, int tag) override;
   std::optional<Arrived> arrived(int from, int tag) override { return inner_->arrived(from, tag); }
   Arrived await(int from, int tag) override;
   std::unique_ptr<comm::Communicator> group(std::span<const int> ranks) override;
@@ -39,7 +39,7 @@ class Timed final : public comm::Communicator {
  private:
   Timed(std::unique_ptr<comm::Communicator> owned, Phases& phases, InjectedFault& fault)
       : owned_(std::move(owned)), inner_(owned_.get()), phases_(phases), fault_(fault) {}
-  comm::Pending timed(comm::Pending pending);
+  comm::Request timed(comm::Request pending);
 
   std::unique_ptr<comm::Communicator> owned_;
   comm::Communicator* inner_;

@@ -160,7 +160,7 @@ std::int64_t Training::samples_of_all(std::int64_t own) {
       !job_.method.counts_samples(experiment_.strategy.settings))
     return std::int64_t(shares_.whole(at_.step).size());
   const auto waiting = job_.phases.enter(Phase::exposed_communication);
-  return std::int64_t(trainers_->sum(double(own)));
+  return std::int64_t(trainers_->all_reduce(double(own)));
 }
 
 methods::Progress Training::progress(std::int64_t own_samples, std::int64_t of_all) const {

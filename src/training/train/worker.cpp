@@ -97,7 +97,7 @@ void ModelWorker::load(const base::Archive& archive) {
     archive.get("losses", losses());
 }
 
-void ModelWorker::compute_gradients(methods::Watch& watch) {
+void ModelWorker::compute_gradients(methods::PassHooks& watch) {
   passes_ = true;
   if (progress_.samples == 0) {
     gradients().fill(0);
@@ -107,7 +107,7 @@ void ModelWorker::compute_gradients(methods::Watch& watch) {
   backward(forward(watch), watch);
 }
 
-at::Tensor ModelWorker::forward(methods::Watch& watch) {
+at::Tensor ModelWorker::forward(methods::PassHooks& watch) {
   const auto span = parts_.phases.enter(Phase::forward);
   parts_.fault.reach(FaultPlace::forward, progress_.step);
   const nn::Lowered lowered(parts_.precision);
@@ -129,7 +129,7 @@ at::Tensor ModelWorker::forward(methods::Watch& watch) {
   return loss;
 }
 
-void ModelWorker::backward(const at::Tensor& loss, methods::Watch& watch) {
+void ModelWorker::backward(const at::Tensor& loss, methods::PassHooks& watch) {
   const auto span = parts_.phases.enter(Phase::backward);
   const auto without = backward_.backward(
       loss, [&](base::Range range) { watch.ready(range); }, parts_.loss_scale.scale());

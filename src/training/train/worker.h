@@ -70,7 +70,7 @@ class ModelWorker final : public methods::Worker {
   base::Vector buffers() override { return parts_.replica.buffers; }
   const layout::Layout& layout() const override { return parts_.layout; }
   base::Vector spare() override;
-  void compute_gradients(methods::Watch& watch) override;
+  void compute_gradients(methods::PassHooks& watch) override;
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   std::optional<double> momentum() const override { return parts_.momentum; }
@@ -86,8 +86,8 @@ class ModelWorker final : public methods::Worker {
  private:
   void take(const data::Loader::Batch& batch);
   void keep_losses(const at::Tensor& outputs);
-  at::Tensor forward(methods::Watch& watch);
-  void backward(const at::Tensor& loss, methods::Watch& watch);
+  at::Tensor forward(methods::PassHooks& watch);
+  void backward(const at::Tensor& loss, methods::PassHooks& watch);
   void refuse(const std::vector<std::string>& without_gradient) const;
   bool takes_step(base::Vector gradients);
 

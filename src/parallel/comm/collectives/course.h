@@ -15,8 +15,8 @@ namespace parajoule::comm {
 /// What it awaits is a variable of it, not a temporary.
 ///
 ///   Course greet(Communicator& group, base::Vector out, base::Vector in, int partner) {
-///     Pending receiving = group.start_receive(in, partner, 0);
-///     Pending sending = group.start_send(out, partner, 0);
+///     Request receiving = group.start_receive(in, partner, 0);
+///     Request sending = group.start_send(out, partner, 0);
 ///     co_await receiving;
 ///     co_await sending;
 ///   }
@@ -41,7 +41,7 @@ class Course {
   /// What it has failed with, if it has.
   const std::exception_ptr& failure() const;
   /// What it waits for, unless it is finished or being advanced.
-  Pending* awaited() const;
+  Request* awaited() const;
   /// Throws `why` where it waits.
   void fail(std::exception_ptr why);
 
@@ -58,13 +58,13 @@ struct Course::promise_type {
 
   // Of the outermost only.
   Handle innermost = nullptr;
-  Pending* awaited = nullptr;
+  Request* awaited = nullptr;
   std::exception_ptr broken = nullptr;  ///< how the awaited transfer failed
   bool advancing = false;
 
   struct Arrival {
     promise_type& outermost;
-    Pending& pending;
+    Request& pending;
     bool await_ready() { return pending.done(); }
     void await_suspend(Handle own) {
       outermost.innermost = own;
@@ -106,13 +106,13 @@ struct Course::promise_type {
   End final_suspend() noexcept { return {}; }
   void return_void() {}
   void unhandled_exception() { failure = std::current_exception(); }
-  Arrival await_transform(Pending& pending) { return {*outermost, pending}; }
+  Arrival await_transform(Request& pending) { return {*outermost, pending}; }
   Part await_transform(Course& part) { return {part.handle_}; }
 };
 
 inline const std::exception_ptr& Course::failure() const { return handle_.promise().failure; }
 
-inline Pending* Course::awaited() const { return handle_.promise().awaited; }
+inline Request* Course::awaited() const { return handle_.promise().awaited; }
 
 inline void Course::fail(std::exception_ptr why) {
   handle_.promise().broken = std::move(why);

@@ -31,16 +31,16 @@ std::vector<Block> blocks_of(int ranks) {
 /// Hands this rank's share of a block of `size` ranks to those of the larger block that have the
 /// parts of it, and takes the sum of all from them.
 Course pass_up(Summands& sum, Circle circle, int index, int size, Block larger) {
-  std::vector<Pending> sending;
+  std::vector<Request> sending;
   for (int other = index; other < larger.size; other += size)
     sending.push_back(sum.send(share_of(sum.count(), other, larger.halvings()),
                                circle.rank(larger.first + other)));
-  for (Pending& one : sending) co_await one;
-  std::vector<Pending> receiving;
+  for (Request& one : sending) co_await one;
+  std::vector<Request> receiving;
   for (int other = index; other < larger.size; other += size)
     receiving.push_back(sum.receive(share_of(sum.count(), other, larger.halvings()),
                                     circle.rank(larger.first + other)));
-  for (Pending& one : receiving) co_await one;
+  for (Request& one : receiving) co_await one;
 }
 
 }  // namespace
@@ -60,7 +60,7 @@ Course binary_blocks(Summands& sum, Circle circle) {
   Course down = scatter_by_halving(sum, block);
   co_await down;
   if (smaller) {
-    Pending receiving = sum.receive_addend(share, below);
+    Request receiving = sum.receive_addend(share, below);
     co_await receiving;
     sum.add(share);
   }
@@ -69,7 +69,7 @@ Course binary_blocks(Summands& sum, Circle circle) {
     co_await up;
   }
   if (smaller) {
-    Pending sending = sum.send(share, below);
+    Request sending = sum.send(share, below);
     co_await sending;
   }
   Course back = gather_by_doubling(sum, block);

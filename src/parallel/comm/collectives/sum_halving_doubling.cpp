@@ -25,12 +25,12 @@ base::Range half(base::Range range, bool second) {
 Course join_pair(Summands& sum, int partner, bool even) {
   const base::Range own = half(sum.all(), !even);
   const base::Range second = half(sum.all(), true);
-  Pending receiving = sum.receive_addend(own, partner);
-  Pending sending = sum.send(half(sum.all(), even), partner);
+  Request receiving = sum.receive_addend(own, partner);
+  Request sending = sum.send(half(sum.all(), even), partner);
   co_await receiving;
   sum.add(own);
   co_await sending;
-  Pending handing = even ? sum.receive(second, partner) : sum.send(second, partner);
+  Request handing = even ? sum.receive(second, partner) : sum.send(second, partner);
   co_await handing;
 }
 
@@ -46,8 +46,8 @@ Course scatter_by_halving(Summands& sum, Circle circle) {
   for (int step = 0; 1 << step < circle.size(); ++step) {
     const int partner = circle.own ^ 1 << step;
     const base::Range kept = share_of(sum.count(), circle.own, step + 1);
-    Pending receiving = sum.receive_addend(kept, circle.rank(partner));
-    Pending sending = sum.send(share_of(sum.count(), partner, step + 1), circle.rank(partner));
+    Request receiving = sum.receive_addend(kept, circle.rank(partner));
+    Request sending = sum.send(share_of(sum.count(), partner, step + 1), circle.rank(partner));
     co_await receiving;
     sum.add(kept);
     co_await sending;
@@ -58,8 +58,8 @@ Course gather_by_doubling(Summands& sum, Circle circle) {
   for (int step = std::countr_zero(unsigned(circle.size())); step-- > 0;) {
     const int partner = circle.own ^ 1 << step;
     const base::Range coming = share_of(sum.count(), partner, step + 1);
-    Pending receiving = sum.receive(coming, circle.rank(partner));
-    Pending sending = sum.send(share_of(sum.count(), circle.own, step + 1), circle.rank(partner));
+    Request receiving = sum.receive(coming, circle.rank(partner));
+    Request sending = sum.send(share_of(sum.count(), circle.own, step + 1), circle.rank(partner));
     co_await receiving;
     co_await sending;
   }
@@ -84,7 +84,7 @@ Course halving_doubling(Summands& sum, Circle circle) {
     co_await back;
   }
   if (!paired) co_return;
-  Pending handing = even ? sum.send(sum.all(), partner) : sum.receive(sum.all(), partner);
+  Request handing = even ? sum.send(sum.all(), partner) : sum.receive(sum.all(), partner);
   co_await handing;
 }
 

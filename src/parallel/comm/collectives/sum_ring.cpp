@@ -20,15 +20,15 @@ Course ring(Summands& sum, Circle circle) {
   const int left = circle.rank(circle.after(-1));
   const auto chunk = [&](int steps) { return part_of(sum.count(), p, circle.after(steps)); };
   for (int step = 0; step < p - 1; ++step) {
-    Pending receiving = sum.receive_addend(chunk(-step - 1), left);
-    Pending sending = sum.send(chunk(-step), right);
+    Request receiving = sum.receive_addend(chunk(-step - 1), left);
+    Request sending = sum.send(chunk(-step), right);
     co_await receiving;
     sum.add(chunk(-step - 1));
     co_await sending;
   }
   for (int step = 0; step < p - 1; ++step) {
-    Pending receiving = sum.receive(chunk(-step), left);
-    Pending sending = sum.send(chunk(1 - step), right);
+    Request receiving = sum.receive(chunk(-step), left);
+    Request sending = sum.send(chunk(1 - step), right);
     co_await receiving;
     co_await sending;
   }
@@ -47,8 +47,8 @@ Course coded_ring(Summands& sum, Circle circle, const Codec& codec) {
     const base::Vector coming = in[{0, length(-step - 1)}];
     const base::Vector going = out[{0, length(-step)}];
     codec.encode(going, sum[chunk(-step)]);
-    Pending receiving = sum.receive_bytes(coming, left);
-    Pending sending = sum.send_bytes(going, right);
+    Request receiving = sum.receive_bytes(coming, left);
+    Request sending = sum.send_bytes(going, right);
     co_await receiving;
     codec.add_decoded(sum[chunk(-step - 1)], coming);
     co_await sending;
@@ -57,8 +57,8 @@ Course coded_ring(Summands& sum, Circle circle, const Codec& codec) {
   codec.decode(sum[chunk(1)], out[{0, length(1)}]);
   for (int step = 0; step < p - 1; ++step) {
     const base::Vector coming = in[{0, length(-step)}];
-    Pending receiving = sum.receive_bytes(coming, left);
-    Pending sending = sum.send_bytes(out[{0, length(1 - step)}], right);
+    Request receiving = sum.receive_bytes(coming, left);
+    Request sending = sum.send_bytes(out[{0, length(1 - step)}], right);
     co_await receiving;
     codec.decode(sum[chunk(-step)], coming);
     co_await sending;

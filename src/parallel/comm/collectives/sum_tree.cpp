@@ -13,12 +13,12 @@ namespace parajoule::comm {
 Course reduce_to_first(Summands& sum, Circle circle) {
   for (int bit = 1; bit < circle.size(); bit *= 2) {
     if (circle.own & bit) {
-      Pending sending = sum.send(sum.all(), circle.rank(circle.own - bit));
+      Request sending = sum.send(sum.all(), circle.rank(circle.own - bit));
       co_await sending;
       co_return;
     }
     if (circle.own + bit >= circle.size()) continue;
-    Pending receiving = sum.receive_addend(sum.all(), circle.rank(circle.own + bit));
+    Request receiving = sum.receive_addend(sum.all(), circle.rank(circle.own + bit));
     co_await receiving;
     sum.add(sum.all());
   }
@@ -28,14 +28,14 @@ Course broadcast_from_first(Summands& sum, Circle circle) {
   const unsigned own = unsigned(circle.own);
   int bit = own == 0 ? int(std::bit_ceil(unsigned(circle.size()))) : int(own & -own);
   if (own != 0) {
-    Pending receiving = sum.receive(sum.all(), circle.rank(circle.own - bit));
+    Request receiving = sum.receive(sum.all(), circle.rank(circle.own - bit));
     co_await receiving;
   }
   // One after the other, the one with the most below it first: all at once would share the way out
   // of this rank, and each would come as late as the last.
   while ((bit /= 2) > 0) {
     if (circle.own + bit >= circle.size()) continue;
-    Pending sending = sum.send(sum.all(), circle.rank(circle.own + bit));
+    Request sending = sum.send(sum.all(), circle.rank(circle.own + bit));
     co_await sending;
   }
 }

@@ -24,18 +24,18 @@ Summands::~Summands() {
   for (auto& wire : wires_) spares_.give_back(std::move(wire));
 }
 
-Pending Summands::send(base::Range part, int to) {
-  if (part.size() == 0) return Pending();
+Request Summands::send(base::Range part, int to) {
+  if (part.size() == 0) return Request();
   return group_.start_send(values_[part], to, tag_);
 }
 
-Pending Summands::receive(base::Range part, int from) {
-  if (part.size() == 0) return Pending();
+Request Summands::receive(base::Range part, int from) {
+  if (part.size() == 0) return Request();
   return group_.start_receive(values_[part], from, tag_);
 }
 
-Pending Summands::receive_addend(base::Range part, int from) {
-  if (part.size() == 0) return Pending();
+Request Summands::receive_addend(base::Range part, int from) {
+  if (part.size() == 0) return Request();
   const std::size_t bytes = values_[part].bytes();
   if (!nowhere() && addend_.size() < bytes) {
     if (!addend_.empty()) spares_.give_back(std::move(addend_));
@@ -54,13 +54,13 @@ base::Vector Summands::addend(base::Range part) const {
   return base::Vector(const_cast<std::byte*>(addend_.data()), part.size(), values_.element());
 }
 
-Pending Summands::send_bytes(base::Vector bytes, int to) {
-  if (bytes.empty()) return Pending();
+Request Summands::send_bytes(base::Vector bytes, int to) {
+  if (bytes.empty()) return Request();
   return group_.start_send(bytes, to, tag_);
 }
 
-Pending Summands::receive_bytes(base::Vector bytes, int from) {
-  if (bytes.empty()) return Pending();
+Request Summands::receive_bytes(base::Vector bytes, int from) {
+  if (bytes.empty()) return Request();
   return group_.start_receive(bytes, from, tag_);
 }
 

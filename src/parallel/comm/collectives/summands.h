@@ -50,18 +50,18 @@ class Summands {
   base::Range all() const { return {0, values_.count()}; }
   base::Vector operator[](base::Range part) const { return values_[part]; }
 
-  Pending send(base::Range part, int to);
+  Request send(base::Range part, int to);
   /// In place: what comes replaces what is here.
-  Pending receive(base::Range part, int from);
+  Request receive(base::Range part, int from);
   /// Beside the values, for `add`; one at a time.
-  Pending receive_addend(base::Range part, int from);
+  Request receive_addend(base::Range part, int from);
   /// Adds what `receive_addend` has brought for this part. float16 and bfloat16 are added in
   /// float32 and rounded.
   void add(base::Range part);
 
   /// Bytes of any meaning.
-  Pending send_bytes(base::Vector bytes, int to);
-  Pending receive_bytes(base::Vector bytes, int from);
+  Request send_bytes(base::Vector bytes, int to);
+  Request receive_bytes(base::Vector bytes, int from);
   /// Bytes for encoded values; nowhere if the values are.
   base::Vector wire(std::size_t bytes);
 

@@ -41,9 +41,9 @@ class Summing::Work {
 };
 
 /// Something of the communicator below.
-class Summing::Passed final : public Pending::Transfer {
+class Summing::Passed final : public Request::Transfer {
  public:
-  Passed(Pending pending, std::shared_ptr<Work> work)
+  Passed(Request pending, std::shared_ptr<Work> work)
       : pending_(std::move(pending)), work_(std::move(work)) {}
 
   bool done() override {
@@ -62,12 +62,12 @@ class Summing::Passed final : public Pending::Transfer {
   }
 
  private:
-  Pending pending_;
+  Request pending_;
   std::shared_ptr<Work> work_;
 };
 
 /// A sum.
-class Summing::Underway final : public Pending::Transfer {
+class Summing::Underway final : public Request::Transfer {
  public:
   Underway(base::Vector values, std::shared_ptr<Lane> lane, std::shared_ptr<Work> work,
            const std::function<Course(Summands&, Circle)>& algorithm)
@@ -139,11 +139,11 @@ Summing::Summing(std::unique_ptr<Communicator> owned, SumAlgorithm algorithm,
 
 Summing::~Summing() = default;
 
-Pending Summing::passed(Pending pending) {
-  return Pending(std::make_unique<Passed>(std::move(pending), work_));
+Request Summing::passed(Request pending) {
+  return Request(std::make_unique<Passed>(std::move(pending), work_));
 }
 
-Pending Summing::start(const Collective& call) {
+Request Summing::start(const Collective& call) {
   work_->push();
   const bool own = call.codec || (algorithm_ && size() > 1);
   if (call.kind != Collective::Kind::sum || !own) return passed(inner_->start(call));
@@ -156,15 +156,15 @@ Pending Summing::start(const Collective& call) {
       return coded_ring(sum, std::move(circle), *codec);
     };
   }
-  return Pending(std::make_unique<Underway>(call.values, lane_, work_, algorithm));
+  return Request(std::make_unique<Underway>(call.values, lane_, work_, algorithm));
 }
 
-Pending Summing::start_send(base::Vector values, int to, int tag) {
+Request Summing::start_send(base::Vector values, int to, int tag) {
   work_->push();
   return passed(inner_->start_send(values, to, tag));
 }
 
-Pending Summing::start_receive(base::Vector values, int from, int tag) {
+Request Summing::start_receive(base::Vector values, int from, int tag) {
   work_->push();
   return passed(inner_->start_receive(values, from, tag));
 }
@@ -194,7 +194,7 @@ std::unique_ptr<Communicator> Summing::group(std::span<const int> ranks) {
   return std::unique_ptr<Communicator>(new Summing(inner_->group(ranks), algorithm_, work_));
 }
 
-Pending start_ring_sum(Communicator& group, base::Vector values, double factor,
+Request start_ring_sum(Communicator& group, base::Vector values, double factor,
                        const Codec* codec) {
   return group.start(
       {.kind = Collective::Kind::sum, .values = values, .factor = factor, .codec = codec});

@@ -57,9 +57,9 @@ class Summing final : public Communicator {
   base::Vector allocate(base::Element element, std::size_t count) override {
     return inner_->allocate(element, count);
   }
-  Pending start(const Collective& call) override;
-  Pending start_send(base::Vector values, int to, int tag) override;
-  Pending start_receive(base::Vector values, int from, int tag) override;
+  Request start(const Collective& call) override;
+  Request start_send(base::Vector values, int to, int tag) override;
+  Request start_receive(base::Vector values, int from, int tag) override;
   std::optional<Arrived> arrived(int from, int tag) override;
   Arrived await(int from, int tag) override;
   std::unique_ptr<Communicator> group(std::span<const int> ranks) override;
@@ -74,7 +74,7 @@ class Summing final : public Communicator {
   class Underway;
 
   Summing(std::unique_ptr<Communicator> owned, SumAlgorithm algorithm, std::shared_ptr<Work> work);
-  Pending passed(Pending pending);
+  Request passed(Request pending);
 
   std::unique_ptr<Communicator> owned_;  ///< of a group made from another
   Communicator* inner_;
@@ -87,6 +87,6 @@ class Summing final : public Communicator {
 /// any other. float32 and float64 values. Needs `group` to be a Summing, or to be made from one or
 /// stand on one; a group without is a bug. With one rank the values become what encoding leaves of
 /// them. `codec` lives until the sum is done.
-Pending start_ring_sum(Communicator& group, base::Vector values, double factor, const Codec* codec);
+Request start_ring_sum(Communicator& group, base::Vector values, double factor, const Codec* codec);
 
 }  // namespace parajoule::comm

@@ -78,7 +78,7 @@ constexpr std::size_t counts[] = {1, 2, 3, 5, 7, 8, 257, 1000};
 std::vector<double> summed(Communicator& world, std::size_t count) {
   const Vector values = world.allocate(Element::float64, count);
   for (std::size_t i = 0; i < count; ++i) values.as<double>()[i] = input(world.rank(), i);
-  world.sum(values, factor(world.rank()));
+  world.all_reduce(values, factor(world.rank()));
   return {values.as<double>().begin(), values.as<double>().end()};
 }
 
@@ -114,14 +114,14 @@ TEST_P(EveryAlgorithm, SumsGoOnWhateverARankWaitsFor) {
       constexpr std::size_t count = 3001;
       const Vector values = world.allocate(Element::float32, 3 * count);
       for (std::size_t i = 0; i < 3; ++i) values[{i * count, (i + 1) * count}].fill(double(i + 1));
-      std::vector<Pending> sums;
+      std::vector<Request> sums;
       for (std::size_t i = 0; i < 3; ++i)
-        sums.push_back(world.start_sum(values[{i * count, (i + 1) * count}]));
+        sums.push_back(world.start_all_reduce(values[{i * count, (i + 1) * count}]));
       const bool even = world.rank() % 2 == 0;
       if (even) sums[2].wait();
       EXPECT_EQ(world.minimum(double(world.rank())), 0);
       sums[even ? 0 : 1].wait();
-      EXPECT_EQ(world.sum(2.0), 2 * world.size());
+      EXPECT_EQ(world.all_reduce(2.0), 2 * world.size());
       sums.clear();
       for (std::size_t i = 0; i < 3 * count; ++i)
         ASSERT_EQ(values.as<float>()[i], float(i / count + 1) * float(world.size()));
@@ -140,8 +140,8 @@ TEST_P(EveryAlgorithm, MessagesAndSumsDoNotMeet) {
     values.fill(1);
     out.fill(world.rank());
     for (int turn = 0; turn < 4; ++turn) {
-      Pending summing = world.start_sum(values);
-      Pending sending = world.start_send(out, right, turn);
+      Request summing = world.start_all_reduce(values);
+      Request sending = world.start_send(out, right, turn);
       world.receive(in, left, turn);
       EXPECT_EQ(in.as<float>()[199], left);
       summing.wait();
@@ -156,7 +156,7 @@ TEST_P(EveryAlgorithm, GoesOnWhileAMessageFromAnyoneIsAwaited) {
   run(3, 8, GetParam(), [&](Communicator& world) {
     const Vector values = world.allocate(Element::float64, 5000);
     values.fill(world.rank());
-    Pending summing = world.start_sum(values);
+    Request summing = world.start_all_reduce(values);
     std::int64_t number = 41 + world.rank();
     const Vector one{std::span(&number, 1)};
     if (world.rank() == 0) {
@@ -175,10 +175,10 @@ TEST_P(EveryAlgorithm, GoesOnWhileAMessageFromAnyoneIsAwaited) {
 TEST_P(EveryAlgorithm, ARankThatFailsReleasesTheOthers) {
   const auto failing = [&](Communicator& world) {
     const Vector values = world.allocate(Element::float32, 5000);
-    world.sum(values);
-    Pending first = world.start_sum(values[{0, 2000}]);
+    world.all_reduce(values);
+    Request first = world.start_all_reduce(values[{0, 2000}]);
     if (world.rank() == 1) throw std::runtime_error("disk full");
-    Pending second = world.start_sum(values[{2000, 5000}]);
+    Request second = world.start_all_reduce(values[{2000, 5000}]);
     second.wait();
     first.wait();
   };
@@ -205,7 +205,7 @@ TEST(Ring, RoundsNarrowValuesOnceAHop) {
     std::vector<float> wide(count);
     for (std::size_t i = 0; i < count; ++i) wide[i] = value(world.rank(), i);
     values.cast(Vector(std::span(wide)));
-    world.sum(values);
+    world.all_reduce(values);
     Vector(std::span(wide)).cast(values);
     for (std::size_t i = 0; i < count; ++i) {
       const int chunk = int(i / (count / ranks));
@@ -238,7 +238,7 @@ TEST(Catalog, TheLeadersOfNodesAddUpByAnyOtherAlgorithm) {
       Summing summing(world, two_levels, settings);
       const Vector values = world.allocate(Element::int64, 101);
       values.fill(1 << world.rank());
-      summing.sum(values);
+      summing.all_reduce(values);
       EXPECT_EQ(values.as<std::int64_t>()[100], 127) << leaders;
     });
   }

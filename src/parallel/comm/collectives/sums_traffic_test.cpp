@@ -29,9 +29,9 @@ std::vector<Traffic> counted(std::string_view name, int ranks, int per_node) {
   Threads(ranks, options).run([&](Communicator& world) {
     Summing summing(world, sum(name));
     const Vector values = world.allocate(Element::float32, count);
-    summing.sum(values);
+    summing.all_reduce(values);
     const Traffic before = world.traffic();
-    summing.sum(values);
+    summing.all_reduce(values);
     const Traffic after = world.traffic();
     sent[std::size_t(world.rank())] = {after.bytes - before.bytes,
                                        after.messages - before.messages};

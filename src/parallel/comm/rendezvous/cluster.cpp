@@ -11,7 +11,7 @@
 #include "parallel/comm/rendezvous/member.h"
 #include "parallel/comm/rendezvous/settle.h"
 #include "parallel/comm/switchboard.h"
-#include "parallel/comm/transport/ucx_wire.h"
+#include "parallel/comm/transport/ucx_transport.h"
 
 namespace parajoule::comm {
 namespace {
@@ -45,10 +45,10 @@ struct Cluster::Parts {
 };
 
 void Cluster::Parts::run(const Options& options, const std::function<void(Communicator&)>& body) {
-  UcxWire* wire = nullptr;
+  UcxTransport* wire = nullptr;
   const auto all_gather = [&](const std::string& own) { return member.all_gather(own); };
   const auto make_wire = [&](const std::vector<int>&) {
-    auto made = std::make_unique<UcxWire>(member);
+    auto made = std::make_unique<UcxTransport>(member);
     wire = made.get();
     return made;
   };

@@ -57,8 +57,8 @@ TEST(Cluster, ADeadRankIsNamedByAll) {
     auto ranks = all_of(made, [&](Communicator& world) {
       const base::Vector values = world.allocate(base::Element::float32, 1 << 20);
       world.barrier();
-      if (world.rank() != dead) return world.sum(values);
-      const Pending begun = world.start_sum(values);
+      if (world.rank() != dead) return world.all_reduce(values);
+      const Request begun = world.start_all_reduce(values);
       throw Killed();
     });
     for (int rank : {1, 2 - dead}) {
@@ -86,7 +86,7 @@ TEST(Cluster, AnElasticRunGoesOnWithoutAMachineThatFails) {
   made.elastic = true;
   auto ranks = all_of(made, [](Communicator& world) {
     if (world.size() == 3 && world.rank() == 1) throw base::Error(Fault::environment, "no space");
-    EXPECT_EQ(world.sum(1.0), 2);
+    EXPECT_EQ(world.all_reduce(1.0), 2);
   });
   EXPECT_EQ(ranks[1].said(), "no space");
   for (int rank : {0, 2}) EXPECT_EQ(ranks[rank].said(), "");

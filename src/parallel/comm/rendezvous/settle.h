@@ -21,7 +21,7 @@ struct Introduction {
   /// Collective: the text of each rank, in their order. Texts hold no null character.
   std::function<std::vector<std::string>(const std::string& own)> all_gather;
   /// Collective, called only if there are several nodes. `others` are the ranks of other nodes.
-  std::function<std::unique_ptr<Wire>(const std::vector<int>& others)> make_wire;
+  std::function<std::unique_ptr<Transport>(const std::vector<int>& others)> make_wire;
 };
 
 /// Thrown on all ranks if one has no memory to share.

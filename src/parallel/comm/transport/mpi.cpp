@@ -14,7 +14,7 @@
 #include "parallel/comm/group.h"
 #include "parallel/comm/rendezvous/settle.h"
 #include "parallel/comm/switchboard.h"
-#include "parallel/comm/transport/mpi_wire.h"
+#include "parallel/comm/transport/mpi_transport.h"
 
 namespace parajoule::comm {
 namespace {
@@ -63,7 +63,7 @@ Seat take_seat(const Options& options) {
   int rank = 0;
   mpi(MPI_Comm_rank(MPI_COMM_WORLD, &rank), "MPI_Comm_rank");
   const auto make_wire = [](const std::vector<int>& others) {
-    return std::make_unique<MpiWire>(MPI_COMM_WORLD, others);
+    return std::make_unique<MpiTransport>(MPI_COMM_WORLD, others);
   };
   return settle({rank, texts_of_all, make_wire}, options);
 }
@@ -114,7 +114,7 @@ void Mpi::close() {
   Switchboard& board = parts_->board;
   parts_->world.barrier();
   board.leave();
-  if (board.seat().wire) static_cast<MpiWire&>(*board.seat().wire).close();
+  if (board.seat().wire) static_cast<MpiTransport&>(*board.seat().wire).close();
   parts_->closed = true;
   mpi(MPI_Finalize(), "MPI_Finalize");
 }

@@ -27,7 +27,7 @@ void hold(base::Vector values, int value, const char* claim) {
 void large(comm::Communicator& world) {
   const base::Vector values = world.allocate(base::Element::byte, count);
   marks(values, world.rank() + 1);
-  world.sum(values);
+  world.all_reduce(values);
   hold(values, 3, "2.2e9 elements are summed");
   marks(values, world.rank() + 1);
   world.broadcast(values, 1);

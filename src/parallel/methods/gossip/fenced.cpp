@@ -7,7 +7,7 @@ namespace parajoule::methods {
 std::optional<double> part_in_mean(comm::Communicator& group, base::Vector tally, bool finite,
                                    double weight) {
   tally.fill(finite ? weight : 0);
-  group.sum(tally);
+  group.all_reduce(tally);
   if (tally.place() == base::Place::nowhere) return 1.0 / group.size();
   const double total = tally.sum();
   if (total == 0) return std::nullopt;
@@ -19,7 +19,7 @@ void average_finite(comm::Communicator& group, base::Vector tally, base::Vector 
   const auto part = part_in_mean(group, tally, finite);
   if (!part) return;
   if (!finite) weights.fill(0);
-  group.sum(weights, *part);
+  group.all_reduce(weights, *part);
   if (!finite) weights.fill(std::numeric_limits<double>::quiet_NaN());
 }
 
@@ -35,7 +35,7 @@ void Fenced::average(base::Vector weights, base::Vector buffers) {
   if (!part) return;
   for (const base::Vector values : {weights, buffers}) {
     if (!finite && !values.empty()) values.fill(0);
-    group_.sum(values, *part);
+    group_.all_reduce(values, *part);
   }
 }
 

@@ -22,7 +22,7 @@ namespace {
 
 using base::Option;
 using base::Settings;
-using Made = std::unique_ptr<Strategy>;
+using Made = std::unique_ptr<Method>;
 
 /// Neighbours wait for each other, so ranks that are further apart are more steps apart.
 constexpr std::int64_t drift_on_a_graph = 8;
@@ -54,7 +54,7 @@ void refuse_unless(bool holds, const Settings& settings, const std::string& opti
 }
 
 /// What the rows of `gossip_pull` and `gossip_push` share.
-Method gossip(Method row) {
+Entry gossip(Entry row) {
   row.paper = "arXiv:1611.04581";
   row.options.insert(
       row.options.begin(),
@@ -74,7 +74,7 @@ Method gossip(Method row) {
   return row;
 }
 
-Method gossip_pull() {
+Entry gossip_pull() {
   return gossip({.name = "gossip_pull",
                  .summary = "each rank averages its weights with those of a random other rank",
                  .paper = {},
@@ -88,7 +88,7 @@ Method gossip_pull() {
                  }});
 }
 
-Method gossip_push() {
+Entry gossip_push() {
   return gossip(
       {.name = "gossip_push",
        .summary = "each rank sends its weights to a random other rank, which averages them in",
@@ -116,7 +116,7 @@ std::optional<layout::Mixing> mixing_of(const Settings& settings, int rank, int 
   return layout::mixing(settings.word("topology"), rank, ranks, {"shuffled_ring"});
 }
 
-Method dpsgd() {
+Entry dpsgd() {
   return {.name = "dpsgd",
           .summary = "in every step each rank averages its weights with those of its neighbours",
           .paper = "arXiv:1705.09056",
@@ -133,7 +133,7 @@ Method dpsgd() {
           .stages = all_alike};
 }
 
-Method adpsgd() {
+Entry adpsgd() {
   return {
       .name = "adpsgd",
       .summary = "ranks average in random pairs of neighbours; no rank waits for another's step",
@@ -154,7 +154,7 @@ Method adpsgd() {
       .has_services = always};
 }
 
-Method hierarchical_adpsgd() {
+Entry hierarchical_adpsgd() {
   return {.name = "hierarchical_adpsgd",
           .summary = "synchronous within each node, and adpsgd between the nodes",
           .paper = "arXiv:1907.05701",
@@ -180,7 +180,7 @@ Sgp::Options sgp_options(const Settings& settings, int rank, int ranks) {
           .late = settings.whole("late")};
 }
 
-Method sgp() {
+Entry sgp() {
   Option late = whole("late", "0", "steps after which a rank adds what it was sent (tau)", 0);
   late.most = usual_drift;
   return {
@@ -210,7 +210,7 @@ Noloco::Options noloco_options(const Settings& settings) {
           .outer_momentum = settings.number("outer_momentum")};
 }
 
-Method noloco() {
+Entry noloco() {
   return {.name = "noloco",
           .summary = "each rank trains alone; every `period` steps random pairs take an outer step",
           .paper = "arXiv:2506.10911",
@@ -241,7 +241,7 @@ GroupOptions group_options(const Settings& settings) {
           .slowdown_threshold = settings.whole("slowdown_threshold")};
 }
 
-Part part_of_prague(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
+Role part_of_prague(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
   const bool dynamic = is_dynamic(settings), table = !settings.wholes("groups").empty();
   for (const char* option : {"speeds", "slowdown_threshold"})
     refuse_unless(dynamic, settings, option, "with generator = \"dynamic\"");
@@ -257,7 +257,7 @@ Part part_of_prague(int rank, int ranks, const comm::Nodes&, const Settings& set
   return part_by_speed(rank, ranks, settings.wholes("speeds"));
 }
 
-Method prague() {
+Entry prague() {
   return {
       .name = "prague",
       .summary = "after every step small groups of ranks average their weights",
@@ -293,10 +293,10 @@ Method prague() {
 
 }  // namespace
 
-std::vector<Method> gossip_methods() {
-  std::vector<Method> all{gossip_pull(),         gossip_push(), dpsgd(),  adpsgd(),
-                          hierarchical_adpsgd(), sgp(),         noloco(), prague()};
-  for (Method& method : all) method.fences = method.elastic = true;
+std::vector<Entry> gossip_methods() {
+  std::vector<Entry> all{gossip_pull(),         gossip_push(), dpsgd(),  adpsgd(),
+                         hierarchical_adpsgd(), sgp(),         noloco(), prague()};
+  for (Entry& method : all) method.fences = method.elastic = true;
   return all;
 }
 

@@ -8,6 +8,6 @@
 
 namespace parajoule::methods {
 
-std::vector<Method> gossip_methods();
+std::vector<Entry> gossip_methods();
 
 }  // namespace parajoule::methods

@@ -44,8 +44,8 @@ void HierarchicalAdpsgd::step(Worker& worker) {
   begin_average(worker.progress());
   worker.compute_gradients();
   const auto own = double(worker.progress().samples);
-  const double samples = node_->sum(own);
-  if (samples > 0) node_->sum(worker.gradients(), own / samples);
+  const double samples = node_->all_reduce(own);
+  if (samples > 0) node_->all_reduce(worker.gradients(), own / samples);
   end_average();
   // The other ranks update too, so that their optimizers stay in step with the first one's.
   if (samples > 0) update(worker);

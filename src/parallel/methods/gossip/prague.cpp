@@ -40,7 +40,7 @@ class Announcements {
  private:
   struct Sent {
     std::vector<std::int64_t> members;
-    comm::Pending transfer = {};
+    comm::Request transfer = {};
   };
   std::deque<Sent> sent_;
 };
@@ -132,7 +132,7 @@ void DynamicPrague::entering(Worker& worker) {
 }
 
 void DynamicPrague::dismiss() {
-  double all = group_.sum(double(asked_));
+  double all = group_.all_reduce(double(asked_));
   if (!generator_) return;
   group_.send(base::Vector(std::span(&all, 1)), 0, request);
   generator_->join();

@@ -108,8 +108,8 @@ std::vector<std::int64_t> BiasedLocalSgd::own_samples(const Worker& worker, base
 }
 
 void BiasedLocalSgd::average(base::Vector weights, base::Vector buffers) {
-  group_.sum(weights, weight_);
-  group_.sum(buffers, weight_);
+  group_.all_reduce(weights, weight_);
+  group_.all_reduce(buffers, weight_);
 }
 
 void BiasedLocalSgd::save(base::Archive& archive) {

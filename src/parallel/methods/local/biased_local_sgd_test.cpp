@@ -49,7 +49,7 @@ class SampleWorker final : public toy::Worker {
   }
 
   using toy::Worker::compute_gradients;
-  void compute_gradients(Watch& watch) override {
+  void compute_gradients(PassHooks& watch) override {
     const double w = weights().as<double>()[0];
     double gradient = 0;
     for (const std::int64_t s : batch_) {
@@ -237,7 +237,7 @@ TEST(BiasedChoice, TakesTheHardest) {
 }
 
 TEST(BiasedLocalSgd, GivesEachRankItsShare) {
-  const Method& chosen = method("biased_local_sgd");
+  const Entry& chosen = method("biased_local_sgd");
   const auto share = [&](int rank, int ranks, const std::vector<std::int64_t>& slow) {
     const base::Settings settings(
         chosen.name, chosen.options,

@@ -29,7 +29,7 @@ class CocodSgd final : public Replicated {
   std::int64_t steps_ = 0;
   OwnVector start_;  ///< this rank's weights at the start of the round
   OwnVector mean_;   ///< theirs summed up, once `sum_` is done
-  comm::Pending sum_;
+  comm::Request sum_;
 };
 
 }  // namespace parajoule::methods

@@ -72,8 +72,8 @@ void Daso::take_batch(Worker& worker) {
   worker.compute_gradients(push);
   if (averages_gradients(progress.last_of_epoch)) {
     const double own = double(between_->size()) * double(progress.samples);
-    inside_->sum(worker.gradients(),
-                 progress.samples_of_all == 0 ? 0 : own / double(progress.samples_of_all));
+    inside_->all_reduce(worker.gradients(),
+                        progress.samples_of_all == 0 ? 0 : own / double(progress.samples_of_all));
     worker.update();
   } else if (progress.samples > 0) {
     worker.update();
@@ -125,7 +125,7 @@ void Daso::send(Exchange& exchange, base::Vector weights) {
   exchange.wait = exchange.left = wait;
   if (!mine(seat_)) return;
   exchange.values->copy(weights);
-  exchange.sum = between_->start_sum(*exchange.values);
+  exchange.sum = between_->start_all_reduce(*exchange.values);
 }
 
 void Daso::merge(Exchange& exchange, base::Vector weights) {

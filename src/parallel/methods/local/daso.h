@@ -30,7 +30,7 @@ class Daso final : public Replicated {
   /// A sum of weights between the nodes. All ranks know of it; those in its seat take part.
   struct Exchange {
     OwnVector values = {};  ///< what was sent, and once `sum` is done the sum
-    comm::Pending sum = {};
+    comm::Request sum = {};
     bool open = false;
     int seat = 0;
     std::int64_t wait = 0;  ///< batches it was to take (S)

@@ -95,7 +95,7 @@ TEST(Daso, BetweenNodesSendsBfloat16WhileItWaits) {  // DASO3, DASO4
 }
 
 std::string refusal(const Given& given, const comm::Nodes& nodes) {
-  const Method& chosen = method("daso");
+  const Entry& chosen = method("daso");
   try {
     chosen.part(0, int(nodes.node.size()), nodes,
                 base::Settings(chosen.name, chosen.options, given));

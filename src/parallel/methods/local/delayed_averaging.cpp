@@ -20,7 +20,7 @@ namespace parajoule::methods {
 void DelayedAveraging::step(Worker& worker) {
   if (mean_.empty()) mean_ = worker.spare();
   mean_.copy(worker.weights());
-  comm::Pending averaging = group_.start_mean(mean_);
+  comm::Request averaging = group_.start_mean(mean_);
   Push push(averaging);
   worker.compute_gradients(push);
   averaging.wait();

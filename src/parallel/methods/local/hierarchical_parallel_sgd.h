@@ -4,12 +4,12 @@
 #include <optional>
 
 #include "parallel/comm/communicator.h"
+#include "parallel/methods/method.h"
 #include "parallel/methods/own_vector.h"
-#include "parallel/methods/strategy.h"
 
 namespace parajoule::methods {
 
-class HierarchicalParallelSgd final : public Strategy {
+class HierarchicalParallelSgd final : public Method {
  public:
   struct Options {
     std::int64_t period = 4;  ///< H: steps of a period
@@ -40,7 +40,7 @@ class HierarchicalParallelSgd final : public Strategy {
   OwnVector sum_;           ///< S: this rank's gradients since the period began
   OwnVector last_;          ///< P: those of the period before, of all ranks once they have arrived
   bool has_last_ = false;   ///< whether P exists
-  comm::Pending arriving_;  ///< P
+  comm::Request arriving_;  ///< P
   std::int64_t steps_ = 0;  ///< of the period
   std::optional<std::int64_t> arrived_after_;  ///< so many steps of it, P, on this rank
 };

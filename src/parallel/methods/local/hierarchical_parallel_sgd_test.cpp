@@ -85,15 +85,15 @@ class Late final : public comm::Communicator {
   base::Vector allocate(base::Element element, std::size_t n) override {
     return inner_.allocate(element, n);
   }
-  comm::Pending start(const comm::Collective& call) override {
-    comm::Pending started = inner_.start(call);
+  comm::Request start(const comm::Collective& call) override {
+    comm::Request started = inner_.start(call);
     if (call.kind != comm::Collective::Kind::sum) return started;
-    return comm::Pending(std::make_unique<Slow>(std::move(started), step, step + delay_));
+    return comm::Request(std::make_unique<Slow>(std::move(started), step, step + delay_));
   }
-  comm::Pending start_send(base::Vector values, int to, int tag) override {
+  comm::Request start_send(base::Vector values, int to, int tag) override {
     return inner_.start_send(values, to, tag);
   }
-  comm::Pending start_receive(base::Vector values, int from, int tag) override {
+  comm::Request start_receive(base::Vector values, int from, int tag) override {
     return inner_.start_receive(values, from, tag);
   }
   std::optional<Arrived> arrived(int from, int tag) override { return inner_.arrived(from, tag); }
@@ -104,9 +104,9 @@ class Late final : public comm::Communicator {
   Traffic traffic() const override { return inner_.traffic(); }
 
  private:
-  class Slow final : public comm::Pending::Transfer {
+  class Slow final : public comm::Request::Transfer {
    public:
-    Slow(comm::Pending inner, const int& step, int from)
+    Slow(comm::Request inner, const int& step, int from)
         : inner_(std::move(inner)), step_(step), from_(from) {}
     bool done() override {
       if (step_ < from_) return false;
@@ -117,7 +117,7 @@ class Late final : public comm::Communicator {
     void wait_or(const std::function<bool()>& enough) override { inner_.wait_or(enough); }
 
    private:
-    comm::Pending inner_;
+    comm::Request inner_;
     const int& step_;
     int from_;
   };
@@ -148,7 +148,7 @@ TEST(HierarchicalParallelSgd, AnAdaptivePeriodIsAsLongAsTheSumTakesOnTheSlowestR
 }
 
 TEST(HierarchicalParallelSgd, RefusesMomentumAndTwoKindsOfPeriod) {
-  const Method& entry = method("hierarchical_parallel_sgd");
+  const Entry& entry = method("hierarchical_parallel_sgd");
   entry.check_optimizer(0);
   for (std::optional<double> momentum : {std::optional(0.9), std::optional<double>()}) {
     try {

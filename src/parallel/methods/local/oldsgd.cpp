@@ -59,7 +59,7 @@ void Oldsgd::end_round(base::Vector weights) {
 }
 
 void Oldsgd::wait() {
-  for (comm::Pending& transfer : transfers_) transfer.wait();
+  for (comm::Request& transfer : transfers_) transfer.wait();
   transfers_.clear();
 }
 

@@ -34,7 +34,7 @@ class Oldsgd final : public Replicated {
   std::int64_t steps_ = 0;
   OwnVector sent_;      ///< z: this rank's weights at the start of the round
   OwnVector received_;  ///< the neighbours' z, end to end
-  std::vector<comm::Pending> transfers_;
+  std::vector<comm::Request> transfers_;
 };
 
 }  // namespace parajoule::methods

@@ -32,7 +32,7 @@ class OverlapLocalSgd final : public Replicated {
   OwnVector mean_;      ///< of the replicas after the last pull, once `sum_` is done
   OwnVector anchor_;    ///< z, equal on all ranks
   OwnVector velocity_;  ///< v
-  comm::Pending sum_;
+  comm::Request sum_;
 };
 
 }  // namespace parajoule::methods

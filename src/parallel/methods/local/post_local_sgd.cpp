@@ -64,9 +64,10 @@ bool PostLocalSgd::local(const Progress& progress) {
 void PostLocalSgd::step_together(Worker& worker) {
   const Progress progress = worker.progress();
   worker.compute_gradients();
-  group_.sum(worker.gradients(), progress.samples_of_all == 0
-                                     ? 0
-                                     : double(progress.samples) / double(progress.samples_of_all));
+  group_.all_reduce(worker.gradients(),
+                    progress.samples_of_all == 0
+                        ? 0
+                        : double(progress.samples) / double(progress.samples_of_all));
   worker.update();
 }
 

@@ -29,7 +29,7 @@ base::Vector vector_of(std::int64_t& number) { return base::Vector(std::span(&nu
 BackupWorkers::BackupWorkers(comm::Communicator& world, Options options)
     : Served(world, 1), wanted_(workers() - int(options.backups)), told_(std::size_t(workers())) {}
 
-Part BackupWorkers::part(int rank, int ranks, Options options) {
+Role BackupWorkers::part(int rank, int ranks, Options options) {
   if (options.backups + 2 > ranks)
     throw base::Error(
         base::Fault::usage,

@@ -16,7 +16,7 @@ class BackupWorkers final : public Served {
   BackupWorkers(comm::Communicator& world, Options options);
 
   /// The last rank serves. Throws Error{usage} unless more ranks train than are not waited for.
-  static Part part(int rank, int ranks, Options options);
+  static Role part(int rank, int ranks, Options options);
 
   void step(Worker& worker) override;
 

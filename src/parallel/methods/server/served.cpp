@@ -25,7 +25,7 @@ Served::Served(comm::Communicator& world, std::int64_t servers, const Speeds& sp
       servers_(int(servers)),
       one_pace_(speeds.empty()) {}
 
-Part Served::part(int rank, int ranks, std::int64_t servers, const Speeds& speeds) {
+Role Served::part(int rank, int ranks, std::int64_t servers, const Speeds& speeds) {
   if (servers >= ranks)
     throw base::Error(base::Fault::usage, "servers = " + std::to_string(servers) +
                                               ": no rank is left to train; set " +
@@ -48,7 +48,7 @@ void Served::exchange(Worker& worker, base::Vector values, base::Vector answer) 
   const std::int64_t of_all = one_pace_ ? at.samples_of_all : at.batch * workers_;
   Numbers numbers{at.learning_rate, at.samples == 0 ? 0 : double(at.samples) / double(of_all)};
   cut(worker);
-  std::vector<comm::Pending> under_way;
+  std::vector<comm::Request> under_way;
   for (int server = 0; server < servers_; ++server) {
     const int to = workers_ + server;
     const base::Range range = ranges_[std::size_t(server)];
@@ -56,7 +56,7 @@ void Served::exchange(Worker& worker, base::Vector values, base::Vector answer) 
     under_way.push_back(world_.start_send(values[range], to, push_of_values));
     under_way.push_back(world_.start_receive(answer[range], to, answer_to_push));
   }
-  for (comm::Pending& one : under_way) one.wait();
+  for (comm::Request& one : under_way) one.wait();
 }
 
 void Served::leave(Worker& worker) {
@@ -106,7 +106,7 @@ void Served::answer(int to, base::Vector values) {
 }
 
 void Served::settle() {
-  for (comm::Pending& one : answers_) one.wait();
+  for (comm::Request& one : answers_) one.wait();
   answers_.clear();
 }
 
@@ -118,7 +118,7 @@ void Served::gather(Worker& worker, base::Vector weights) {
 }
 
 void Served::evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) {
-  Strategy::evaluation_weights(worker, weights, buffers);
+  Method::evaluation_weights(worker, weights, buffers);
   gather(worker, weights);
 }
 

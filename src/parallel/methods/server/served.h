@@ -8,8 +8,8 @@
 
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/method.h"
 #include "parallel/methods/server/server_log.h"
-#include "parallel/methods/strategy.h"
 
 namespace parajoule::methods {
 
@@ -19,7 +19,7 @@ namespace parajoule::methods {
 ///
 /// Between two meetings of all ranks a server remembers nothing but the weights and the state of
 /// their optimizer, which the loop keeps, unless a method says so.
-class Served : public Strategy {
+class Served : public Method {
  public:
   /// How many steps each rank that trains takes while the others take theirs; empty: equally many.
   using Speeds = std::vector<std::int64_t>;
@@ -28,7 +28,7 @@ class Served : public Strategy {
 
   /// The last `servers` ranks serve, the others train. Throws Error{usage} if none is left for it,
   /// or if there is not a speed for each.
-  static Part part(int rank, int ranks, std::int64_t servers, const Speeds& speeds = {});
+  static Role part(int rank, int ranks, std::int64_t servers, const Speeds& speeds = {});
 
   /// A pass on the weights that were sent last.
   void step(Worker& worker) override;
@@ -87,7 +87,7 @@ class Served : public Strategy {
   bool one_pace_;
   std::vector<base::Range> ranges_;  ///< of each server, from the first step on
   std::map<int, std::int64_t> pushes_;
-  std::vector<comm::Pending> answers_;
+  std::vector<comm::Request> answers_;
   ServerLog log_;
 };
 

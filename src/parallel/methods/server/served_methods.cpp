@@ -27,19 +27,19 @@ Option servers() {
 
 std::int64_t drift_within(std::int64_t lead) { return std::min(lead, usual_drift - 1) + 1; }
 
-Part part_with_servers(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
+Role part_with_servers(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
   return Served::part(rank, ranks, settings.whole("servers"));
 }
 
-Part part_with_speeds(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
+Role part_with_speeds(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
   return Served::part(rank, ranks, settings.whole("servers"), settings.wholes("speeds"));
 }
 
-Part part_with_one_server(int rank, int ranks, const comm::Nodes&, const Settings&) {
+Role part_with_one_server(int rank, int ranks, const comm::Nodes&, const Settings&) {
   return Served::part(rank, ranks, 1);
 }
 
-Method asp() {
+Entry asp() {
   return {
       .name = "asp",
       .summary = "a server applies each rank's gradient as it comes; no rank waits for others",
@@ -59,7 +59,7 @@ Method asp() {
                    .least = 0}},
       .part = part_with_speeds,
       .drift = any_drift,
-      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Strategy> {
+      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Method> {
         const std::string& staleness = settings.word("staleness");
         return std::make_unique<Asp>(
             world,
@@ -76,7 +76,7 @@ Method asp() {
       .servers_update = true};
 }
 
-Method bsp() {
+Entry bsp() {
   return {
       .name = "bsp",
       .summary = "synchronous; a server sums the gradients and updates the weights",
@@ -84,14 +84,14 @@ Method bsp() {
       .options = {servers()},
       .part = part_with_servers,
       .drift = [](const Settings&) -> std::int64_t { return 1; },
-      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Strategy> {
+      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Method> {
         return std::make_unique<Bsp>(world, settings.whole("servers"));
       },
       .has_servers = true,
       .servers_update = true};
 }
 
-Method ssp() {
+Entry ssp() {
   return {
       .name = "ssp",
       .summary = "like asp, but no rank gets more than `bound` steps ahead of the slowest",
@@ -104,7 +104,7 @@ Method ssp() {
                    .least = 0}},
       .part = part_with_servers,
       .drift = [](const Settings& settings) { return drift_within(settings.whole("bound")); },
-      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Strategy> {
+      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Method> {
         return std::make_unique<Ssp>(world, Ssp::Options{.servers = settings.whole("servers"),
                                                          .bound = settings.whole("bound")});
       },
@@ -114,7 +114,7 @@ Method ssp() {
       .servers_update = true};
 }
 
-Method dssp() {
+Entry dssp() {
   return {
       .name = "dssp",
       .summary = "like ssp, but adapts the staleness limit to reduce waiting",
@@ -145,7 +145,7 @@ Method dssp() {
                        ? usual_drift
                        : drift_within(settings.whole("lower") + settings.whole("range"));
           },
-      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Strategy> {
+      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Method> {
         return std::make_unique<Dssp>(
             world, Dssp::Options{.lower = settings.whole("lower"),
                                  .range = settings.whole("range"),
@@ -158,7 +158,7 @@ Method dssp() {
       .servers_update = true};
 }
 
-Method easgd() {
+Entry easgd() {
   return {
       .name = "easgd",
       .summary =
@@ -182,7 +182,7 @@ Method easgd() {
                    .most = 1}},
       .part = part_with_speeds,
       .drift = any_drift,
-      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Strategy> {
+      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Method> {
         return std::make_unique<Easgd>(world, Easgd::Options{.servers = settings.whole("servers"),
                                                              .speeds = settings.wholes("speeds"),
                                                              .period = settings.whole("period"),
@@ -197,7 +197,7 @@ BackupWorkers::Options backup_options(const Settings& settings) {
   return {.backups = settings.whole("backups")};
 }
 
-Method backup_workers() {
+Entry backup_workers() {
   return {
       .name = "backup_workers",
       .summary =
@@ -214,7 +214,7 @@ Method backup_workers() {
             return BackupWorkers::part(rank, ranks, backup_options(settings));
           },
       .drift = any_drift,
-      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Strategy> {
+      .make = [](comm::Communicator& world, const Settings& settings) -> std::unique_ptr<Method> {
         return std::make_unique<BackupWorkers>(world, backup_options(settings));
       },
       .stages = all_alike,
@@ -224,7 +224,7 @@ Method backup_workers() {
 
 }  // namespace
 
-std::vector<Method> served_methods() {
+std::vector<Entry> served_methods() {
   return {bsp(), asp(), ssp(), dssp(), easgd(), backup_workers()};
 }
 

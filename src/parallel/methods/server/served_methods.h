@@ -8,6 +8,6 @@
 
 namespace parajoule::methods {
 
-std::vector<Method> served_methods();
+std::vector<Entry> served_methods();
 
 }  // namespace parajoule::methods

@@ -77,8 +77,9 @@ void CoarseSparse::compute_gradients(Worker& worker, double weight) {
   const Vector gradients = worker.gradients();
   std::vector<Range> ranges;
   for (const Region& region : regions) ranges.push_back(region.all);
-  MergedSum sums(std::move(ranges),
-                 [&](std::size_t region) { return start_sum(regions[region], gradients, weight); });
+  MergedSum sums(std::move(ranges), [&](std::size_t region) {
+    return start_all_reduce(regions[region], gradients, weight);
+  });
   worker.compute_gradients(sums);
   sums.finish();
   for (const Region& region : regions) {
@@ -90,7 +91,8 @@ void CoarseSparse::compute_gradients(Worker& worker, double weight) {
   }
 }
 
-comm::Pending CoarseSparse::start_sum(const Region& region, Vector gradients, double weight) {
+comm::Request CoarseSparse::start_all_reduce(const Region& region, Vector gradients,
+                                             double weight) {
   if (weight != 1) gradients[region.all].scale(weight);
   gradients[region.all].add((*residual_)[region.all]);
   std::size_t at = region.packed.begin;
@@ -98,7 +100,7 @@ comm::Pending CoarseSparse::start_sum(const Region& region, Vector gradients, do
     packed_[{at, at + range.size()}].copy(gradients[range]);
     at += range.size();
   }
-  return region.packed.size() == 0 ? comm::Pending() : group_.start_mean(packed_[region.packed]);
+  return region.packed.size() == 0 ? comm::Request() : group_.start_mean(packed_[region.packed]);
 }
 
 /// From the last chunk, whose gradients are final first, to the first.
@@ -136,7 +138,7 @@ void CoarseSparse::measure(Vector gradients) {
     const Range range{c * chunk, std::min((c + 1) * chunk, gradients.count())};
     norms_[{c, c + 1}].fill(gradients[range].sum_of_magnitudes());
   }
-  group_.sum(norms_);
+  group_.all_reduce(norms_);
 }
 
 /// Afterwards all ranks hold the same gradients: zero where they have been held back.

@@ -5,12 +5,12 @@
 #include <vector>
 
 #include "parallel/comm/communicator.h"
+#include "parallel/methods/method.h"
 #include "parallel/methods/own_vector.h"
-#include "parallel/methods/strategy.h"
 
 namespace parajoule::methods {
 
-class CoarseSparse final : public Strategy {
+class CoarseSparse final : public Method {
  public:
   struct Options {
     double sparsity = 0.85;                    ///< share of the chunks that is held back
@@ -38,7 +38,7 @@ class CoarseSparse final : public Strategy {
 
   void begin(Worker& worker);
   void compute_gradients(Worker& worker, double weight);
-  comm::Pending start_sum(const Region& region, base::Vector gradients, double weight);
+  comm::Request start_all_reduce(const Region& region, base::Vector gradients, double weight);
   void measure(base::Vector gradients);
   void hold_back(base::Vector gradients, double momentum);
   void choose(std::int64_t step);

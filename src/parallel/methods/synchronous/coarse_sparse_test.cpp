@@ -53,7 +53,7 @@ TEST(CoarseSparse, SumsDuringThePassAreThoseOfOneSumToTheBit) {
 TEST(CoarseSparse, SumsStartBeforeThePassIsOver) {
   struct Noting final : toy::Worker {
     using toy::Worker::Worker;
-    void compute_gradients(Watch& watch) override {
+    void compute_gradients(PassHooks& watch) override {
       gradients().fill(1);
       for (std::size_t begin : {30, 20, 10, 0}) {
         watch.ready({begin, begin == 30 ? count : begin + 10});
@@ -87,8 +87,8 @@ TEST(CoarseSparse, HoldsBackAWholeNumberOfChunksInSpiteOfRounding) {
 TEST(CoarseSparse, AChunkThatGrowsOnOneRankIsChosenOnAll) {
   struct Spike final : toy::Worker {
     using toy::Worker::Worker;
-    void compute_gradients(Watch& watch) override {
-      Watch nothing;
+    void compute_gradients(PassHooks& watch) override {
+      PassHooks nothing;
       toy::Worker::compute_gradients(nothing);
       if (group_.rank() == 2 && progress_.step == 3) gradients()[{30, 35}].fill(1e6);
       watch.ready({0, count});
@@ -114,7 +114,7 @@ TEST(CoarseSparse, ChoosesTheFirstChunksWhereAllAreAlike) {
   // As in a rehearsal, which has no values.
   struct Zero final : toy::Worker {
     using toy::Worker::Worker;
-    void compute_gradients(Watch&) override { gradients().fill(0); }
+    void compute_gradients(PassHooks&) override { gradients().fill(0); }
     void update(base::Vector, base::Vector, base::Range range, double) override {
       ranges.push_back(range);
     }
@@ -136,7 +136,7 @@ TEST(CoarseSparse, WhatIsHeldBackFadesByTheMomentum) {
   // Under a constant gradient g a chunk that is sent after T steps brings g (1 - mu^T) / (1 - mu).
   struct Constant final : toy::Worker {
     using toy::Worker::Worker;
-    void compute_gradients(Watch&) override { gradients().fill(1); }
+    void compute_gradients(PassHooks&) override { gradients().fill(1); }
     void update(base::Vector weights, base::Vector gradients, base::Range range, double) override {
       for (std::size_t k = range.begin; k < range.end; ++k)
         sent.push_back(gradients.as<double>()[k]);
@@ -164,7 +164,7 @@ TEST(CoarseSparse, WhatIsHeldBackFadesByTheMomentum) {
 TEST(CoarseSparse, WhatIsNoNumberReachesEveryone) {
   struct Broken final : toy::Worker {
     using toy::Worker::Worker;
-    void compute_gradients(Watch& watch) override {
+    void compute_gradients(PassHooks& watch) override {
       toy::Worker::compute_gradients(watch);
       if (group_.rank() == 1 && progress_.step == 2)
         gradients()[{36, 37}].fill(std::numeric_limits<double>::quiet_NaN());
@@ -182,7 +182,7 @@ TEST(CoarseSparse, WhatIsNoNumberReachesEveryone) {
 }
 
 TEST(CoarseSparse, RefusesWhatCannotBeMeant) {
-  const Method& entry = method("coarse_sparse");
+  const Entry& entry = method("coarse_sparse");
   entry.check_optimizer(0.9);
   entry.check_optimizer(0);
   EXPECT_THROW(entry.check_optimizer(std::nullopt), base::Error);

@@ -58,7 +58,7 @@ Lsgd::Groups Lsgd::groups(int ranks, const comm::Nodes& nodes, Options options) 
   return groups;
 }
 
-Part Lsgd::part(int rank, int ranks, const comm::Nodes& nodes, Options options) {
+Role Lsgd::part(int rank, int ranks, const comm::Nodes& nodes, Options options) {
   const Groups all = groups(ranks, nodes, options);
   std::vector<int> workers;
   for (const auto& group : all) workers.insert(workers.end(), group.begin(), group.end() - 1);
@@ -113,7 +113,7 @@ void Lsgd::serve(Worker& worker) {
   const base::Vector sum = worker.gradients();
   if (!mean_.made()) mean_.make(worker.spare());
   while (reduce(sum, *mean_)) {
-    communicators_->sum(sum);
+    communicators_->all_reduce(sum);
     broadcast(sum);
   }
 }
@@ -133,16 +133,16 @@ bool Lsgd::reduce(base::Vector sum, base::Vector one) {
 }
 
 void Lsgd::broadcast(base::Vector sum) {
-  std::vector<comm::Pending> sending;
+  std::vector<comm::Request> sending;
   for (int to : workers_) sending.push_back(world_.start_send(sum, to, downwards));
-  for (comm::Pending& one : sending) one.wait();
+  for (comm::Request& one : sending) one.wait();
 }
 
 /// What is due is applied now instead of at the beginning of the next step: it is the same update.
 void Lsgd::evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) {
   if (communicators_) return world_.receive(weights, workers_.front(), evaluated);
   receive_and_update(worker);
-  Strategy::evaluation_weights(worker, weights, buffers);
+  Method::evaluation_weights(worker, weights, buffers);
   if (world_.rank() == workers_.front()) world_.send(weights, communicator_, evaluated);
 }
 

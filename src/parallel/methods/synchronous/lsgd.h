@@ -6,12 +6,12 @@
 
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/method.h"
 #include "parallel/methods/own_vector.h"
-#include "parallel/methods/strategy.h"
 
 namespace parajoule::methods {
 
-class Lsgd final : public Strategy {
+class Lsgd final : public Method {
  public:
   struct Options {
     /// Workers and their communicator, in the order of the ranks; 0: the ranks of a node.
@@ -21,7 +21,7 @@ class Lsgd final : public Strategy {
 
   /// The last rank of each group is its communicator, and serves. Throws Error{usage} where the
   /// ranks do not make groups of one size with a worker each.
-  static Part part(int rank, int ranks, const comm::Nodes& nodes, Options options);
+  static Role part(int rank, int ranks, const comm::Nodes& nodes, Options options);
 
   void step(Worker& worker) override;
   void serve(Worker& worker) override;

@@ -66,15 +66,15 @@ class Log final : public comm::Communicator {
   base::Vector allocate(base::Element element, std::size_t n) override {
     return inner_.allocate(element, n);
   }
-  comm::Pending start(const comm::Collective& call) override {
+  comm::Request start(const comm::Collective& call) override {
     ++collectives;
     return inner_.start(call);
   }
-  comm::Pending start_send(base::Vector values, int to, int tag) override {
+  comm::Request start_send(base::Vector values, int to, int tag) override {
     sent.push_back({to, values.bytes()});
     return inner_.start_send(values, to, tag);
   }
-  comm::Pending start_receive(base::Vector values, int from, int tag) override {
+  comm::Request start_receive(base::Vector values, int from, int tag) override {
     return inner_.start_receive(values, from, tag);
   }
   std::optional<Arrived> arrived(int from, int tag) override { return inner_.arrived(from, tag); }
@@ -154,8 +154,8 @@ TEST(Lsgd, ServesAgainAfterAMeeting) {
 }
 
 std::optional<int> trains(int rank, int ranks, const comm::Nodes& nodes, std::int64_t per_group) {
-  const Method& entry = method("lsgd");
-  const Part part =
+  const Entry& entry = method("lsgd");
+  const Role part =
       entry.part(rank, ranks, nodes, base::Settings("lsgd", entry.options, groups_of(per_group)));
   return part.trains;
 }

@@ -44,7 +44,7 @@ MergedSum::MergedSum(std::vector<base::Range> ranges, Start start)
 MergedSum::MergedSum(comm::Communicator& group, base::Vector gradients,
                      std::vector<base::Range> ranges, double factor)
     : MergedSum(std::move(ranges), [this, &group, gradients, factor](std::size_t range) {
-        return group.start_sum(gradients[ranges_[range]], factor);
+        return group.start_all_reduce(gradients[ranges_[range]], factor);
       }) {}
 
 void MergedSum::ready(base::Range range) {
@@ -70,7 +70,7 @@ void MergedSum::start_ready() {
 void MergedSum::finish() {
   std::ranges::fill(missing_, 0);
   start_ready();
-  for (comm::Pending& sum : under_way_) sum.wait();
+  for (comm::Request& sum : under_way_) sum.wait();
 }
 
 }  // namespace parajoule::methods

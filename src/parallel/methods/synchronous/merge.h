@@ -29,10 +29,10 @@ std::vector<base::Range> lazy_ranges(const layout::Layout& layout, base::Element
 /// Watches one pass and starts the sum of each merged range once it is final. Sums are started in
 /// the order of the ranges, never in the order in which a rank happens to finish them: mis-ordered
 /// collectives add up the wrong ranges without an error.
-class MergedSum final : public Watch {
+class MergedSum final : public PassHooks {
  public:
   /// Starts what is to be done with the values of one of the ranges.
-  using Start = std::function<comm::Pending(std::size_t range)>;
+  using Start = std::function<comm::Request(std::size_t range)>;
 
   /// `ranges` follow each other from the end of the gradients to their beginning.
   MergedSum(std::vector<base::Range> ranges, Start start);
@@ -55,7 +55,7 @@ class MergedSum final : public Watch {
   std::vector<base::Range> ranges_;
   Start start_;
   std::vector<std::size_t> missing_;  ///< elements of each range that are not final yet
-  std::vector<comm::Pending> under_way_;
+  std::vector<comm::Request> under_way_;
   std::size_t oldest_ = 0;  ///< of those under way that was not done when it was last asked
 };
 

@@ -75,7 +75,7 @@ void keep_least(std::vector<double>& least, const std::vector<double>& now) {
 }
 
 /// When each parameter's gradient becomes final in one pass.
-class ReadyTimes final : public Watch {
+class ReadyTimes final : public PassHooks {
  public:
   explicit ReadyTimes(Worker& worker) : worker_(worker) {
     for (const auto& parameter : worker.layout().parameters)
@@ -171,7 +171,7 @@ OverlappedSum::OverlappedSum(comm::Communicator& group, const base::Settings& se
 void OverlappedSum::compute_gradients(Worker& worker, double factor) {
   if (cut_.kind == Cut::Kind::none) {
     worker.compute_gradients();
-    return group_.sum(worker.gradients(), factor);
+    return group_.all_reduce(worker.gradients(), factor);
   }
   if (!ranges_) decide(worker);
   if (!ranges_) return compute_measured(worker, factor);
@@ -193,7 +193,7 @@ void OverlappedSum::compute_measured(Worker& worker, double factor) {
   worker.compute_gradients(times);
   // Without samples all gradients are zero, and there, at once.
   if (worker.progress().samples > 0) keep_least(ready_, times.since_the_first());
-  group_.sum(worker.gradients(), factor);
+  group_.all_reduce(worker.gradients(), factor);
   ++steps_;
 }
 
@@ -206,7 +206,7 @@ void OverlappedSum::time_sums(Worker& worker) {
     const base::Vector part = gradients[{0, count}];
     group_.barrier();
     const base::Seconds begin = worker.now();
-    group_.sum(part, 0);
+    group_.all_reduce(part, 0);
     seconds.push_back((worker.now() - begin).count());
     sizes_.push_back(double(part.bytes()));
   }

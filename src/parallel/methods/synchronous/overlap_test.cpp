@@ -136,7 +136,7 @@ TEST(Overlap, LazySumsAreAsManyAsPredicted) {
 }
 
 /// A transfer that is done once it has been asked so many times.
-class Asked final : public comm::Pending::Transfer {
+class Asked final : public comm::Request::Transfer {
  public:
   explicit Asked(int& left) : left_(left) {}
   bool done() override { return --left_ <= 0; }
@@ -154,7 +154,7 @@ TEST(MergedSums, MoveWheneverAGradientIsFinal) {
   std::size_t started = 0;
   MergedSum sums({{50, 60}, {0, 50}}, [&](std::size_t range) {
     ++started;
-    return comm::Pending(std::make_unique<Asked>(left[range]));
+    return comm::Request(std::make_unique<Asked>(left[range]));
   });
   sums.ready({55, 60});
   EXPECT_EQ(started, 0U);

@@ -35,8 +35,8 @@ PipeSgd::PipeSgd(comm::Communicator& group, Options options) : group_(group), op
   if (options_.codec) ring_ = std::make_unique<comm::Summing>(group);
 }
 
-comm::Pending PipeSgd::start_sum(base::Vector gradients, double factor) {
-  if (!ring_) return group_.start_sum(gradients, factor);
+comm::Request PipeSgd::start_all_reduce(base::Vector gradients, double factor) {
+  if (!ring_) return group_.start_all_reduce(gradients, factor);
   return comm::start_ring_sum(*ring_, gradients, factor, options_.codec);
 }
 
@@ -44,17 +44,17 @@ void PipeSgd::step(Worker& worker) {
   const Progress at = worker.progress();
   const double factor = at.samples_of_all == 0 ? 0 : double(at.samples) / double(at.samples_of_all);
   take_up(worker);
-  comm::Pending nothing;
+  comm::Request nothing;
   Push push(pipe_.empty() ? nothing : pipe_.back().under_way);
   worker.compute_gradients(push);
   if (synchronous(at.step)) {
-    start_sum(worker.gradients(), factor).wait();
+    start_all_reduce(worker.gradients(), factor).wait();
     worker.update();
     if (fills_by_repeating(at.step)) keep(worker);
   } else {
     if (std::int64_t(pipe_.size()) == options_.width - 1) apply_oldest(worker);
     Sum& sum = keep(worker);
-    sum.under_way = start_sum(*sum.gradients, factor);
+    sum.under_way = start_all_reduce(*sum.gradients, factor);
   }
 }
 
@@ -69,7 +69,7 @@ bool PipeSgd::fills_by_repeating(std::int64_t step) const {
 /// Puts a copy of the gradients at the end of the pipe: the next pass overwrites them.
 PipeSgd::Sum& PipeSgd::keep(Worker& worker) {
   if (free_.empty()) free_.emplace_back().make(worker.spare());
-  Sum& sum = pipe_.emplace_back(std::move(free_.back()), comm::Pending());
+  Sum& sum = pipe_.emplace_back(std::move(free_.back()), comm::Request());
   free_.pop_back();
   sum.gradients->copy(worker.gradients());
   return sum;

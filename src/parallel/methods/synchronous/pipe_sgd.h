@@ -8,12 +8,12 @@
 #include "parallel/comm/collectives/codec.h"
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/comm/communicator.h"
+#include "parallel/methods/method.h"
 #include "parallel/methods/own_vector.h"
-#include "parallel/methods/strategy.h"
 
 namespace parajoule::methods {
 
-class PipeSgd final : public Strategy {
+class PipeSgd final : public Method {
  public:
   enum class Start : std::uint8_t { zero, repeat };
   struct Options {
@@ -32,9 +32,9 @@ class PipeSgd final : public Strategy {
  private:
   struct Sum {
     OwnVector gradients;
-    comm::Pending under_way;
+    comm::Request under_way;
   };
-  comm::Pending start_sum(base::Vector gradients, double factor);
+  comm::Request start_all_reduce(base::Vector gradients, double factor);
   bool synchronous(std::int64_t step) const;
   bool fills_by_repeating(std::int64_t step) const;
   void take_up(Worker& worker);

@@ -92,7 +92,7 @@ TEST(PipeSgd, EncodesEveryHopOfItsSums) {
 }
 
 TEST(PipeSgd, RefusesToRepeatInAnotherWidthThanTwo) {
-  const Method& entry = method("pipe_sgd");
+  const Entry& entry = method("pipe_sgd");
   for (int width : {1, 3}) {
     try {
       entry.part(

@@ -1,12 +1,12 @@
 #pragma once
 
 #include "parallel/comm/communicator.h"
-#include "parallel/methods/strategy.h"
+#include "parallel/methods/method.h"
 #include "parallel/methods/synchronous/overlap.h"
 
 namespace parajoule::methods {
 
-class Synchronous final : public Strategy {
+class Synchronous final : public Method {
  public:
   /// `settings` has `overlap_options`.
   Synchronous(comm::Communicator& group, const base::Settings& settings)

@@ -14,7 +14,7 @@
 namespace parajoule::comm {
 
 /// The way to ranks of other nodes. Nothing need move on between calls.
-class Wire {
+class Transport {
  public:
   /// Values under way.
   class Load {
@@ -23,7 +23,7 @@ class Wire {
     virtual bool done() = 0;  ///< pushes on, does not wait
   };
 
-  virtual ~Wire() = default;
+  virtual ~Transport() = default;
 
   /// Never waits. Notes from one rank to another arrive in their order.
   virtual void post(int to, const Note& note) = 0;

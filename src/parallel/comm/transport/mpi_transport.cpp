@@ -1,4 +1,4 @@
-#include "parallel/comm/transport/mpi_wire.h"
+#include "parallel/comm/transport/mpi_transport.h"
 
 #include <algorithm>
 #include <chrono>
@@ -30,7 +30,7 @@ void mpi(int code, const char* call) {
 }
 
 /// Values under way, in pieces.
-class MpiWire::Parts final : public Wire::Load {
+class MpiTransport::Parts final : public Transport::Load {
  public:
   /// `begin` starts the transfer of one piece: offset, length.
   template <class Begin>
@@ -52,7 +52,7 @@ class MpiWire::Parts final : public Wire::Load {
   std::vector<MPI_Request> requests_;
 };
 
-MpiWire::MpiWire(MPI_Comm world, std::vector<int> others) : others_(std::move(others)) {
+MpiTransport::MpiTransport(MPI_Comm world, std::vector<int> others) : others_(std::move(others)) {
   mpi(MPI_Comm_dup(world, &messages_), "MPI_Comm_dup");
   mpi(MPI_Comm_set_errhandler(messages_, MPI_ERRORS_RETURN), "MPI_Comm_set_errhandler");
   int* largest = nullptr;
@@ -68,16 +68,16 @@ MpiWire::MpiWire(MPI_Comm world, std::vector<int> others) : others_(std::move(ot
       "MPI_Irecv");
 }
 
-MpiWire::~MpiWire() = default;
+MpiTransport::~MpiTransport() = default;
 
-void MpiWire::post(int to, const Note& note) {
+void MpiTransport::post(int to, const Note& note) {
   outgoing_.push_back({.note = note});
   Outgoing& last = outgoing_.back();
   mpi(MPI_Isend(&last.note, sizeof(Note), MPI_BYTE, to, tag_of_notes, messages_, &last.request),
       "MPI_Isend");
 }
 
-void MpiWire::collect(std::vector<Note>& into) {
+void MpiTransport::collect(std::vector<Note>& into) {
   all_sent();
   for (;;) {
     int come = 0;
@@ -94,8 +94,8 @@ void MpiWire::collect(std::vector<Note>& into) {
   if (heard != 0) failure_ = Failure{news_.rank, std::string(news_.what.data())};
 }
 
-std::unique_ptr<Wire::Load> MpiWire::send(int to, std::uint64_t number,
-                                          std::span<const std::byte> values) {
+std::unique_ptr<Transport::Load> MpiTransport::send(int to, std::uint64_t number,
+                                                    std::span<const std::byte> values) {
   return std::make_unique<Parts>(loads_, values.size(), [&](std::size_t offset, int length) {
     MPI_Request request = MPI_REQUEST_NULL;
     mpi(MPI_Isend(values.data() + offset, length, MPI_BYTE, to, tag_of(number), messages_,
@@ -105,8 +105,8 @@ std::unique_ptr<Wire::Load> MpiWire::send(int to, std::uint64_t number,
   });
 }
 
-std::unique_ptr<Wire::Load> MpiWire::receive(int from, std::uint64_t number,
-                                             std::span<std::byte> values) {
+std::unique_ptr<Transport::Load> MpiTransport::receive(int from, std::uint64_t number,
+                                                       std::span<std::byte> values) {
   return std::make_unique<Parts>(loads_, values.size(), [&](std::size_t offset, int length) {
     MPI_Request request = MPI_REQUEST_NULL;
     mpi(MPI_Irecv(values.data() + offset, length, MPI_BYTE, from, tag_of(number), messages_,
@@ -116,12 +116,12 @@ std::unique_ptr<Wire::Load> MpiWire::receive(int from, std::uint64_t number,
   });
 }
 
-int MpiWire::tag_of(std::uint64_t number) const {
+int MpiTransport::tag_of(std::uint64_t number) const {
   const auto tags = std::uint64_t(largest_tag_ - first_tag_of_values);
   return int(first_tag_of_values + number % tags);
 }
 
-bool MpiWire::all_sent() {
+bool MpiTransport::all_sent() {
   while (!outgoing_.empty()) {
     int gone = 0;
     mpi(MPI_Test(&outgoing_.front().request, &gone, MPI_STATUS_IGNORE), "MPI_Test");
@@ -131,7 +131,7 @@ bool MpiWire::all_sent() {
   return true;
 }
 
-void MpiWire::fail(const Failure& failure) noexcept {
+void MpiTransport::fail(const Failure& failure) noexcept {
   // This rank is leaving: what goes wrong now is told by nobody, and the news is worth a moment.
   using Clock = std::chrono::steady_clock;
   const auto until = Clock::now() + std::chrono::milliseconds(200);
@@ -152,7 +152,7 @@ void MpiWire::fail(const Failure& failure) noexcept {
   }
 }
 
-void MpiWire::close() {
+void MpiTransport::close() {
   while (!all_sent()) std::this_thread::sleep_for(std::chrono::microseconds(100));
   for (MPI_Request* request : {&receiving_, &hearing_}) {
     if (*request == MPI_REQUEST_NULL) continue;

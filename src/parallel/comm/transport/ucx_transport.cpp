@@ -1,4 +1,4 @@
-#include "parallel/comm/transport/ucx_wire.h"
+#include "parallel/comm/transport/ucx_transport.h"
 
 #include <algorithm>
 #include <cstdlib>
@@ -67,15 +67,15 @@ std::string address_of(ucp_worker_h worker) {
 }  // namespace
 
 /// A send or a receive. One that has failed is never done: the wire's failure ends the waiting.
-class UcxWire::Request {
+class UcxTransport::Operation {
  public:
-  Request(UcxWire& wire, int other, ucs_status_ptr_t started)
+  Operation(UcxTransport& wire, int other, ucs_status_ptr_t started)
       : wire_(wire),
         other_(other),
         handle_(UCS_PTR_IS_PTR(started) ? started : nullptr),
         status_(handle_ ? UCS_INPROGRESS : UCS_PTR_STATUS(started)) {}
-  Request(const Request&) = delete;
-  ~Request() {
+  Operation(const Operation&) = delete;
+  ~Operation() {
     if (!handle_) return;
     if (status_ == UCS_INPROGRESS) ucx().request_cancel(wire_.worker_.get(), handle_);
     ucx().request_free(handle_);
@@ -88,15 +88,15 @@ class UcxWire::Request {
   }
 
  private:
-  UcxWire& wire_;
+  UcxTransport& wire_;
   int other_;
   void* handle_;
   ucs_status_t status_;
 };
 
-class UcxWire::Values final : public Wire::Load {
+class UcxTransport::Values final : public Transport::Load {
  public:
-  Values(UcxWire& wire, int other, ucs_status_ptr_t started)
+  Values(UcxTransport& wire, int other, ucs_status_ptr_t started)
       : wire_(wire), request_(wire, other, started) {
     ++wire_.loads_;
   }
@@ -104,19 +104,19 @@ class UcxWire::Values final : public Wire::Load {
   bool done() override { return request_.done(); }  // `collect` has pushed it on
 
  private:
-  UcxWire& wire_;
-  Request request_;
+  UcxTransport& wire_;
+  Operation request_;
 };
 
-struct UcxWire::Outgoing {
-  Outgoing(UcxWire& wire, int to, const Note& posted)
+struct UcxTransport::Outgoing {
+  Outgoing(UcxTransport& wire, int to, const Note& posted)
       : note(posted),
         request(wire, to, wire.start_send(to, notes_tag, std::as_bytes(std::span(&note, 1)))) {}
   Note note;
-  Request request;
+  Operation request;
 };
 
-UcxWire::UcxWire(Member& member)
+UcxTransport::UcxTransport(Member& member)
     : member_(member),
       rank_(member.generation().rank),
       context_(new_context(member.generation().address), ucx().cleanup),
@@ -126,9 +126,9 @@ UcxWire::UcxWire(Member& member)
   await_note();
 }
 
-UcxWire::~UcxWire() = default;
+UcxTransport::~UcxTransport() = default;
 
-ucp_ep_h UcxWire::endpoint(int rank) {
+ucp_ep_h UcxTransport::endpoint(int rank) {
   Remote& remote = remotes_[std::size_t(rank)];
   if (remote.endpoint) return remote.endpoint;
   ucp_ep_params_t wanted = {};
@@ -147,7 +147,7 @@ ucp_ep_h UcxWire::endpoint(int rank) {
   return remote.endpoint = status == UCS_OK ? made : nullptr;
 }
 
-ucs_status_ptr_t UcxWire::start_send(int to, ucp_tag_t tag, std::span<const std::byte> bytes) {
+ucs_status_ptr_t UcxTransport::start_send(int to, ucp_tag_t tag, std::span<const std::byte> bytes) {
   ucp_ep_h way = endpoint(to);
   // NOLINTNEXTLINE(performance-no-int-to-ptr): this is how UCX returns errors
   if (!way) return UCS_STATUS_PTR(UCS_ERR_UNREACHABLE);
@@ -155,44 +155,44 @@ ucs_status_ptr_t UcxWire::start_send(int to, ucp_tag_t tag, std::span<const std:
   return ucx().tag_send_nbx(way, bytes.data(), bytes.size(), tag, &plain);
 }
 
-ucs_status_ptr_t UcxWire::start_receive(ucp_tag_t tag, std::span<std::byte> bytes) {
+ucs_status_ptr_t UcxTransport::start_receive(ucp_tag_t tag, std::span<std::byte> bytes) {
   const ucp_request_param_t plain = {};
   return ucx().tag_recv_nbx(worker_.get(), bytes.data(), bytes.size(), tag, ~ucp_tag_t(0), &plain);
 }
 
-void UcxWire::await_note() {
-  receiving_ = std::make_unique<Request>(
+void UcxTransport::await_note() {
+  receiving_ = std::make_unique<Operation>(
       *this, rank_, start_receive(notes_tag, std::as_writable_bytes(std::span(&incoming_, 1))));
 }
 
-void UcxWire::post(int to, const Note& note) {
+void UcxTransport::post(int to, const Note& note) {
   outgoing_.push_back(std::make_unique<Outgoing>(*this, to, note));
 }
 
-void UcxWire::progress() {
+void UcxTransport::progress() {
   for (int turn = 0; turn < most_turns; ++turn)
     if (ucx().worker_progress(worker_.get()) == 0) break;
   while (!outgoing_.empty() && outgoing_.front()->request.done()) outgoing_.pop_front();
 }
 
-void UcxWire::collect(std::vector<Note>& into) {
+void UcxTransport::collect(std::vector<Note>& into) {
   progress();
   for (; receiving_->done(); await_note()) into.push_back(incoming_);
   listen();
 }
 
-std::unique_ptr<Wire::Load> UcxWire::send(int to, std::uint64_t number,
-                                          std::span<const std::byte> values) {
+std::unique_ptr<Transport::Load> UcxTransport::send(int to, std::uint64_t number,
+                                                    std::span<const std::byte> values) {
   return std::make_unique<Values>(*this, to, start_send(to, values_tag(rank_, number), values));
 }
 
-std::unique_ptr<Wire::Load> UcxWire::receive(int from, std::uint64_t number,
-                                             std::span<std::byte> values) {
+std::unique_ptr<Transport::Load> UcxTransport::receive(int from, std::uint64_t number,
+                                                       std::span<std::byte> values) {
   return std::make_unique<Values>(*this, from, start_receive(values_tag(from, number), values));
 }
 
 /// Of two ranks that live but cannot reach each other, the one that came later has to go.
-void UcxWire::lost(int rank, ucs_status_t status) {
+void UcxTransport::lost(int rank, ucs_status_t status) {
   if (lost_) return;
   lost_ = {std::max(rank, rank_),
            fmt::format("has no connection to rank {}: {}; check the firewall and UCX_NET_DEVICES",
@@ -200,7 +200,7 @@ void UcxWire::lost(int rank, ucs_status_t status) {
   lost_at_ = Clock::now();
 }
 
-void UcxWire::listen() {
+void UcxTransport::listen() {
   const auto now = Clock::now();
   if (now - listened_ < between_news) return;
   listened_ = now;
@@ -208,6 +208,6 @@ void UcxWire::listen() {
   if (lost_ && !member_.failure() && now - lost_at_ > time_for_news) member_.fail(*lost_);
 }
 
-void UcxWire::fail(const Failure& failure) noexcept { member_.fail(failure); }
+void UcxTransport::fail(const Failure& failure) noexcept { member_.fail(failure); }
 
 }  // namespace parajoule::comm

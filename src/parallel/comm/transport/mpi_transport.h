@@ -12,7 +12,7 @@
 
 #include <mpi.h>
 
-#include "parallel/comm/transport/wire.h"
+#include "parallel/comm/transport/transport.h"
 
 namespace parajoule::comm {
 
@@ -22,12 +22,12 @@ void mpi(int code, const char* call);
 
 /// All calls come from one thread. Only what does not wait is called, since a call of Open MPI that
 /// waits burns its core.
-class MpiWire final : public Wire {
+class MpiTransport final : public Transport {
  public:
   /// `others` are the ranks of other nodes. A communicator of its own keeps its messages apart.
-  MpiWire(MPI_Comm world, std::vector<int> others);
+  MpiTransport(MPI_Comm world, std::vector<int> others);
   /// Leaves MPI as it is unless closed.
-  ~MpiWire() override;
+  ~MpiTransport() override;
 
   void post(int to, const Note& note) override;
   void collect(std::vector<Note>& into) override;

@@ -12,9 +12,9 @@
 namespace parajoule::methods {
 
 /// The method drives and the worker obeys, so that `step` reads like the paper's algorithm.
-class Strategy {
+class Method {
  public:
-  virtual ~Strategy() = default;
+  virtual ~Method() = default;
 
   /// One batch of this rank, taken by the loop before the call; asks for gradients once, or not at
   /// all if the batch is passed over.

@@ -10,20 +10,20 @@
 #include <vector>
 
 #include "parallel/comm/rendezvous/member.h"
+#include "parallel/comm/transport/transport.h"
 #include "parallel/comm/transport/ucx.h"
-#include "parallel/comm/transport/wire.h"
 
 namespace parajoule::comm {
 
 /// For one generation of `member`, which outlives it. May be called from several threads, one at a
 /// time.
-class UcxWire final : public Wire {
+class UcxTransport final : public Transport {
  public:
   /// All ranks of the generation call it. Listens on the network interface by which `member`
   /// reaches the coordinator, unless UCX_NET_DEVICES names another. Throws Error{environment}.
-  explicit UcxWire(Member& member);
+  explicit UcxTransport(Member& member);
   /// Abandons what is under way.
-  ~UcxWire() override;
+  ~UcxTransport() override;
 
   void post(int to, const Note& note) override;
   void collect(std::vector<Note>& into) override;
@@ -40,11 +40,11 @@ class UcxWire final : public Wire {
 
  private:
   using Clock = std::chrono::steady_clock;
-  class Request;
+  class Operation;
   class Values;
   struct Outgoing;
   struct Remote {
-    UcxWire* wire;
+    UcxTransport* wire;
     int rank;
     std::string address;
     ucp_ep_h endpoint = nullptr;  ///< from the first message on
@@ -66,7 +66,7 @@ class UcxWire final : public Wire {
   std::optional<Failure> lost_;  ///< the first connection that broke
   Clock::time_point lost_at_;
   std::unique_ptr<ucp_worker, void (*)(ucp_worker_h)> worker_;
-  std::unique_ptr<Request> receiving_;
+  std::unique_ptr<Operation> receiving_;
   std::deque<std::unique_ptr<Outgoing>> outgoing_;
   int loads_ = 0;
   Clock::time_point listened_;

@@ -1,5 +1,5 @@
 // The catalog, and what methods share.
-#include "parallel/methods/strategy.h"
+#include "parallel/methods/method.h"
 
 #include <functional>
 #include <string>
@@ -14,7 +14,7 @@
 #include "parallel/testing/toy_worker.h"
 
 namespace parajoule::methods {
-namespace strategy_test {
+namespace method_test {
 
 using base::Range;
 
@@ -62,5 +62,5 @@ TEST(Catalog, AnswersAnUnknownMethodWithTheNearest) {
   }
 }
 
-}  // namespace strategy_test
+}  // namespace method_test
 }  // namespace parajoule::methods
