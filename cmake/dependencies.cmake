@@ -63,12 +63,16 @@ if(PARAJOULE_SANITIZE)
   # The address sanitizer stops at null and beyond an object by itself, and nothing here casts down a
   # class without asking. Without these three a test file compiles in two thirds of the time.
   if("undefined" IN_LIST sanitizers)
-    target_compile_options(ours INTERFACE -fno-sanitize=null,object-size,vptr)
+    target_compile_options(ours INTERFACE -fno-sanitize=null,object-size,vptr
+      $<$<CXX_COMPILER_ID:Clang>:-fsanitize-ignorelist=${PROJECT_SOURCE_DIR}/cmake/unchecked_by_ubsan.txt>)
   endif()
   # With a sanitizer's checks in between, g++ 12 no longer sees that the library's own code (regex,
   # function) sets what it reads. The builds without one still look for what is not set.
   if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
     target_compile_options(ours INTERFACE -Wno-maybe-uninitialized)
+  endif()
+  if("thread" IN_LIST sanitizers)  # clang 16 has no __SANITIZE_THREAD__
+    target_compile_definitions(ours INTERFACE THREAD_SANITIZER)
   endif()
   target_compile_definitions(ours INTERFACE PARAJOULE_VECTORISED=)
 else()

@@ -1,13 +1,16 @@
 # part(comm FILES threads.cpp USES base TESTS threads_test.cpp): one folder, one library, one test
-# program. Files are listed, so a half-added one does not build silently. FAST is for what computes:
-# it is optimised in full, and its tests a little; other tests not at all. Under a sanitizer it is
-# optimised a little, and all else not at all, which compiles twice as fast. TORCH gives libtorch and
-# its precompiled header.
-# LINKS names what is not ours; SEQUENTIAL says that nothing in the folder knows of threads, so its
-# tests are left out of builds for the thread sanitizer, where they could find nothing. Tests find
-# files they read in the folder PARAJOULE_SOURCE of where/PARAJOULE_SOURCE.h.
+# program. Files are listed, so a half-added one does not build silently. Tests find files they read
+# in the folder PARAJOULE_SOURCE of where/PARAJOULE_SOURCE.h.
+#   FAST          for what computes: it is optimised in full, and its tests a little; other tests not
+#                 at all. Under a sanitizer it is optimised a little, and all else not at all
+#   TORCH         gives libtorch and its precompiled header
+#   LINKS         what is not ours
+#   SEQUENTIAL    nothing in the folder starts a thread, so the thread sanitizer could find nothing
+#   NO_THREADS    the same of some of the TESTS
+#   KERNEL_TESTS  tests of vectorised loops, which only the release build has in all their versions
 function(part name)
-  cmake_parse_arguments(PARSE_ARGV 1 part "FAST;TORCH;SEQUENTIAL" "" "FILES;USES;LINKS;TESTS")
+  cmake_parse_arguments(PARSE_ARGV 1 part "FAST;TORCH;SEQUENTIAL" ""
+    "FILES;USES;LINKS;TESTS;NO_THREADS;KERNEL_TESTS")
   set(links ours ${part_USES} ${part_LINKS})
   if(part_TORCH)
     list(APPEND links torch_libraries)
@@ -24,16 +27,53 @@ function(part name)
     add_library(${name} INTERFACE)
     target_link_libraries(${name} INTERFACE ${links})
   endif()
-  if(part_SEQUENTIAL AND PARAJOULE_SANITIZE STREQUAL "thread")
-    set(part_TESTS "")
+  if(PARAJOULE_SANITIZE STREQUAL "thread")
+    list(REMOVE_ITEM part_TESTS "" ${part_NO_THREADS})
+    if(part_SEQUENTIAL)
+      set(part_TESTS "")
+    endif()
   endif()
   if(part_TESTS AND PARAJOULE_TESTS)
-    add_executable(${name}_test ${part_TESTS})
-    target_link_libraries(${name}_test ${name} GTest::gmock GTest::gtest_main)
-    where(${name}_test PARAJOULE_SOURCE ${PROJECT_SOURCE_DIR})
-    part_headers(${name}_test "${part_TORCH}" ${part_FAST})
-    unit_tests(${name}_test ${name})
+    part_tests(${name}_test ${part_TESTS})
+    if(NOT part_TORCH AND NOT mpi IN_LIST part_LINKS)
+      left_to_asan(${name}_test)
+    endif()
   endif()
+  if(part_KERNEL_TESTS AND PARAJOULE_TESTS AND NOT PARAJOULE_SANITIZE)
+    part_tests(${name}_kernel_test ${part_KERNEL_TESTS})
+  endif()
+endfunction()
+
+# part_tests(PROGRAM FILE...): a test program of the part that is being declared.
+function(part_tests program)
+  add_executable(${program} ${ARGN})
+  target_link_libraries(${program} ${name} GTest::gmock GTest::gtest_main)
+  where(${program} PARAJOULE_SOURCE ${PROJECT_SOURCE_DIR})
+  part_headers(${program} "${part_TORCH}" ${part_FAST})
+  unit_tests(${program} ${name})
+endfunction()
+
+# left_to_asan(TEST...): `./check` runs these tests only under the address sanitizer. In other builds
+# they have the label `asan`, and a test program of the same name is built by the target `unit_tests`
+# and not by `all`.
+function(left_to_asan)
+  if(PARAJOULE_SANITIZE)
+    return()
+  endif()
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS asan)
+  foreach(test IN LISTS ARGN)
+    if(TARGET ${test})
+      built_on_demand(${test})
+    endif()
+  endforeach()
+endfunction()
+
+function(built_on_demand program)
+  set_target_properties(${program} PROPERTIES EXCLUDE_FROM_ALL ON)
+  if(NOT TARGET unit_tests)
+    add_custom_target(unit_tests)
+  endif()
+  add_dependencies(unit_tests ${program})
 endfunction()
 
 # unit_tests(comm_test comm): the tests of a program, with a label. All have one process: starting one
@@ -56,7 +96,7 @@ endfunction()
 # that have $<TARGET_OBJECTS:comm_bodies> among their files.
 function(shared_tests name)
   if(PARAJOULE_TESTS)
-    add_library(${name} OBJECT ${ARGN})
+    add_library(${name} OBJECT EXCLUDE_FROM_ALL ${ARGN})
     target_link_libraries(${name} ours GTest::gmock)
     part_headers(${name} "" TRUE)
   endif()
@@ -120,6 +160,8 @@ function(precompiled target name links)
     add_library(${name} STATIC ${PROJECT_BINARY_DIR}/${name}.cpp)
     target_link_libraries(${name} PRIVATE ours ${links})
     target_precompile_headers(${name} PRIVATE ${ARGN})
+    # With the time of its making in it, clang's header would never be found in the compiler cache.
+    target_compile_options(${name} PRIVATE "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
   endif()
   # A program must be compiled as the header was, which is made for libraries.
   get_target_property(type ${target} TYPE)
@@ -163,8 +205,8 @@ function(mpi_test name)
 endfunction()
 
 # fuzz(settings FILE settings_fuzz.cpp USES base): a libFuzzer target `fuzz_settings`, built when
-# PARAJOULE_FUZZ is on (clang). Its inputs of old are kept in test/corpus/settings; `check` runs
-# each from there for ten seconds, `check long` for a minute. The first of USES is what it fuzzes.
+# PARAJOULE_FUZZ is on (clang). Its inputs of old are kept in test/corpus/settings; `check` replays
+# them, and `check long` mutates them for a minute. The first of USES is what it fuzzes.
 function(fuzz name)
   cmake_parse_arguments(PARSE_ARGV 1 fuzz "" "FILE" "USES")
   if(NOT PARAJOULE_FUZZ)

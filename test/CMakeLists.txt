@@ -1,8 +1,9 @@
-# What joins floors. A folder's own tests lie beside its code.
+# Tests that need several folders. A folder's own tests lie beside its code.
 
-# joined_test(NAME FILES ... USES ... [TORCH]): a test program of parts that do not know each other.
+# joined_test(NAME FILES ... USES ... [TORCH|RELEASE]): a test program of parts that do not know each
+# other. RELEASE is for one that `./check` runs in the release build too.
 function(joined_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 test "TORCH" "" "FILES;USES")
+  cmake_parse_arguments(PARSE_ARGV 1 test "TORCH;RELEASE" "" "FILES;USES")
   if(test_TORCH AND NOT PARAJOULE_TRAIN)
     return()
   endif()
@@ -15,6 +16,9 @@ function(joined_test name)
   endif()
   part_headers(${name} "${test_TORCH}" TRUE)
   unit_tests(${name} ${label})
+  if(NOT test_TORCH AND NOT test_RELEASE)
+    left_to_asan(${name})
+  endif()
 endfunction()
 
 joined_test(optimizers_torch_test FILES optimizers_torch_test.cpp USES optimize TORCH)
@@ -29,10 +33,15 @@ if(NOT PARAJOULE_SANITIZE STREQUAL "thread")
   where(predictions_test PARAJOULE_SOURCE ${PROJECT_SOURCE_DIR})
 endif()
 
-joined_test(old_glibc_test FILES old_glibc_test.cpp)
+joined_test(old_glibc_test FILES old_glibc_test.cpp RELEASE)
 light(old_glibc_test)
 
-add_test(NAME floors COMMAND ${PROJECT_SOURCE_DIR}/.ci/floors --self-test)
+# The check that only methods name a method has to know all of them.
+if(NOT PARAJOULE_SANITIZE)
+  add_test(NAME layers_know_every_method COMMAND bash -c
+    [[diff <("$0" --methods) <("$1" methods | grep -oP '^\w+(?=  )' | LC_ALL=C sort)]]
+    ${PROJECT_SOURCE_DIR}/.ci/layers $<TARGET_FILE:parajoule>)
+endif()
 
 # What threads, signals and files decide by their timing, again for a minute.
 function(stress name program filter)
@@ -62,10 +71,14 @@ if(PARAJOULE_TRAIN)
   add_test(NAME plan COMMAND ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/plan.py
     ${PROJECT_BINARY_DIR}/bin ${PROJECT_SOURCE_DIR}/examples/mlp.toml)
   set_tests_properties(plan PROPERTIES LABELS torch PROCESSORS 2 TIMEOUT 300)
-  # The one real training among the tests: minutes on the cores it takes, so nothing runs beside it.
-  add_test(NAME quickstart COMMAND ${PARAJOULE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/quickstart.py
+  # The one real training among the tests. Its whole epoch takes minutes, and is left to `./check long`.
+  set(quickstart ${PARAJOULE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/quickstart.py
     ${PROJECT_BINARY_DIR}/bin ${PROJECT_SOURCE_DIR}/examples/fashion_mnist.toml)
-  set_tests_properties(quickstart PROPERTIES LABELS quickstart RUN_SERIAL ON TIMEOUT 900)
+  add_test(NAME quickstart COMMAND ${quickstart} --short)
+  add_test(NAME quickstart.epoch COMMAND ${quickstart})
+  set_tests_properties(quickstart quickstart.epoch PROPERTIES RUN_SERIAL ON TIMEOUT 900)
+  set_tests_properties(quickstart PROPERTIES LABELS quickstart)
+  set_tests_properties(quickstart.epoch PROPERTIES LABELS epoch)
 endif()
 
 add_subdirectory(compatibility)

@@ -2,7 +2,7 @@
 """Trains the example of ./quickstart and holds what it shows to what is promised: it learns, the
 table has its rows, energy is labelled, and a file gets no control characters.
 
-    test/quickstart.py BIN EXAMPLE
+    test/quickstart.py BIN EXAMPLE [--short]      --short: an epoch of 100 steps instead of 938
 """
 
 import pathlib
@@ -13,6 +13,7 @@ import sys
 import tempfile
 
 MOST_ERROR = 15  # per cent, after one epoch
+SHORT, MOST_ERROR_SHORT = "--set=data_fraction=0.1067", 35
 ROWS = ["wall time", "training samples", "device hours", "samples per device hour",
         "passes per device hour", "energy measured", "energy modelled",
         "kWh per device hour measured", "kWh per device hour modelled",
@@ -31,10 +32,10 @@ def check_weights(shown, examples):
     assert any(shape.startswith("10x") for shape in weights.values()), f"no last layer in {read}"
 
 
-def main(binaries, example):
+def main(binaries, example, short=None):
     with tempfile.TemporaryDirectory() as folder:
         run = subprocess.run([pathlib.Path(binaries).resolve() / "parajoule", "train",
-                              pathlib.Path(example).resolve()],
+                              pathlib.Path(example).resolve(), *([SHORT] if short else [])],
                              cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         shown = run.stdout.decode()
         print(shown)
@@ -47,7 +48,7 @@ def main(binaries, example):
         (error,), = sqlite3.connect(record).execute(
             "SELECT 100 * numerator / denominator FROM epoch "
             "WHERE metric = 'top1_error' AND \"set\" = 'validation'")
-        assert error <= MOST_ERROR, f"top-1 error {error:.2f} %"
+        assert error <= (MOST_ERROR_SHORT if short else MOST_ERROR), f"top-1 error {error:.2f} %"
 
 
 main(*sys.argv[1:])

@@ -11,6 +11,7 @@ foreach(case IN LISTS cases)
   add_test(NAME report.${case}
     COMMAND ${report} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
   set_tests_properties(report.${case} PROPERTIES LABELS report TIMEOUT 120)
+  left_to_asan(report.${case})
 endforeach()
 
 # What a person reads on the page.
@@ -21,4 +22,5 @@ foreach(case IN LISTS cases)
   add_test(NAME report.${case}
     COMMAND ${reading} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
   set_tests_properties(report.${case} PROPERTIES LABELS report TIMEOUT 120)
+  left_to_asan(report.${case})
 endforeach()

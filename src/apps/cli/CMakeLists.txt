@@ -1,5 +1,7 @@
 # Commands change often: fewer are compiled together.
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 5)
+if(NOT PARAJOULE_SANITIZE)
+  set(CMAKE_UNITY_BUILD_BATCH_SIZE 5)
+endif()
 
 # What commands share, and both executables use: the linker takes from it what each one needs.
 part(cli

@@ -17,6 +17,7 @@ part(measure
         training.cpp witness.cpp cap_guard.cpp
   USES base energy meter store tables
   TESTS account_test.cpp gathering_test.cpp inherited_test.cpp job_test.cpp join_test.cpp left_test.cpp
-        merge_test.cpp region_files_test.cpp training_test.cpp)
+        merge_test.cpp region_files_test.cpp training_test.cpp
+  NO_THREADS inherited_test.cpp job_test.cpp left_test.cpp region_files_test.cpp)
 target_include_directories(measure PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/python)
 fuzz(regions FILE ../testing/regions_fuzz.cpp USES measure)

@@ -4,7 +4,8 @@ part(capi
   FILES device.cpp relay.cpp requests.cpp running.cpp setup.cpp shared.cpp worker.cpp world.cpp
   USES base layout comm virtual_time methods
   TESTS device_test.cpp method.cpp method_test.cpp relay_test.cpp requests_test.cpp setup_test.cpp
-    shared_test.cpp)
+    shared_test.cpp
+  NO_THREADS device_test.cpp method.cpp method_test.cpp requests_test.cpp setup_test.cpp)
 
 # libparajoule_method.so: the methods for programs in Python, apart from the meter's library, which
 # every metered program loads.

@@ -10,12 +10,14 @@ part(comm FAST
     collectives/topology.cpp
   USES base
   TESTS ${bodies} collectives/codecs_test.cpp collectives/combine_test.cpp failure_test.cpp processes_test.cpp shared_memory/segment_test.cpp collectives/sums_test.cpp collectives/sums_traffic_test.cpp
-    threads_test.cpp collectives/topology_test.cpp)
+    threads_test.cpp collectives/topology_test.cpp
+  KERNEL_TESTS collectives/combine_test.cpp)
 
 if(PARAJOULE_TESTS)
   add_executable(comm_stress_test threads_stress_test.cpp ../testing/random_calls.cpp ${bodies})
   target_link_libraries(comm_stress_test comm GTest::gmock GTest::gtest_main)
   part_headers(comm_stress_test "" TRUE)
+  built_on_demand(comm_stress_test)
   add_test(NAME comm_stress_test COMMAND comm_stress_test)
   set_tests_properties(comm_stress_test PROPERTIES LABELS "comm;stress" TIMEOUT 180)
 endif()
@@ -55,6 +57,7 @@ mpi_test(comm_mpi_large_test
   TIMEOUT 300
   LABELS stress)
 if(PARAJOULE_TESTS)
+  built_on_demand(comm_mpi_large_test)
   add_executable(comm_mpi_fault ../testing/mpi_fault.cpp)
   target_link_libraries(comm_mpi_fault comm_mpi)
   add_dependencies(comm_mpi_test comm_mpi_fault)

@@ -1,4 +1,4 @@
-part(trace
+part(trace SEQUENTIAL
   FILES clock.cpp example.cpp fields.cpp pass.cpp problem.cpp problem_file.cpp samples.cpp trace.cpp
     turns.cpp virtual.cpp worker.cpp
   USES base comm optimize layout virtual_time methods

@@ -1,7 +1,3 @@
-# A sanitizer keeps memory of its own, which a limit would hold against the loader.
-if(NOT PARAJOULE_SANITIZE)
-  set(limited memory_test.cpp)
-endif()
 part(data FAST USES base tables weather LINKS JPEG::JPEG PNG::PNG ZLIB::ZLIB
   FILES catalog.cpp check.cpp cifar.cpp crop.cpp devkit.cpp fashion_mnist.cpp following.cpp ground_truth.cpp
     idx.cpp image_folder.cpp image_index.cpp images.cpp jpeg.cpp kept_list.cpp loader.cpp matlab.cpp
@@ -9,8 +5,10 @@ part(data FAST USES base tables weather LINKS JPEG::JPEG PNG::PNG ZLIB::ZLIB
     read_file.cpp resize.cpp small_pictures.cpp subset.cpp tar.cpp weather_sets.cpp
     appearance.cpp file_names.cpp image_files.cpp orientation.cpp
   TESTS ../testing/made_files.cpp ../testing/made_pictures.cpp cifar_test.cpp crop_test.cpp following_test.cpp idx_test.cpp image_folder_test.cpp
-    imagenet_test.cpp loader_test.cpp ${limited} order_test.cpp picture_file_test.cpp
-    resize_test.cpp small_pictures_test.cpp subset_test.cpp tar_test.cpp user_folders_test.cpp)
+    imagenet_test.cpp loader_test.cpp order_test.cpp picture_file_test.cpp
+    resize_test.cpp small_pictures_test.cpp subset_test.cpp tar_test.cpp user_folders_test.cpp
+  # A sanitizer keeps memory of its own, which the limit of memory_test would hold against the loader.
+  KERNEL_TESTS ../testing/made_pictures.cpp memory_test.cpp resize_test.cpp)
 fuzz(archive FILE ../testing/archive_fuzz.cpp USES data)
 fuzz(image FILE ../testing/image_fuzz.cpp USES data)
 fuzz(idx FILE ../testing/idx_fuzz.cpp USES data)

@@ -20,10 +20,8 @@
 #include "training/testing/failing_disk.h"
 #include "training/train/checkpoint_header.h"
 
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-// Of the sanitizers' public interface, whose header Debian's g++ does not bring.
-extern "C" std::size_t __sanitizer_get_current_allocated_bytes();
-#endif
+// This function of the sanitizers' public interface is null in a program without one.
+extern "C" [[gnu::weak]] std::size_t __sanitizer_get_current_allocated_bytes();
 
 namespace parajoule::train {
 namespace checkpoint_file_test {
@@ -306,12 +304,10 @@ TEST_F(CheckpointFile, NoFolderIsTheMachinesFault) {
 
 /// Bytes handed out and not given back; what a sanitizer keeps of freed memory is not counted.
 std::int64_t allocated_bytes() {
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-  return std::int64_t(__sanitizer_get_current_allocated_bytes());
-#else
+  if (__sanitizer_get_current_allocated_bytes)
+    return std::int64_t(__sanitizer_get_current_allocated_bytes());
   const struct mallinfo2 info = mallinfo2();
   return std::int64_t(info.uordblks) + std::int64_t(info.hblkhd);
-#endif
 }
 
 TEST_F(CheckpointFile, LoadsAThousandTimesInTheSameMemory) {
