@@ -12,7 +12,7 @@ import sys
 import unittest
 
 import programs
-from parajoule.torch.__main__ import table
+from parajoule.torch.__main__ import listing
 
 ROOT = pathlib.Path(sys.argv.pop())
 
@@ -23,9 +23,9 @@ def example(ranks: int, *words: str) -> list[str]:
 
 
 class Pages(unittest.TestCase):
-    def test_the_table_is_that_of_the_command(self) -> None:
+    def test_the_list_is_that_of_the_command(self) -> None:
         page = (ROOT / "docs/pytorch.md").read_text()
-        self.assertIn("\n".join(["", *table(), ""]), page)
+        self.assertIn("\n".join(["", *listing(), ""]), page)
 
     def test_the_example_learns(self) -> None:
         first, second = example(2)

@@ -1,4 +1,4 @@
-"""`python3 -m parajoule.torch` prints which methods run, as the table of docs/pytorch.md."""
+"""`python3 -m parajoule.torch` prints which methods run, as listed in docs/pytorch.md."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Iterator
 
 from parajoule.torch import library
 
-_OPTIMIZERS = {None: "any", 0.9: "SGD", 0.0: "SGD without momentum"}  # by their momentum
+_OPTIMIZERS = {None: "any optimizer", 0.9: "SGD", 0.0: "SGD without momentum"}  # by their momentum
 
 
 def usual_setup(method: str, momentum: float | None = None,
@@ -36,23 +36,22 @@ def _reason(method: str) -> str:
     return re.sub(r"rank \d+", "a rank", why)
 
 
-def table() -> Iterator[str]:
-    """The methods that run, then a paragraph for each reason why others do not."""
-    yield "| method | on CPUs | optimizers | on GPUs |"
-    yield "|---|---|---|---|"
-    refused: dict[str, list[str]] = {}
+def _support(method: str) -> str:
+    optimizers = _optimizers(method, on_device=False)
+    if optimizers is None:
+        return f"Not supported, because {_reason(method)}"
+    return f"With {optimizers}" + ("" if _optimizers(method, on_device=True) else ", only on CPUs")
+
+
+def listing() -> Iterator[str]:
+    """The lines of a list with an item for each kind of support; refusals come last."""
+    groups: dict[str, list[str]] = {}
     for method in library.names():
-        optimizers = _optimizers(method, on_device=False)
-        if optimizers is None:
-            refused.setdefault(_reason(method), []).append(f"`{method}`")
-            continue
-        there = "not yet run" if _optimizers(method, on_device=True) else "no"
-        yield f"| `{method}` | yes | {optimizers} | {there} |"
-    for reason, methods in refused.items():
-        yield ""
-        yield from textwrap.wrap(
-            f"Not supported: {', '.join(methods)}. {reason[0].upper()}{reason[1:]}.", 120)
+        groups.setdefault(_support(method), []).append(f"`{method}`")
+    for support in sorted(groups, key=lambda words: words.startswith("Not")):
+        item = f"- {support}: {', '.join(groups[support])}."
+        yield from textwrap.wrap(item, 120, subsequent_indent="  ")
 
 
 if __name__ == "__main__":
-    print("\n".join(table()))
+    print("\n".join(listing()))
