@@ -10,7 +10,7 @@
 namespace parajoule::simulate {
 
 /// Up to how many ranks rehearsals were ever compared with measurements of the same run. Raised
-/// together with docs/rehearsal.md, which says how far off they were.
+/// together with docs/simulation.md, which says how far off they were.
 inline constexpr int checked_ranks = 4;
 
 /// One line: whether so many ranks were ever checked.
