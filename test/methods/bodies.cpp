@@ -89,7 +89,7 @@ std::vector<Row> rows_of_all(comm::Communicator& world, Row own) {
 }
 
 /// Runs one rank; rank 0 comes to know everything.
-Outcome take_part(const Case& wanted, comm::Communicator& world, const trace::Clock& clock) {
+Outcome outcome_of(const Case& wanted, comm::Communicator& world, const trace::Clock& clock) {
   Setting setting(wanted);
   Row evaluated;
   if (wanted.evaluate)
@@ -134,7 +134,7 @@ bool Outcome::operator==(const Outcome& other) const {
 Outcome run(const Case& wanted, const World& world) {
   Row found;
   world.run(wanted, [&](comm::Communicator& group, const trace::Clock& clock) {
-    const Outcome outcome = take_part(wanted, group, clock);
+    const Outcome outcome = outcome_of(wanted, group, clock);
     if (group.rank() == 0) found = written(outcome);
   });
   return read(world.share(std::move(found)), wanted.ranks);

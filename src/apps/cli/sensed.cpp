@@ -12,7 +12,6 @@ namespace parajoule::cli {
 using base::Seconds;
 using energy::Description;
 using meter::Observed;
-using State = SensedSource::State;
 
 namespace {
 
@@ -28,12 +27,13 @@ bool seems_dead(const Description& description, const Observed& observed, Second
 }
 
 SensedSource judged(const Description& description, const Observed& observed, Seconds length) {
-  SensedSource source{.description = description, .observed = observed, .state = State::works};
+  SensedSource source{
+      .description = description, .observed = observed, .state = SensedSource::State::works};
   if (observed.failed == observed.reads) {
-    source.state = State::fails;
+    source.state = SensedSource::State::fails;
     source.reason = observed.gap.value_or("could not be read");
   } else if (seems_dead(description, observed, length)) {
-    source.state = State::dead;
+    source.state = SensedSource::State::dead;
     source.reason = fmt::format("did not change for {:.1f} s", length.count());
   }
   return source;
@@ -79,13 +79,13 @@ std::vector<meter::FoundPeriod> periods_of(const Sensed& sensed) {
   return periods;
 }
 
-std::string_view name_of(State state) {
+std::string_view name_of(SensedSource::State state) {
   switch (state) {
-    case State::works:
+    case SensedSource::State::works:
       return "works";
-    case State::fails:
+    case SensedSource::State::fails:
       return "fails";
-    case State::dead:
+    case SensedSource::State::dead:
       break;
   }
   return "dead";
