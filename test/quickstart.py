@@ -2,7 +2,7 @@
 """Trains the example of ./quickstart and holds what it shows to what is promised: it learns, the
 table has its rows, energy is labelled, and a file gets no control characters.
 
-    test/quickstart.py BIN EXAMPLE [--short]      --short: an epoch of 100 steps instead of 938
+    test/quickstart.py BIN EXAMPLE [--short]      --short: an epoch of 101 steps instead of 938
 """
 
 import pathlib
@@ -13,7 +13,7 @@ import sys
 import tempfile
 
 MOST_ERROR = 15  # per cent, after one epoch
-SHORT, MOST_ERROR_SHORT = "--set=data_fraction=0.1067", 35
+SHORT, MOST_ERROR_SHORT = "--set=data_fraction=0.1067", 30
 ROWS = ["wall time", "training samples", "device hours", "samples per device hour",
         "passes per device hour", "energy measured", "energy modelled",
         "kWh per device hour measured", "kWh per device hour modelled",
