@@ -2,7 +2,8 @@
 # under the sanitizers too.
 part(trainer FILES measured_machine.cpp meeting.cpp reporting.cpp
   USES base comm energy launch simulate virtual_time terminal
-  TESTS measured_machine_test.cpp meeting_test.cpp reporting_test.cpp)
+  TESTS measured_machine_test.cpp meeting_test.cpp reporting_test.cpp
+  NO_THREADS measured_machine_test.cpp reporting_test.cpp)
 if(TARGET comm_cluster)
   part(trainer_contact SEQUENTIAL FILES contact.cpp USES comm_cluster launch TESTS contact_test.cpp)
 endif()

@@ -11,6 +11,8 @@ part(comm FAST
   USES base
   TESTS ${bodies} collectives/codecs_test.cpp collectives/combine_test.cpp failure_test.cpp processes_test.cpp shared_memory/segment_test.cpp collectives/sums_test.cpp collectives/sums_traffic_test.cpp
     threads_test.cpp collectives/topology_test.cpp
+  NO_THREADS collectives/codecs_test.cpp collectives/combine_test.cpp collectives/topology_test.cpp
+    shared_memory/segment_test.cpp
   KERNEL_TESTS collectives/combine_test.cpp)
 
 if(PARAJOULE_TESTS)

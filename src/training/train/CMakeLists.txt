@@ -9,7 +9,9 @@ part(train_state
   USES base comm energy launch measure meter store LINKS ZLIB::ZLIB
   TESTS agreement_test.cpp bad_samples_test.cpp checkpoint_file_test.cpp checkpoint_test.cpp
     earlier_record_test.cpp ../testing/failing_disk.cpp fault_test.cpp merged_phases_test.cpp pace_test.cpp phases_test.cpp
-    place_test.cpp recorder_test.cpp rows_test.cpp stop_test.cpp weights_test.cpp)
+    place_test.cpp recorder_test.cpp rows_test.cpp stop_test.cpp weights_test.cpp
+  NO_THREADS bad_samples_test.cpp checkpoint_file_test.cpp earlier_record_test.cpp fault_test.cpp pace_test.cpp
+    phases_test.cpp stop_test.cpp weights_test.cpp)
 fuzz(checkpoint FILE ../testing/checkpoint_fuzz.cpp USES train_state)
 if(PARAJOULE_TRAIN)
   part(train
