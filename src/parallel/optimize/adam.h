@@ -9,5 +9,6 @@
 namespace parajoule::optimize {
 
 std::unique_ptr<Optimizer> make_adam(const base::Settings&, const layout::Layout&, const Memory&);
+std::unique_ptr<Optimizer> make_adamw(const base::Settings&, const layout::Layout&, const Memory&);
 
 }  // namespace parajoule::optimize

@@ -5,7 +5,6 @@
 #include "base/error.h"
 #include "base/nearest.h"
 #include "parallel/optimize/adam.h"
-#include "parallel/optimize/adamw.h"
 #include "parallel/optimize/lamb.h"
 #include "parallel/optimize/lars.h"
 #include "parallel/optimize/sgd.h"
