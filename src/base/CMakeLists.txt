@@ -6,6 +6,6 @@ part(base FAST SEQUENTIAL
     loops.cpp nearest.cpp option_text.cpp plain_file.cpp seed.cpp settings.cpp shell.cpp text.cpp ${toml} vector.cpp
   TESTS archive_test.cpp disguise_test.cpp encoding_test.cpp error_test.cpp host_operations_test.cpp narrow_test.cpp
     nearest_test.cpp plain_file_test.cpp quantity_test.cpp seed_test.cpp settings_test.cpp shell_test.cpp text_test.cpp
-    toml_test.cpp vector_test.cpp
+    toml_test.cpp vector_test.cpp fnv_test.cpp
   KERNEL_TESTS host_operations_test.cpp)
 fuzz(settings FILE testing/settings_fuzz.cpp USES base)

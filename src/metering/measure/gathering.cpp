@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/fnv.h"
 #include "base/plain_file.h"
 
 namespace parajoule::measure {
@@ -44,13 +45,6 @@ std::optional<Value> optional_in(const json& object, const char* key) {
 }
 
 }  // namespace
-
-// FNV-1a, for std::hash may differ from one build to the next.
-std::uint64_t mixed(std::string_view text) {
-  std::uint64_t hash = 14695981039346656037ULL;
-  for (const char sign : text) hash = (hash ^ static_cast<unsigned char>(sign)) * 1099511628211ULL;
-  return hash;
-}
 
 std::string written(const Page& page) {
   json object = {{"rank", page.rank},
@@ -123,7 +117,8 @@ void wait_until_free(const path& name) {
 }
 
 Gathering::Gathering(const std::string& job, const std::string& boot_id, const path& memory)
-    : folder_(memory / fmt::format("parajoule-{}-{:016x}", getuid(), mixed(boot_id + "\n" + job))) {
+    : folder_(memory /
+              fmt::format("parajoule-{}-{:016x}", getuid(), base::fnv1a(boot_id + "\n" + job))) {
   if (mkdir(folder_.c_str(), 0700) != 0 && errno != EEXIST) throw unusable(folder_, errno);
   struct stat status {};
   if (lstat(folder_.c_str(), &status) != 0) throw unusable(folder_, errno);

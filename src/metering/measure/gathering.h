@@ -56,9 +56,6 @@ class Lock {
   int file_;
 };
 
-/// The same number for the same text on every machine.
-std::uint64_t mixed(std::string_view text);
-
 /// Whether a process holds the lock of a file that is there.
 bool held(const std::filesystem::path& file);
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/fnv.h"
 #include "base/plain_file.h"
 #include "metering/measure/keeper.h"
 #include "metering/measure/merge.h"
@@ -29,7 +30,7 @@ bool there(const path& file) { return access(file.c_str(), F_OK) == 0; }
 
 /// Letters that name the job's record on all of its nodes.
 std::string id_of(const std::string& job) {
-  std::uint64_t number = mixed(job);
+  std::uint64_t number = base::fnv1a(job);
   std::string id;
   for (int letter = 0; letter < 8; ++letter, number /= 26) id += char('a' + number % 26);
   return id;

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/fnv.h"
 
 namespace parajoule::comm {
 namespace {
@@ -23,8 +24,8 @@ bool same_call(const Note& a, const Note& b) {
 }  // namespace
 
 std::uint32_t checksum(const std::vector<std::size_t>& lengths) {
-  std::uint64_t sum = 0xcbf29ce484222325;
-  for (std::size_t length : lengths) sum = (sum ^ length) * 0x100000001b3;
+  std::uint64_t sum = base::fnv_offset_basis;
+  for (std::size_t length : lengths) sum = base::fnv1a_round(sum, length);
   return std::uint32_t(sum ^ sum >> 32);
 }
 

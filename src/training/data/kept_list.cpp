@@ -9,6 +9,8 @@
 #include <unistd.h>
 #include <zlib.h>
 
+#include "base/fnv.h"
+
 namespace parajoule::data {
 
 namespace {
@@ -22,13 +24,6 @@ constexpr std::size_t checksum_digits = 8;
 std::string checksum(std::string_view text) {
   return fmt::format("{:08x}",
                      crc32_z(0, reinterpret_cast<const Bytef*>(text.data()), text.size()));
-}
-
-/// FNV-1a.
-std::uint64_t hash(std::string_view text) {
-  std::uint64_t hash = 0xcbf29ce484222325;
-  for (const char letter : text) hash = (hash ^ std::uint8_t(letter)) * 0x100000001b3;
-  return hash;
 }
 
 std::optional<std::filesystem::path> cache(const base::Environment& environment) {
@@ -60,7 +55,7 @@ KeptList::KeptList(const std::filesystem::path& of, const base::Environment& env
   const std::string name = whole.filename().string();
   places_.push_back(whole.parent_path() / fmt::format(".{}.parajoule", name));
   if (const auto folder = cache(environment))
-    places_.push_back(*folder / fmt::format("{}.{:016x}", name, hash(whole.native())));
+    places_.push_back(*folder / fmt::format("{}.{:016x}", name, base::fnv1a(whole.native())));
 }
 
 std::optional<PictureList> KeptList::read(std::string_view state) const {
