@@ -148,7 +148,7 @@ if(PARAJOULE_TRAIN OR PARAJOULE_TESTS OR PARAJOULE_BENCH)
   find_path(UCX_INCLUDE ucp/api/ucp.h REQUIRED)
   add_library(cluster_libraries INTERFACE)
   target_include_directories(cluster_libraries SYSTEM INTERFACE ${UCX_INCLUDE})
-  target_link_libraries(cluster_libraries INTERFACE OpenSSL::SSL ${CMAKE_DL_LIBS})
+  target_link_libraries(cluster_libraries INTERFACE OpenSSL::SSL)
 endif()
 
 # For training, and for what is measured of communication alone.

@@ -21,7 +21,7 @@ std::vector<std::string> names_of(const std::string& library) {
 }
 
 template <class Function>
-Function* found(const meter::SharedLibrary& library, const char* name) {
+Function* found(const base::SharedLibrary& library, const char* name) {
   auto* function = library.symbol<Function>(name);
   if (!function) throw failed(fmt::format("the HDF5 library has no {}", name));
   return function;
@@ -29,12 +29,12 @@ Function* found(const meter::SharedLibrary& library, const char* name) {
 
 }  // namespace
 
-meter::SharedLibrary hdf5_library(const std::string& name) {
+base::SharedLibrary hdf5_library(const std::string& name) {
   const std::vector<std::string> names = names_of(name);
-  auto opened = meter::SharedLibrary::open(names);
+  auto opened = base::SharedLibrary::open(names);
   if (const auto* why = std::get_if<std::string>(&opened))
     throw failed(fmt::format("no HDF5 library: {}; install it (Debian: libhdf5-103-1)", *why));
-  meter::SharedLibrary library = std::move(std::get<meter::SharedLibrary>(opened));
+  base::SharedLibrary library = std::move(std::get<base::SharedLibrary>(opened));
   if (found<int()>(library, "H5open")() < 0) throw failed("the HDF5 library cannot be initialised");
   unsigned major = 0, minor = 0, release = 0;
   found<int(unsigned*, unsigned*, unsigned*)>(library, "H5get_libversion")(&major, &minor,

@@ -63,7 +63,7 @@ struct Functions {
   Id* number_type;
 };
 
-Functions found(const meter::SharedLibrary& library) {
+Functions found(const base::SharedLibrary& library) {
   Functions functions{};
   const auto find = [&](auto*& to, const char* name) {
     to = library.symbol<std::remove_pointer_t<std::remove_reference_t<decltype(to)>>>(name);
@@ -216,7 +216,7 @@ class Walk {
 }  // namespace
 
 Json hdf5_tree(const std::string& file, const std::string& library) {
-  const meter::SharedLibrary loaded = hdf5_library(library);
+  const base::SharedLibrary loaded = hdf5_library(library);
   const Functions call = found(loaded);
   const Held opened(call.open_file(file.c_str(), 0, standard), call.close_file);
   if (!opened)

@@ -10,7 +10,7 @@
 
 #include "analysis/importers/hdf5_library.h"
 #include "base/error.h"
-#include "metering/meter/shared_library.h"
+#include "base/shared_library.h"
 
 namespace parajoule::summary {
 
@@ -57,7 +57,7 @@ struct Functions {
 
 base::Error failed(const std::string& why) { return {base::Fault::environment, why}; }
 
-Functions found(const meter::SharedLibrary& library) {
+Functions found(const base::SharedLibrary& library) {
   Functions functions{};
   const auto find = [&](auto*& to, const char* name) {
     to = library.symbol<std::remove_pointer_t<std::remove_reference_t<decltype(to)>>>(name);
@@ -130,7 +130,7 @@ class Hdf5 {
   }
 
  private:
-  meter::SharedLibrary library_;
+  base::SharedLibrary library_;
 
  public:
   const Functions call;

@@ -17,7 +17,7 @@
 using namespace parajoule;
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  static const meter::SharedLibrary library = importers::hdf5_library(HDF5_STUB);
+  static const base::SharedLibrary library = importers::hdf5_library(HDF5_STUB);
   static auto* const serve = library.symbol<decltype(hdf5_stub_serve)>("hdf5_stub_serve");
   const std::string tree(reinterpret_cast<const char*>(data), size);
   if (tree.find("crash") != tree.npos) return 0;

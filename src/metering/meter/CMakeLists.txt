@@ -10,9 +10,8 @@ part(meter
         sweep.cpp
         amd.cpp amd_dies.cpp amd_library.cpp amd_nodes.cpp amd_smi.cpp amd_visible.cpp asked.cpp gpu_timing.cpp
         modules.cpp nvml_field.cpp nvml_sources.cpp outlet.cpp redfish_controller.cpp rocm_smi.cpp
-        shared_file.cpp shared_library.cpp snmp.cpp turns.cpp power_cap.cpp
+        shared_file.cpp snmp.cpp turns.cpp power_cap.cpp
   USES base energy
-  LINKS ${CMAKE_DL_LIBS}
   TESTS control_group_test.cpp
         cray_test.cpp cuda_visible_test.cpp dcmi_test.cpp hwmon_test.cpp model_test.cpp
         nvml_test.cpp observe_test.cpp poll_test.cpp processors_test.cpp rapl_counters_test.cpp

@@ -7,7 +7,7 @@
 namespace parajoule::meter {
 
 /// 15.3 uJ is usual; a resolution that was forgotten shows as 0 or as nonsense.
-std::optional<std::string> amd_problem(const SharedLibrary& library, const AmdWords& words,
+std::optional<std::string> amd_problem(const base::SharedLibrary& library, const AmdWords& words,
                                        const char* name,
                                        const std::variant<int, std::string>& result) {
   if (const auto* missing = std::get_if<std::string>(&result)) return *missing;

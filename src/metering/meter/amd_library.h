@@ -12,8 +12,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/shared_library.h"
 #include "metering/meter/asked.h"
-#include "metering/meter/shared_library.h"
 
 namespace parajoule::meter {
 
@@ -54,7 +54,7 @@ struct AmdWords {
 
 /// Nothing if the call `name` went well; else `rsmi_init: not permitted (ROCm SMI 4)`, or that the
 /// library has no such call.
-std::optional<std::string> amd_problem(const SharedLibrary& library, const AmdWords& words,
+std::optional<std::string> amd_problem(const base::SharedLibrary& library, const AmdWords& words,
                                        const char* name,
                                        const std::variant<int, std::string>& result);
 

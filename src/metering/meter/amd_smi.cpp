@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "base/shared_library.h"
 #include "metering/meter/amd_library.h"
-#include "metering/meter/shared_library.h"
 
 namespace parajoule::meter {
 
@@ -41,7 +41,7 @@ const PowerLayout* layout_of(std::uint32_t version) {
 class AmdSmi final : public AmdLibrary {
  public:
   static OpenedAmd open(const std::string& name);
-  AmdSmi(SharedLibrary library, std::string title, const PowerLayout& layout)
+  AmdSmi(base::SharedLibrary library, std::string title, const PowerLayout& layout)
       : library_(std::move(library)), title_(std::move(title)), layout_(layout) {
     find_gpus();
   }
@@ -64,21 +64,21 @@ class AmdSmi final : public AmdLibrary {
   Answer busy(Handle gpu) const;
   Answer memory(Handle gpu) const;
 
-  SharedLibrary library_;
+  base::SharedLibrary library_;
   std::string title_;
   PowerLayout layout_;
   std::vector<Handle> gpus_;
 };
 
-std::optional<std::string> amd_smi_problem(const SharedLibrary& library, const char* name,
+std::optional<std::string> amd_smi_problem(const base::SharedLibrary& library, const char* name,
                                            const std::variant<int, std::string>& result) {
   return amd_problem(library, {"AMD SMI", "amdsmi_status_code_to_string"}, name, result);
 }
 
 OpenedAmd AmdSmi::open(const std::string& name) {
-  auto loaded = SharedLibrary::open(amd_names(name, {26, 25, 24}));
+  auto loaded = base::SharedLibrary::open(amd_names(name, {26, 25, 24}));
   if (auto* why = std::get_if<std::string>(&loaded)) return std::move(*why);
-  SharedLibrary& library = std::get<SharedLibrary>(loaded);
+  base::SharedLibrary& library = std::get<base::SharedLibrary>(loaded);
   constexpr std::uint64_t gpus = 1 << 1;  // AMDSMI_INIT_AMD_GPUS
   if (auto why = amd_smi_problem(library, "amdsmi_init", library.call("amdsmi_init", gpus)))
     return std::move(*why);

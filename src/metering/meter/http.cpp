@@ -2,8 +2,9 @@
 
 #include <utility>
 
-#include <dlfcn.h>
 #include <fmt/format.h>
+
+#include "base/shared_library.h"
 
 namespace parajoule::meter {
 
@@ -70,16 +71,16 @@ struct CurlLibrary {
   void (*cleanup)(CurlHandle);
   const char* (*words)(int);
 
-  bool find(void* handle) {
-    return find(handle, global_init, "curl_global_init") && find(handle, init, "curl_easy_init") &&
-           find(handle, set, "curl_easy_setopt") && find(handle, perform, "curl_easy_perform") &&
-           find(handle, info, "curl_easy_getinfo") && find(handle, cleanup, "curl_easy_cleanup") &&
-           find(handle, words, "curl_easy_strerror");
+  bool find(const base::SharedLibrary& from) {
+    return find(from, global_init, "curl_global_init") && find(from, init, "curl_easy_init") &&
+           find(from, set, "curl_easy_setopt") && find(from, perform, "curl_easy_perform") &&
+           find(from, info, "curl_easy_getinfo") && find(from, cleanup, "curl_easy_cleanup") &&
+           find(from, words, "curl_easy_strerror");
   }
 
   template <class Function>
-  static bool find(void* handle, Function*& function, const char* name) {
-    function = reinterpret_cast<Function*>(::dlsym(handle, name));
+  static bool find(const base::SharedLibrary& from, Function*& function, const char* name) {
+    function = from.symbol<Function>(name);
     return function != nullptr;
   }
 };
@@ -140,14 +141,10 @@ class Curl final : public Http {
 
 std::variant<std::unique_ptr<Http>, std::string> Http::open(const std::string& name,
                                                             HttpAccess access) {
-  // It keeps threads' and TLS's state of its own: it stays loaded.
-  void* loaded = ::dlopen(name.c_str(), RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
-  if (!loaded) {
-    const char* why = ::dlerror();
-    return std::string(why ? why : "cannot be loaded");
-  }
+  const auto loaded = base::SharedLibrary::open(name);
+  if (const auto* why = std::get_if<std::string>(&loaded)) return *why;
   CurlLibrary library{};
-  if (!library.find(loaded)) return name + " is not libcurl";
+  if (!library.find(std::get<base::SharedLibrary>(loaded))) return name + " is not libcurl";
   if (library.global_init(global_all) != 0) return name + " cannot be initialised";
   CurlHandle handle = library.init();
   if (!handle) return name + " gives no handle";

@@ -4,7 +4,6 @@
 #include <cmath>
 #include <utility>
 
-#include <dlfcn.h>
 #include <fmt/format.h>
 
 namespace parajoule::meter {
@@ -22,46 +21,36 @@ Watts from_milliwatts(unsigned milliwatts) { return {double(milliwatts) * 1e-3};
 
 }  // namespace
 
-template <class Function>
-Function* NvmlLibrary::find(const char* name) const {
-  return reinterpret_cast<Function*>(::dlsym(handle_, name));
-}
-
 /// Calls a function of the library; a failure if there is none of this name or it says so.
 template <class... Arguments>
 std::optional<NvmlFailure> NvmlLibrary::call(const char* name, Arguments... arguments) const {
-  auto* function = find<int(Arguments...)>(name);
+  auto* function = library_.symbol<int(Arguments...)>(name);
   if (!function) return NvmlFailure{NvmlFailure::missing, fmt::format("{} is missing", name)};
   const int code = function(arguments...);
   return code == success ? std::nullopt : std::optional(failure(code));
 }
 
 NvmlFailure NvmlLibrary::failure(int code) const {
-  auto* words = find<const char*(int)>("nvmlErrorString");
+  auto* words = library_.symbol<const char*(int)>("nvmlErrorString");
   const char* text = words ? words(code) : nullptr;
   return {code, text ? fmt::format("{} (NVML {})", text, code) : fmt::format("NVML {}", code)};
 }
 
 NvmlAnswer<NvmlLibrary> NvmlLibrary::open(const std::string& name) {
-  // Unloading a driver's library is asking for trouble, so it stays.
-  void* handle = ::dlopen(name.c_str(), RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
-  if (!handle) {
-    const char* why = ::dlerror();
-    return NvmlFailure{NvmlFailure::missing, why ? why : name + " cannot be loaded"};
-  }
-  NvmlLibrary library(handle);
+  auto loaded = base::SharedLibrary::open(name);
+  if (const auto* why = std::get_if<std::string>(&loaded))
+    return NvmlFailure{NvmlFailure::missing, *why};
+  NvmlLibrary library(std::move(std::get<base::SharedLibrary>(loaded)));
   if (auto failed = library.call("nvmlInit_v2")) return *failed;
   library.initialised_ = true;
   return NvmlAnswer<NvmlLibrary>(std::move(library));
 }
 
 NvmlLibrary::NvmlLibrary(NvmlLibrary&& other) noexcept
-    : handle_(std::exchange(other.handle_, nullptr)),
-      initialised_(std::exchange(other.initialised_, false)) {}
+    : library_(std::move(other.library_)), initialised_(std::exchange(other.initialised_, false)) {}
 
 NvmlLibrary::~NvmlLibrary() {
   if (initialised_) call("nvmlShutdown");
-  if (handle_) ::dlclose(handle_);
 }
 
 NvmlAnswer<unsigned> NvmlLibrary::count() const {

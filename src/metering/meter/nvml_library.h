@@ -6,10 +6,12 @@
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
 #include "base/quantity.h"
+#include "base/shared_library.h"
 #include "metering/meter/nvml_field.h"
 
 namespace parajoule::meter {
@@ -76,14 +78,12 @@ class NvmlLibrary {
   NvmlAnswer<double> processes(NvmlDevice device) const;     ///< that compute on it
 
  private:
-  explicit NvmlLibrary(void* handle) : handle_(handle) {}
-  template <class Function>
-  Function* find(const char* name) const;
+  explicit NvmlLibrary(base::SharedLibrary library) : library_(std::move(library)) {}
   template <class... Arguments>
   std::optional<NvmlFailure> call(const char* name, Arguments... arguments) const;
   NvmlFailure failure(int code) const;
 
-  void* handle_;
+  base::SharedLibrary library_;
   bool initialised_ = false;
 };
 

@@ -3,8 +3,8 @@
 
 #include <fmt/format.h>
 
+#include "base/shared_library.h"
 #include "metering/meter/amd_library.h"
-#include "metering/meter/shared_library.h"
 
 namespace parajoule::meter {
 
@@ -14,7 +14,7 @@ namespace {
 class RocmSmi final : public AmdLibrary {
  public:
   static OpenedAmd open(const std::string& name);
-  RocmSmi(SharedLibrary library, std::string title, unsigned count)
+  RocmSmi(base::SharedLibrary library, std::string title, unsigned count)
       : library_(std::move(library)), title_(std::move(title)), count_(count) {}
   ~RocmSmi() override { library_.call("rsmi_shut_down"); }
 
@@ -33,20 +33,20 @@ class RocmSmi final : public AmdLibrary {
   Answer busy(unsigned gpu) const;
   Answer memory(unsigned gpu) const;
 
-  SharedLibrary library_;
+  base::SharedLibrary library_;
   std::string title_;
   unsigned count_;
 };
 
-std::optional<std::string> rocm_smi_problem(const SharedLibrary& library, const char* name,
+std::optional<std::string> rocm_smi_problem(const base::SharedLibrary& library, const char* name,
                                             const std::variant<int, std::string>& result) {
   return amd_problem(library, {"ROCm SMI", "rsmi_status_string"}, name, result);
 }
 
 OpenedAmd RocmSmi::open(const std::string& name) {
-  auto loaded = SharedLibrary::open(amd_names(name, {7, 6, 5, 1}));
+  auto loaded = base::SharedLibrary::open(amd_names(name, {7, 6, 5, 1}));
   if (auto* why = std::get_if<std::string>(&loaded)) return std::move(*why);
-  SharedLibrary& library = std::get<SharedLibrary>(loaded);
+  base::SharedLibrary& library = std::get<base::SharedLibrary>(loaded);
   constexpr std::uint64_t discrete_gpus = 0;
   if (auto why = rocm_smi_problem(library, "rsmi_init", library.call("rsmi_init", discrete_gpus)))
     return std::move(*why);

@@ -13,7 +13,7 @@
 
 #include <fmt/format.h>
 
-#include "metering/meter/shared_library.h"
+#include "base/shared_library.h"
 
 namespace parajoule::meter {
 
@@ -57,7 +57,7 @@ struct Functions {
 };
 
 /// The first function that is missing; empty if all are there.
-std::string find_all(const SharedLibrary& library, Functions& functions) {
+std::string find_all(const base::SharedLibrary& library, Functions& functions) {
   std::string missing;
   const auto find = [&](auto*& function, const char* name) {
     function =
@@ -99,7 +99,7 @@ void no_other(int, char* const*, int) {}
 
 class NetSnmp final : public Snmp {
  public:
-  NetSnmp(SharedLibrary library, const Functions& functions)
+  NetSnmp(base::SharedLibrary library, const Functions& functions)
       : library_(std::move(library)), call_(functions) {}
 
   ~NetSnmp() override {
@@ -142,7 +142,7 @@ class NetSnmp final : public Snmp {
   }
 
  private:
-  SharedLibrary library_;
+  base::SharedLibrary library_;
   Functions call_;
   Session* session_ = nullptr;
 };
@@ -185,12 +185,13 @@ std::variant<std::unique_ptr<Snmp>, std::string> Snmp::open(const std::string& l
                                                             const SnmpAccess& access) {
   const std::string names[] = {library, "libnetsnmp.so.40", "libnetsnmp.so.35"};
   auto opened =
-      SharedLibrary::open(std::span(names).first(library.find('/') == library.npos ? 3 : 1));
+      base::SharedLibrary::open(std::span(names).first(library.find('/') == library.npos ? 3 : 1));
   if (auto* why = std::get_if<std::string>(&opened)) return std::move(*why);
   Functions functions{};
-  const std::string missing = find_all(std::get<SharedLibrary>(opened), functions);
+  const std::string missing = find_all(std::get<base::SharedLibrary>(opened), functions);
   if (!missing.empty()) return missing;
-  auto device = std::make_unique<NetSnmp>(std::move(std::get<SharedLibrary>(opened)), functions);
+  auto device =
+      std::make_unique<NetSnmp>(std::move(std::get<base::SharedLibrary>(opened)), functions);
   std::string why = device->connect(address, access);
   if (!why.empty()) return why;
   return device;

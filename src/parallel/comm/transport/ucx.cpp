@@ -3,10 +3,10 @@
 #include <cstdlib>
 #include <utility>
 
-#include <dlfcn.h>
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/shared_library.h"
 
 namespace parajoule::comm {
 namespace {
@@ -26,11 +26,11 @@ constexpr std::pair<const char*, const char*> ucx_defaults[] = {
     {"UCX_MEM_EVENTS", "n"},
 };
 
-[[noreturn]] void without_ucx() {
+[[noreturn]] void without_ucx(const std::string& why) {
   throw base::Error(base::Fault::environment,
                     fmt::format("ranks on several nodes need UCX if they do not use MPI: {}; "
                                 "apt-get install libucx0",
-                                dlerror()));
+                                why));
 }
 
 /// Converts to whatever pointer to a function is wanted.
@@ -44,11 +44,11 @@ struct Symbol {
 
 Ucx open_ucx() {
   for (const auto& [name, value] : ucx_defaults) setenv(name, value, 0);
-  void* library = dlopen("libucp.so.0", RTLD_NOW);
-  if (!library) without_ucx();
-  const auto find = [library](const char* name) {
-    void* address = dlsym(library, name);
-    if (!address) without_ucx();
+  const auto loaded = base::SharedLibrary::open("libucp.so.0");
+  if (const auto* why = std::get_if<std::string>(&loaded)) without_ucx(*why);
+  const auto find = [&](const char* name) {
+    void* address = std::get<base::SharedLibrary>(loaded).symbol<void>(name);
+    if (!address) without_ucx(fmt::format("libucp.so.0: undefined symbol: {}", name));
     return Symbol{address};
   };
   return {.config_read = find("ucp_config_read"),

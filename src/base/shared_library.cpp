@@ -1,10 +1,10 @@
-#include "metering/meter/shared_library.h"
+#include "base/shared_library.h"
 
 #include <utility>
 
 #include <dlfcn.h>
 
-namespace parajoule::meter {
+namespace parajoule::base {
 
 std::variant<SharedLibrary, std::string> SharedLibrary::open(std::span<const std::string> names) {
   std::string why;
@@ -27,4 +27,4 @@ SharedLibrary::~SharedLibrary() {
 
 void* SharedLibrary::find(const char* name) const { return ::dlsym(handle_, name); }
 
-}  // namespace parajoule::meter
+}  // namespace parajoule::base

@@ -1,17 +1,21 @@
 #pragma once
 
-// A library that is loaded when the program runs, if the machine has it.
+// A library that is loaded when the program runs, if the machine has it. It is never unloaded, so
+// its symbols outlive this object.
 
 #include <span>
 #include <string>
 #include <variant>
 
-namespace parajoule::meter {
+namespace parajoule::base {
 
 class SharedLibrary {
  public:
   /// The first of these names that can be loaded; else why the first one cannot.
   static std::variant<SharedLibrary, std::string> open(std::span<const std::string> names);
+  static std::variant<SharedLibrary, std::string> open(const std::string& name) {
+    return open(std::span(&name, 1));
+  }
   SharedLibrary(SharedLibrary&& other) noexcept;
   SharedLibrary& operator=(SharedLibrary&&) = delete;
   ~SharedLibrary();
@@ -37,4 +41,4 @@ class SharedLibrary {
   void* handle_;
 };
 
-}  // namespace parajoule::meter
+}  // namespace parajoule::base
