@@ -12,15 +12,13 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "base/plain_file.h"
+#include "base/process.h"
 #include "base/text.h"
-
-extern char** environ;
 
 namespace parajoule::report {
 namespace {
@@ -195,20 +193,13 @@ std::filesystem::path written(const std::filesystem::path& file, const std::stri
 
 /// Runs gnuplot over a script; what it said goes into `said`. Gives its status, or 127.
 int run_gnuplot(const std::string& script, const std::string& said) {
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_addopen(&actions, 1, said.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0666);
-  posix_spawn_file_actions_adddup2(&actions, 1, 2);
-  std::string program = "gnuplot", plain = "-d", file = script;
-  char* words[] = {program.data(), plain.data(), file.data(), nullptr};
-  pid_t child = 0;
-  const int failed = posix_spawnp(&child, "gnuplot", &actions, nullptr, words, environ);
-  posix_spawn_file_actions_destroy(&actions);
-  if (failed != 0) return 127;
-  int status = 0;
-  while (waitpid(child, &status, 0) < 0 && errno == EINTR) {
-  }
+  const pid_t child = base::start_program({"gnuplot", "-d", script}, {}, [&] {
+    base::redirect(STDIN_FILENO, "/dev/null", O_RDONLY);
+    if (!base::redirect(STDOUT_FILENO, said.c_str(), O_WRONLY | O_CREAT | O_TRUNC)) _exit(127);
+    dup2(STDOUT_FILENO, STDERR_FILENO);
+  });
+  if (child < 0) return 127;
+  const int status = base::wait_for(child);
   return WIFEXITED(status) ? WEXITSTATUS(status) : 1;
 }
 

@@ -18,13 +18,13 @@
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/summary.h"
 #include "analysis/summary/told.h"
+#include "base/descriptor.h"
 #include "base/error.h"
 #include "metering/measure/account.h"
 #include "metering/serve/prometheus.h"
 #include "metering/store/amend.h"
 #include "metering/store/folder.h"
 #include "runs/terminal/output_file.h"
-#include "runs/terminal/write_all.h"
 
 namespace parajoule::cli {
 namespace {
@@ -109,8 +109,8 @@ std::vector<std::string> tell_measurement(const std::filesystem::path& record,
       });
     else if (!arguments.quiet)
       // If it cannot be written there is nobody to tell.
-      terminal::write_all(STDERR_FILENO, text(terminal::look_of(STDERR_FILENO),
-                                              width_of(STDERR_FILENO), summary::Detail::brief));
+      base::write_all(STDERR_FILENO, text(terminal::look_of(STDERR_FILENO), width_of(STDERR_FILENO),
+                                          summary::Detail::brief));
     if (!arguments.json.empty())
       attempt([&] {
         terminal::write_file(arguments.json, summary::measure_json(account, conversions, record));

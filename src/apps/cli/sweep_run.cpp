@@ -7,12 +7,12 @@
 #include <unistd.h>
 
 #include "apps/cli/sweep_ask.h"
+#include "base/descriptor.h"
 #include "base/text.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/launch.h"
 #include "runs/terminal/live.h"
 #include "runs/terminal/table.h"
-#include "runs/terminal/write_all.h"
 
 namespace parajoule::cli {
 namespace {
@@ -24,7 +24,7 @@ class Output {
       : file_(file, std::ios::binary | std::ios::app),
         columns_(terminal::standard_output().columns()) {}
   ~Output() {
-    if (drawn_) terminal::write_all(STDOUT_FILENO, "\r\x1b[K");
+    if (drawn_) base::write_all(STDOUT_FILENO, "\r\x1b[K");
   }
   Output(const Output&) = delete;
   Output& operator=(const Output&) = delete;
@@ -48,7 +48,7 @@ class Output {
     const std::string line =
         terminal::cut(terminal::shown(base::trimmed(text)), columns_.value_or(1) - 1);
     if (columns_ && !line.empty()) {
-      terminal::write_all(STDOUT_FILENO, "\r\x1b[K" + line);
+      base::write_all(STDOUT_FILENO, "\r\x1b[K" + line);
       drawn_ = true;
     }
     return true;

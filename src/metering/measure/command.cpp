@@ -4,13 +4,14 @@
 #include <cstring>
 #include <utility>
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "base/process.h"
 
 namespace parajoule::measure {
 namespace {
@@ -22,33 +23,6 @@ constexpr int no_environment = 3;
 int status_for(int code) {
   if (code == EAGAIN || code == ENOMEM || code == EMFILE || code == ENFILE) return no_environment;
   return code == ENOENT ? no_such_program : no_program;
-}
-
-std::vector<char*> as_c(std::vector<std::string>& words) {
-  std::vector<char*> pointers;
-  for (std::string& word : words) pointers.push_back(word.data());
-  pointers.push_back(nullptr);
-  return pointers;
-}
-
-std::vector<std::string> environment_with(const std::map<std::string, std::string>& more) {
-  std::vector<std::string> all;
-  for (char** variable = environ; *variable; ++variable) {
-    const std::string_view text = *variable;
-    if (!more.contains(std::string(text.substr(0, text.find('='))))) all.emplace_back(text);
-  }
-  for (const auto& [name, value] : more) all.push_back(fmt::format("{}={}", name, value));
-  return all;
-}
-
-/// In the new process, which may only make system calls.
-[[noreturn]] void become(char** words, char** environment, const Inherited& inherited,
-                         int failure) {
-  give_signals(inherited);
-  execvpe(words[0], words, environment);
-  const int code = errno;
-  [[maybe_unused]] const ssize_t told = write(failure, &code, sizeof code);
-  _exit(no_such_program);
 }
 
 base::Seconds time_of_children() {
@@ -73,37 +47,18 @@ Command::Command(const std::vector<std::string>& given,
                  const std::map<std::string, std::string>& more, const Inherited& inherited,
                  Signals& signals, Witness& witness, std::vector<pid_t> own)
     : signals_(signals), witness_(witness), own_(std::move(own)) {
-  std::vector<std::string> words = given;
-  std::vector<std::string> environment = environment_with(more);
-  const std::vector<char*> words_in_c = as_c(words);
-  const std::vector<char*> environment_in_c = as_c(environment);
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   give_room(inherited);
   keep_other_files(inherited);
-  int failure[2];
-  if (pipe2(failure, O_CLOEXEC) != 0) throw NotStarted(words[0], errno);
-  process_ = fork();
-  const int forked = errno;
-  if (process_ == 0)
-    become(const_cast<char**>(words_in_c.data()), const_cast<char**>(environment_in_c.data()),
-           inherited, failure[1]);
-  close(failure[1]);
-  int code = process_ < 0 ? forked : 0;
-  while (process_ > 0 && read(failure[0], &code, sizeof code) < 0 && errno == EINTR) {
-  }
-  close(failure[0]);
-  if (code == 0) return;
-  if (process_ > 0) waitpid(process_, nullptr, 0);
-  throw NotStarted(words[0], code);
+  process_ = base::start_program(given, more, [&] { give_signals(inherited); });
+  if (process_ < 0) throw NotStarted(given[0], errno);
 }
 
 void Command::take_our_place(const std::vector<std::string>& given, const Inherited& inherited) {
-  std::vector<std::string> words = given;
   give_room(inherited);
   keep_other_files(inherited);
   give_signals(inherited);
-  execvp(words[0].c_str(), as_c(words).data());
-  throw NotStarted(words[0], errno);
+  throw NotStarted(given[0], base::exec_program(given));
 }
 
 Ended Command::wait() {

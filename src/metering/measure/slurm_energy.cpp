@@ -1,6 +1,5 @@
 #include "metering/measure/slurm_energy.h"
 
-#include <cerrno>
 #include <charconv>
 #include <chrono>
 #include <string_view>
@@ -10,9 +9,9 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
+
+#include "base/process.h"
 
 namespace parajoule::measure {
 namespace {
@@ -22,25 +21,15 @@ constexpr std::size_t longest_answer = 4096;
 /// A program that is asked something.
 class Question {
  public:
-  Question(const char* program, const char* const* words) {
+  explicit Question(const std::vector<std::string>& words) {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) return;
-    posix_spawn_file_actions_t files;
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_adddup2(&files, ends[1], STDOUT_FILENO);
-    posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-    posix_spawnattr_t attributes;
-    posix_spawnattr_init(&attributes);
-    sigset_t none;
-    sigemptyset(&none);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    if (posix_spawnp(&process_, program, &files, &attributes, const_cast<char* const*>(words),
-                     environ) != 0)
-      process_ = -1;
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&files);
+    process_ = base::start_program(words, {}, [&] {
+      base::redirect(STDIN_FILENO, "/dev/null", O_RDONLY);
+      dup2(ends[1], STDOUT_FILENO);
+      base::redirect(STDERR_FILENO, "/dev/null", O_WRONLY);
+      base::unblock_signals();
+    });
     close(ends[1]);
     answer_ = ends[0];
   }
@@ -48,8 +37,7 @@ class Question {
     if (answer_ >= 0) close(answer_);
     if (process_ < 0) return;
     kill(process_, SIGKILL);
-    while (waitpid(process_, nullptr, 0) < 0 && errno == EINTR) {
-    }
+    base::wait_for(process_);
   }
   Question(const Question&) = delete;
   Question& operator=(const Question&) = delete;
@@ -84,9 +72,9 @@ std::optional<SlurmEnergy> slurm_energy(const std::string& job, const std::strin
   for (const auto& [program, name] :
        {std::pair(&programs.sstat, "sstat"), std::pair(&programs.sacct, "sacct")}) {
     // Both know these words (sstat(1), sacct(1)).
-    const char* const words[] = {program->c_str(),    "-n",   "-P", "-j", which.c_str(), "-o",
-                                 "ConsumedEnergyRaw", nullptr};
-    const std::string text = Question(program->c_str(), words).answer(programs.patience);
+    const std::string text =
+        Question({*program, "-n", "-P", "-j", which, "-o", "ConsumedEnergyRaw"})
+            .answer(programs.patience);
     double joules = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), joules);
     // Slurm says 0 where nothing counts.

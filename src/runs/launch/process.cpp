@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <utility>
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -13,40 +14,35 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
+#include "base/process.h"
+
 namespace parajoule::launch {
 namespace {
 
-/// For what `program` is to say.
-std::array<int, 2> new_pipe(const std::string& program) {
+/// A pipe for what a program prints. It closes the ends that it still has.
+struct Pipe {
+  explicit Pipe(const Command& command) {
+    if (pipe2(ends.data(), O_CLOEXEC) != 0) throw NotStarted(command.words[0], errno);
+  }
+  Pipe(const Pipe&) = delete;
+  ~Pipe() {
+    for (const int end : ends)
+      if (end >= 0) close(end);
+  }
   std::array<int, 2> ends{};
-  if (pipe2(ends.data(), O_CLOEXEC) != 0) throw NotStarted(program, errno);
-  return ends;
-}
-
-std::vector<char*> as_c(std::vector<std::string>& words) {
-  std::vector<char*> pointers;
-  for (std::string& word : words) pointers.push_back(word.data());
-  pointers.push_back(nullptr);
-  return pointers;
-}
+};
 
 /// Threads of libgomp wait for each other in a loop, for 10 ms unless told otherwise. That is
 /// longer than the slice of a core that is shared with other work, so each of a step's thousands of
 /// waits would take a slice, and training a hundred times as long.
-void share_cores_well() {
-  if (!std::getenv("OMP_WAIT_POLICY")) setenv("GOMP_SPINCOUNT", "1000", 0);
-}
-
-void add_to_environment(const Command& command) {
-  for (const auto& [name, value] : command.environment) setenv(name.c_str(), value.c_str(), 1);
-  share_cores_well();
-}
-
-void unblock_signals() {
-  sigset_t none;
-  sigemptyset(&none);
-  sigprocmask(SIG_SETMASK, &none, nullptr);
-  signal(SIGPIPE, SIG_DFL);
+base::Variables variables_of(const Command& command) {
+  base::Variables variables = command.environment;
+  const auto is_set = [&](const char* name) {
+    return variables.contains(name) || std::getenv(name);
+  };
+  if (!is_set("OMP_WAIT_POLICY") && !is_set("GOMP_SPINCOUNT")) variables["GOMP_SPINCOUNT"] = "1000";
+  return variables;
 }
 
 Exit exit_of(int status) {
@@ -59,29 +55,17 @@ void detach(pid_t parent) {
   prctl(PR_SET_PDEATHSIG, SIGTERM);
   if (getppid() != parent) _exit(127);
   signal(SIGUSR1, SIG_IGN);
-  const int nothing = open("/dev/null", O_RDONLY);
-  dup2(nothing, STDIN_FILENO);
+  base::redirect(STDIN_FILENO, "/dev/null", O_RDONLY);
 }
 
-/// In the new process: becomes the program, or writes the error number to `failure`.
-[[noreturn]] void start(const Command& command, int failure) {
-  add_to_environment(command);
-  std::vector<std::string> words = command.words;
-  unblock_signals();
-  execvp(words[0].c_str(), as_c(words).data());
-  const int code = errno;
-  [[maybe_unused]] const ssize_t told = write(failure, &code, sizeof code);
-  _exit(127);
-}
-
-/// Waits until the new process has become the program, or throws.
-void started(const Command& command, int failure, pid_t process) {
-  int code = 0;
-  const ssize_t told = read(failure, &code, sizeof code);
-  close(failure);
-  if (told != sizeof code) return;
-  waitpid(process, nullptr, 0);
-  throw NotStarted(command.words[0], code);
+pid_t start(const Command& command, const std::function<void()>& prepare) {
+  const pid_t process = base::start_program(command.words, variables_of(command), [&] {
+    prepare();
+    base::unblock_signals();
+    signal(SIGPIPE, SIG_DFL);
+  });
+  if (process < 0) throw NotStarted(command.words[0], errno);
+  return process;
 }
 
 }  // namespace
@@ -92,22 +76,15 @@ NotStarted::NotStarted(const std::string& program, int code)
       code(code) {}
 
 Child::Child(const Command& command) {
-  const auto out = new_pipe(command.words[0]);
-  const auto err = new_pipe(command.words[0]);
-  const auto failure = new_pipe(command.words[0]);
+  Pipe out(command), err(command);
   const pid_t parent = getpid();
-  process_ = fork();
-  if (process_ < 0) throw NotStarted(command.words[0], errno);
-  if (process_ == 0) {
+  process_ = start(command, [&] {
     detach(parent);
-    dup2(out[1], STDOUT_FILENO);
-    dup2(err[1], STDERR_FILENO);
-    start(command, failure[1]);
-  }
-  for (int end : {out[1], err[1], failure[1]}) close(end);
-  pipes_ = {out[0], err[0]};
+    dup2(out.ends[1], STDOUT_FILENO);
+    dup2(err.ends[1], STDERR_FILENO);
+  });
+  pipes_ = {std::exchange(out.ends[0], -1), std::exchange(err.ends[0], -1)};
   for (int end : pipes_) fcntl(end, F_SETFL, O_NONBLOCK);
-  started(command, failure[0], process_);
 }
 
 Child::~Child() {
@@ -148,35 +125,18 @@ Exit Child::wait() {
 }
 
 Result run(const Command& command) {
-  const auto out = new_pipe(command.words[0]);
-  const auto failure = new_pipe(command.words[0]);
-  const pid_t process = fork();
-  if (process < 0) throw NotStarted(command.words[0], errno);
-  if (process == 0) {
+  Pipe out(command);
+  const pid_t process = start(command, [&] {
     prctl(PR_SET_PDEATHSIG, SIGTERM);  // who asks us to end means it as well
-    dup2(out[1], STDOUT_FILENO);
-    start(command, failure[1]);
-  }
-  close(out[1]);
-  close(failure[1]);
-  started(command, failure[0], process);
-  Result result;
-  std::array<char, 65536> buffer;
-  for (ssize_t length; (length = read(out[0], buffer.data(), buffer.size())) > 0;) {
-    result.output.append(buffer.data(), std::size_t(length));
-  }
-  close(out[0]);
-  int status = 0;
-  waitpid(process, &status, 0);
-  result.exit = exit_of(status);
-  return result;
+    dup2(out.ends[1], STDOUT_FILENO);
+  });
+  close(std::exchange(out.ends[1], -1));
+  std::string output = base::read_all(out.ends[0]);
+  return {.exit = exit_of(base::wait_for(process)), .output = std::move(output)};
 }
 
 void become(const Command& command) {
-  add_to_environment(command);
-  std::vector<std::string> words = command.words;
-  execvp(words[0].c_str(), as_c(words).data());
-  throw NotStarted(words[0], errno);
+  throw NotStarted(command.words[0], base::exec_program(command.words, variables_of(command)));
 }
 
 std::string own_program() {

@@ -9,9 +9,9 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/terminal.h"
-#include "runs/terminal/write_all.h"
 
 namespace parajoule::terminal {
 namespace {
@@ -118,8 +118,8 @@ std::string plain_text(const Standing& s) {
 
 Screen standard_output() {
   return {
-      .write = [](std::string_view text) { return write_all(STDOUT_FILENO, text); },
-      .warn = [](std::string_view text) { write_all(STDERR_FILENO, text); },
+      .write = [](std::string_view text) { return base::write_all(STDOUT_FILENO, text); },
+      .warn = [](std::string_view text) { base::write_all(STDERR_FILENO, text); },
       .columns = []() -> std::optional<std::size_t> {
         winsize size{};
         if (!is_terminal(STDOUT_FILENO)) return {};

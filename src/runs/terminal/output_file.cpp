@@ -15,9 +15,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
 #include "base/error.h"
 #include "metering/store/file_name.h"
-#include "runs/terminal/write_all.h"
 
 namespace parajoule::terminal {
 namespace {
@@ -146,7 +146,7 @@ OutputFile::int_type OutputFile::overflow(int_type sign) {
 int OutputFile::sync() {
   const std::string_view waiting(pbase(), std::size_t(pptr() - pbase()));
   setp(buffer_.data(), buffer_.data() + buffer_.size());
-  if (!write_all(file_, waiting)) throw not_written(name_, errno);
+  if (!base::write_all(file_, waiting)) throw not_written(name_, errno);
   return 0;
 }
 
