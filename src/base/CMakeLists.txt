@@ -2,7 +2,7 @@ if(PARAJOULE_PROGRAM)  # the libraries for other programs read no such files
   set(toml toml.cpp toml_table.cpp)
 endif()
 # Compiled one by one, so that a library for other programs links only those that it calls.
-set(system descriptor.cpp process.cpp shared_library.cpp)
+set(system descriptor.cpp isolated.cpp process.cpp shared_library.cpp)
 set_source_files_properties(${system} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 part(base FAST SEQUENTIAL
   FILES archive.cpp disguise.cpp encoding.cpp environment.cpp error.cpp host_cast.cpp host_elements.cpp host_operations.cpp
@@ -10,6 +10,7 @@ part(base FAST SEQUENTIAL
   LINKS ${CMAKE_DL_LIBS}
   TESTS archive_test.cpp disguise_test.cpp encoding_test.cpp error_test.cpp host_operations_test.cpp narrow_test.cpp
     nearest_test.cpp plain_file_test.cpp quantity_test.cpp seed_test.cpp settings_test.cpp shell_test.cpp text_test.cpp
-    toml_test.cpp vector_test.cpp fnv_test.cpp process_test.cpp shared_library_test.cpp
+    toml_test.cpp vector_test.cpp fnv_test.cpp
+    isolated_test.cpp process_test.cpp shared_library_test.cpp
   KERNEL_TESTS host_operations_test.cpp)
 fuzz(settings FILE testing/settings_fuzz.cpp USES base)

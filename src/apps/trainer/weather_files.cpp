@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/isolated.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/table.h"
 #include "training/experiment/wishes.h"
-#include "training/weather/isolated.h"
 #include "training/weather/new_folder.h"
 #include "training/weather/packaged_weather.h"
 #include "training/weather/series_index.h"
@@ -115,7 +115,7 @@ bool is_weather(std::string_view name) {
 
 int check_weather_files(const DataWords& words) {
   const base::Settings settings = settings_in(words);
-  const std::string text = weather::isolated([&](const weather::Reading& reading) {
+  const std::string text = base::isolated([&](const base::NowReading& reading) {
     const weather::Weather weather = weather::check_weather(settings, reading);
     std::string bad;
     for (const std::string& obstacle : weather.obstacles()) bad += "bad: " + obstacle + "\n";
@@ -131,7 +131,7 @@ int prepare_weather_files(const DataWords& words) {
                                                       words.samples ? "--samples" : "--quality"));
   const base::Settings settings = settings_in(words);
   weather::NewFolder folder(words.folder);
-  std::cout << weather::isolated([&](const weather::Reading& reading) {
+  std::cout << base::isolated([&](const base::NowReading& reading) {
     return text_of(weather::prepare_weather(settings, folder.path(), reading));
   });
   folder.keep(weather::series_index_name);

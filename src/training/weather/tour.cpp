@@ -47,7 +47,7 @@ Periods periods_of(const Timeline& timeline, const base::Settings& settings) {
 
 }  // namespace
 
-Tour::Tour(const base::Settings& settings, Reading reading)
+Tour::Tour(const base::Settings& settings, base::NowReading reading)
     : reading_(std::move(reading)),
       joined_(weather_fields(settings.word("files"), {.time_unit = settings.word("time_unit")},
                              reading_),

@@ -6,8 +6,8 @@
 #include <span>
 #include <vector>
 
+#include "base/isolated.h"
 #include "base/settings.h"
-#include "training/weather/isolated.h"
 #include "training/weather/joined.h"
 #include "training/weather/survey.h"
 
@@ -27,7 +27,7 @@ class Tour {
  public:
   /// `settings` are those of weather_options(). Throws Error{usage} for them, Error{input} that
   /// names the file.
-  Tour(const base::Settings& settings, Reading reading);
+  Tour(const base::Settings& settings, base::NowReading reading);
 
   const Joined& joined() const { return joined_; }
   const Periods& periods() const { return periods_; }
@@ -47,7 +47,7 @@ class Tour {
   std::int64_t read(std::int64_t step, std::size_t variable);
   bool has_all_others(std::int64_t step);
 
-  Reading reading_;
+  base::NowReading reading_;
   Joined joined_;
   Periods periods_;
   Survey survey_;

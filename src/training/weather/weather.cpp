@@ -235,14 +235,14 @@ std::vector<base::Option> weather_options() {
            .most = 10000}};
 }
 
-Weather check_weather(const base::Settings& settings, const Reading& reading) {
+Weather check_weather(const base::Settings& settings, const base::NowReading& reading) {
   Tour tour(settings, reading);
   tour.go();
   return weather_of(tour);
 }
 
 Weather prepare_weather(const base::Settings& settings, const fs::path& folder,
-                        const Reading& reading) {
+                        const base::NowReading& reading) {
   Tour tour(settings, reading);
   std::optional<Layout> layout = layout_in_place(tour.joined());
   const bool in_place = layout.has_value();

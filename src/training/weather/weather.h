@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
+#include "base/isolated.h"
 #include "base/settings.h"
 #include "training/weather/axes.h"
-#include "training/weather/isolated.h"
 #include "training/weather/series.h"
 #include "training/weather/survey.h"
 
@@ -45,13 +45,13 @@ struct Weather {
 
 /// Reads every value once. Where foreign libraries may break on damaged files: to be called by
 /// `isolated`. Throws Error{usage} for the settings, Error{input} that names the file.
-Weather check_weather(const base::Settings& settings, const Reading& reading);
+Weather check_weather(const base::Settings& settings, const base::NowReading& reading);
 
 /// The same, and writes to `folder` what `open_series` reads. Files that hold the values as
 /// training reads them stay where they are; of others a copy is written. Throws Error{input} also
 /// where there are obstacles.
 Weather prepare_weather(const base::Settings& settings, const std::filesystem::path& folder,
-                        const Reading& reading);
+                        const base::NowReading& reading);
 
 /// The same for files that are small: their states of one period, straight into memory. To be
 /// called by one thread at a time. Throws as `prepare_weather` does, and Error{usage} for more than

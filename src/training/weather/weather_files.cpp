@@ -134,7 +134,8 @@ Fields fields_of(const fs::path& path, const Untold& untold) {
 
 }  // namespace
 
-Fields weather_fields(std::string_view files, const Untold& untold, const Reading& reading) {
+Fields weather_fields(std::string_view files, const Untold& untold,
+                      const base::NowReading& reading) {
   Fields all;
   read_without_locks();
   for (const fs::path& path : listed(files)) {

@@ -169,7 +169,7 @@ void write_much(const std::filesystem::path& folder) {
 TEST(PreparedWeather, TakesMemoryForWhatIsReadAlone) {
   const made::Folder folder;
   write_much(folder.path());
-  const std::string grown = isolated([&](const Reading&) {
+  const std::string grown = base::isolated([&](const base::NowReading&) {
     const long before = peak();
     const auto series = open_series(folder.path(), Period::training);
     std::vector<float> state(series->shape().count());
@@ -181,7 +181,7 @@ TEST(PreparedWeather, TakesMemoryForWhatIsReadAlone) {
 
 TEST(PreparedWeather, ADeadReaderIsAnErrorThatNamesTheFile) {
   try {
-    isolated([](const Reading& reading) -> std::string {
+    base::isolated([](const base::NowReading& reading) -> std::string {
       reading("broken.nc");
       std::raise(SIGSEGV);
       return "";
