@@ -7,13 +7,13 @@
 #include <utility>
 #include <vector>
 
-#include <fmt/format.h>
-
 #include "base/error.h"
+#include "parallel/comm/shared_memory/rank_files.h"
 
 namespace parajoule::capi {
 namespace {
 
+using comm::ranks_like;
 using comm::Segment;
 using Segments = std::vector<std::shared_ptr<Segment>>;
 
@@ -21,44 +21,16 @@ constexpr const char* folder = "/dev/shm";
 constexpr std::chrono::seconds patience{1};
 constexpr base::Seconds for_ever{1e12};
 
-/// The files of the ranks of this process, which go when all have opened them or one could not.
-class Files {
- public:
-  Files(std::string name, std::vector<int> own) : name_(std::move(name)), own_(std::move(own)) {}
-  ~Files() {
-    std::error_code none;
-    for (const int rank : own_) std::filesystem::remove(of(rank), none);
-  }
-  Files(const Files&) = delete;
-  std::filesystem::path of(int rank) const {
-    return fmt::format("{}/parajoule-{}-{}", folder, name_, rank);
-  }
-
- private:
-  std::string name_;
-  std::vector<int> own_;
-};
-
-/// The ranks for which `of` has the same number as for `rank`.
-std::vector<int> ranks_like(const std::vector<int>& of, int rank) {
-  std::vector<int> ranks;
-  for (std::size_t other = 0; other < of.size(); ++other)
-    if (of[other] == of[std::size_t(rank)]) ranks.push_back(int(other));
-  return ranks;
-}
-
-/// Null if there is not enough memory for all `members` of the machine.
-std::shared_ptr<Segment> furnished(const std::filesystem::path& file, int members,
-                                   std::size_t bytes) {
+/// False if there is not enough memory for all `members` of the machine.
+bool create(comm::RankFiles& files, int rank, int members, std::size_t bytes) {
   std::error_code none;
   const auto space = std::filesystem::space(folder, none);
-  if (none || space.available / std::size_t(members) < bytes) return nullptr;
+  if (none || space.available / std::size_t(members) < bytes) return false;
   try {
-    auto own = Segment::create(file, comm::segment_bytes(members));
-    comm::Node::furnish(*own, members);
-    return own;
+    files.create(rank, members);
+    return true;
   } catch (const base::Error&) {
-    return nullptr;  // another transport serves as well
+    return false;  // another transport serves as well
   }
 }
 
@@ -77,19 +49,14 @@ Segments in_shared_memory(comm::Communicator& processes, const Shared::Wanted& w
   const std::vector<int> here = ranks_like(wanted.machine, processes.rank());
   const int members = int(here.size());
   const bool alone = own == here;
-  const auto is_own = [&](int rank) { return std::ranges::count(own, rank) > 0; };
-  const Files files(wanted.name, own);
+  comm::RankFiles files(folder, wanted.name);
   Segments segments = alone ? in_process(members) : Segments(here.size());
-  bool found = true;
-  for (std::size_t member = 0; member < here.size() && !alone; ++member)
-    if (is_own(here[member]))
-      found =
-          found && (segments[member] = furnished(files.of(here[member]), members, wanted.bytes));
+  bool found = alone || std::ranges::all_of(own, [&](int rank) {
+                 return create(files, rank, members, wanted.bytes);
+               });
   if (processes.minimum(found ? 1.0 : 0.0) == 0) return {};
-  // One's own file is never opened again, as closing it would release its lock.
-  for (std::size_t member = 0; member < here.size(); ++member)
-    if (!is_own(here[member]))
-      found = found && (segments[member] = Segment::open(files.of(here[member])));
+  for (std::size_t member = 0; member < here.size() && !alone; ++member)
+    found = found && (segments[member] = files.open(here[member]));
   if (processes.minimum(found ? 1.0 : 0.0) == 0) return {};
   return segments;
 }

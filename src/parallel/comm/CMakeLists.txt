@@ -10,9 +10,9 @@ part(comm FAST
     collectives/topology.cpp
   USES base
   TESTS ${bodies} collectives/codecs_test.cpp collectives/combine_test.cpp failure_test.cpp processes_test.cpp shared_memory/segment_test.cpp collectives/sums_test.cpp collectives/sums_traffic_test.cpp
-    threads_test.cpp collectives/topology_test.cpp
+    threads_test.cpp collectives/topology_test.cpp shared_memory/rank_files_test.cpp
   NO_THREADS collectives/codecs_test.cpp collectives/combine_test.cpp collectives/topology_test.cpp
-    shared_memory/segment_test.cpp
+    shared_memory/segment_test.cpp shared_memory/rank_files_test.cpp
   KERNEL_TESTS collectives/combine_test.cpp)
 
 if(PARAJOULE_TESTS)

@@ -4,14 +4,12 @@
 #include <cstdlib>
 #include <fstream>
 #include <map>
-#include <optional>
 #include <random>
 #include <string>
 
 #include <fmt/format.h>
-#include <unistd.h>
 
-#include "parallel/comm/shared_memory/segment.h"
+#include "parallel/comm/shared_memory/rank_files.h"
 
 namespace parajoule::comm {
 namespace {
@@ -48,39 +46,10 @@ void together(const Introduction& world, Act act) {
   }
 }
 
-/// The files of the ranks of one run, which no other run has.
-class Files {
- public:
-  Files(const Introduction& world, std::filesystem::path folder) : folder_(std::move(folder)) {
-    std::random_device random;
-    run_ = world.all_gather(fmt::format("{:08x}{:08x}", random(), random())).front();
-  }
-  Files(const Files&) = delete;
-  ~Files() {
-    if (own_) unlink(own_->c_str());
-  }
-
-  std::shared_ptr<Segment> create(int rank, std::size_t bytes) {
-    own_ = file(rank);
-    return Segment::create(*own_, bytes);
-  }
-  std::shared_ptr<Segment> open(int rank) const { return Segment::open(file(rank)); }
-
- private:
-  std::filesystem::path file(int rank) const {
-    return folder_ / fmt::format("parajoule-{}-{}", run_, rank);
-  }
-
-  std::filesystem::path folder_;
-  std::string run_;
-  std::optional<std::filesystem::path> own_;
-};
-
-std::vector<int> ranks_with(const auto& all, const auto& own) {
-  std::vector<int> ranks;
-  for (std::size_t rank = 0; rank < all.size(); ++rank)
-    if (all[rank] == own) ranks.push_back(int(rank));
-  return ranks;
+/// A name that all ranks of this run share, and no other run has.
+std::string name_of_run(const Introduction& world) {
+  std::random_device random;
+  return world.all_gather(fmt::format("{:08x}{:08x}", random(), random())).front();
 }
 
 /// Nodes numbered in the order of their first ranks, from a number that the ranks of a node share.
@@ -111,35 +80,29 @@ Unsettled::Unsettled(int rank, const std::string& cause)
 
 Seat settle(const Introduction& world, const Options& options) {
   const int rank = world.rank;
-  const std::string name = name_of_node();
-  const std::vector<int> candidates = ranks_with(world.all_gather(name), name);
+  const std::vector<int> candidates = ranks_like(world.all_gather(name_of_node()), rank);
   const int most = int(candidates.size());
 
   remove_abandoned(options.shared_memory);
-  Files files(world, options.shared_memory);
-  std::shared_ptr<Segment> own;
-  together(world, [&] {
-    own = files.create(rank, segment_bytes(most));
-    Node::furnish(*own, most);
-  });
+  RankFiles files(options.shared_memory, name_of_run(world));
+  together(world, [&] { files.create(rank, most); });
 
-  // One's own file is never opened again: closing it would release its lock.
   int first = rank;
   for (int other : candidates)
     if (other < first && files.open(other)) first = other;
   std::vector<int> shared = from_all(world, first);
-  const std::vector<int> machine = ranks_with(shared, first);
+  const std::vector<int> machine = ranks_like(shared, rank);
   if (options.ranks_per_node) {
     const auto seat = std::ranges::find(machine, rank) - machine.begin();
     first = machine[std::size_t(seat / *options.ranks_per_node * *options.ranks_per_node)];
     shared = from_all(world, first);
   }
 
-  const std::vector<int> ranks = ranks_with(shared, first);
+  const std::vector<int> ranks = ranks_like(shared, rank);
   std::vector<std::shared_ptr<Segment>> segments;
   together(world, [&] {
     for (int other : ranks) {
-      segments.push_back(other == rank ? own : files.open(other));
+      segments.push_back(files.open(other));
       if (segments.back()) continue;
       throw base::Error(base::Fault::environment,
                         fmt::format("sees the shared memory of rank {} in {} but not of rank {}; "
