@@ -9,6 +9,8 @@ from typing import Any, Sequence
 
 import torch
 
+from parajoule.torch.copies import copied
+
 _OF_PARAMETERS = ("params", "param_names")
 _OF_GPUS = ("fused", "capturable")
 
@@ -29,7 +31,8 @@ class ServerOptimizer:
         own.param_groups = [{"params": [twins[id(p)] for p in group["params"] if id(p) in twins]}
                             for group in original.param_groups]
         own.state = collections.defaultdict(dict, {
-            twins[id(p)]: on_host(state) for p, state in original.state.items() if id(p) in twins})
+            twins[id(p)]: copied(state, to_host=True)
+            for p, state in original.state.items() if id(p) in twins})
         known = {**twins, id(original): own, id(original.param_groups): own.param_groups,
                  id(original.state): own.state}
         for name, value in vars(original).items():
@@ -48,7 +51,8 @@ class ServerOptimizer:
             for key, value in group.items():
                 if key not in _OF_PARAMETERS and (key not in seen or seen[key] is not value):
                     seen[key] = value
-                    own[key] = False if self._moved and key in _OF_GPUS else on_host(value)
+                    off = self._moved and key in _OF_GPUS
+                    own[key] = False if off else copied(value, to_host=True)
 
     def step(self, gradients: Sequence[torch.Tensor | None], rate: float,
              longest: float | None) -> None:
@@ -63,10 +67,10 @@ class ServerOptimizer:
         self._optimizer.step()
 
     def state_dict(self) -> Any:
-        return on_host(self._optimizer.state_dict())
+        return copied(self._optimizer.state_dict(), to_host=True)
 
     def load_state_dict(self, state: Any) -> None:
-        self._optimizer.load_state_dict(on_host(state))
+        self._optimizer.load_state_dict(copied(state, to_host=True))
 
 
 def highest_rate(optimizer: Any) -> float:
@@ -90,14 +94,3 @@ def refusal(optimizer: Any) -> str | None:
                 each is optimizer for each in inspect.getclosurevars(value).nonlocals.values()):
             return f"{kind}.{name} is a function that refers to the original; make it a method"
     return None
-
-
-def on_host(state: Any) -> Any:
-    """A copy."""
-    if isinstance(state, torch.Tensor):
-        return state.detach().to("cpu", memory_format=torch.contiguous_format, copy=True)
-    if type(state) is dict:
-        return {name: on_host(value) for name, value in state.items()}
-    if type(state) in (list, tuple):
-        return type(state)(on_host(value) for value in state)
-    return copy.deepcopy(state)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import copy
 from typing import Any, NamedTuple
 
 import torch
 
 from parajoule.torch import entries, library
+from parajoule.torch.copies import copied
 from parajoule.torch.epochs import Epochs
 from parajoule.torch.meetings import Meetings
 from parajoule.torch.ranks import Ranks
@@ -44,7 +44,7 @@ def saved(parts: Parts) -> dict[str, Any]:
             "optimizer": type(parts.others["optimizer"]).__name__,
             "epochs": parts.epochs.state(), "entries": entries.saved(training.running),
             "tensors": [tensor.detach().clone() for tensor in _tensors(training)],
-            "others": {name: _copied(other.state_dict())
+            "others": {name: copied(other.state_dict())
                        for name, other in parts.others.items()}}
 
 
@@ -77,22 +77,11 @@ def _load_others(parts: Parts, state: dict[str, Any]) -> str | None:
              for name, other in parts.others.items()]
     for name, take, value in [*loads, ("epochs", parts.epochs.load, state["epochs"])]:
         try:
-            take(_copied(value))
+            take(copied(value))
         except (AttributeError, LookupError, RuntimeError, TypeError, ValueError) as error:
             why = f"{error} is missing" if isinstance(error, KeyError) else str(error)
             return f"the state of the {name} cannot be loaded: {' '.join(why.split())}"
     return None
-
-
-def _copied(state: Any) -> Any:
-    """Also tensors of devices that copy.deepcopy does not know."""
-    if isinstance(state, torch.Tensor):
-        return state.detach().clone()
-    if type(state) is dict:
-        return {name: _copied(value) for name, value in state.items()}
-    if type(state) in (list, tuple):
-        return type(state)(_copied(value) for value in state)
-    return copy.deepcopy(state)
 
 
 def _damage(state: Any) -> str | None:
