@@ -11,6 +11,7 @@ from typing import Any
 import ranks
 import torch
 from parajoule.torch import Method, Sampler
+from parajoule.torch.copies import copied
 
 STEPS = 10
 METHODS: list[tuple[str, dict[str, Any], float]] = [
@@ -161,6 +162,16 @@ class State(unittest.TestCase):
     def test_a_parameter_is_saved_without_the_others(self) -> None:
         one, everything = ranks.values(1, size_of_one)[0]
         self.assertLess(one, everything / 2)
+
+    def test_a_copy_shares_nothing_and_is_contiguous_on_the_host(self) -> None:
+        for to_host in (False, True):
+            tensor = torch.ones(2, 3).t()
+            state: dict[str, Any] = {"moments": [(tensor, {1})]}
+            made = copied(state, to_host)["moments"][0]
+            tensor.zero_()
+            state["moments"][0][1].clear()
+            self.assertEqual((type(made), made[0].sum().item(), made[1]), (tuple, 6, {1}))
+            self.assertEqual(made[0].is_contiguous(), to_host)
 
     def test_weights_stay_when_the_method_is_gone(self) -> None:
         self.assertEqual(ranks.values(1, outlives), [0.0])
