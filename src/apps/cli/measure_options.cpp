@@ -14,6 +14,7 @@
 #include "base/shell.h"
 #include "metering/store/folder.h"
 #include "runs/terminal/output_file.h"
+#include "runs/terminal/parse.h"
 
 namespace parajoule::cli {
 namespace {
@@ -124,15 +125,11 @@ double rate_in(std::string_view text) {
 }
 
 base::Seconds duration_in(std::string_view text) {
-  const auto amount = amount_in(text);
-  const double seconds = !amount                                        ? -1
-                         : amount->unit == "" || amount->unit == "s"    ? amount->number
-                         : amount->unit == "ms"                         ? amount->number / 1000
-                         : amount->unit == "min" || amount->unit == "m" ? amount->number * 60
-                                                                        : -1;
-  if (!(seconds >= 0 && seconds <= 86400))
+  const auto time =
+      terminal::parse_duration(text, terminal::DurationUnits::milliseconds_to_minutes);
+  if (!time || *time > std::chrono::days(1))
     throw refused("--idle", text, "must be a time of at most a day, such as 10s, 500ms or 2min");
-  return base::Seconds(seconds);
+  return *time;
 }
 
 measure::Measurement options_of(const MeasureArguments& arguments) {
