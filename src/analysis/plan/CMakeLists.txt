@@ -1,6 +1,6 @@
 # What a run will take, and which one to choose, by a few small runs.
 part(plan SEQUENTIAL
-  FILES answer.cpp answer_json.cpp cells.cpp central_europe.cpp choices.cpp curve.cpp gather.cpp interval.cpp
+  FILES answer.cpp answer_json.cpp cells.cpp central_europe.cpp choices.cpp curve.cpp gather.cpp
     kept.cpp known.cpp model.cpp options.cpp pilot.cpp pilot_table.cpp predictions.cpp rehearsed.cpp request.cpp
     tariff.cpp validation.cpp words.cpp program_run.cpp
   USES metrics base energy measure report summary store tables terminal

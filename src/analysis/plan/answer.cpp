@@ -44,7 +44,7 @@ std::string table_text(const Answer& answer, terminal::Look look) {
   if (limits)
     columns.push_back({.heading = answer.question.limits.deadline ? "in time" : "within"});
   terminal::Table table(std::move(columns));
-  const EnergyUnitOfTable unit = unit_of(most_joules(answer.table));
+  const terminal::EnergyUnit unit = unit_of(base::Joules{most_joules(answer.table)});
   for (std::size_t i = 0; i < answer.table.size(); ++i) {
     const Choice& choice = answer.table[i];
     std::vector<std::string> cells = {fmt::format("{}{}", i == answer.best ? "* " : "", i + 1),
@@ -79,7 +79,9 @@ std::string next_doubling(const Answer& answer) {
       twice = &choice;
   if (!twice) return {};
   return fmt::format("{} nodes instead of {}: {} instead of {}, and {}.", twice->setup.nodes,
-                     now.setup.nodes, time_text(twice->seconds.value), time_text(now.seconds.value),
+                     now.setup.nodes,
+                     terminal::approximate_time(base::Seconds(twice->seconds.value)),
+                     terminal::approximate_time(base::Seconds(now.seconds.value)),
                      compared(twice->joules.value, now.joules.value));
 }
 
@@ -104,7 +106,8 @@ std::string attraction(const Answer& answer, std::size_t row) {
   const Choice& best = answer.table[*answer.best];
   if (limits.fastest_is_best())
     return fmt::format("Run {} would take {} instead of {}, but may exceed the limits.", row + 1,
-                       time_text(choice.seconds.value), time_text(best.seconds.value));
+                       terminal::approximate_time(base::Seconds(choice.seconds.value)),
+                       terminal::approximate_time(base::Seconds(best.seconds.value)));
   const bool only_time = !limits.energy && !limits.node_hours;
   return fmt::format("Run {} would take {} than run {}, but may {}.", row + 1,
                      compared(choice.joules.value, best.joules.value), *answer.best + 1,
@@ -147,9 +150,9 @@ void add_lines(std::string& text, const std::string& heading,
 
 std::string limits_text(const Limits& limits) {
   std::vector<std::string> all;
-  if (limits.deadline) all.push_back(exact_time_text(limits.deadline->count()));
+  if (limits.deadline) all.push_back(terminal::exact_time(*limits.deadline));
   if (limits.energy) {
-    const EnergyUnitOfTable unit = unit_of(limits.energy->value);
+    const terminal::EnergyUnit unit = unit_of(*limits.energy);
     all.push_back(fmt::format("{:.10g} {}", limits.energy->value / unit.joules, unit.name));
   }
   if (limits.node_hours) all.push_back(fmt::format("{:.10g} node hours", *limits.node_hours));

@@ -113,7 +113,7 @@ std::string nothing_left(const Answer& answer) {
       only_time     ? "fastest"
       : only_energy ? "cheapest"
                     : "nearest",
-      time_text(nearest->seconds), energy_text(nearest->joules, unit_of(nearest->joules.value)),
+      time_text(nearest->seconds), energy_text(nearest->joules, unit_of({nearest->joules.value})),
       nodes, nodes == 1 ? "" : "s");
   if (limits.node_hours)
     text += fmt::format(", {} node hours", three_digits(nodes * nearest->seconds.value / 3600));

@@ -146,11 +146,12 @@ std::string validation_text(const Validation& validation, terminal::Look look) {
                          {.heading = "took", .align = Align::right},
                          {.heading = "error"}});
   for (const Validated& run : validation.runs) {
-    const EnergyUnitOfTable unit = unit_of(run.predicted.joules.value);
+    const terminal::EnergyUnit unit = unit_of(base::Joules{run.predicted.joules.value});
     const double seconds = run.time.count();
-    table.add({run.name, run.id, time_text(run.predicted.seconds), time_text(seconds),
-               error_text(run.predicted.seconds, seconds), energy_text(run.predicted.joules, unit),
-               run.energy ? energy_text(run.energy->value, unit) : "-",
+    table.add({run.name, run.id, time_text(run.predicted.seconds),
+               terminal::approximate_time(run.time), error_text(run.predicted.seconds, seconds),
+               energy_text(run.predicted.joules, unit),
+               run.energy ? unit.approximate({run.energy->value}) : "-",
                run.energy ? error_text(run.predicted.joules, run.energy->value) : "-"});
   }
   std::string text;

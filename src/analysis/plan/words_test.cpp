@@ -49,17 +49,18 @@ TEST(Intervals, HaveOneUnitWhereTheyCan) {
   EXPECT_EQ(plan::time_text(plan::Value{2866.5, 2619.4, 4005.4}), "48 min (44 - 67)");
   EXPECT_EQ(plan::time_text(plan::Value{4500, 4200, 5760}), "75 min (70 min - 1.6 h)");
   EXPECT_EQ(plan::time_text(plan::Value{10665.6, 9755.5, 13658.7}), "3.0 h (2.7 - 3.8)");
-  EXPECT_EQ(plan::energy_text(plan::Value{1.0660e8, 1.0036e8, 1.2420e8}, plan::unit_of(1e8)),
+  EXPECT_EQ(plan::energy_text(plan::Value{1.0660e8, 1.0036e8, 1.2420e8},
+                              plan::unit_of(base::Joules{1e8})),
             "29.6 kWh (27.9 - 34.5)");
-  EXPECT_EQ(plan::three_digits(0.28973), "0.290");
-  EXPECT_EQ(plan::three_digits(1234.5), "1234");
-  EXPECT_EQ(plan::three_digits(-0.0512), "-0.0512");
+  EXPECT_EQ(terminal::three_digits(0.28973), "0.290");
+  EXPECT_EQ(terminal::three_digits(1234.5), "1234");
+  EXPECT_EQ(terminal::three_digits(-0.0512), "-0.0512");
 }
 
 TEST(Limits, AreNotRounded) {
   for (const char* time : {"12 h", "72 min", "2.7 h", "2 h 44 min", "1 h 40 min", "45 s", "48 h"})
-    EXPECT_EQ(plan::exact_time_text(time_in("--deadline", time).count()), time);
-  EXPECT_EQ(plan::exact_time_text(93784), "26 h 3 min 4 s");
+    EXPECT_EQ(terminal::exact_time(time_in("--deadline", time)), time);
+  EXPECT_EQ(terminal::exact_time(base::Seconds(93784)), "26 h 3 min 4 s");
 }
 
 }  // namespace words_test

@@ -10,12 +10,14 @@
 #include "analysis/report/difference.h"
 #include "analysis/report/sections.h"
 #include "analysis/report/words.h"
+#include "runs/terminal/energy_unit.h"
 
 namespace parajoule::report {
 namespace {
 
 constexpr double nearly_constant = 0.05;  // of energy per device hour: what a line still describes
 
+using terminal::KilowattHours;
 using Sentences = std::vector<std::string>;
 
 /// One way of doing the work, with the name that a sentence calls it by.
@@ -173,7 +175,7 @@ Sentences of_ways(const std::vector<Point>& once) {
 
 Sentences of_one(const Point& point, const std::string& device) {
   const auto hours = point.wall_hours();
-  const std::string time = hours ? " in " + time_text(*hours) : "";
+  const std::string time = hours ? " in " + terminal::time_in_prose(terminal::Hours(*hours)) : "";
   const std::string on = point.devices > 0 ? fmt::format(" on {} {}{}", point.devices, device,
                                                          point.devices == 1 ? "" : "s")
                                            : "";
@@ -181,18 +183,22 @@ Sentences of_one(const Point& point, const std::string& device) {
       point.repeats > 1 ? fmt::format(" (mean of {} runs)", point.repeats) : "";
   if (!point.energy_kwh)
     return {fmt::format("{} ran{}{}{}; nobody metered its energy.", point.series,
-                        hours ? " for " + time_text(*hours) : "", on, mean)};
+                        hours ? " for " + terminal::time_in_prose(terminal::Hours(*hours)) : "", on,
+                        mean)};
   const bool whole = point.partial.empty();
   Sentences said = {fmt::format("{} took {}{}{}{}{}.", point.series, whole ? "" : "at least ",
-                                energy_text(point.energy_kwh->mean), time, on, mean)};
+                                energy_in_prose(KilowattHours{point.energy_kwh->mean}), time, on,
+                                mean)};
   if (const auto power = energy_per_device_hour(point); power && whole)
-    said.push_back(fmt::format("That is {} per {} hour.", energy_text(power->value), device));
+    said.push_back(fmt::format("That is {} per {} hour.",
+                               energy_in_prose(KilowattHours{power->value}), device));
   if (const auto gpus = point.kinds.find("gpu");
       gpus != point.kinds.end() && point.kinds.size() > 1)
-    said.push_back(fmt::format("The GPUs took {} of it.", energy_text(gpus->second)));
+    said.push_back(
+        fmt::format("The GPUs took {} of it.", energy_in_prose(KilowattHours{gpus->second})));
   if (point.whole_kwh)
     said.push_back(fmt::format("The whole nodes took {}, by their own meter.",
-                               energy_text(point.whole_kwh->mean)));
+                               energy_in_prose(KilowattHours{point.whole_kwh->mean})));
   return said;
 }
 
@@ -208,7 +214,8 @@ Sentences of_strangers(const std::vector<Point>& once, const std::string& device
   const Point &least = *std::ranges::min_element(metered, {}, energy),
               &most = *std::ranges::max_element(metered, {}, energy);
   const auto told = [&](const Point& point) {
-    return energy_text(energy(point)) + (point.partial.empty() ? "" : " or more");
+    return energy_in_prose(KilowattHours{energy(point)}) +
+           (point.partial.empty() ? "" : " or more");
   };
   const std::string extremes = fmt::format("{} took the most energy, {}, and {} the least, {}.",
                                            most.series, told(most), least.series, told(least));

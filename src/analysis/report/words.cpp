@@ -6,10 +6,6 @@
 #include <fmt/format.h>
 
 namespace parajoule::report {
-std::string to_digits(double value, int digits) {
-  const int places = value == 0 ? 1 : int(std::floor(std::log10(std::fabs(value)))) + 1;
-  return fmt::format("{:.{}f}", value, std::clamp(digits - places, 0, 17));
-}
 
 std::string percent_text(double percent) {
   if (percent < 0.1) return "less than 0.1 %";
@@ -26,22 +22,6 @@ std::string percent_text(double percent, double half_width) {
     if (!reaches_zero || decimals == most_decimals)
       return fmt::format("{:.{}f} ± {:.{}f} %", percent, decimals, units * unit, decimals);
   }
-}
-
-std::string energy_text(double kilowatt_hours) {
-  constexpr double joules = 3.6e6;
-  if (kilowatt_hours >= 1000) return to_digits(kilowatt_hours / 1000, 3) + " MWh";
-  if (kilowatt_hours >= 0.1) return to_digits(kilowatt_hours, 3) + " kWh";
-  if (kilowatt_hours >= 1e-4) return to_digits(kilowatt_hours * 1000, 3) + " Wh";
-  return to_digits(kilowatt_hours * joules, 3) + " J";
-}
-
-std::string time_text(double hours) {
-  const double seconds = hours * 3600, minutes = hours * 60;
-  if (seconds < 120) return to_digits(seconds, 3) + " s";
-  if (minutes < 120) return to_digits(minutes, 3) + " min";
-  const auto whole = std::lround(minutes);
-  return fmt::format("{} h {} min", whole / 60, whole % 60);
 }
 
 std::string p_text(double p) { return p < 1e-4 ? "< 0.0001" : fmt::format("= {:.2g}", p); }

@@ -4,21 +4,16 @@
 
 #include <string>
 
+#include "runs/terminal/numbers.h"
+
 namespace parajoule::report {
 
-/// Rounded to so many digits, and never with an exponent.
-std::string to_digits(double value, int digits);
+using terminal::to_digits;
 
 /// "21 %", "1 %", "0.4 %", "less than 0.1 %".
 std::string percent_text(double percent);
 /// "53 ± 11 %", "12.3 ± 0.4 %".
 std::string percent_text(double percent, double half_width);
-
-/// "25.6 kWh", "2.28 Wh", "41.0 J": three digits, in the unit that needs no zeros.
-std::string energy_text(double kilowatt_hours);
-
-/// "4 h 3 min", "20.5 min", "18.3 s".
-std::string time_text(double hours);
 
 /// A p-value behind "p": "= 0.031", "< 0.0001".
 std::string p_text(double p);

@@ -13,18 +13,10 @@
 namespace parajoule::simulate {
 namespace {
 
-std::string amount(double value, std::string_view unit) {
-  const terminal::Prefix prefix = terminal::prefix_of(std::max(std::abs(value), 1.0));
-  return fmt::format("{:.4g} {}{}", value / prefix.factor, prefix.sign, unit);
-}
+using terminal::amount;
+using terminal::run_time;
 
 std::string watt_hours(base::Joules energy) { return amount(energy.value / 3600, "Wh"); }
-
-std::string run_time(base::Seconds time) {
-  if (time < std::chrono::minutes(1)) return step_time(time);
-  if (time < std::chrono::hours(1)) return terminal::spoken(time);
-  return fmt::format("{:.4g} h", base::hours(time));
-}
 
 std::string memory_remark(const Experiment& experiment, const Outcome& outcome) {
   const Machine& machine = experiment.rehearsal.machine;
@@ -140,13 +132,6 @@ void add_whole_run(Lines& lines, const std::optional<WholeRun>& run, const Plan&
 }
 
 }  // namespace
-
-std::string step_time(base::Seconds time) {
-  const double count = time.count();
-  if (count >= 1 || count <= 0) return fmt::format("{:.4g} s", count);
-  const terminal::Prefix prefix = terminal::prefix_of(std::max(count, 1e-6));
-  return fmt::format("{:.4g} {}s", count / prefix.factor, prefix.sign);
-}
 
 std::string trust_in(int ranks) {
   return fmt::format(

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "analysis/simulate/experiment.h"
+#include "runs/terminal/numbers.h"
 
 namespace parajoule::simulate {
 
@@ -16,8 +17,7 @@ inline constexpr int checked_ranks = 4;
 /// One line: whether so many ranks were ever checked.
 std::string trust_in(int ranks);
 
-/// Of a step, with four digits: 9 ms, 12.5 µs.
-std::string step_time(base::Seconds time);
+using terminal::step_time;
 
 std::string outcome_text(const Experiment& experiment, const Outcome& outcome);
 

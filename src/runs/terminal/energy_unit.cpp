@@ -1,6 +1,5 @@
 #include "runs/terminal/energy_unit.h"
 
-#include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>
@@ -9,8 +8,8 @@
 
 namespace parajoule::terminal {
 
-EnergyUnit unit_for(base::Joules most) {
-  if (most.value < 10'000) return {"J", 1};
+EnergyUnit unit_for(base::Joules most, base::Joules watt_hours_from) {
+  if (most < watt_hours_from) return {"J", 1};
   if (most.value < 3.6e6) return {"Wh", 3600};
   return {"kWh", 3.6e6};
 }
@@ -24,7 +23,7 @@ std::string EnergyUnit::text(base::Joules energy, const energy::Uncertainty& unc
   const double half = uncertainty.whole().value / joules;
   // Of what its uncertainty swallows no digit counts that is smaller than the uncertainty's.
   if (!(half > std::abs(value))) return fmt::format("{} {}", rounded(value, half), name);
-  const int digits = std::clamp(2 - int(std::floor(std::log10(half))), 0, 8);
+  const int digits = decimals(half, 3);
   const double unit = std::pow(10.0, -digits);
   const double nearest = std::round(value / unit) * unit;
   return fmt::format("{:.{}f} ± {:.{}f} {}", nearest == 0 ? 0 : nearest, digits,
@@ -35,9 +34,27 @@ std::string EnergyUnit::bare(base::Joules energy) const {
   const double value = energy.value / joules;
   if (!(value > 0)) return "0";
   // Two digits count; what is rounded up is never too small.
-  const int digits = std::clamp(1 - int(std::floor(std::log10(value))), 0, 8);
+  const int digits = decimals(value, 2);
   const double unit = std::pow(10.0, -digits);
   return fmt::format("{:.{}f}", std::ceil(value / unit - 1e-9) * unit, digits);
+}
+
+std::string EnergyUnit::approximate(base::Joules energy) const {
+  return fmt::format("{} {}", three_digits(energy.value / joules), name);
+}
+
+std::string EnergyUnit::approximate(base::Joules energy, base::Joules low,
+                                    base::Joules high) const {
+  const int after = decimals(energy.value / joules, 3);
+  return fmt::format("{} ({:.{}f} - {:.{}f})", approximate(energy), low.value / joules, after,
+                     high.value / joules, after);
+}
+
+std::string energy_in_prose(KilowattHours energy) {
+  if (energy.value >= 1000) return to_digits(energy.value / 1000, 3) + " MWh";
+  if (energy.value >= 0.1) return to_digits(energy.value, 3) + " kWh";
+  if (energy.value >= 1e-4) return to_digits(energy.value * 1000, 3) + " Wh";
+  return to_digits(energy.value * base::joules_in_a_kilowatt_hour, 3) + " J";
 }
 
 }  // namespace parajoule::terminal

@@ -24,19 +24,40 @@ Split split(base::Seconds time) {
 
 bool needs_exponent(double value) { return std::abs(value) < 1e-4 || std::abs(value) >= 1e15; }
 
-/// So that four digits count; rounding may add one before the point (9.9996).
-int digits_after_point(double value) {
-  const int before = int(std::floor(std::log10(std::abs(value)))) + 1;
-  return std::clamp(4 - before, 0, 8);
+struct TimeUnit {
+  double seconds;
+  std::string_view name;
+
+  std::string two_digits(base::Seconds time) const {
+    const double value = time.count() / seconds;
+    return fmt::format("{:.{}f}", value, decimals(value, 2));
+  }
+};
+
+TimeUnit time_unit(base::Seconds time) {
+  if (time < std::chrono::seconds(90)) return {1, "s"};
+  if (time < std::chrono::minutes(90)) return {60, "min"};
+  return time < std::chrono::days(10) ? TimeUnit{3600, "h"} : TimeUnit{86400, "days"};
 }
 
 }  // namespace
+
+int decimals(double value, int digits, int most) {
+  if (value == 0 || !std::isfinite(value)) return 0;
+  return std::clamp(digits - 1 - int(std::floor(std::log10(std::abs(value)))), 0, most);
+}
+
+std::string to_digits(double value, int digits) {
+  return fmt::format("{:.{}f}", value, value == 0 ? digits - 1 : decimals(value, digits, 17));
+}
+
+std::string three_digits(double value) { return fmt::format("{:.{}f}", value, decimals(value, 3)); }
 
 std::string rounded(double value) {
   if (!std::isfinite(value)) return fmt::format("{}", value);
   if (value == 0) return "0";
   if (needs_exponent(value)) return fmt::format("{:.3e}", value);
-  return fmt::format("{:.{}f}", value, digits_after_point(value));
+  return fmt::format("{:.{}f}", value, decimals(value, 4));
 }
 
 std::string rounded(double value, double uncertainty) {
@@ -44,7 +65,7 @@ std::string rounded(double value, double uncertainty) {
   const bool plain = std::isfinite(value) && value != 0 && !needs_exponent(value);
   if (!plain || !std::isfinite(uncertainty))
     return fmt::format("{} ± {}", rounded(value), rounded(uncertainty));
-  const int after = digits_after_point(value);
+  const int after = decimals(value, 4);
   const double unit = std::pow(10.0, -after);
   // A little less than the unit is let pass, which is the rounding of the division.
   const double up = std::max(0.0, std::ceil(uncertainty / unit - 1e-9)) * unit;
@@ -66,6 +87,51 @@ std::string clock(base::Seconds time) {
   return fmt::format("{}:{:02}:{:02}", hours, minutes, seconds);
 }
 
+std::string approximate_time(base::Seconds time) {
+  const TimeUnit unit = time_unit(time);
+  return fmt::format("{} {}", unit.two_digits(time), unit.name);
+}
+
+std::string approximate_time(base::Seconds time, base::Seconds low, base::Seconds high) {
+  const TimeUnit unit = time_unit(time);
+  const bool one_unit = time_unit(low).name == unit.name && time_unit(high).name == unit.name;
+  const auto bound = [&](base::Seconds at) {
+    return one_unit ? unit.two_digits(at) : approximate_time(at);
+  };
+  return fmt::format("{} ({} - {})", approximate_time(time), bound(low), bound(high));
+}
+
+std::string exact_time(base::Seconds time) {
+  constexpr double noise = 1e-6;  // of a product such as 2.7 h
+  const auto [unit, name] = time_unit(time);
+  const double seconds = time.count(), tenths = std::round(10 * seconds / unit);
+  if (unit == 1 || std::abs(tenths * unit / 10 - seconds) < noise)
+    return fmt::format("{:.10g} {}", seconds / unit, name);
+  const double whole = std::floor(seconds / unit);
+  return fmt::format("{} {} {}", whole, name, exact_time(time - base::Seconds(whole * unit)));
+}
+
+std::string time_in_prose(Hours time) {
+  const double seconds = time.count() * 3600, minutes = time.count() * 60;
+  if (seconds < 120) return to_digits(seconds, 3) + " s";
+  if (minutes < 120) return to_digits(minutes, 3) + " min";
+  const auto whole = std::lround(minutes);
+  return fmt::format("{} h {} min", whole / 60, whole % 60);
+}
+
+std::string step_time(base::Seconds time) {
+  const double count = time.count();
+  if (count >= 1 || count <= 0) return fmt::format("{:.4g} s", count);
+  const Prefix prefix = prefix_of(std::max(count, 1e-6));
+  return fmt::format("{:.4g} {}s", count / prefix.factor, prefix.sign);
+}
+
+std::string run_time(base::Seconds time) {
+  if (time < std::chrono::minutes(1)) return step_time(time);
+  if (time < std::chrono::hours(1)) return spoken(time);
+  return fmt::format("{:.4g} h", base::hours(time));
+}
+
 std::string percent(double fraction) {
   return std::isfinite(fraction) ? fmt::format("{:.2f} %", 100 * fraction) : "not a number";
 }
@@ -82,6 +148,11 @@ Prefix prefix_of(double value, double nearly) {
   for (const Prefix& prefix : all)
     if (std::abs(value) >= nearly * prefix.factor) return prefix;
   return {1, ""};
+}
+
+std::string amount(double value, std::string_view unit) {
+  const Prefix prefix = prefix_of(std::max(std::abs(value), 1.0));
+  return fmt::format("{:.4g} {}{}", value / prefix.factor, prefix.sign, unit);
 }
 
 std::string watt_hours(base::Joules energy) { return rounded(energy.value / 3600); }
