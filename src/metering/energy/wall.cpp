@@ -3,24 +3,31 @@
 #include <algorithm>
 #include <cmath>
 #include <map>
+#include <numbers>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
+#include <variant>
+#include <vector>
 
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/nearest.h"
 #include "base/plain_file.h"
 #include "base/tables/clean.h"
+#include "base/tables/digits.h"
 #include "base/tables/head.h"
 #include "base/tables/lines.h"
 #include "base/tables/moment.h"
+#include "base/tables/notation.h"
 #include "base/tables/number.h"
 #include "base/tables/text.h"
 #include "base/text.h"
+#include "metering/energy/account.h"
 #include "metering/energy/counter.h"
-#include "metering/energy/counter_ends.h"
-#include "metering/energy/wall_stated.h"
+#include "metering/energy/points.h"
 
 namespace parajoule::energy {
 
@@ -30,6 +37,161 @@ using base::Seconds;
 using base::Watts;
 
 namespace {
+
+// What the lines of a wall meter's file that begin with # state.
+
+/// 95 % bound: plug-in meters state 1 % and 2 %. Assumed.
+constexpr double usual_bias = 0.02;
+
+struct Stated {
+  std::optional<double> zone = {};  ///< seconds east of Greenwich
+  double ahead = 0;                 ///< seconds, of the meter's clock
+  std::string outlet = "";
+  double accuracy = usual_bias;
+  int feeds = 1;
+  tables::Notation notation = {};
+};
+
+/// Without the quotes and separators that a spreadsheet puts around a line of one cell.
+std::string_view bare(std::string_view text) {
+  constexpr std::string_view around = " \t\r\",;#";
+  const std::size_t begin = text.find_first_not_of(around);
+  if (begin == text.npos) return "";
+  return text.substr(begin, text.find_last_not_of(around) - begin + 1);
+}
+
+std::optional<double> number_in(std::string_view value) {
+  while (value.ends_with('s') || value.ends_with('%') || value.ends_with(' '))
+    value.remove_suffix(1);
+  if (value.starts_with('+')) value.remove_prefix(1);
+  std::string plain(value);
+  std::ranges::replace(plain, ',', '.');
+  return tables::number_of(plain);
+}
+
+/// A value that cannot be taken.
+struct Wrong {
+  std::string why;
+};
+
+template <typename Choice>
+Choice one_of(std::string_view value, std::pair<std::string_view, Choice> first,
+              std::pair<std::string_view, Choice> second) {
+  for (const auto& [name, choice] : {first, second})
+    if (value == name) return choice;
+  throw Wrong{
+      fmt::format("'{}' is neither {} nor {}", base::shown(value), first.first, second.first)};
+}
+
+void take_number(std::string_view key, std::string_view value, Stated& stated) {
+  const auto number = number_in(value);
+  const bool fits = number && (key == "clock" || *number > 0) &&
+                    (key != "feeds" || (*number == std::floor(*number) && *number < 1e6));
+  if (!fits) throw Wrong{fmt::format("'{}' is not a valid number for {}", base::shown(value), key)};
+  if (key == "clock") stated.ahead = *number;
+  if (key == "accuracy") stated.accuracy = *number / 100;
+  if (key == "feeds") stated.feeds = int(*number);
+}
+
+void take(std::string_view key, std::string_view value, Stated& stated) {
+  using tables::DateOrder, tables::DecimalMark;
+  if (key == "outlet") stated.outlet = value;
+  if (key == "zone") {
+    const auto zone = tables::zone_of(value);
+    if (!zone)
+      throw Wrong{
+          fmt::format("'{}' is not a time zone; write it like UTC or +01:00", base::shown(value))};
+    stated.zone = zone;
+  }
+  if (key == "dates")
+    stated.notation.dates = one_of<DateOrder>(value, {"day-first", DateOrder::day_first},
+                                              {"month-first", DateOrder::month_first});
+  if (key == "decimal")
+    stated.notation.decimal =
+        one_of<DecimalMark>(value, {"comma", DecimalMark::comma}, {"point", DecimalMark::point});
+  if (key == "clock" || key == "accuracy" || key == "feeds") take_number(key, value, stated);
+}
+
+/// These would change numbers if they were passed over in silence.
+std::string misspelt(std::string_view key) {
+  constexpr std::string_view numbers[] = {"clock", "accuracy", "feeds"};
+  const auto near = base::nearest(key, numbers);
+  return near ? fmt::format("'{}' is not known; did you mean '{}'?", base::shown(key), *near) : "";
+}
+
+/// Adds what the line states; lines without a known name and a colon are remarks. Throws
+/// Error{input} that begins with `place` for a value that is none. Version 0.1.0 knew five names,
+/// in small letters, and passed over all other lines: of a line that only looks like one of ours,
+/// and of a name that is nearly a known one, returns why it is passed over.
+std::string state(std::string_view line, const std::string& place, Stated& stated) {
+  constexpr std::string_view always[] = {"zone", "clock", "outlet", "accuracy", "feeds"};
+  constexpr std::string_view later[] = {"dates", "decimal"};
+  line = bare(line);
+  const std::size_t colon = line.find(':');
+  if (colon == line.npos) return {};
+  const std::string_view written = bare(line.substr(0, colon));
+  std::string key(written);
+  std::ranges::transform(key, key.begin(), tables::small_letter);
+  const auto is = [&](std::string_view name) { return name == key; };
+  std::string why;
+  if (std::ranges::any_of(always, is) || std::ranges::any_of(later, is)) try {
+      take(key, bare(line.substr(colon + 1)), stated);
+    } catch (const Wrong& wrong) {
+      why = wrong.why;
+    }
+  else
+    why = misspelt(key);
+  if (why.empty()) return {};
+  if (std::ranges::find(always, written) != std::end(always))
+    throw base::Error(base::Fault::input, fmt::format("{}: {}", place, why));
+  return fmt::format("{}: was skipped: {}", place, why);
+}
+
+// What a counter showed as a run began and ended, of which only readings before and after are
+// known.
+
+/// Between the readings of a counter; with too few of them from nothing to twice the greatest.
+double range_of_power(const std::vector<Row>& rows) {
+  Extent powers;
+  int count = 0;
+  for (std::size_t i = 1; i < rows.size(); ++i) {
+    const auto* before = std::get_if<double>(&rows[i - 1].reading);
+    const auto* after = std::get_if<double>(&rows[i].reading);
+    if (!before || !after) continue;
+    powers.take((*after - *before) / (rows[i].at - rows[i - 1].at).count());
+    ++count;
+  }
+  return count > 2 ? powers.width() : count > 0 ? 2 * powers.high : 0;
+}
+
+/// Moves a reading beside a run to the run's end, on the line to the next one within. Returns by
+/// how much it may be wrong there; leaves it where it is if there is no such line.
+double moved_to(Seconds end, Row& beside, const Row& within, double range) {
+  auto* outer = std::get_if<double>(&beside.reading);
+  const auto* inner = std::get_if<double>(&within.reading);
+  if (!outer || !inner || within.at == end) return 0;
+  const Seconds distance = within.at - beside.at;
+  const double fraction = (end - beside.at) / distance;
+  *outer += fraction * (*inner - *outer);
+  beside.at = end;
+  return range * std::fabs(distance.count()) * fraction * (1 - fraction);
+}
+
+/// Moves the readings on either side of the span to its ends, on the lines to their neighbours
+/// within. By how much they may be wrong there becomes the resolution of the series. Those without
+/// such a line are left out. The rows lie in the order of time, at most one of them on each side.
+void end_within(Span span, Series& series) {
+  std::vector<Row>& rows = series.rows;
+  if (rows.size() < 2) return;
+  const double range = range_of_power(rows);
+  double first = 0, last = 0;
+  if (rows.front().at < span.begin) first = moved_to(span.begin, rows[0], rows[1], range);
+  if (rows.back().at > span.end)
+    last = moved_to(span.end, rows.back(), rows[rows.size() - 2], range);
+  if (first + last > 0)
+    series.description.resolution = std::numbers::sqrt2 * std::hypot(first, last);
+  std::erase_if(rows, [&](const Row& row) { return row.at < span.begin || row.at > span.end; });
+}
 
 /// 95 % bound of what is divided equally: the share is anybody's guess. Assumed.
 constexpr double bias_of_a_share = 0.3;
@@ -152,8 +314,9 @@ class Parser {
     if (!moment->zoned && !stated_.zone)
       throw wrong("a time without a time zone: start the file with a line '# zone: +01:00'");
     constexpr std::int64_t second = 1'000'000'000;
-    const double shown = double(moment->nanoseconds / second) +
-                         double(moment->nanoseconds % second) / double(second);
+    const std::int64_t whole_seconds = moment->nanoseconds / second;
+    const double shown =
+        double(whole_seconds) + double(moment->nanoseconds % second) / double(second);
     return shown - (moment->zoned ? 0 : *stated_.zone) - stated_.ahead;
   }
 

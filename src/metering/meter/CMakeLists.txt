@@ -6,10 +6,10 @@ part(meter
         hwmon_listing.cpp ipmi.cpp kernel_file.cpp live.cpp
         machine.cpp memory_modules.cpp model.cpp nvml.cpp nvml_library.cpp observe.cpp open.cpp
         perf_counter.cpp poll.cpp processor_time.cpp processors.cpp rapl.cpp rapl_counters.cpp
-        rapl_perf.cpp rapl_unit.cpp rapl_usable.cpp rapl_zones.cpp redfish.cpp redfish_answer.cpp sampler.cpp
+        rapl_perf.cpp rapl_zones.cpp redfish.cpp redfish_answer.cpp sampler.cpp
         sweep.cpp
-        amd.cpp amd_dies.cpp amd_library.cpp amd_nodes.cpp amd_smi.cpp amd_visible.cpp asked.cpp gpu_timing.cpp
-        modules.cpp nvml_field.cpp nvml_sources.cpp outlet.cpp redfish_controller.cpp rocm_smi.cpp
+        amd.cpp amd_dies.cpp amd_library.cpp amd_smi.cpp amd_visible.cpp asked.cpp gpu_timing.cpp
+        modules.cpp nvml_field.cpp outlet.cpp redfish_controller.cpp rocm_smi.cpp
         shared_file.cpp snmp.cpp turns.cpp power_cap.cpp
   USES base energy
   TESTS control_group_test.cpp

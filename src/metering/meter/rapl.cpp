@@ -1,14 +1,19 @@
 #include "metering/meter/rapl.h"
 
 #include <algorithm>
+#include <cstdio>
+#include <optional>
+#include <string>
+#include <string_view>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "metering/energy/counter.h"
 #include "metering/meter/kernel_file.h"
+#include "metering/meter/open.h"
 #include "metering/meter/rapl_counters.h"
-#include "metering/meter/rapl_unit.h"
+#include "metering/meter/rapl_zones.h"
 
 namespace parajoule::meter {
 
@@ -17,6 +22,44 @@ using base::Seconds;
 using base::Watts;
 
 namespace {
+
+// Where the unit of a RAPL counter is in doubt.
+
+/// Why a counter may count in another unit than the kernel takes it for.
+struct UnitDoubt {
+  std::string words;
+  double bias;  ///< 95 % bound, relative to what is shown
+};
+
+bool is_sapphire_rapids(std::string_view cpuinfo) {
+  const auto says = [&](std::string_view line) {
+    const std::size_t at = cpuinfo.find(line);
+    if (at == std::string_view::npos) return false;
+    const std::size_t end = at + line.size();
+    return end == cpuinfo.size() || cpuinfo[end] == '\n';
+  };
+  return says("vendor_id\t: GenuineIntel") && says("cpu family\t: 6") && says("model\t\t: 143");
+}
+
+/// Of the memory of Sapphire Rapids. Kernels before 6.1 may take its counter for one of 15.3 uJ a
+/// step, as older servers had, when it counts 61 uJ: then a quarter is shown. Mended by the commits
+/// 4c081324df56 (powercap) and 80275ca9e525 (perf), which older kernels may have been given too:
+/// that cannot be seen from outside. None: no doubt.
+std::optional<UnitDoubt> memory_unit_doubt(const Options& options, Reach reach) {
+  const auto read = KernelFile(options.proc / "cpuinfo").text();
+  const auto* text = std::get_if<std::string>(&read);
+  if (!text || !is_sapphire_rapids(*text)) return {};
+  const auto release = line_of(options.proc / "sys/kernel/osrelease");
+  int major = 0, minor = 0;
+  const bool known = release && std::sscanf(release->c_str(), "%d.%d", &major, &minor) == 2;
+  if (known && (major > 6 || (major == 6 && minor >= 1))) return {};
+  return UnitDoubt{
+      .words = fmt::format("may show a quarter of it: kernel {} may lack commit {}, which mends "
+                           "the unit on Sapphire Rapids",
+                           release.value_or("of unknown number"),
+                           reach == Reach::perf ? "80275ca9e525" : "4c081324df56"),
+      .bias = 3};
+}
 
 // Intel SDM vol. 3B, 15.10: updated about every millisecond; the coarsest unit in use is 2^-14 J.
 constexpr Seconds rapl_update_period{0.001};
