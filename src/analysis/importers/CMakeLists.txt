@@ -1,7 +1,7 @@
 part(importers SEQUENTIAL
-  FILES code_carbon.cpp formats.cpp hdf5.cpp hdf5_library.cpp hdf5_tree.cpp keep.cpp known.cpp layouts.cpp log_nodes.cpp mlperf.cpp nvidia_smi.cpp old_run.cpp perun.cpp
+  FILES code_carbon.cpp formats.cpp hdf5.cpp hdf5_library.cpp hdf5_tree.cpp keep.cpp known.cpp mlperf.cpp nvidia_smi.cpp old_run.cpp perun.cpp
         rounds.cpp sacct.cpp sacct_energy.cpp sacct_sharing.cpp sensors.cpp study.cpp text.cpp zeus.cpp
-        aligned.cpp near_miss.cpp nvidia_smi_forms.cpp nvidia_smi_names.cpp sacct_cells.cpp sacct_components.cpp untangle.cpp
+        aligned.cpp nvidia_smi_forms.cpp untangle.cpp
   USES base energy meter report store tables
   TESTS aligned_test.cpp code_carbon_test.cpp keep_test.cpp nvidia_smi_forms_test.cpp nvidia_smi_test.cpp
         perun_test.cpp sacct_test.cpp tools_test.cpp untangle_test.cpp)

@@ -4,29 +4,128 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include <fmt/format.h>
 
 #include "analysis/importers/aligned.h"
 #include "analysis/importers/code_carbon.h"
 #include "analysis/importers/fingerprint.h"
-#include "analysis/importers/layouts.h"
 #include "analysis/importers/mlperf.h"
-#include "analysis/importers/near_miss.h"
 #include "analysis/importers/nvidia_smi.h"
 #include "analysis/importers/nvidia_smi_forms.h"
 #include "analysis/importers/perun.h"
 #include "analysis/importers/sacct.h"
 #include "analysis/importers/study.h"
+#include "analysis/importers/text.h"
 #include "analysis/importers/untangle.h"
 #include "analysis/importers/zeus.h"
 #include "analysis/report/study_csv.h"
 #include "base/error.h"
 #include "base/plain_file.h"
+#include "base/tables/clean.h"
 #include "base/tables/text.h"
 
 namespace parajoule::importers {
 namespace {
+
+// What the columns of other tools' tables hold, for tables/clean.h. A number or a time that a
+// reader of a format takes has to be listed here, or it reaches the reader as the spreadsheet wrote
+// it.
+
+namespace layout_columns {
+
+using enum tables::Holds;
+
+constexpr tables::Column of_nvidia_smi[] = {
+    {"timestamp", log_time},          {"power*", number, "W"},
+    {"enforced.power*", number, "W"}, {"temperature*", number},
+    {"utilization*", number, "%"},    {"memory*", number, "MiB"},
+    {"clocks.*", number, "MHz"},      {"fan.speed", number, "%"},
+    {"gpu_power_w", number, "W"},     {"*"}};
+
+constexpr tables::Column of_zeus[] = {{"start_time", seconds},
+                                      {"window_name"},
+                                      {"elapsed_time", number, "s"},
+                                      {"*_energy", number, "J"}};
+
+constexpr tables::Column of_code_carbon[] = {{"timestamp", time},
+                                             {"duration", number, "s"},
+                                             {"emissions", number},
+                                             {"emissions_rate", number},
+                                             {"*_power", number, "W"},
+                                             {"*_energy", number, "kWh"},
+                                             {"energy_consumed", number, "kWh"},
+                                             {"water_consumed", number},
+                                             {"cpu_count", number},
+                                             {"gpu_count", number},
+                                             {"ram_total_size", number},
+                                             {"pue", number},
+                                             {"wue", number},
+                                             {"*"}};
+
+/// sacct writes points alone, and units behind `ConsumedEnergy` that are its own.
+constexpr tables::Column of_sacct[] = {
+    {"JobID"},          {"JobIDRaw"},  {"JobName"},
+    {"Start", time},    {"End", time}, {"Submit", time},
+    {"Eligible", time}, {"Elapsed"},   {"ElapsedRaw", number, "s"},
+    {"AllocNodes"},     {"NNodes"},    {"NodeList"},
+    {"AllocTRES"},      {"ReqTRES"},   {"ConsumedEnergyRaw", number, "J"},
+    {"ConsumedEnergy"}, {"State"},     {"ExitCode"},
+    {"Restarts"},       {"NTasks"},    {"AllocCPUS"},
+    {"NCPUS"},          {"Partition"}, {"Account"},
+    {"User"},           {"Cluster"}};
+
+}  // namespace layout_columns
+
+constinit const tables::Layout nvidia_smi_layout{.columns = layout_columns::of_nvidia_smi,
+                                                 .is_head = is_nvidia_smi,
+                                                 .units = true,
+                                                 .grows = true};
+constinit const tables::Layout zeus_layout{.columns = layout_columns::of_zeus, .is_head = is_zeus};
+constinit const tables::Layout code_carbon_layout{.columns = layout_columns::of_code_carbon,
+                                                  .is_head = is_code_carbon};
+constinit const tables::Layout sacct_layout{
+    .columns = layout_columns::of_sacct, .is_head = is_sacct, .separator = '|'};
+
+/// For the beginning of a file that a known tool wrote in a form that cannot be imported: the cause
+/// and the remedy, to follow the file's name. Empty for other files.
+std::string near_miss(std::string_view head) {
+  const auto has = [&](std::string_view word) { return head.find(word) != head.npos; };
+  const std::string sacct =
+      "; run sacct -DP -o "
+      "JobID,JobName,State,Start,ElapsedRaw,AllocNodes,AllocTRES,NodeList,ConsumedEnergyRaw";
+  if (has("JobID") && !has("ConsumedEnergy"))
+    return "looks like a list of sacct without a column of energy" + sacct;
+  if (is_aligned_sacct(head))
+    return "is from sacct without -P, which cuts job numbers and GPU counts short" + sacct;
+  if (head.starts_with('{') && has("\"jobs\"") && (has("slurm") || has("\"job_id\"")))
+    return "is from sacct --json" + sacct;
+  if (head.starts_with('{') && has("\"creation_dt\""))
+    return "is a JSON export of perun; import the HDF5 file in perun_results instead";
+  if (head.starts_with('#') && has(" gpu ") && has(" pwr "))
+    return "is from nvidia-smi dmon without dates or times; run nvidia-smi dmon -o DT";
+  if (has("NVIDIA-SMI") || has("NVSMI LOG"))
+    return "has fewer than ten reports of nvidia-smi with a time and a power; run nvidia-smi "
+           "--query-gpu=timestamp,uuid,name,power.draw --format=csv -l 1";
+  std::string_view line;
+  std::vector<std::string_view> cells;
+  if (!Lines(head).next(line)) return "";
+  split(line, ',', cells);
+  if (column(cells, "device_group") && column(cells, "sensor"))
+    return "is a CSV export of perun; import the HDF5 file in perun_results instead";
+  const auto is_gpu_time = [](std::string_view cell) {
+    return cell.find('/') == 4 && moment_of(cell);
+  };
+  if (cells.size() > 1 && std::ranges::any_of(cells, is_gpu_time))
+    return "looks like a log of nvidia-smi with noheader; add the fields of the query as its first "
+           "line, such as timestamp,index,power.draw";
+  if (std::ranges::count(line, '|') >= 2 && line.find_first_of("0123456789") == 0)
+    return "looks like a list of sacct with --noheader; add the fields as its first line, such as "
+           "JobID|Elapsed|ConsumedEnergyRaw";
+  return "";
+}
 
 constexpr Format all[] = {
     {"perun", "perun's HDF5", read_perun, is_hdf5},

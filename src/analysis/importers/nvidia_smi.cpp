@@ -2,23 +2,139 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
+#include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
-#include "analysis/importers/log_nodes.h"
 #include "analysis/importers/nvidia_smi_columns.h"
-#include "analysis/importers/nvidia_smi_names.h"
+#include "analysis/importers/old_run.h"
 #include "analysis/importers/rounds.h"
 #include "analysis/importers/sensors.h"
 #include "analysis/importers/text.h"
 #include "base/error.h"
 #include "base/text.h"
+#include "metering/store/rows.h"
 
 namespace parajoule::importers {
 namespace {
+
+// Column names of scripts that call nvidia-smi with `noheader` and write a header of their own.
+
+std::optional<std::size_t> numbering_column(const std::vector<std::string_view>& head) {
+  for (const char* name : {"gpu_index", "gpu_idx", "gpu_id"})
+    if (const auto place = column(head, name)) return place;
+  return {};
+}
+
+/// A column such as `power_w`. It needs a column of GPUs beside it: wall meters use such names too.
+std::optional<std::size_t> renamed_power(const std::vector<std::string_view>& head) {
+  if (!column(head, "timestamp") || (!numbering_column(head) && !column(head, "gpu"))) return {};
+  for (const char* name : {"gpu_power_w", "power_draw_w", "power_draw", "power_w", "power_watts"})
+    if (const auto place = column(head, name)) return place;
+  return {};
+}
+
+/// A column such as `gpu_id`. `gpu` may also be a model or a load, so the first of `rows` have to
+/// repeat a cycle of different values in it.
+std::optional<std::size_t> renamed_index(const std::vector<std::string_view>& head, Lines rows) {
+  if (const auto place = numbering_column(head)) return place;
+  const auto place = column(head, "gpu");
+  if (!place) return {};
+  constexpr std::size_t most_rows = 64;
+  std::vector<std::string_view> cells, values;
+  for (std::string_view row; values.size() < most_rows && rows.next(row);) {
+    split(row, ',', cells);
+    if (cells.size() == head.size() && cells[*place] != "gpu") values.push_back(cells[*place]);
+  }
+  const std::size_t cycle = std::set<std::string_view>(values.begin(), values.end()).size();
+  if (cycle < 2 || values.size() < 2 * cycle) return {};
+  const bool repeats =
+      std::equal(values.begin() + std::ptrdiff_t(cycle), values.end(), values.begin());
+  return repeats ? place : std::nullopt;
+}
+
+// The nodes of a file that holds the GPU logs of several. Each node numbers its GPUs from 0.
+
+class LogNodes {
+ public:
+  /// The column names came again: somebody put logs behind each other.
+  void head() { appended_ = true; }
+
+  /// Goes to the next line; `host` is empty if it names none. True if a log of the same time as the
+  /// one before begins here, which is then taken as that of another node.
+  bool line(std::int64_t nanoseconds, std::string_view host);
+
+  /// What tells a GPU of this line's log from that with the same key in another.
+  std::string_view key(std::string_view own);
+
+  struct Place {
+    int node;
+    std::size_t before;  ///< how many GPUs the node had
+  };
+  /// Adds a GPU of this line's log to the first node that has none with this index, if it is known.
+  Place add(const std::string& index);
+
+  std::vector<store::Node> nodes() const;
+
+ private:
+  struct Node {
+    int log;
+    std::string host;
+    std::multiset<std::string> indices = {};
+  };
+
+  std::vector<Node> nodes_;
+  int log_ = 0;
+  std::string host_, key_;
+  bool appended_ = false;
+  std::optional<std::int64_t> start_;
+  std::int64_t newest_ = 0;
+};
+
+bool LogNodes::line(std::int64_t nanoseconds, std::string_view host) {
+  const std::int64_t start = start_.value_or(nanoseconds);
+  if (nanoseconds >= 0) start_ = start;
+  host_ = host;
+  // A log that begins near the end of the other goes on after the clock was set back.
+  const bool beside = std::exchange(appended_, false) && host.empty() && start_ &&
+                      newest_ > start && nanoseconds < start + (newest_ - start) / 2;
+  newest_ = std::max(newest_, nanoseconds);
+  if (beside) ++log_;
+  return beside;
+}
+
+std::string_view LogNodes::key(std::string_view own) {
+  if (log_ == 0 && host_.empty()) return own;
+  key_ = fmt::format("{} {} {}", log_, host_, own);
+  return key_;
+}
+
+LogNodes::Place LogNodes::add(const std::string& index) {
+  auto node = std::ranges::find_if(nodes_, [&](const Node& each) {
+    return each.log == log_ && each.host == host_ &&
+           (index.empty() || !each.indices.contains(index));
+  });
+  if (node == nodes_.end()) node = nodes_.insert(node, Node{.log = log_, .host = host_});
+  node->indices.insert(index);
+  return {int(node - nodes_.begin()), node->indices.size() - 1};
+}
+
+std::vector<store::Node> LogNodes::nodes() const {
+  std::vector<store::Node> all;
+  for (const Node& node : nodes_) {
+    const int number = int(all.size());
+    all.push_back(node.host.empty() ? unknown_node(number) : unknown_node(number, node.host));
+  }
+  return all;
+}
 
 using base::Seconds;
 

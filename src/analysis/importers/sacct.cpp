@@ -1,27 +1,189 @@
 #include "analysis/importers/sacct.h"
 
 #include <algorithm>
+#include <map>
+#include <optional>
 #include <set>
+#include <string>
+#include <string_view>
 #include <unordered_map>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
-#include "analysis/importers/sacct_cells.h"
-#include "analysis/importers/sacct_components.h"
+#include "analysis/importers/old_run.h"
 #include "analysis/importers/sacct_energy.h"
 #include "analysis/importers/sacct_sharing.h"
 #include "analysis/importers/sensors.h"
 #include "analysis/importers/text.h"
 #include "base/error.h"
+#include "base/quantity.h"
 #include "base/text.h"
 #include "metering/store/utf8.h"
 
 namespace parajoule::importers {
 namespace {
 
-using base::Joules;
+// Times and counts as sacct writes them.
+
 using base::Seconds;
+
+/// `[DD-]HH:MM:SS`, `MM:SS.mmm`.
+std::optional<Seconds> elapsed_in(std::string_view text) {
+  double days = 0;
+  if (const std::size_t dash = text.find('-'); dash != std::string_view::npos) {
+    const auto number = number_of(text.substr(0, dash));
+    if (!number || *number < 0) return {};
+    days = *number;
+    text.remove_prefix(dash + 1);
+  }
+  double seconds = 0;
+  for (int parts = 0;; ++parts) {
+    const std::size_t colon = std::min(text.find(':'), text.size());
+    const auto number = number_of(text.substr(0, colon));
+    if (!number || *number < 0 || parts > 2) return {};
+    seconds = (60 * seconds) + *number;
+    if (colon == text.size()) break;
+    text.remove_prefix(colon + 1);
+  }
+  return Seconds((86'400 * days) + seconds);
+}
+
+/// The GPUs of `billing=8,gres/gpu=4,gres/gpu:a100=4,node=1`. Where Slurm keeps count of types
+/// alone, there is no sum.
+std::optional<int> gpus_in(std::string_view tres) {
+  double all = 0, typed = 0;
+  while (!tres.empty()) {
+    const std::string_view entry = tres.substr(0, tres.find(','));
+    tres.remove_prefix(std::min(entry.size() + 1, tres.size()));
+    const std::size_t equals = entry.find('=');
+    const std::string_view key = entry.substr(0, std::min(equals, entry.size()));
+    if (equals == std::string_view::npos || (key != "gres/gpu" && !key.starts_with("gres/gpu:")))
+      continue;
+    const double number = number_of(entry.substr(equals + 1)).value_or(0);
+    (key == "gres/gpu" ? all : typed) += number;
+  }
+  const double number = all > 0 ? all : typed;
+  if (number < 1 || number > 1e7) return {};
+  return int(number);
+}
+
+/// The number of nodes in digits, from the first of `AllocNodes` (where `2K` is 2048), `AllocTRES`
+/// and `NodeList` that gives it; empty if none does.
+std::string nodes_in(std::string_view count, std::string_view tres, std::string_view list) {
+  std::vector<std::string_view> entries;
+  split(tres, ',', entries);
+  for (const std::string_view entry : entries)
+    if (count.empty() && entry.starts_with("node=")) count = entry.substr(5);
+  const bool kibi = count.ends_with('K');
+  if (const auto number = number_of(count.substr(0, count.size() - (kibi ? 1 : 0))))
+    return fmt::format("{:.0f}", *number * (kibi ? 1024 : 1));
+  const auto hosts = count_hosts(list);
+  return hosts ? std::to_string(*hosts) : "";
+}
+
+// Heterogeneous jobs of Slurm, which sacct lists as `17+0`, `17+1` ...
+
+namespace sacct_components {
+
+std::string value_of(const OldRun& run, std::string_view key) {
+  const auto found = std::ranges::find(run.settings, key, &store::Setting::key);
+  return found == run.settings.end() ? "" : found->value;
+}
+
+void replace(OldRun& run, const std::string& key, const std::string& value) {
+  std::erase_if(run.settings, [&](const store::Setting& each) { return each.key == key; });
+  set(run, key, value);
+}
+
+void add_settings(OldRun& whole, const OldRun& part) {
+  for (const char* key : {"devices", "slurm.nodes"}) {
+    const double sum =
+        number_of(value_of(whole, key)).value_or(0) + number_of(value_of(part, key)).value_or(0);
+    if (sum > 0) replace(whole, key, fmt::format("{:.0f}", sum));
+  }
+  if (value_of(whole, "devices_per_node") != value_of(part, "devices_per_node"))
+    replace(whole, "devices_per_node", "");
+  if (const std::string list = value_of(part, "slurm.node_list"); !list.empty())
+    replace(whole, "slurm.node_list", value_of(whole, "slurm.node_list") + "," + list);
+  for (const char* key : {"import.doubt", "slurm.shared_with"})
+    if (value_of(whole, key).empty()) set(whole, key, value_of(part, key));
+  if (whole.state != store::State::done || part.state == store::State::done) return;
+  whole.state = part.state;
+  whole.why = part.why;
+  replace(whole, "slurm.state", value_of(part, "slurm.state"));
+}
+
+/// Components start together, and each has one source on one row of `nodes`.
+void add_component(OldRun& whole, OldRun part) {
+  add_settings(whole, part);
+  const int number = int(whole.sources.size());
+  whole.nodes.push_back(unknown_node(number, part.nodes.front().host));
+  store::Source& source = whole.sources.emplace_back(std::move(part.sources.front()));
+  source.source = source.node = number;
+  for (store::Reading& reading : part.readings) {
+    reading.source = number;
+    whole.readings.push_back(std::move(reading));
+  }
+  whole.notes.insert(whole.notes.end(), part.notes.begin(), part.notes.end());
+  if (!part.theirs.empty())
+    whole.theirs.push_back({.source = number, .energy = part.theirs.front().energy});
+}
+
+OldRun joined(std::vector<OldRun> parts) {
+  bool complete = parts.size() > 1;
+  std::size_t metered = 0;
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    const std::string id = value_of(parts[i], "slurm.job_id");
+    complete = complete && (id + " ").find(fmt::format("+{} ", i)) != std::string::npos;
+    metered += parts[i].theirs.empty() ? 0U : 1U;
+    parts[i].sources.front().device = "nodes of " + id;
+  }
+  OldRun whole = std::move(parts.front());
+  std::erase_if(whole.theirs, [](const Theirs& each) { return !each.source; });
+  for (std::size_t i = 1; i < parts.size(); ++i) add_component(whole, std::move(parts[i]));
+  if (metered == 0) return whole;
+  base::Joules sum;
+  for (const Theirs& each : whole.theirs) sum += each.energy.value_or(base::Joules{0});
+  whole.theirs.push_back({.energy = sum});
+  if (!complete || metered < parts.size())
+    add_doubt(whole,
+              "the energy is that of a part of a heterogeneous job: other components are missing "
+              "or not metered");
+  return whole;
+}
+
+}  // namespace sacct_components
+
+/// Makes one run of the components of each such job, with a source for each. The run keeps the id
+/// of its first component. If some are missing or not metered, it gets a doubt.
+std::vector<OldRun> with_components_joined(std::vector<OldRun> runs) {
+  std::vector<OldRun> all;
+  std::map<std::string, std::size_t> places;                   // of each job in `all`
+  std::map<std::size_t, std::multimap<double, OldRun>> parts;  // by place and component
+  for (OldRun& run : runs) {
+    std::string id = sacct_components::value_of(run, "slurm.job_id");
+    const std::size_t plus = id.find('+'), end = id.find(' ');  // `17+1 on CLUSTER`
+    const auto component =
+        plus < end ? number_of(id.substr(plus + 1, end - plus - 1)) : std::nullopt;
+    if (!component) {
+      all.push_back(std::move(run));
+      continue;
+    }
+    const auto [place, is_new] = places.try_emplace(id.erase(plus, end - plus), all.size());
+    if (is_new) all.emplace_back();
+    parts[place->second].emplace(*component, std::move(run));
+  }
+  for (auto& [place, components] : parts) {
+    std::vector<OldRun> in_order;
+    for (auto& each : components) in_order.push_back(std::move(each.second));
+    all[place] = sacct_components::joined(std::move(in_order));
+  }
+  return all;
+}
+
+using base::Joules;
 
 /// As sacct(1) lists them under "JOB STATE CODES".
 bool goes_on(std::string_view state) {

@@ -1,18 +1,23 @@
 #include "analysis/metrics/report_input.h"
 
 #include <algorithm>
+#include <charconv>
+#include <cmath>
 #include <cstring>
 #include <fstream>
+#include <map>
+#include <optional>
 #include <span>
 #include <sstream>
+#include <string_view>
 
 #include <fmt/format.h>
 
 #include "analysis/metrics/report_point.h"
-#include "analysis/metrics/report_staleness.h"
 #include "analysis/metrics/report_traced.h"
 #include "analysis/metrics/run_series.h"
 #include "analysis/report/page.h"
+#include "analysis/report/staleness.h"
 #include "analysis/report/study_csv.h"
 #include "base/error.h"
 #include "base/plain_file.h"
@@ -24,6 +29,34 @@
 
 namespace parajoule::metrics {
 namespace {
+
+// The staleness in a record, for reports.
+
+/// From the settings `staleness.R.*`; none if it has no such setting.
+std::optional<report::RunStaleness> staleness_in(const store::Reader& record) {
+  constexpr std::string_view prefix = "staleness.";
+  std::map<int, report::RankStaleness> ranks;
+  for (const store::Setting& setting : record.rows<store::Setting>()) {
+    if (!setting.key.starts_with(prefix)) continue;
+    int rank = 0;
+    double value = NAN;
+    const char* const end = setting.key.data() + setting.key.size();
+    const auto read = std::from_chars(setting.key.data() + prefix.size(), end, rank);
+    std::from_chars(setting.value.data(), setting.value.data() + setting.value.size(), value);
+    if (read.ec != std::errc() || !std::isfinite(value)) continue;
+    const std::string_view name(read.ptr, end);
+    report::RankStaleness& row = ranks[rank];
+    row.rank = rank;
+    if (name == ".mean") row.mean = value;
+    if (name == ".max") row.most = value;
+    if (name == ".lead") row.lead = value;
+  }
+  if (ranks.empty()) return std::nullopt;
+  report::RunStaleness run{.run = fmt::format("{} ({})", record.run().name, record.run().id),
+                           .ranks = {}};
+  for (const auto& [rank, row] : ranks) run.ranks.push_back(row);
+  return run;
+}
 
 namespace fs = std::filesystem;
 using report::Point;

@@ -6,6 +6,7 @@
 #include <cmath>
 #include <limits>
 #include <set>
+#include <span>
 #include <tuple>
 #include <utility>
 
@@ -13,10 +14,32 @@
 
 #include "analysis/plan/gather.h"
 #include "analysis/plan/program_run.h"
-#include "analysis/plan/variation.h"
+#include "base/quantity.h"
 
 namespace parajoule::plan {
 namespace {
+
+// How much the speed of a machine varies.
+
+/// The pooled standard deviation of the logarithms of times.
+class Variation {
+ public:
+  /// Times that would be equal on a steady machine.
+  void add(std::span<const base::Seconds> times) {
+    if (times.empty()) return;
+    double mean = 0;
+    for (const base::Seconds time : times) mean += std::log(time.count()) / double(times.size());
+    for (const base::Seconds time : times) squares_ += std::pow(std::log(time.count()) - mean, 2);
+    freedom_ += double(times.size() - 1);
+  }
+
+  /// Two such times differ by a factor of less than exp(this) in about 95 % of all cases.
+  double exponent() const { return freedom_ > 0 ? 2 * std::sqrt(2 * squares_ / freedom_) : 0; }
+
+ private:
+  double squares_ = 0;
+  double freedom_ = 0;
+};
 
 namespace fs = std::filesystem;
 using energy::Label;
