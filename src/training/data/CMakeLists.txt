@@ -1,6 +1,6 @@
 part(data FAST USES base tables weather LINKS JPEG::JPEG PNG::PNG ZLIB::ZLIB
   FILES catalog.cpp check.cpp cifar.cpp crop.cpp devkit.cpp fashion_mnist.cpp following.cpp ground_truth.cpp
-    idx.cpp image_folder.cpp image_index.cpp images.cpp jpeg.cpp kept_list.cpp loader.cpp matlab.cpp
+    idx.cpp image_folder.cpp image_index.cpp images.cpp jpeg.cpp loader.cpp matlab.cpp
     normalise.cpp order.cpp packed_file.cpp picture_file.cpp picture_list.cpp png.cpp prepare.cpp
     read_file.cpp resize.cpp small_pictures.cpp subset.cpp tar.cpp weather_sets.cpp
     appearance.cpp file_names.cpp image_files.cpp orientation.cpp
