@@ -30,7 +30,7 @@ if(NOT TARGET cluster_libraries)
 endif()
 part(comm_processes FILES rendezvous/settle.cpp USES comm)
 part(comm_cluster
-  FILES rendezvous/channel.cpp rendezvous/cluster.cpp rendezvous/coordinator.cpp rendezvous/member.cpp rendezvous/roster.cpp rendezvous/secret.cpp rendezvous/sockets.cpp transport/ucx.cpp
+  FILES rendezvous/channel.cpp rendezvous/cluster.cpp rendezvous/member.cpp rendezvous/roster.cpp rendezvous/secret.cpp rendezvous/sockets.cpp transport/ucx.cpp
     transport/ucx_transport.cpp
   USES comm_processes
   LINKS cluster_libraries
@@ -41,7 +41,7 @@ if(NOT PARAJOULE_MPI)
   return()
 endif()
 part(comm_mpi FAST
-  FILES transport/mpi.cpp transport/mpi_transport.cpp
+  FILES transport/mpi.cpp
   USES comm_processes
   LINKS mpi
   TESTS transport/mpi_fault_test.cpp)
