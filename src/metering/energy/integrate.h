@@ -35,7 +35,7 @@ struct Laid {
 };
 
 /// The energy of spans that follow each other and do not overlap. Where one ends as the next begins
-/// the errors there cancel; what else lies between them is in division.h.
+/// the errors there cancel; what else lies between them is in `Division`.
 Integral integrate(const Series& series, std::span<const Span> spans);
 
 /// End minus start. What its uncertainty is made of, as variances:

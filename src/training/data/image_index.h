@@ -19,7 +19,7 @@ namespace parajoule::data {
 /// (file_names.h) are left out.
 class ImageIndex {
  public:
-  /// Takes the list that was kept (kept_list.h) while it is still true: while the folders of the
+  /// Takes the list that was kept (`KeptList`) while it is still true: while the folders of the
   /// classes, or the tar, have not been changed since. Otherwise lists anew. Throws Error{input} if
   /// there is no such folder or tar, or a class holds a folder or nothing.
   explicit ImageIndex(const std::filesystem::path& path,
