@@ -1,79 +1,118 @@
 #pragma once
 
-// The one table that names the methods.
+// The catalog of methods: what other code may know of a method before it runs.
 
+#include <cstdint>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <span>
-#include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/settings.h"
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/method.h"
-#include "parallel/methods/stages.h"
+#include "parallel/methods/regimes.h"
 
 namespace parajoule::methods {
 
-/// What one rank does in a method, known before anything starts.
+/// What one rank does in a method.
 struct Role {
   std::optional<int> trains;  ///< its number among the ranks that train; none: it serves
   double share = 0;           ///< of an epoch's samples
 };
 
-/// What a method cannot do is refused here, with the reason: throws Error{usage}.
-using PartOf = Role (*)(int rank, int ranks, const comm::Nodes& nodes, const base::Settings&);
+/// The usual role: every rank trains, on an equal share.
+inline Role equal_shares(int rank, int ranks, const comm::Nodes&, const base::Settings&) {
+  return {.trains = rank, .share = 1.0 / ranks};
+}
 
+/// How the steps of the ranks that train are tied together.
+enum class Pace : std::uint8_t {
+  common,  ///< All ranks meet regularly. A step needs the true number of samples of all ranks.
+  loose,   ///< Ranks take equally many steps, but each waits only for some of the others.
+  own,     ///< Each rank may take any number of steps.
+};
+
+/// What the ranks do that do not train.
+enum class Serving : std::uint8_t {
+  none,
+  sums,     ///< They only reduce gradients.
+  weights,  ///< They are parameter servers that hold weights; the other ranks run the optimizer.
+  updates,  ///< They are parameter servers that run the optimizer, and know no loss scale.
+};
+
+/// Something that a method needs of the program that runs it, and that not every program has.
+struct Need {
+  enum class Kind : std::uint8_t {
+    epochs,   ///< the epoch of each step, and the number of epochs
+    rates,    ///< every learning rate since the start of training
+    shares,   ///< a loader that gives each rank the share of its role
+    polling,  ///< a transport that can say which messages have arrived
+    clock,    ///< a clock that does not run ahead of the computation
+  };
+  Kind kind;
+  std::string_view option;  ///< the option that asks for it
+};
+
+/// The drift of a method whose ranks may be any number of steps apart.
+inline constexpr std::int64_t usual_drift = 32;
+inline constexpr std::int64_t unlimited_lead = std::numeric_limits<std::int64_t>::max();
+
+/// The facts about a method with given settings. Each method states its own.
+struct Traits {
+  Pace pace = Pace::common;
+  /// Ranks may drift apart by this many steps. A decision of all ranks takes effect that many steps
+  /// later, so that no rank waits for it.
+  std::int64_t drift = 1;
+  /// The method's pattern of communication repeats after this many steps.
+  std::int64_t round = 1;
+  /// A trace may script the order of the steps, with a rank at most this far ahead of the slowest.
+  /// None: ranks take their steps together.
+  std::optional<std::int64_t> lead = {};
+  Serving serving = Serving::none;
+  std::int64_t parameter_servers = 0;  ///< the last ranks
+  bool services = false;  ///< Ranks answer each other while they compute (comm/service.h).
+  bool fences = false;    ///< Weights that are not finite stay out of all averages.
+  bool elastic = false;   ///< Training can go on from each rank's weights if ranks leave or join.
+  std::vector<Need> needs = {};
+};
+
+/// A choice that several methods can offer. Experiments make it beside the method, as in
+/// `overlap = "lazy"`.
+struct Addon {
+  std::string_view name;
+  std::vector<base::Option> options;  ///< the choice itself, and the options of its alternatives
+};
+
+/// A method's entry in the catalog. It stands at the end of the method's source file.
 struct Entry {
-  std::string_view name;  ///< as in `strategy = "local_sgd"`
+  std::string_view name;  ///< as in `method = "NAME"`
   std::string_view summary;
   std::string_view paper;
-  std::vector<base::Option> options;
-  PartOf part;
-  /// Steps by which ranks may drift apart: a decision all ranks take together takes effect this
-  /// many steps later, so that taking it does not hold anyone up.
-  std::int64_t (*drift)(const base::Settings&);
+  std::vector<base::Option> options = {};  ///< The catalog appends those of the addons.
+  std::vector<Addon> addons = {};
+  /// Throws Error{usage} with the reason if the method cannot run with these ranks and settings.
+  Role (*role)(int rank, int ranks, const comm::Nodes&, const base::Settings&) = equal_shares;
+  Traits (*traits)(const base::Settings&);
   std::unique_ptr<Method> (*make)(comm::Communicator&, const base::Settings&);
-  /// Throws Error{usage} if its rule does not hold with an optimizer of this momentum (see
-  /// Worker::momentum). Null: it holds with all. Each method asks again in its first step.
-  void (*check_optimizer)(std::optional<double> momentum) = nullptr;
-  /// Of one that does not do the same from the first step to the last: what it does when. Null: see
-  /// `stages_of`.
-  std::vector<Regime> (*stages)(const base::Settings&, const Course&) = nullptr;
-  /// Of one whose ranks take steps one by one: by how many a rank may then be ahead of the slowest.
-  /// Traces can choose the order. Null: ranks wait for steps that others take at the same time.
-  std::int64_t (*lead)(const base::Settings&) = nullptr;
-  /// Whether some ranks serve the others.
-  bool has_servers = false;
-  /// Whether ranks that serve update the weights: they know nothing of a pass and its loss scale.
-  bool servers_update = false;
-  /// Whether ranks answer each other while they compute (comm/service.h). Null: never.
-  bool (*has_services)(const base::Settings&) = nullptr;
-  /// Whether weights that are not finite stay out of all averages, so that other ranks can go on.
-  bool fences = false;
-  /// Whether it can go on from each rank's weights with other ranks, if some leave or join.
-  bool elastic = false;
+  /// Throws Error{usage} if the method's rule does not hold with an optimizer of this momentum
+  /// (Worker::momentum). The method checks again in its first step.
+  void (*check_optimizer)(std::optional<double> momentum) = [](std::optional<double>) {};
+  /// The regimes of a method that changes its behaviour during a run. Null: it has only one.
+  std::vector<Regime> (*regimes)(const base::Settings&, const Course&) = nullptr;
 
-  /// How many parameter servers it has: the last ranks, which hold the weights. Not the ranks of
-  /// `lsgd` that only sum.
-  int parameter_servers(const base::Settings& settings) const;
-  /// `has_services`, of any method.
-  bool answers(const base::Settings& settings) const;
-  /// Whether a step needs to know how many samples the other ranks really have in it. The others do
-  /// not wait for each other in every step, or weight no gradients.
-  bool counts_samples(const base::Settings& settings) const;
-  /// Whether it sums gradients in the pass: then its last options are `overlap_options`, which
-  /// experiments choose beside the method.
-  bool overlaps() const;
-  /// The options of its own table.
+  base::Settings defaults() const { return {name, options, {}}; }
+  bool offers(std::string_view addon) const;
+  /// The options without those of the addons.
   std::span<const base::Option> own_options() const;
 };
 
-/// The usual one comes first.
+/// All methods; the default comes first.
 std::span<const Entry> methods();
 
-/// Throws Error{usage} that names the known ones.
+/// Throws Error{usage} that names the known methods.
 const Entry& method(std::string_view name);
 
 }  // namespace parajoule::methods
