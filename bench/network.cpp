@@ -145,7 +145,7 @@ class Bench {
     bool trains = false;
     for (int rank = 0; rank < world_.size(); ++rank) {
       const bool this_one =
-          method.part(rank, world_.size(), nodes_, one.options).trains.has_value();
+          method.role(rank, world_.size(), nodes_, one.options).trains.has_value();
       training += this_one;
       if (rank == world_.rank()) trains = this_one;
     }

@@ -1,16 +1,12 @@
-# Methods on exact problems, in every world. A method's tests are one file here.
+# Methods on exact problems, in every world. A method's tests are one file here, which needs no line.
 # Under MPI there are as many ranks as the largest case wants.
-shared_tests(methods_bodies bodies.cpp events_test.cpp every_method_test.cpp staleness_test.cpp traffic_test.cpp
-  asp_test.cpp backup_workers_test.cpp biased_local_sgd_test.cpp bsp_test.cpp coarse_sparse_test.cpp
-  cocod_sgd_test.cpp daso_test.cpp delayed_averaging_test.cpp easgd_test.cpp
-  hierarchical_parallel_sgd_test.cpp local_sgd_test.cpp lsgd_test.cpp oldsgd_test.cpp
-  overlap_local_sgd_test.cpp pipe_sgd_test.cpp post_local_sgd_test.cpp served_test.cpp
-  ssp_test.cpp synchronous_test.cpp
-  adpsgd_test.cpp dpsgd_test.cpp every_gossip_test.cpp gossip_test.cpp noloco_test.cpp prague_test.cpp
-  sgp_test.cpp)
+set(without_mpi own_pace_test.cpp timing_test.cpp waiting_test.cpp)
+file(GLOB everywhere CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_test.cpp)
+list(REMOVE_ITEM everywhere ${without_mpi} no_lost_update_test.cpp worlds_mpi_test.cpp)
+shared_tests(methods_bodies bodies.cpp ${everywhere})
 set(methods $<TARGET_OBJECTS:methods_bodies>)
 
-joined_test(methods_exact_test FILES ${methods} own_pace_test.cpp timing_test.cpp waiting_test.cpp worlds.cpp
+joined_test(methods_exact_test FILES ${methods} ${without_mpi} worlds.cpp
   USES trace methods optimize comm)
 # Under a sanitizer it takes minutes: if it started last, the other cores would wait for it.
 set_tests_properties(methods_exact_test PROPERTIES COST 100)

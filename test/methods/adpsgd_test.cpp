@@ -1,10 +1,9 @@
 // AD-PSGD and its hierarchical form in every world, against their formulas and the values of the
 // specification.
-#include "parallel/methods/gossip/adpsgd.h"
-
 #include <gmock/gmock.h>
 
 #include "gossip.h"
+#include "parallel/methods/gossip/pair_average.h"
 
 namespace parajoule::method_tests {
 namespace adpsgd_test {

@@ -6,7 +6,7 @@
                                     it began
     compare.py BIN --write FILE     the table of docs/methods.md: 3 seeds, 4 ranks, equal epochs
 
-BIN: the folder of the program. A new method needs a line in GOOD_FOR. It runs with its own
+BIN: the folder of the program. A method runs with its own
 defaults unless OPTIONS says that four ranks on one machine want others.
 """
 
@@ -160,7 +160,7 @@ def row(method, runs, reference):
     apart = statistics.mean(column("error")) - statistics.mean([run.error for run in reference])
     margin = MARGIN_EQUAL if method in EQUAL else MARGIN
     kept = "yes" if apart <= margin else f"no (margin {margin})"
-    return [f"`{method}`", GOOD_FOR[method], spread(column("error"), "{:.2f}"), f"{apart:+.2f}", kept,
+    return [f"`{method}`", GOOD_FOR.get(method, ""), spread(column("error"), "{:.2f}"), f"{apart:+.2f}", kept,
             spread(column("seconds"), "{:.1f}"),
             f"{statistics.mean(column('bytes_a_step')) / 1e6:.3f}",
             f"{100 * statistics.mean(column('exposed')):.0f} %",

@@ -1,10 +1,14 @@
 #pragma once
 
-// Every method of the catalog, with options that let it be itself in a few steps.
+// Every method of the catalog: with options that let it be itself in a few steps where they are
+// listed here, and otherwise with its defaults.
 
 #include <algorithm>
+#include <optional>
 #include <vector>
 
+#include "base/error.h"
+#include "parallel/methods/catalog.h"
 #include "replicas.h"
 
 namespace parajoule::method_tests {
@@ -130,6 +134,22 @@ inline std::vector<Case> methods_with_servers(int ranks) {
   return all;
 }
 
+/// The method with its defaults; none if it refuses so many ranks.
+inline std::optional<Case> with_defaults(const methods::Entry& method, int ranks) {
+  const base::Settings settings = method.defaults();
+  const comm::Nodes one_node{std::vector<int>(std::size_t(ranks))};
+  int trainers = 0;
+  try {
+    for (int rank = 0; rank < ranks; ++rank)
+      trainers += method.role(rank, ranks, one_node, settings).trains.has_value();
+  } catch (const base::Error&) {
+    return std::nullopt;
+  }
+  const Problem problem = layered(uneven(trainers, 37));
+  return Case{.method = method.name,
+              .problem = method.traits(settings).lead ? in_turns(problem, trainers) : problem};
+}
+
 /// Eight steps on a problem whose third batches are short. Methods in which some ranks serve are
 /// there where there are ranks enough.
 inline std::vector<Case> every_method(int ranks) {
@@ -144,11 +164,19 @@ inline std::vector<Case> every_method(int ranks) {
   for (Case& each : methods_that_gossip(ranks)) all.push_back(std::move(each));
   if (ranks >= 2)
     for (Case& each : methods_with_servers(ranks)) all.push_back(std::move(each));
+  for (const methods::Entry& method : methods::methods()) {
+    if (std::ranges::find(all, method.name, &Case::method) != all.end()) continue;
+    if (auto usual = with_defaults(method, ranks)) all.push_back(*std::move(usual));
+  }
   for (Case& each : all) {
     each.ranks = ranks;
     each.steps = 8;
     each.problem.steps_per_epoch = 4;
-    if (each.method == "hierarchical_parallel_sgd") each.problem.momentum = 0;
+    try {
+      methods::method(each.method).check_optimizer(each.problem.momentum);
+    } catch (const base::Error&) {
+      each.problem.momentum = 0;
+    }
     if (each.method == "daso" && ranks % 2 == 0) each.ranks_per_node = 2;
     if (each.method == "daso" && ranks % 2 == 1) each.ranks_per_node = 1;
   }

@@ -42,7 +42,9 @@ TEST(EveryMethod, EndsWithOneModelOnAllRanksThatTrain) {
       each.evaluate = true;
       const Outcome found = run(each);
       // One that serves has no weights of its own; it is told those that are evaluated.
-      const auto& weights = each.method == "lsgd" ? found.evaluated : found.finished;
+      const methods::Entry& method = methods::method(each.method);
+      const auto serving = method.traits({method.name, method.options, each.settings}).serving;
+      const auto& weights = serving == methods::Serving::sums ? found.evaluated : found.finished;
       for (const Row& row : weights) EXPECT_EQ(row, found.finished[0]);
     }
 }
@@ -58,7 +60,7 @@ void take_part(const Case& each, comm::Communicator& everyone, const trace::Cloc
   std::vector<methods::Role> parts;
   int trainers = 0;
   for (int rank = 0; rank < each.ranks; ++rank) {
-    parts.push_back(method.part(rank, each.ranks, group.nodes(), settings));
+    parts.push_back(method.role(rank, each.ranks, group.nodes(), settings));
     trainers += parts.back().trains.has_value();
   }
   const methods::Role& own = parts[std::size_t(group.rank())];

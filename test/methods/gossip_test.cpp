@@ -5,7 +5,7 @@
 
 #include <gmock/gmock.h>
 
-#include "parallel/methods/gossip/gossip_peer.h"
+#include "parallel/methods/gossip/peers.h"
 
 namespace parajoule::method_tests {
 namespace gossip_test {

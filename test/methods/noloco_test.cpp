@@ -1,23 +1,22 @@
 // NoLoCo in every world, against its formula and the values of its specification.
-#include "parallel/methods/gossip/noloco.h"
-
 #include <gmock/gmock.h>
 
 #include "gossip.h"
+#include "parallel/methods/gossip/peers.h"
 
 namespace parajoule::method_tests {
 namespace noloco_test {
 
-using methods::Noloco;
+using methods::paired_peer;
 
 const Given every_second{{"period", std::int64_t(2)}};
 
 TEST(Noloco, DrawsThePairsOfItsSpecification) {
-  EXPECT_EQ(Noloco::partner(0, 0, 3, 4), 0);
-  EXPECT_EQ(Noloco::partner(0, 1, 0, 4), 1);
-  EXPECT_EQ(Noloco::partner(0, 2, 2, 4), 0);
-  EXPECT_EQ(Noloco::partner(0, 0, 4, 5), 3);
-  EXPECT_EQ(Noloco::partner(0, 0, 2, 5), std::nullopt);
+  EXPECT_EQ(paired_peer(0, 0, 3, 4), 0);
+  EXPECT_EQ(paired_peer(0, 1, 0, 4), 1);
+  EXPECT_EQ(paired_peer(0, 2, 2, 4), 0);
+  EXPECT_EQ(paired_peer(0, 0, 4, 5), 3);
+  EXPECT_EQ(paired_peer(0, 0, 2, 5), std::nullopt);
 }
 
 TEST(Noloco, GivesTheValuesOfToy4) {
@@ -38,7 +37,7 @@ TEST(Noloco, EqualsItsSequentialSimulation) {
       all.step(0.1);
       const std::vector<Row> w = all.w;
       for (int r = 0; r < ranks && step % 2 == 0; ++r) {
-        const int s = Noloco::partner(0, step / 2 - 1, r, ranks).value_or(r);
+        const int s = paired_peer(0, step / 2 - 1, r, ranks).value_or(r);
         v[r] = weighted({v[r], mean({w[r], w[s]}), phi[r]}, {0.5, 0.7, -0.7});
         all.w[r] = phi[r] = weighted({phi[r], v[r]}, {1, 1});
       }

@@ -28,7 +28,7 @@ Timed timed(const Case& made, const Row& seconds) {
   Timed found{.ends = std::vector<Row>(seconds.size()), .staleness = {}};
   virtual_time::World world(made.ranks, trace::virtual_options(problem, made.ranks_per_node));
   world.run([&](comm::Communicator& group) {
-    const auto trains = method.part(group.rank(), made.ranks, group.nodes(), settings).trains;
+    const auto trains = method.role(group.rank(), made.ranks, group.nodes(), settings).trains;
     const auto strategy = method.make(group, settings);
     trace::Worker worker(group, problem, {.trainer = trains, .trainers = int(seconds.size())},
                          {.clock = trace::clock_of(world)});

@@ -1,7 +1,5 @@
 // What methods with a parameter server send, counted where it is sent, and which layers a server
 // has.
-#include "parallel/methods/server/served.h"
-
 #include <numeric>
 #include <string>
 
@@ -9,6 +7,7 @@
 
 #include "base/error.h"
 #include "every_method.h"
+#include "parallel/methods/server/parameter_server.h"
 
 namespace parajoule::method_tests {
 namespace served_test {

@@ -181,9 +181,9 @@ TEST(Waiting, OfServedRanksIsByTheRulesOfThePapers) {
 }
 
 TEST(Waiting, OfDsspIsForecastFromTwoPushesOfEach) {  // L1
-  using methods::Dssp;
-  EXPECT_EQ(Dssp::extra_steps({10, 9}, {8, 4}, 12), 2);
-  EXPECT_EQ(Dssp::extra_steps({10, 9}, {9.5, 6}, 4), 3);
+  using methods::dssp::extra_steps;
+  EXPECT_EQ(extra_steps({10, 9}, {8, 4}, 12), 2);
+  EXPECT_EQ(extra_steps({10, 9}, {9.5, 6}, 4), 3);
 }
 
 TEST(Waiting, HasALimitInDsspUnlessItIsTakenLiterally) {

@@ -16,7 +16,8 @@ import parajoule.torch.ranks
 import parajoule.torch.training
 import ranks
 import torch
-from parajoule.torch import Method
+from parajoule.torch import Method, library
+from parajoule.torch.__main__ import usual_setup
 from slow_group import SlowGroup
 from traces import CASES, RANKS, TOLERANCE, Case, Weights, traced, trained
 
@@ -124,8 +125,8 @@ class Device(unittest.TestCase):
             if any(told):
                 waiting.add((case.method, "merge_by" in case.options))
         self.assertEqual(waiting, {("coarse_sparse", False), ("synchronous", True)} | {
-            (method, False)  # which look whether the weights of others are finite
-            for method in ("dpsgd", "gossip_pull", "gossip_push", "noloco", "prague", "sgp")})
+            (case.method, False)  # which look whether the weights of others are finite
+            for case in CASES if library.traits(usual_setup(case.method)).fences})
 
     def test_goes_on_from_what_was_saved(self) -> None:
         for name, options in (("cocod_sgd", {"period": 4}), ("pipe_sgd", {"width": 3}),

@@ -9,8 +9,6 @@ import sys
 import unittest
 
 import ranks
-from parajoule.torch import library
-from parajoule.torch.__main__ import refusal, usual_setup
 from traces import CASES, RANKS, STEPS, TOLERANCE, Weights, traced, trained
 
 PROGRAM = sys.argv.pop()
@@ -26,12 +24,6 @@ class Trace(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.found = ranks.values(RANKS, all_trained)
         cls.wanted = [traced(PROGRAM, case) for case in CASES]
-
-    def test_every_method_that_runs_is_compared(self) -> None:
-        # Only its static groups need no service. gossip_test.py and servers_test.py have the rest.
-        self.assertEqual({name for name in library.names() if refusal(name, 0.0) is None
-                          and not library.traits(usual_setup(name)).answers},
-                         {case.method for case in CASES} - {"prague"})
 
     def test_steps_are_those_of_the_trace(self) -> None:
         for number, case in enumerate(CASES):

@@ -11,7 +11,8 @@ from types import MappingProxyType
 from typing import Any, NamedTuple
 
 import torch
-from parajoule.torch import Method, gradients
+from parajoule.torch import Method, gradients, library
+from parajoule.torch.__main__ import refusal, usual_setup
 
 RANKS, STEPS, STEPS_PER_EPOCH = 4, 13, 4
 LOSSES = [3.0, 2.0, 2.0, 1.0]  # of each epoch
@@ -52,6 +53,12 @@ CASES = [
     Case("gossip_pull", {"period": 2}), Case("gossip_push"),
     Case("dpsgd", {"topology": "shuffled_ring"}), Case("sgp", {"late": 1}),
     Case("noloco", {"period": 3}), Case("prague", {"generator": "static"})]
+# A method that is not listed runs with its defaults. gossip_test.py and servers_test.py have the
+# methods whose ranks answer each other.
+CASES += [Case(name, momentum=0.0 if refusal(name, 0.9) else 0.9, epochs=True)
+          for name in library.names()
+          if all(case.method != name for case in CASES) and refusal(name, 0.0) is None
+          and not library.traits(usual_setup(name)).answers]
 
 
 def rates() -> list[float]:

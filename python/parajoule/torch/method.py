@@ -51,11 +51,11 @@ def _tell_transport(setup: library.Setup, training: Training) -> None:
               "torch.distributed, which is slower; enlarge it (docker run --shm-size)")
 
 
-def _tell_lost_decay(optimizer: Any) -> None:
-    """Before the first step of post_local_sgd, which knows only the rates that it has seen."""
+def _tell_lost_decay(name: str, optimizer: Any) -> None:
+    """Warns before the first step of a method that knows only the rates that it has seen."""
     group = optimizer.param_groups[0]
     if getattr(optimizer, "state", None) and group["lr"] < group.get("initial_lr", 0):
-        warn("the optimizer is resumed without the method: post_local_sgd does not know of an "
+        warn(f"the optimizer is resumed without the method: {name} does not know of an "
              "earlier decay of the learning rate, and is synchronous until the next; resume with "
              "method.load_state_dict(), or give from_epoch=0 for local steps at once")
 
@@ -99,7 +99,7 @@ class Method:
             _tell_transport(start.setup, self._training)
         self._optimizer = optimizer
         self._bypass = Bypass(start.model, optimizer, self._training.updates)
-        self._awaits_decay = name == "post_local_sgd" and "from_epoch" not in options
+        self._name = name
         others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler,
                   "server": self._training.background.server}
         self._parts = state.Parts(name, self._ranks, self._meetings, self._epochs, self._training,
@@ -119,8 +119,8 @@ class Method:
                             "or a count by name: method.step(loss=loss, samples=len(x))")
         self._training.settle()
         self._bypass.look()
-        if self._awaits_decay and self._meetings.steps == 0 and self._ranks.rank == 0:
-            _tell_lost_decay(self._optimizer)
+        if self._training.traits.needs_rates and self._meetings.steps == 0 and self._ranks.rank == 0:
+            _tell_lost_decay(self._name, self._optimizer)
         if self._training.replica.model.device.type != "cpu":
             self._ranks.look()
         rate = (highest_rate(self._optimizer) if self._training.traits.servers_update

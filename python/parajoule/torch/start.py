@@ -32,7 +32,7 @@ class Wanted(NamedTuple):
     def refusal(self) -> str | None:
         if not isinstance(self.method, str):
             return (f"name is a {type(self.method).__name__}, not that of a method; write "
-                    'Method("local_sgd", model, optimizer)')
+                    f'Method("{next(iter(library.names()))}", model, optimizer)')
         given: dict[str, Any] = {**self.epochs.given, "passes": self.passes,
                                  "ranks_per_node": self.ranks_per_node}
         for name, value in given.items():

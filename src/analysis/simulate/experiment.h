@@ -8,7 +8,7 @@
 #include "analysis/simulate/rehearsal.h"
 #include "analysis/simulate/whole_run.h"
 #include "metering/store/rows.h"
-#include "parallel/methods/stages.h"
+#include "parallel/methods/regimes.h"
 
 namespace parajoule::simulate {
 

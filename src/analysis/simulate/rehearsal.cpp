@@ -47,7 +47,7 @@ class Run {
     outcome_.steps.resize(std::size_t(std::min(rehearsal.ranks, Outcome::most_recorded)));
     std::vector<methods::Role> parts;
     for (int rank = 0; rank < rehearsal.ranks; ++rank)
-      parts.push_back(method_.part(rank, rehearsal.ranks, nodes_, rehearsal.options));
+      parts.push_back(method_.role(rank, rehearsal.ranks, nodes_, rehearsal.options));
     rounds_ = methods::rounds_of(parts);
     training_ = rehearsal.ranks - std::ranges::count(rounds_.steps, 0);
     // The first step is another than the rest: nothing of an earlier one is under way.
@@ -238,7 +238,7 @@ std::int64_t round_of(const std::vector<methods::Regime>& stages) {
 }
 
 std::vector<methods::Regime> stages_of(const Rehearsal& rehearsal, const methods::Course& course) {
-  return methods::stages_of(methods::method(rehearsal.strategy), rehearsal.options, course);
+  return methods::regimes_of(methods::method(rehearsal.strategy), rehearsal.options, course);
 }
 
 }  // namespace

@@ -10,7 +10,7 @@
 #include "analysis/simulate/machine.h"
 #include "analysis/simulate/plan.h"
 #include "base/settings.h"
-#include "parallel/methods/stages.h"
+#include "parallel/methods/regimes.h"
 #include "parallel/virtual_time/world.h"
 
 namespace parajoule::simulate {

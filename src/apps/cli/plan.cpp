@@ -58,7 +58,8 @@ plan::Wanted run_wanted(const plan::Options& options, const plan::Planned& plann
   wanted.with_servers = {"parameter_server"};
   for (const methods::Entry& method : methods::methods()) {
     wanted.strategies.emplace_back(method.name);
-    if (method.has_servers) wanted.with_servers.emplace_back(method.name);
+    if (method.traits(method.defaults()).serving != methods::Serving::none)
+      wanted.with_servers.emplace_back(method.name);
   }
   return wanted;
 }

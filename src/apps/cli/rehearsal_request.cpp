@@ -261,7 +261,7 @@ std::int64_t training_ranks(const simulate::Rehearsal& rehearsal) {
   std::int64_t training = 0;
   for (int rank = 0; rank < rehearsal.ranks; ++rank) {
     const auto part =
-        methods::method(rehearsal.strategy).part(rank, rehearsal.ranks, nodes, rehearsal.options);
+        methods::method(rehearsal.strategy).role(rank, rehearsal.ranks, nodes, rehearsal.options);
     if (part.trains) ++training;
   }
   return training;

@@ -131,7 +131,7 @@ Tracing::Tracing(const TraceWords& words)
   sort(assignments, strategy, sum);
   settings_ = strategy.settings();
   sum_settings_ = sum.settings();
-  if (!words.ranks) ranks_ += method_.parameter_servers(settings_);
+  if (!words.ranks) ranks_ += method_.traits(settings_).parameter_servers;
   check_length(steps_, ranks_, problem_.start.front().size());
   trace::check(run(), nodes(ranks_, ranks_per_node_));
 }

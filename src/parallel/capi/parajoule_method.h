@@ -124,6 +124,7 @@ typedef struct parajoule_traits {
   int32_t servers_update; /* they step the optimizer, and the ranks do not */
   int32_t server;         /* the one that this rank runs, or -1 */
   int32_t fences;         /* weights that are not finite stay out of all averages */
+  int32_t needs_rates;    /* it must have seen every learning rate since the start of training */
 } parajoule_traits;
 
 /* methods::Progress, of the step that begins. */

@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "parallel/methods/server/served.h"
+#include "parallel/methods/server/parameter_server.h"
 
 namespace parajoule::capi {
 namespace {
@@ -33,7 +33,7 @@ World::Place place_of(const parajoule_setup& given, const Setup& setup) {
   if (setup.servers > setup.trainers)
     refuse(
         fmt::format("{}.servers = {}: each runs in the process of another rank, and there are {}",
-                    setup.method.name, setup.settings.whole("servers"), setup.trainers));
+                    setup.method.name, setup.servers, setup.trainers));
   World::Place place;
   place.rank = given.rank;
   for (int rank = 0; rank < setup.trainers + setup.servers; ++rank)
@@ -60,24 +60,31 @@ Worker::Model model_of(const parajoule_setup& given) {
   return model;
 }
 
-/// Options speak for themselves: one about epochs has them in its name, encoded sums a codec.
-void check_options(const Setup& setup) {
-  for (const auto& [name, entry] : setup.settings.entries()) {
-    const auto* const number = std::get_if<std::int64_t>(&entry.value);
-    const bool matters = entry.given || (number && *number != 0);
-    const std::string option =
-        fmt::format("{}.{} = {}", setup.method.name, name, base::written(entry.value));
-    if (name.find("epoch") != std::string::npos && matters && !setup.knows_epochs)
-      refuse(option + ": the method must know the epochs; give Method steps_per_epoch and epochs");
-    if (name == "codec" && base::written(entry.value) != "none")
-      refuse(option +
-             ": torch.distributed cannot say which messages have come, which encoded sums "
-             "need; use codec = \"none\"");
-    if (name == "adaptive" && base::written(entry.value) == "true" && setup.on_device)
-      refuse(option +
-             ": the program runs ahead of its GPU, so it cannot tell in how many steps a sum "
-             "comes; use adaptive = false");
-  }
+/// Refuses what a method needs and a program's own loop cannot give.
+void check(const Setup& setup, const methods::Need& need) {
+  const std::string key = fmt::format("{}.{}", setup.method.name, need.option);
+  const std::string value = base::written(setup.settings.entries().find(need.option)->second.value);
+  const std::string_view usual =
+      std::ranges::find(setup.method.options, need.option, &base::Option::name)->fallback;
+  using enum methods::Need::Kind;
+  if (need.kind == epochs && !setup.knows_epochs)
+    refuse(fmt::format(
+        "{} = {}: the method must know the epochs; give Method steps_per_epoch and epochs", key,
+        value));
+  if (need.kind == polling)
+    refuse(
+        fmt::format("{} = {}: torch.distributed cannot say which messages have come, which encoded "
+                    "sums need; use {} = \"{}\"",
+                    key, value, need.option, usual));
+  if (need.kind == clock && setup.on_device)
+    refuse(
+        fmt::format("{} = {}: the program runs ahead of its GPU, so it cannot tell in how many "
+                    "steps a sum comes; use {} = {}",
+                    key, value, need.option, usual));
+  if (need.kind == shares)
+    refuse(key +
+           ": the program divides the samples; leave this option out, and let each rank take as "
+           "many steps as it can");
 }
 
 std::vector<methods::Role> parts_of(const Setup& setup) {
@@ -85,7 +92,7 @@ std::vector<methods::Role> parts_of(const Setup& setup) {
   std::vector<methods::Role> parts;
   try {
     for (int rank = 0; rank < setup.trainers; ++rank)
-      parts.push_back(setup.method.part(rank, int(nodes.node.size()), nodes, setup.settings));
+      parts.push_back(setup.method.role(rank, int(nodes.node.size()), nodes, setup.settings));
   } catch (const base::Error& error) {
     if (setup.servers == 0) throw;
     refuse(fmt::format("{} (the program's {} and each server's thread count as ranks here)",
@@ -99,8 +106,9 @@ std::vector<methods::Role> parts_of(const Setup& setup) {
 Setup::Setup(const parajoule_setup& given)
     : method(methods::method(given.method)),
       settings(settings_of(method, given)),
+      stated(method.traits(settings)),
       trainers(given.ranks),
-      servers(method.parameter_servers(settings)),
+      servers(stated.parameter_servers),
       place(place_of(given, *this)),
       machine(given.machine, given.machine + given.ranks),
       shared(given.shared ? given.shared : ""),
@@ -116,26 +124,24 @@ Setup Setup::of_server(int number) const {
 }
 
 parajoule_traits Setup::traits() const {
-  parajoule_traits traits{.answers = answers(),
-                          .own_pace = answers() && settings.entries().contains("speeds"),
-                          .counts_samples = method.counts_samples(settings),
-                          .servers = servers,
-                          .servers_update = method.servers_update,
-                          .server = -1,
-                          .fences = method.fences};
+  parajoule_traits traits{
+      .answers = answers(),
+      .own_pace = stated.pace == methods::Pace::own,
+      .counts_samples = stated.pace == methods::Pace::common,
+      .servers = servers,
+      .servers_update = stated.serving == methods::Serving::updates,
+      .server = -1,
+      .fences = stated.fences,
+      .needs_rates =
+          std::ranges::count(stated.needs, methods::Need::Kind::rates, &methods::Need::kind) > 0};
   for (int server = 0; server < servers; ++server)
     if (process_of(trainers + server) == place.rank) traits.server = server;
   return traits;
 }
 
 void check(const Setup& setup) {
-  check_options(setup);
+  for (const methods::Need& need : setup.stated.needs) check(setup, need);
   const int ranks = setup.trainers;
-  if (setup.traits().own_pace && !setup.settings.wholes("speeds").empty())
-    refuse(
-        fmt::format("{}.speeds: the program divides the samples; leave this option out, and "
-                    "let each rank take as many steps as it can",
-                    setup.method.name));
   const std::vector<methods::Role> parts = parts_of(setup);
   const auto refuse_if = [&](auto differs, std::string_view why) {
     const auto found = std::ranges::find_if(parts, differs);
@@ -149,7 +155,7 @@ void check(const Setup& setup) {
             "take another share of the samples than the others, but the program divides them "
             "equally; choose options with equal shares");
   methods::cut_between_layers(setup.model.layout, setup.servers);
-  if (setup.method.check_optimizer) setup.method.check_optimizer(setup.model.momentum);
+  setup.method.check_optimizer(setup.model.momentum);
 }
 
 }  // namespace parajoule::capi

@@ -19,7 +19,7 @@ struct Setup {
   Setup of_server(int number) const;
 
   /// Whether ranks answer each other while the program computes: they have services or servers.
-  bool answers() const { return servers > 0 || method.answers(settings); }
+  bool answers() const { return servers > 0 || stated.services; }
   bool serves() const { return place.rank >= trainers; }
   /// The rank that trains in the process of `rank`. Servers are spread evenly.
   int process_of(int rank) const {
@@ -29,6 +29,7 @@ struct Setup {
 
   const methods::Entry& method;
   base::Settings settings;
+  methods::Traits stated;
   int trainers;              ///< the program's ranks
   int servers;               ///< further ranks, each a thread in the process of one that trains
   World::Place place;        ///< among all of them

@@ -57,7 +57,7 @@ std::string refusal(const Wanted& wanted) {
 TEST(Setup, EveryMethodRunsOrSaysWhyNot) {
   for (const methods::Entry& method : methods::methods()) {
     const std::string why = refusal({.method = method.name.data()});
-    if (method.name == "lsgd")
+    if (method.traits(method.defaults()).serving == methods::Serving::sums)
       EXPECT_THAT(why, HasSubstr("rank 1 would train nothing"));
     else
       EXPECT_EQ(why, "") << method.name;

@@ -66,16 +66,17 @@ struct Traits {
   /// Ranks may drift apart by this many steps. A decision of all ranks takes effect that many steps
   /// later, so that no rank waits for it.
   std::int64_t drift = 1;
-  /// The method's pattern of communication repeats after this many steps.
+  /// The method's pattern of communication repeats after this many steps. A method with
+  /// `regimes` states this for each of them instead.
   std::int64_t round = 1;
   /// A trace may script the order of the steps, with a rank at most this far ahead of the slowest.
   /// None: ranks take their steps together.
   std::optional<std::int64_t> lead = {};
   Serving serving = Serving::none;
-  std::int64_t parameter_servers = 0;  ///< the last ranks
-  bool services = false;  ///< Ranks answer each other while they compute (comm/service.h).
-  bool fences = false;    ///< Weights that are not finite stay out of all averages.
-  bool elastic = false;   ///< Training can go on from each rank's weights if ranks leave or join.
+  int parameter_servers = 0;  ///< the last ranks
+  bool services = false;      ///< Ranks answer each other while they compute (comm/service.h).
+  bool fences = false;        ///< Weights that are not finite stay out of all averages.
+  bool elastic = false;  ///< Training can go on from each rank's weights if ranks leave or join.
   std::vector<Need> needs = {};
 };
 

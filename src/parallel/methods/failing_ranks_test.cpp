@@ -92,7 +92,9 @@ TEST_P(AMethod, CarriesWhatIsNoNumberToAllRanksUnlessItFences) {
     Lost worker(group, 3);
     run(group, worker);
     if (group.rank() < GetParam().trainers) {
-      EXPECT_EQ(std::isnan(worker.weights().as<double>()[0]), !method(GetParam().method).fences);
+      const Entry& entry = method(GetParam().method);
+      EXPECT_EQ(std::isnan(worker.weights().as<double>()[0]),
+                !entry.traits({entry.name, entry.options, GetParam().options}).fences);
     }
   });
 }

@@ -1,6 +1,6 @@
 #pragma once
 
-// The parts of a run in which a method does different things, for those who look at a piece of it.
+// Regimes: the parts of a run in which a method behaves differently. A simulation runs each alone.
 
 #include <cstdint>
 #include <functional>
@@ -23,20 +23,17 @@ struct Course {
 /// All parts of a run in which the method does the same.
 struct Regime {
   double share = 1;  ///< of the run's steps
-  /// Options with which the method does from its first step on what it does in this stage.
+  /// Options with which the method is in this regime from its first step on.
   std::map<std::string, base::Value> options = {};
   std::int64_t round = 1;  ///< steps after which it begins anew
 };
 
-/// Of a method that says nothing else: one stage, whose round is its drift.
-std::vector<Regime> stages_of(const Entry& method, const base::Settings& settings,
-                              const Course& course);
+/// The regimes that the entry states; otherwise a single one, with the round of its traits.
+std::vector<Regime> regimes_of(const Entry& method, const base::Settings& settings,
+                               const Course& course);
 
-/// The options of the method in this stage.
-base::Settings options_in(const Regime& stage, const Entry& method, const base::Settings& settings);
-
-std::vector<Regime> stages_of_post_local_sgd(const base::Settings& settings, const Course& course);
-/// As with a loss that does not fall.
-std::vector<Regime> stages_of_daso(const base::Settings& settings, const Course& course);
+/// The settings of the method in this regime.
+base::Settings options_in(const Regime& regime, const Entry& method,
+                          const base::Settings& settings);
 
 }  // namespace parajoule::methods

@@ -1,5 +1,5 @@
 // Which part of a run each method spends how.
-#include "parallel/methods/stages.h"
+#include "parallel/methods/regimes.h"
 
 #include <cmath>
 #include <numbers>
@@ -10,20 +10,20 @@
 #include "parallel/methods/local/post_local_sgd.h"
 
 namespace parajoule::methods {
-namespace stages_test {
+namespace regimes_test {
 
 using Given = std::map<std::string, base::Value>;
 
 double cosine(double part) { return 0.1 * (1 + std::cos(std::numbers::pi * part)) / 2; }
 
-std::vector<Regime> stages(const std::string& name, const Given& given, const Course& course) {
+std::vector<Regime> regimes(const std::string& name, const Given& given, const Course& course) {
   const Entry& known = method(name);
-  return stages_of(known, base::Settings(name, known.options, given), course);
+  return regimes_of(known, base::Settings(name, known.options, given), course);
 }
 
 TEST(FirstDecay, OfStepsIsTheFirstStepAndOfACosineItsMiddle) {
   const auto first = [](int steps, const std::function<double(int)>& rate) {
-    FirstDecay decay;
+    post_local_sgd::FirstDecay decay;
     for (int step = 0; step < steps; ++step)
       if (decay.after(rate(step))) return step;
     return steps;
@@ -50,29 +50,29 @@ TEST(FirstDecay, OfStepsIsTheFirstStepAndOfACosineItsMiddle) {
   EXPECT_EQ(first(1000, [](int) { return 0.1; }), 1000);
 }
 
-TEST(Stages, OfPostLocalSgdChangeWhereTheRateFirstDecays) {
+TEST(Regimes, OfPostLocalSgdChangeWhereTheRateFirstDecays) {
   const Course course{.epochs = 300, .learning_rate = [](double at) { return cosine(at / 300); }};
-  const auto found = stages("post_local_sgd", {}, course);
+  const auto found = regimes("post_local_sgd", {}, course);
   ASSERT_EQ(found.size(), 2U);
   EXPECT_DOUBLE_EQ(found[0].share, 0.5);
   EXPECT_EQ(found[0].round, 1);
   EXPECT_DOUBLE_EQ(found[1].share, 0.5);
   EXPECT_EQ(found[1].round, 16);
-  const auto later = stages("post_local_sgd", {{"from_epoch", std::int64_t(225)}}, course);
+  const auto later = regimes("post_local_sgd", {{"from_epoch", std::int64_t(225)}}, course);
   EXPECT_DOUBLE_EQ(later.at(0).share, 0.75);
-  EXPECT_EQ(stages("post_local_sgd", {{"from_epoch", std::int64_t(0)}}, course).size(), 1U);
+  EXPECT_EQ(regimes("post_local_sgd", {{"from_epoch", std::int64_t(0)}}, course).size(), 1U);
   const Course constant{.epochs = 300, .learning_rate = [](double) { return 0.1; }};
-  EXPECT_EQ(stages("post_local_sgd", {}, constant).size(), 1U);
+  EXPECT_EQ(regimes("post_local_sgd", {}, constant).size(), 1U);
 }
 
 // The course of 40 epochs with a loss that does not fall, by the code of its authors: blocking
 // until epoch 3 and from 36 on; (4,1,1) in 4-6, 16-18, 28-30; (2,1,1) in 7-9, 19-21, 31-33; (1,1,1)
 // in 10-12, 22-24, 34-35; (8,2,2) in 13-15, 25-27.
-TEST(Stages, OfDasoAreThePacesOfItsCycle) {
+TEST(Regimes, OfDasoAreThePacesOfItsCycle) {
   const Course course{.epochs = 40, .learning_rate = [](double) { return 0.1; }};
   std::map<std::int64_t, double> epochs;
-  for (const Regime& stage : stages("daso", {}, course))
-    epochs[std::get<std::int64_t>(stage.options.at("global_skip"))] += 40 * stage.share;
+  for (const Regime& regime : regimes("daso", {}, course))
+    epochs[std::get<std::int64_t>(regime.options.at("global_skip"))] += 40 * regime.share;
   EXPECT_EQ(epochs.size(), 5U);
   double all = 0;
   for (const auto& [skip, count] : epochs) all += count;
@@ -80,14 +80,14 @@ TEST(Stages, OfDasoAreThePacesOfItsCycle) {
   EXPECT_NEAR(epochs[8], 6, 1e-9);
 }
 
-TEST(Stages, OfOtherMethodsAreOneWhoseRoundIsAMultipleOfTheirPeriod) {
+TEST(Regimes, OfOtherMethodsAreOneWhoseRoundIsAMultipleOfTheirPeriod) {
   const Course course{.epochs = 3, .learning_rate = [](double) { return 0.1; }};
   for (const char* name : {"local_sgd", "cocod_sgd", "overlap_local_sgd", "oldsgd"}) {
-    const auto found = stages(name, {{"period", std::int64_t(5)}}, course);
+    const auto found = regimes(name, {{"period", std::int64_t(5)}}, course);
     ASSERT_EQ(found.size(), 1U) << name;
     EXPECT_EQ(found[0].round % 5, 0) << name;
   }
 }
 
-}  // namespace stages_test
+}  // namespace regimes_test
 }  // namespace parajoule::methods

@@ -17,9 +17,9 @@ class Replicated : public Method {
   bool apart() const override { return true; }
 
  protected:
-  /// Of vectors like those of every rank: leaves on all of them their mean. All ranks call it.
+  /// Replaces these vectors by their mean over all ranks. Collective.
   virtual void average(base::Vector weights, base::Vector buffers);
-  /// For what is under way; nothing of it is applied.
+  /// Waits for what is under way; nothing of it is applied.
   virtual void wait() {}
 
   comm::Communicator& group_;

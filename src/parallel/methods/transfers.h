@@ -2,6 +2,7 @@
 
 // Messages that are under way during a pass.
 
+#include <span>
 #include <vector>
 
 #include "parallel/comm/communicator.h"
@@ -9,6 +10,12 @@
 #include "parallel/methods/worker.h"
 
 namespace parajoule::methods {
+
+/// One number as a vector, for a message.
+template <class Number>
+base::Vector vector_of(Number& value) {
+  return base::Vector(std::span(&value, 1));
+}
 
 class Transfers {
  public:

@@ -77,7 +77,7 @@ inline std::unique_ptr<Method> resumed(Method& strategy, const Trial& trial,
 inline std::optional<int> number(const Trial& trial, const comm::Communicator& group, int rank) {
   const Entry& chosen = method(trial.method);
   const base::Settings settings(trial.method, chosen.options, trial.options);
-  return chosen.part(rank, group.size(), group.nodes(), settings).trains;
+  return chosen.role(rank, group.size(), group.nodes(), settings).trains;
 }
 
 inline int count_trainers(const Trial& trial, const comm::Communicator& group) {

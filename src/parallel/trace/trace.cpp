@@ -24,7 +24,7 @@ Parts parts(const Run& run, const comm::Nodes& nodes) {
   Parts parts;
   const int ranks = int(nodes.node.size());
   for (int rank = 0; rank < ranks; ++rank) {
-    const auto& part = parts.of.emplace_back(run.method.part(rank, ranks, nodes, run.settings));
+    const auto& part = parts.of.emplace_back(run.method.role(rank, ranks, nodes, run.settings));
     if (part.trains) ++parts.trainers;
   }
   return parts;
@@ -195,17 +195,16 @@ void check(const Run& run, const comm::Nodes& nodes) {
   const Parts all = parts(run, nodes);
   const methods::Rounds rounds = methods::rounds_of(all.of);
   check_ranks(run.problem, all.trainers, ranks);
-  if (run.method.check_optimizer)
-    run.method.check_optimizer(run.optimizer ? std::nullopt : std::optional(run.problem.momentum));
+  run.method.check_optimizer(run.optimizer ? std::nullopt : std::optional(run.problem.momentum));
   if (run.problem.events.empty()) return;
-  const bool answers = run.method.answers(run.settings);
-  if (!run.method.lead || (run.method.has_services && !answers))
+  const methods::Traits traits = run.method.traits(run.settings);
+  if (!traits.lead)
     throw base::Error(base::Fault::usage,
                       fmt::format("events: {} takes each step on {} ranks together, so their "
                                   "order cannot be chosen; remove \"events\" from the problem",
-                                  run.method.name, answers ? "groups of" : "all"));
-  check_turns(run.problem, steps_of(rounds, 0, run.steps), run.method.lead(run.settings),
-              answers ? Second::partner : Second::nothing);
+                                  run.method.name, traits.services ? "groups of" : "all"));
+  check_turns(run.problem, steps_of(rounds, 0, run.steps), *traits.lead,
+              traits.services ? Second::partner : Second::nothing);
 }
 
 std::vector<Line> take_part(comm::Communicator& world, const Run& run, const Clock& clock) {

@@ -28,7 +28,7 @@ base::Settings method_settings(const Collected& collected, const std::string& st
   const auto& method = methods::method(strategy);
   auto given = collected.values(strategy);
   const auto said = collected.table("").find("overlap");
-  if (method.overlaps()) {
+  if (method.offers("overlap")) {
     given["overlap"] = overlap;
     given.merge(collected.values(overlap));
   } else if (said != collected.table("").end() && overlap != usual_overlap()) {
@@ -42,11 +42,9 @@ base::Settings method_settings(const Collected& collected, const std::string& st
 
 void check_optimizer(const std::string& strategy, const std::string& optimizer,
                      const base::Settings& settings) {
-  const auto check = methods::method(strategy).check_optimizer;
-  if (!check) return;
   const std::optional<double> momentum = optimize::momentum(settings);
   try {
-    check(momentum);
+    methods::method(strategy).check_optimizer(momentum);
   } catch (const base::Error& error) {
     const std::string with = momentum ? fmt::format(" with momentum = {}", *momentum) : "";
     throw base::Error(error.fault,
@@ -54,8 +52,10 @@ void check_optimizer(const std::string& strategy, const std::string& optimizer,
   }
 }
 
-void check_precision(const std::string& strategy, const std::string& precision) {
-  if (precision != "float16" || !methods::method(strategy).servers_update) return;
+void check_precision(const std::string& strategy, const base::Settings& settings,
+                     const std::string& precision) {
+  const methods::Serving serving = methods::method(strategy).traits(settings).serving;
+  if (precision != "float16" || serving != methods::Serving::updates) return;
   throw base::Error(base::Fault::usage,
                     fmt::format("precision = float16: with {} a server updates the weights, and "
                                 "cannot adapt the loss scale of the ranks that train; use bfloat16 "
@@ -64,10 +64,10 @@ void check_precision(const std::string& strategy, const std::string& precision) 
 }
 
 void check_elastic(const std::string& strategy, const base::Settings& settings, int ranks) {
-  if (const methods::Entry& method = methods::method(strategy); method.elastic) {
+  if (const methods::Entry& method = methods::method(strategy); method.traits(settings).elastic) {
     for (const int other : {std::max(1, ranks - 1), ranks + 1}) {
       try {
-        method.part(0, other, {std::vector<int>(std::size_t(other))}, settings);
+        method.role(0, other, {std::vector<int>(std::size_t(other))}, settings);
       } catch (const base::Error& error) {
         throw base::Error(base::Fault::usage,
                           fmt::format("elastic = true: the options of {} must fit any number of "
@@ -79,7 +79,7 @@ void check_elastic(const std::string& strategy, const base::Settings& settings, 
   }
   std::vector<std::string_view> able;
   for (const methods::Entry& method : methods::methods())
-    if (method.elastic) able.push_back(method.name);
+    if (method.traits(method.defaults()).elastic) able.push_back(method.name);
   throw base::Error(base::Fault::usage,
                     fmt::format("elastic = true: {} cannot go on when ranks leave or join; leave "
                                 "out `elastic`, or choose one of: {}",

@@ -18,7 +18,8 @@ void check_optimizer(const std::string& strategy, const std::string& optimizer,
                      const base::Settings& settings);
 
 /// Throws Error{usage} if the method `strategy` cannot train in this precision.
-void check_precision(const std::string& strategy, const std::string& precision);
+void check_precision(const std::string& strategy, const base::Settings& settings,
+                     const std::string& precision);
 
 /// Throws Error{usage} if the method `strategy` cannot go on when ranks leave or join, or if its
 /// settings fit only these `ranks`.

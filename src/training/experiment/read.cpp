@@ -64,7 +64,7 @@ std::int64_t training_ranks(const Experiment& experiment) {
   const comm::Nodes nodes = nodes_of(experiment.ranks, experiment.ranks_per_node);
   std::int64_t training = 0;
   for (int rank = 0; rank < experiment.ranks; ++rank) {
-    const auto part = method.part(rank, experiment.ranks, nodes, experiment.strategy.settings);
+    const auto part = method.role(rank, experiment.ranks, nodes, experiment.strategy.settings);
     if (part.trains) ++training;
   }
   return training;
@@ -168,7 +168,7 @@ void note_origins(Experiment& e, const Collected& collected, const base::Setting
   const auto& method = methods::method(e.strategy.name);
   origins.add(e.strategy.name, base::Settings(e.strategy.name, method.own_options(),
                                               collected.values(e.strategy.name)));
-  if (method.overlaps())
+  if (method.offers("overlap"))
     origins.add(e.overlap.name, e.overlap.settings);
   else
     origins.drop("overlap");
@@ -206,7 +206,7 @@ Experiment resolve(const std::vector<Wish>& file, const Request& request,
   e.schedule = chosen(collected, vocabulary, "schedule");
   e.ranks = ranks_of(request, top);
   check_optimizer(e.strategy.name, e.optimizer.name, e.optimizer.settings);
-  check_precision(e.strategy.name, e.precision);
+  check_precision(e.strategy.name, e.strategy.settings, e.precision);
   if (e.elastic) check_elastic(e.strategy.name, e.strategy.settings, e.ranks);
   const BatchSizes batches = batch_sizes(collected, top, training_ranks(e));
   if (request.records && !collected.table("").contains("records")) e.records = *request.records;
@@ -240,7 +240,9 @@ bool share_cores(Experiment& experiment, int cores, int sharing) {
 int servers_without_cores(const Experiment& experiment) {
   const auto row = std::ranges::find(experiment.settings, "threads", &Setting::key);
   if (row == experiment.settings.end() || row->origin != from_cores) return 0;
-  return methods::method(experiment.strategy.name).parameter_servers(experiment.strategy.settings);
+  return methods::method(experiment.strategy.name)
+      .traits(experiment.strategy.settings)
+      .parameter_servers;
 }
 
 std::string rehearsals_alone(const Request& request) {

@@ -20,7 +20,7 @@ namespace {
 methods::Role part_of(const experiment::Experiment& experiment, const comm::Communicator& group,
                       int rank) {
   return methods::method(experiment.strategy.name)
-      .part(rank, group.size(), group.nodes(), experiment.strategy.settings);
+      .role(rank, group.size(), group.nodes(), experiment.strategy.settings);
 }
 
 methods::Rounds rounds_of(const experiment::Experiment& experiment,

@@ -27,7 +27,7 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
     if (method.name == "backup_workers")
       made.strategy = choice(method, {{"backups", std::int64_t(0)}});
     try {
-      if (method.check_optimizer) method.check_optimizer(0.9);
+      method.check_optimizer(0.9);
     } catch (const base::Error&) {
       made.optimizer = choice(optimize::optimizer("sgd"), {{"momentum", 0.0}});
     }
@@ -43,8 +43,9 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
   /// So many that each run gives the same bits: where ranks do not wait for each other, one trains.
   static int reproducible() {
     const methods::Entry& method = methods::method(GetParam());
-    if (method.answers({method.name, method.options, {}})) return 1;
-    return method.lead ? 2 : 3;
+    const methods::Traits traits = method.traits(method.defaults());
+    if (traits.services) return 1;
+    return traits.lead ? 2 : 3;
   }
   static int trainers(int ranks) {
     const methods::Entry& method = methods::method(GetParam());
@@ -52,7 +53,7 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
     const comm::Nodes one_node{std::vector<int>(std::size_t(ranks), 0)};
     int trainers = 0;
     for (int rank = 0; rank < ranks; ++rank)
-      trainers += method.part(rank, ranks, one_node, settings).trains.has_value();
+      trainers += method.role(rank, ranks, one_node, settings).trains.has_value();
     return trainers;
   }
 };
@@ -132,7 +133,8 @@ TEST_P(EveryMethod, ALastBatchSmallerThanTheRanksIsTakenByAll) {
 }
 
 TEST_P(EveryMethod, GoesOnWithAnotherNumberOfRanks) {
-  const bool alone = !methods::method(GetParam()).has_servers;
+  const methods::Entry& method = methods::method(GetParam());
+  const bool alone = method.traits(method.defaults()).serving == methods::Serving::none;
   for (const int before : {alone ? 1 : 2, 4}) {
     experiment::Experiment made = experiment_of("from " + std::to_string(before));
     made.data = small_pictures();

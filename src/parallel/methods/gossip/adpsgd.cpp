@@ -10,112 +10,66 @@
 // bipartite: odd ranks are active and choose an even one in each step; even ranks are passive, and
 // their services answer. The average is under way during the active rank's pass, and waits for no
 // other rank's. Momentum is each rank's own.
-#include "parallel/methods/gossip/adpsgd.h"
+#include "parallel/methods/gossip/answering.h"
+#include "parallel/methods/gossip/pair_average.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_pace.h"
 
-#include <set>
-#include <string>
-
-#include "base/error.h"
-#include "base/seed.h"
-
-namespace parajoule::methods {
+namespace parajoule::methods::adpsgd {
 namespace {
 
-bool passive(int rank) { return rank % 2 == 0; }
+class Adpsgd final : public Answering::Rule {
+ public:
+  Adpsgd(SharedReplica& replica, const Settings& settings)
+      : replica_(replica),
+        pair_(replica,
+              partners_of(settings.word("topology"), replica.group.rank(), replica.group.size())) {}
 
-/// Both ways round the ring, at odd distances: 1, or 1, 3, 5, 9, 17 ... below `reach`.
-Partners round_the_ring(int rank, int ranks, int reach) {
-  std::set<int> found;
-  for (int distance = 1; distance < reach; distance = distance == 1 ? 3 : 2 * distance - 1)
-    for (const int other : {(rank + distance) % ranks, (rank - distance + ranks) % ranks})
-      if (passive(other)) found.insert(other);
-  Partners partners;
-  for (const int other : found) partners.listed.push_back({other, 1});
-  return partners;
+  void step(Worker& worker) override {
+    pair_.begin(worker.progress());
+    worker.compute_gradients();
+    pair_.end();
+    if (worker.progress().samples > 0) replica_.update(worker);
+    replica_.take_snapshot(worker);
+  }
+
+ private:
+  void prepare(Worker& worker) override { pair_.prepare(worker); }
+  void answer(comm::Communicator& group) override { pair_.answer(group); }
+
+  SharedReplica& replica_;
+  PairAverage pair_;
+};
+
+Role role(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
+  partners_of(settings.word("topology"), rank, ranks);
+  return role_by_speed(rank, ranks, settings.wholes("speeds"));
 }
 
-Partners of_matrix(std::string_view file, int rank, int ranks) {
-  const layout::Mixing row = layout::mixing(file, rank, ranks, {"shuffled_ring"});
-  for (const auto& [other, weight] : row.neighbours)
-    if (passive(other) == passive(rank))
-      throw base::Error(base::Fault::input,
-                        std::string(file) + ": " + std::to_string(rank) + " and " +
-                            std::to_string(other) +
-                            " are neighbours, but AD-PSGD needs a bipartite graph: join odd "
-                            "numbers only with even ones");
-  return {.listed = row.neighbours};
+Traits traits(const Settings& settings) {
+  return {.pace = Pace::own,
+          .drift = usual_drift,
+          .lead = unlimited_lead,
+          .services = true,
+          .fences = true,
+          .elastic = true,
+          .needs = needs_of_speeds(settings)};
 }
 
 }  // namespace
 
-Partners partners_of(std::string_view topology, int rank, int ranks) {
-  Partners partners;
-  if (topology == "ring" || topology == "exponential")
-    partners = round_the_ring(rank, ranks, topology == "ring" ? 2 : ranks);
-  else if (topology == "shuffled_ring" || topology == "complete")
-    partners.any_below = ranks;  // in a ring that is shuffled each time, any is as likely
-  else
-    partners = of_matrix(topology, rank, ranks);
-  return passive(rank) ? Partners() : partners;
+Entry entry() {
+  return {
+      .name = "adpsgd",
+      .summary = "ranks average in random pairs of neighbours; no rank waits for another's step",
+      .paper = "arXiv:1710.06952",
+      .options = {word("topology", "ring",
+                       "which ranks are neighbours: ring, exponential, shuffled_ring, complete, or "
+                       "a file with the mixing matrix (W)"),
+                  speeds()},
+      .role = role,
+      .traits = traits,
+      .make = answering<Adpsgd>};
 }
 
-void Adpsgd::step(Worker& worker) {
-  enter(worker);
-  begin_average(worker.progress());
-  worker.compute_gradients();
-  end_average();
-  if (worker.progress().samples > 0) update(worker);
-  take_snapshot(worker);
-}
-
-void Adpsgd::begin_average(const Progress& progress) {
-  if (progress.partner && (partners_.empty() || !passive(*progress.partner)))
-    throw base::Error(base::Fault::input,
-                      "events: in [" + std::to_string(group_.rank()) + ", " +
-                          std::to_string(*progress.partner) +
-                          "] the first rank must be odd (active), and the second even (passive)");
-  if (partners_.empty()) return;
-  const int partner = progress.partner ? *progress.partner : rank_of(choose(progress));
-  // Nobody asks an active rank, so x stays as it is. Its idle service keeps both moving.
-  transfers_.add(group_.start_send(*x_, partner, request));
-  transfers_.add(group_.start_receive(theirs_, partner, reply));
-}
-
-void Adpsgd::end_average() {
-  if (partners_.empty()) return;
-  transfers_.wait();
-  const comm::Hold hold(*lock_);
-  mix(theirs_, 0.5);
-}
-
-void Adpsgd::answer(comm::Communicator& group) {
-  for (int from = next_request(group); from != group.rank(); from = next_request(group)) {
-    group.receive(theirs_, from, request);
-    {
-      const comm::Hold hold(*lock_);
-      sent_.copy(*x_);
-      mix(theirs_, 0.5);
-    }
-    group.send(sent_, from, reply);
-  }
-}
-
-int Adpsgd::choose(const Progress& progress) const {
-  base::Stream stream = base::stream(progress.seed, base::Purpose::strategy, steps_, group_.rank());
-  if (partners_.any_below > 0) return 2 * int(stream.below((partners_.any_below + 1) / 2));
-  double odds = 0;
-  for (const auto& partner : partners_.listed) odds += partner.weight;
-  double left = stream.uniform() * odds;
-  for (const auto& partner : partners_.listed) {
-    left -= partner.weight;
-    if (left < 0) return partner.rank;
-  }
-  return partners_.listed.back().rank;
-}
-
-void Adpsgd::prepare(Worker& worker) {
-  theirs_ = worker.spare();
-  if (partners_.empty()) sent_ = worker.spare();
-}
-
-}  // namespace parajoule::methods
+}  // namespace parajoule::methods::adpsgd

@@ -9,11 +9,49 @@
 // Training", ICASSP 2020, arXiv:2002.01119: all ranks derive the order of each step from the seed.
 // Momentum is each rank's own. In place of a fenced neighbour's weights a rank takes its own, so W
 // stays doubly stochastic among the others.
-#include "parallel/methods/gossip/dpsgd.h"
+#include <cstdint>
+#include <optional>
+#include <vector>
 
 #include "base/seed.h"
+#include "parallel/layout/topology.h"
+#include "parallel/methods/gossip/finite_mean.h"
+#include "parallel/methods/gossip/peers.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/replicated.h"
+#include "parallel/methods/transfers.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::dpsgd {
+namespace {
+
+/// The row of W for `rank`; none: a ring that is shuffled in every step.
+std::optional<layout::Mixing> mixing_of(const Settings& settings, int rank, int ranks) {
+  if (settings.word("topology") == "shuffled_ring") return std::nullopt;
+  return layout::mixing(settings.word("topology"), rank, ranks, {"shuffled_ring"});
+}
+
+class Dpsgd final : public Replicated {
+ public:
+  Dpsgd(comm::Communicator& group, const Settings& settings)
+      : Replicated(group), mixing_(mixing_of(settings, group.rank(), group.size())) {}
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override { archive.put("steps", steps_); }
+  void load(const base::Archive& archive) override { steps_ = archive.whole("steps"); }
+
+ private:
+  void average(base::Vector weights, base::Vector buffers) override {
+    mean_.average(weights, buffers);
+  }
+  layout::Mixing row(std::uint64_t seed) const;
+  void mix(base::Vector weights, const layout::Mixing& row) const;
+
+  std::optional<layout::Mixing> mixing_;
+  std::int64_t steps_ = 0;
+  std::vector<base::Vector> theirs_;  ///< of each neighbour
+  FiniteMean mean_{group_};
+  Transfers transfers_;
+};
 
 void Dpsgd::step(Worker& worker) {
   constexpr int tag = 1;
@@ -50,4 +88,27 @@ void Dpsgd::mix(base::Vector weights, const layout::Mixing& row) const {
   for (const std::size_t i : taken) weights.add(theirs_[i], row.neighbours[i].weight);
 }
 
-}  // namespace parajoule::methods
+Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+  mixing_of(settings, rank, ranks);
+  return equal_shares(rank, ranks, nodes, settings);
+}
+
+Traits traits(const Settings&) {
+  return {.pace = Pace::loose, .drift = drift_on_a_graph, .fences = true, .elastic = true};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "dpsgd",
+          .summary = "in every step each rank averages its weights with those of its neighbours",
+          .paper = "arXiv:1705.09056",
+          .options = {word("topology", "ring",
+                           "which ranks are neighbours: ring, exponential, shuffled_ring, "
+                           "complete, or a file with the mixing matrix (W)")},
+          .role = role,
+          .traits = traits,
+          .make = construct<Dpsgd>};
+}
+
+}  // namespace parajoule::methods::dpsgd

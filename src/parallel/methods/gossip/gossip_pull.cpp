@@ -8,11 +8,39 @@
 // rounds all ranks know from the seed who pulls from whom, and x_j is that of the same step. Free
 // ranks ask j's service for what it has, and wait for no other rank's pass. Momentum is each rank's
 // own.
-#include "parallel/methods/gossip/gossip_pull.h"
+#include <cstdint>
 
-#include "parallel/methods/gossip/gossip_peer.h"
+#include "parallel/methods/gossip/answering.h"
+#include "parallel/methods/gossip/gossip_modes.h"
+#include "parallel/methods/gossip/peers.h"
+#include "parallel/methods/replicated.h"
+#include "parallel/methods/transfers.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::gossip_pull {
+namespace {
+
+/// All ranks pull in the same step.
+class GossipPullInRounds final : public Replicated {
+ public:
+  GossipPullInRounds(comm::Communicator& group, const Settings& settings)
+      : Replicated(group), period_(settings.whole("period")) {}
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override { archive.put("steps", steps_); }
+  void load(const base::Archive& archive) override { steps_ = archive.whole("steps"); }
+
+ private:
+  void average(base::Vector weights, base::Vector buffers) override {
+    mean_.average(weights, buffers);
+  }
+  void begin_round(Worker& worker, std::int64_t round);
+
+  std::int64_t period_;
+  std::int64_t steps_ = 0;
+  base::Vector theirs_;
+  FiniteMean mean_{group_};
+  Transfers transfers_;
+};
 
 void GossipPullInRounds::step(Worker& worker) {
   const bool pulls = ++steps_ % period_ == 0 && group_.size() > 1;
@@ -34,34 +62,53 @@ void GossipPullInRounds::begin_round(Worker& worker, std::int64_t round) {
       transfers_.add(group_.start_send(worker.weights(), other, tag));
 }
 
+/// Each rank pulls at its own pace.
+class FreeGossipPull final : public Answering::Rule {
+ public:
+  FreeGossipPull(SharedReplica& replica, const Settings& settings)
+      : replica_(replica), period_(settings.whole("period")) {}
+
+  void step(Worker& worker) override;
+
+ private:
+  void prepare(Worker& worker) override;
+  void answer(comm::Communicator& group) override;
+
+  SharedReplica& replica_;
+  std::int64_t period_;
+  base::Vector theirs_;
+  base::Vector sent_;  ///< of the service
+  Transfers transfers_;
+};
+
 void FreeGossipPull::step(Worker& worker) {
-  enter(worker);
   const Progress at = worker.progress();
-  const bool pulls = (steps_ + 1) % period_ == 0 && group_.size() > 1;
+  const bool pulls = (replica_.steps + 1) % period_ == 0 && replica_.group.size() > 1;
   if (pulls) {
-    const int peer =
-        at.partner.value_or(gossip_peer(at.seed, steps_ / period_, group_.rank(), group_.size()));
-    transfers_.add(group_.start_send(nothing(), peer, request));
-    transfers_.add(group_.start_receive(theirs_, peer, reply));
+    const int peer = at.partner.value_or(gossip_peer(at.seed, replica_.steps / period_,
+                                                     replica_.group.rank(), replica_.group.size()));
+    transfers_.add(replica_.group.start_send(replica_.nothing(), peer, request_tag));
+    transfers_.add(replica_.group.start_receive(theirs_, peer, reply_tag));
   }
   worker.compute_gradients();
   transfers_.wait();
   if (pulls) {
-    const comm::Hold hold(*lock_);
-    mix(theirs_, 0.5);
+    const comm::Hold hold(*replica_.lock);
+    replica_.mix(theirs_, 0.5);
   }
-  if (at.samples > 0) update(worker);
-  take_snapshot(worker);
+  if (at.samples > 0) replica_.update(worker);
+  replica_.take_snapshot(worker);
 }
 
 void FreeGossipPull::answer(comm::Communicator& group) {
-  for (int from = next_request(group); from != group.rank(); from = next_request(group)) {
-    group.receive(nothing(), from, request);
+  for (int from = replica_.next_request(group); from != group.rank();
+       from = replica_.next_request(group)) {
+    group.receive(replica_.nothing(), from, request_tag);
     {
-      const comm::Hold hold(*lock_);
-      sent_.copy(*x_);
+      const comm::Hold hold(*replica_.lock);
+      sent_.copy(*replica_.x);
     }
-    group.send(sent_, from, reply);
+    group.send(sent_, from, reply_tag);
   }
 }
 
@@ -70,4 +117,21 @@ void FreeGossipPull::prepare(Worker& worker) {
   sent_ = worker.spare();
 }
 
-}  // namespace parajoule::methods
+std::unique_ptr<Method> make(comm::Communicator& group, const Settings& settings) {
+  if (gossips_freely(settings)) return answering<FreeGossipPull>(group, settings);
+  return construct<GossipPullInRounds>(group, settings);
+}
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "gossip_pull",
+          .summary = "each rank averages its weights with those of a random other rank",
+          .paper = "arXiv:1611.04581",
+          .options = {gossip_period(), gossip_mode(), speeds()},
+          .role = gossip_role,
+          .traits = gossip_traits,
+          .make = make};
+}
+
+}  // namespace parajoule::methods::gossip_pull

@@ -9,24 +9,56 @@
 // random routing between pipelines is left out. Our choices: pairs are neighbours in an order drawn
 // from the seed; a rank without a partner, or with a fenced one, is its own mean. The inner
 // optimizer's state is each rank's own.
-#include "parallel/methods/gossip/noloco.h"
-
-#include <algorithm>
+#include <cstdint>
+#include <optional>
 
 #include <fmt/format.h>
 
-#include "base/error.h"
-#include "parallel/methods/local/biased_choice.h"
+#include "parallel/methods/gossip/finite_mean.h"
+#include "parallel/methods/gossip/peers.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_vector.h"
+#include "parallel/methods/replicated.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::noloco {
+namespace {
+
+class Noloco final : public Replicated {
+ public:
+  Noloco(comm::Communicator& group, const Settings& settings)
+      : Replicated(group),
+        period_(settings.whole("period")),
+        outer_rate_(settings.number("outer_rate")),
+        outer_momentum_(settings.number("outer_momentum")) {}
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+
+ private:
+  void average(base::Vector weights, base::Vector buffers) override {
+    mean_.average(weights, buffers);
+  }
+  void prepare(Worker& worker);
+  void outer_step(base::Vector weights, std::optional<int> partner);
+
+  std::int64_t period_;    ///< H
+  double outer_rate_;      ///< gamma
+  double outer_momentum_;  ///< mu
+  std::int64_t steps_ = 0;
+  OwnVector outer_;     ///< phi
+  OwnVector velocity_;  ///< v
+  base::Vector theirs_;
+  FiniteMean mean_{group_};
+};
 
 void Noloco::step(Worker& worker) {
   prepare(worker);
   worker.compute_gradients();
   if (worker.progress().samples > 0) worker.update();
-  if (++steps_ % options_.period != 0) return;
-  outer_step(worker.weights(), partner(worker.progress().seed, steps_ / options_.period - 1,
-                                       group_.rank(), group_.size()));
+  if (++steps_ % period_ != 0) return;
+  outer_step(worker.weights(), paired_peer(worker.progress().seed, steps_ / period_ - 1,
+                                           group_.rank(), group_.size()));
 }
 
 void Noloco::outer_step(base::Vector weights, std::optional<int> partner) {
@@ -36,27 +68,10 @@ void Noloco::outer_step(base::Vector weights, std::optional<int> partner) {
     if (theirs_.finite()) weights.lerp(theirs_, 0.5);
   }
   weights.add(*outer_, -1);
-  velocity_->scale(options_.outer_momentum);
-  velocity_->add(weights, options_.outer_rate);
+  velocity_->scale(outer_momentum_);
+  velocity_->add(weights, outer_rate_);
   outer_->add(*velocity_);
   weights.copy(*outer_);
-}
-
-std::optional<int> Noloco::partner(std::uint64_t seed, std::int64_t exchange, int rank, int ranks) {
-  base::Stream stream = base::stream(seed, base::Purpose::strategy, exchange);
-  const std::vector<std::int64_t> order = drawn(ranks, ranks, stream);
-  const std::size_t beside = std::size_t(std::ranges::find(order, rank) - order.begin()) ^ 1U;
-  if (beside == order.size()) return std::nullopt;
-  return int(order[beside]);
-}
-
-void Noloco::check(Options options, int ranks) {
-  const double limit = 2 * (1 - options.outer_momentum * options.outer_momentum);
-  if (ranks <= 2 || options.outer_rate < limit) return;
-  throw base::Error(base::Fault::usage,
-                    fmt::format("noloco.outer_rate = {}: with outer_momentum = {} the ranks would "
-                                "drift apart; must be below {:.3g}, or lower the momentum",
-                                options.outer_rate, options.outer_momentum, limit));
 }
 
 void Noloco::prepare(Worker& worker) {
@@ -81,4 +96,37 @@ void Noloco::load(const base::Archive& archive) {
   velocity_.load(archive, "velocity");
 }
 
-}  // namespace parajoule::methods
+Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+  const double rate = settings.number("outer_rate"), momentum = settings.number("outer_momentum");
+  const double limit = 2 * (1 - momentum * momentum);
+  if (ranks > 2 && rate >= limit)
+    refuse(
+        fmt::format("noloco.outer_rate = {}: with outer_momentum = {} the ranks would "
+                    "drift apart; must be below {:.3g}, or lower the momentum",
+                    rate, momentum, limit));
+  return equal_shares(rank, ranks, nodes, settings);
+}
+
+Traits traits(const Settings& settings) {
+  return {.pace = Pace::loose,
+          .drift = usual_drift,
+          .round = settings.whole("period"),
+          .fences = true,
+          .elastic = true};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "noloco",
+          .summary = "each rank trains alone; every `period` steps random pairs take an outer step",
+          .paper = "arXiv:2506.10911",
+          .options = {whole("period", "50", "steps between two outer steps (H)", 1),
+                      number("outer_rate", "0.7", "learning rate of the outer step (gamma)", 0),
+                      number("outer_momentum", "0.5", "momentum of the outer step (mu)", 0, 1)},
+          .role = role,
+          .traits = traits,
+          .make = construct<Noloco>};
+}
+
+}  // namespace parajoule::methods::noloco

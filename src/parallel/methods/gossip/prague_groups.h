@@ -14,15 +14,15 @@ namespace parajoule::methods {
 using Members = std::vector<int>;
 
 struct GroupOptions {
-  int size = 3;  ///< g
+  int size;  ///< g
   /// Alternates between groups across nodes and groups within them.
-  bool inter_intra = false;
+  bool inter_intra;
   /// Static: the number of each rank's group, for one step after the other. Empty: see
   /// `group_table`.
   std::vector<std::int64_t> table = {};
   /// Dynamic: a rank that has asked this many times less than the one that asks is left out; 0:
   /// none is.
-  std::int64_t slowdown_threshold = 2;
+  std::int64_t slowdown_threshold;
 };
 
 /// The groups of `rank` in successive steps, after which they repeat. Without a table, step k joins

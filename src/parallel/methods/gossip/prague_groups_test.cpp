@@ -67,7 +67,9 @@ class Asking {
 
 TEST(GroupGenerator, ServesEveryRequestWithDisjointGroups) {  // S3
   for (const GroupOptions& options :
-       {GroupOptions{}, {.slowdown_threshold = 0}, {.size = 2, .inter_intra = true}}) {
+       {GroupOptions{.size = 3, .inter_intra = false, .slowdown_threshold = 2},
+        {.size = 3, .inter_intra = false, .slowdown_threshold = 0},
+        {.size = 2, .inter_intra = true, .slowdown_threshold = 2}}) {
     Asking asking(options);
     base::Stream stream{2};
     for (int event = 0; event < 100'000 && !HasFailure(); ++event)
@@ -101,10 +103,11 @@ TEST(GroupGenerator, CrossesNodesWithOneRankOfEachInEverySecondStep) {
 }
 
 TEST(GroupTable, GivesPowersOfTheGroupSizeTheirExactMean) {
+  const GroupOptions threes{.size = 3, .inter_intra = false, .slowdown_threshold = 2};
   std::vector<double> x(27);
   std::iota(x.begin(), x.end(), 0);
   for (std::size_t step = 0; step < 3; ++step)
-    for (int rank = 0; rank < 27; ++rank) average(x, group_table({}, rank, 27, {}).at(step));
+    for (int rank = 0; rank < 27; ++rank) average(x, group_table(threes, rank, 27, {}).at(step));
   for (const double value : x) EXPECT_NEAR(value, 13, 1e-12);
 }
 

@@ -10,17 +10,59 @@
 // at any time until then; a fixed delay makes runs repeatable. What is evaluated is sum x / sum w,
 // without what is under way. Of a fenced rank w is taken, with this rank's own z. Momentum is each
 // rank's own.
-#include "parallel/methods/gossip/sgp.h"
+#include <cstdint>
+#include <optional>
+#include <vector>
 
-namespace parajoule::methods {
+#include "parallel/layout/directed.h"
+#include "parallel/methods/gossip/finite_mean.h"
+#include "parallel/methods/gossip/peers.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_vector.h"
+#include "parallel/methods/replicated.h"
+#include "parallel/methods/transfers.h"
+
+namespace parajoule::methods::sgp {
 namespace {
 
 constexpr int tag = 1;
 
-}  // namespace
+class Sgp final : public Replicated {
+ public:
+  Sgp(comm::Communicator& group, const Settings& settings);
 
-Sgp::Sgp(comm::Communicator& group, Options options)
-    : Fenced(group), options_(std::move(options)), under_way_(std::size_t(options_.late) + 1) {}
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+
+ private:
+  layout::Edges edges(std::int64_t step) const;
+  void prepare(Worker& worker);
+  /// Room for x and, behind it, w: number `i` of those that `step` sends or receives.
+  base::Vector room(base::Vector all, std::int64_t step, std::size_t i) const;
+  void push(base::Vector x);
+  void take(base::Vector x, std::int64_t step);
+  void wait() override;
+  void average(base::Vector weights, base::Vector buffers) override {
+    mean_.average(weights, buffers, w_);
+  }
+
+  std::optional<layout::Edges> edges_;  ///< none: the one-peer exponential graph
+  std::int64_t late_;                   ///< tau
+  std::int64_t steps_ = 0;
+  double w_ = 1;
+  std::size_t length_ = 0;  ///< of a message
+  base::Vector sent_;
+  OwnVector received_;
+  FiniteMean mean_{group_};
+  std::vector<Transfers> under_way_;  ///< of the last late + 1 steps
+};
+
+Sgp::Sgp(comm::Communicator& group, const Settings& settings)
+    : Replicated(group),
+      edges_(layout::fixed_edges(settings.word("topology"), group.rank(), group.size())),
+      late_(settings.whole("late")),
+      under_way_(std::size_t(late_) + 1) {}
 
 void Sgp::step(Worker& worker) {
   prepare(worker);
@@ -30,7 +72,7 @@ void Sgp::step(Worker& worker) {
   if (w_ != 1) x.scale(w_);
   if (worker.progress().samples > 0) worker.update();
   push(x);
-  if (steps_ >= options_.late) take(x, steps_ - options_.late);
+  if (steps_ >= late_) take(x, steps_ - late_);
   if (w_ != 1) x.scale(1 / w_);
   ++steps_;
 }
@@ -65,11 +107,11 @@ void Sgp::take(base::Vector x, std::int64_t step) {
     w_ += w;
   }
   // Messages without elements bring no w. What takes time is only whether it is 1.
-  if (x.place() == base::Place::nowhere) w_ = options_.late == 0 ? 1 : 0.5;
+  if (x.place() == base::Place::nowhere) w_ = late_ == 0 ? 1 : 0.5;
 }
 
 layout::Edges Sgp::edges(std::int64_t step) const {
-  if (options_.edges) return *options_.edges;
+  if (edges_) return *edges_;
   return layout::one_peer_exponential(group_.rank(), group_.size(), step);
 }
 
@@ -98,7 +140,7 @@ void Sgp::save(base::Archive& archive) {
   archive.put("ranks", std::int64_t(group_.size()));
   archive.put("steps", steps_);
   archive.put("w", w_);
-  if (options_.late > 0) received_.save(archive, "received");
+  if (late_ > 0) received_.save(archive, "received");
 }
 
 void Sgp::load(const base::Archive& archive) {
@@ -108,4 +150,32 @@ void Sgp::load(const base::Archive& archive) {
   received_.load(archive, "received");
 }
 
-}  // namespace parajoule::methods
+Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+  layout::fixed_edges(settings.word("topology"), rank, ranks);
+  return equal_shares(rank, ranks, nodes, settings);
+}
+
+Traits traits(const Settings& settings) {
+  return {.pace = Pace::loose,
+          .drift = drift_on_a_graph * (1 + settings.whole("late")),
+          .fences = true,
+          .elastic = true};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "sgp",
+          .summary = "in every step each rank pushes half of its weights to one other rank in turn",
+          .paper = "arXiv:1811.10792",
+          .options = {word("topology", "exponential",
+                           "who sends to whom: exponential (one peer in each step), or a file with "
+                           "a column-stochastic matrix (P)"),
+                      whole("late", "0", "steps after which a rank adds what it was sent (tau)", 0,
+                            usual_drift)},
+          .role = role,
+          .traits = traits,
+          .make = construct<Sgp>};
+}
+
+}  // namespace parajoule::methods::sgp

@@ -18,32 +18,74 @@
 // candidates than samples means all samples; N / (b sum tau) below 1 is refused. Momentum is each
 // rank's own; running statistics are averaged with the weights and as they are. A rank without
 // samples in a step leaves its weights alone. What is evaluated is that same mean.
-#include "parallel/methods/local/biased_local_sgd.h"
-
 #include <algorithm>
+#include <cstdint>
+#include <vector>
 
 #include <fmt/format.h>
 
-#include "base/error.h"
 #include "base/seed.h"
 #include "parallel/methods/local/biased_choice.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/replicated.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::biased_local_sgd {
+namespace {
 
-bool BiasedLocalSgd::Options::slow(int rank) const {
-  return std::ranges::find(slow_ranks, rank) != slow_ranks.end();
-}
+struct Options {
+  explicit Options(const Settings& settings)
+      : slow_ranks(settings.wholes("slow_ranks")),
+        slow_steps(settings.whole("slow_steps")),
+        fast_steps(settings.whole("fast_steps")),
+        candidates(settings.whole("candidates")),
+        biased(settings.flag("biased")) {}
 
-std::int64_t BiasedLocalSgd::Options::steps_of_all(int ranks) const {
-  const std::int64_t slow = std::int64_t(slow_ranks.size());
-  return slow * slow_steps + (ranks - slow) * fast_steps;
-}
+  bool slow(int rank) const { return std::ranges::find(slow_ranks, rank) != slow_ranks.end(); }
+  /// Steps of a rank, or of all, in a round.
+  std::int64_t steps(int rank) const { return slow(rank) ? slow_steps : fast_steps; }
+  std::int64_t steps_of_all(int ranks) const {
+    const auto slow_ones = std::int64_t(slow_ranks.size());
+    return slow_ones * slow_steps + (ranks - slow_ones) * fast_steps;
+  }
 
-BiasedLocalSgd::BiasedLocalSgd(comm::Communicator& group, Options options)
+  std::vector<std::int64_t> slow_ranks;
+  std::int64_t slow_steps, fast_steps;
+  std::int64_t candidates;  ///< for each sample of the slow ranks
+  bool biased;
+};
+
+class BiasedLocalSgd final : public Replicated {
+ public:
+  BiasedLocalSgd(comm::Communicator& group, const Settings& settings);
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+  bool apart() const override { return steps_ % own_steps_ != 0; }
+
+ private:
+  bool chooses() const { return options_.biased && !options_.slow_ranks.empty(); }
+  void choose(Worker& worker);
+  void end_round(Worker& worker);
+  std::vector<std::int64_t> own_samples(const Worker& worker, base::Vector losses,
+                                        std::int64_t rounds) const;
+  void average(base::Vector weights, base::Vector buffers) override;
+
+  Options options_;
+  std::int64_t own_steps_;        ///< of this rank in a round
+  double weight_;                 ///< of this rank's replica in the mean
+  std::int64_t place_ = 0;        ///< of this rank among the slow, or among the fast
+  std::int64_t steps_ = 0;        ///< of this rank
+  std::int64_t next_choice_ = 0;  ///< round before which samples are chosen again
+  std::int64_t choices_ = 0;
+  std::int64_t batch_ = 0;  ///< samples of a step when the last round ended; 0: none has
+};
+
+BiasedLocalSgd::BiasedLocalSgd(comm::Communicator& group, const Settings& settings)
     : Replicated(group),
-      options_(std::move(options)),
+      options_(settings),
       own_steps_(options_.steps(group.rank())),
-      weight_(options_.weights == Weights::equal
+      weight_(settings.word("weights") == "equal"
                   ? 1.0 / group.size()
                   : double(own_steps_) / double(options_.steps_of_all(group.size()))) {
   for (int rank = 0; rank < group.rank(); ++rank)
@@ -72,8 +114,7 @@ void BiasedLocalSgd::choose(Worker& worker) {
   const std::int64_t in_a_round = batch * options_.steps_of_all(group_.size());
   const std::int64_t samples = std::int64_t(losses.count());
   if (in_a_round == 0 || samples < in_a_round)
-    throw base::Error(
-        base::Fault::usage,
+    refuse(
         fmt::format("biased_local_sgd: a round needs {} samples, but the training set has {}: "
                     "lower fast_steps ({}) or slow_steps ({}), use a smaller local_batch_size "
                     "({}), or set biased = false",
@@ -126,4 +167,44 @@ void BiasedLocalSgd::load(const base::Archive& archive) {
   batch_ = archive.whole("batch");
 }
 
-}  // namespace parajoule::methods
+Role role(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
+  const Options options(settings);
+  std::vector<std::int64_t> slow = options.slow_ranks;
+  std::ranges::sort(slow);
+  if (std::ranges::adjacent_find(slow) != slow.end() || (!slow.empty() && slow.back() >= ranks))
+    refuse("biased_local_sgd.slow_ranks = " + base::written(options.slow_ranks) +
+           ": must be different ranks from 0 to " + std::to_string(ranks - 1));
+  return {.trains = rank,
+          .share = double(options.steps(rank)) / double(options.steps_of_all(ranks))};
+}
+
+Traits traits(const Settings& settings) {
+  const std::int64_t steps = std::max(settings.whole("slow_steps"), settings.whole("fast_steps"));
+  return {.pace = Pace::common, .drift = steps, .round = steps};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {
+      .name = "biased_local_sgd",
+      .summary =
+          "local SGD in which slow ranks take fewer steps, on the samples with the largest losses",
+      .paper = "arXiv:2508.08540",
+      .options = {wholes("slow_ranks", "[]", "the slow ranks, such as [2, 3]", 0),
+                  whole("slow_steps", "1", "steps of a slow rank between two averages (tau_c)", 1),
+                  whole("fast_steps", "32", "steps of the others (tau_g)", 1),
+                  whole("candidates", "4",
+                        "a slow rank draws this many times the samples it needs and keeps those "
+                        "with the largest losses",
+                        1),
+                  flag("biased", "true", "slow ranks choose their samples by the loss"),
+                  word("weights", "equal",
+                       "weights of the ranks in an average: equal, or proportional to their steps",
+                       {"equal", "steps"})},
+      .role = role,
+      .traits = traits,
+      .make = construct<BiasedLocalSgd>};
+}
+
+}  // namespace parajoule::methods::biased_local_sgd

@@ -1,5 +1,3 @@
-#include "parallel/methods/local/biased_local_sgd.h"
-
 #include <algorithm>
 #include <cmath>
 #include <limits>
@@ -242,7 +240,7 @@ TEST(BiasedLocalSgd, GivesEachRankItsShare) {
     const base::Settings settings(
         chosen.name, chosen.options,
         {{"slow_ranks", slow}, {"slow_steps", std::int64_t(2)}, {"fast_steps", std::int64_t(4)}});
-    return chosen.part(rank, ranks, comm::Nodes{std::vector<int>(ranks)}, settings).share;
+    return chosen.role(rank, ranks, comm::Nodes{std::vector<int>(ranks)}, settings).share;
   };
   EXPECT_EQ(share(0, 3, {1}), 0.4);
   EXPECT_EQ(share(1, 3, {1}), 0.2);

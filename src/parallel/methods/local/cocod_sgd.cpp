@@ -14,11 +14,36 @@
 // so the mean of all is taken where it is read, not every round. What is evaluated is the mean of
 // the replicas; it moves by the mean progress whatever was summed up, so the end drops the sum
 // under way.
-#include "parallel/methods/local/cocod_sgd.h"
+#include <cstdint>
 
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_vector.h"
 #include "parallel/methods/push.h"
+#include "parallel/methods/replicated.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::cocod_sgd {
+namespace {
+
+class CocodSgd final : public Replicated {
+ public:
+  CocodSgd(comm::Communicator& group, const Settings& settings)
+      : Replicated(group), period_(settings.whole("period")) {}
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+
+ private:
+  void wait() override { sum_.wait(); }
+  void begin_round(Worker& worker);
+  void end_round(base::Vector weights);
+
+  std::int64_t period_;
+  std::int64_t steps_ = 0;
+  OwnVector start_;  ///< this rank's weights at the start of the round
+  OwnVector mean_;   ///< theirs summed up, once `sum_` is done
+  comm::Request sum_;
+};
 
 void CocodSgd::step(Worker& worker) {
   if (!start_.made()) {
@@ -57,4 +82,21 @@ void CocodSgd::load(const base::Archive& archive) {
   mean_.load(archive, "mean");
 }
 
-}  // namespace parajoule::methods
+Traits traits(const Settings& settings) {
+  const std::int64_t steps = 2 * settings.whole("period");
+  return {.pace = Pace::common, .drift = steps, .round = steps};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "cocod_sgd",
+          .summary = "each rank trains alone while the weights of `period` steps ago are averaged",
+          .paper = "arXiv:1906.12043",
+          .options = {whole("period", "4",
+                            "steps in a round, during which one average is computed (k)", 1)},
+          .traits = traits,
+          .make = construct<CocodSgd>};
+}
+
+}  // namespace parajoule::methods::cocod_sgd

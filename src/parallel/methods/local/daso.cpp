@@ -18,18 +18,81 @@
 // code; downcast = "none" sends all bits. Passes of training do not read running statistics, so
 // their mean is taken where it is read. What is evaluated is the mean of all ranks, which are equal
 // after the last batch of an epoch. The end drops what is under way and takes that mean.
-#include "parallel/methods/local/daso.h"
-
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <numeric>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "parallel/methods/local/daso_pace.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_vector.h"
 #include "parallel/methods/push.h"
+#include "parallel/methods/replicated.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::daso {
+namespace {
 
-Daso::Daso(comm::Communicator& group, Options options)
-    : Replicated(group), options_(options), cycle_(options.cycle) {
+DasoCycle::Options cycle_options(const Settings& settings) {
+  return {.start = {.global_skip = settings.whole("global_skip"),
+                    .local_skip = settings.whole("local_skip"),
+                    .wait = settings.whole("wait")},
+          .warmup_epochs = settings.whole("warmup_epochs"),
+          .cooldown_epochs = settings.whole("cooldown_epochs")};
+}
+
+class Daso final : public Replicated {
+ public:
+  /// Every node has the same number of ranks.
+  Daso(comm::Communicator& group, const Settings& settings);
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+  bool apart() const override { return apart_; }
+
+ private:
+  /// A sum of weights between the nodes. All ranks know of it; those in its seat take part.
+  struct Exchange {
+    OwnVector values = {};  ///< what was sent, and once `sum` is done the sum
+    comm::Request sum = {};
+    bool open = false;
+    int seat = 0;
+    std::int64_t wait = 0;  ///< batches it was to take (S)
+    std::int64_t left = 0;  ///< batches until it is merged
+  };
+
+  void wait() override;
+  void begin_epoch(const Progress& progress);
+  void prepare(Worker& worker);
+  void take_batch(Worker& worker);
+  bool averages_gradients(bool last) const;
+  void exchange(base::Vector weights, bool last);
+  void take_mean(base::Vector weights);
+  void send(Exchange& exchange, base::Vector weights);
+  void merge(Exchange& exchange, base::Vector weights);
+  void drop();
+  bool mine(int seat) const { return inside_->rank() == seat; }
+
+  bool downcasts_;
+  std::unique_ptr<comm::Communicator> inside_;   ///< the ranks of this node
+  std::unique_ptr<comm::Communicator> between_;  ///< those in this rank's seat on every node
+  DasoCycle cycle_;
+  std::int64_t epoch_ = -1;            ///< under way; none before the first step
+  std::int64_t batch_ = 0;             ///< of the epoch
+  int seat_ = 0;                       ///< whose turn it is (q)
+  std::array<Exchange, 2> exchanges_;  ///< the one that was sent last is the first
+  base::Vector wire_;                  ///< weights in bfloat16
+  bool apart_ = false;                 ///< the last batch did not end with a common mean
+};
+
+Daso::Daso(comm::Communicator& group, const Settings& settings)
+    : Replicated(group),
+      downcasts_(settings.word("downcast") == "bfloat16"),
+      cycle_(cycle_options(settings)) {
   const comm::Nodes nodes = group.nodes();
   std::vector<std::vector<int>> on_node(std::size_t(nodes.count()));
   std::size_t seat = 0;
@@ -56,7 +119,7 @@ void Daso::step(Worker& worker) {
 void Daso::prepare(Worker& worker) {
   if (exchanges_[0].values.made()) return;
   for (Exchange& exchange : exchanges_) exchange.values.make(worker.spare());
-  if (options_.downcast == Downcast::bfloat16 && between_->size() > 1)
+  if (downcasts_ && between_->size() > 1)
     wire_ = group_.allocate(base::Element::bfloat16, worker.weights().count());
 }
 
@@ -186,4 +249,90 @@ void Daso::load(const base::Archive& archive) {
   }
 }
 
-}  // namespace parajoule::methods
+Regime regime_at(const DasoPace& pace) {
+  // Before and after the cycle the nodes wait for each other: that is how a skip of 0 goes too.
+  if (pace.blocking()) return {.share = 0, .options = {{"global_skip", std::int64_t(0)}}};
+  return {.share = 0,
+          .options = {{"global_skip", pace.global_skip},
+                      {"local_skip", pace.local_skip},
+                      {"wait", pace.wait},
+                      {"warmup_epochs", std::int64_t(0)},
+                      {"cooldown_epochs", std::int64_t(0)}},
+          .round = std::lcm(pace.global_skip, pace.local_skip)};
+}
+
+/// The regimes of a run whose loss does not fall.
+std::vector<Regime> regimes(const Settings& settings, const Course& course) {
+  DasoCycle cycle(cycle_options(settings));
+  std::vector<DasoPace> paces;
+  std::vector<Regime> all;
+  for (std::int64_t epoch = 0; epoch < course.epochs; ++epoch) {
+    cycle.begin_epoch(epoch, course.epochs, 0);
+    const auto at = std::size_t(std::ranges::find(paces, cycle.pace()) - paces.begin());
+    if (at == paces.size()) all.push_back(regime_at(paces.emplace_back(cycle.pace())));
+    all[at].share += 1 / double(course.epochs);
+  }
+  return all;
+}
+
+Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+  const DasoPace start = cycle_options(settings).start;
+  if (!start.blocking() && start.wait > start.global_skip)
+    refuse("daso.wait = " + std::to_string(start.wait) + ": at most global_skip (" +
+           std::to_string(start.global_skip) +
+           "), because the next exchange merges the previous one");
+  std::vector<int> on_node(std::size_t(nodes.count()));
+  for (const int node : nodes.node) ++on_node[std::size_t(node)];
+  for (const int there : on_node)
+    if (there != on_node[0])
+      refuse("daso: one node has " + std::to_string(on_node[0]) + " ranks and another " +
+             std::to_string(there) +
+             "; each group has one rank of every node, so set ranks to a multiple of " +
+             std::to_string(on_node[0]));
+  return equal_shares(rank, ranks, nodes, settings);
+}
+
+Traits traits(const Settings& settings) {
+  const std::int64_t skip = settings.whole("global_skip");
+  Traits stated{.pace = Pace::common,
+                .drift = skip == 0 ? 1 : 2 * skip + std::max(settings.whole("wait"), skip / 2)};
+  for (const char* option : {"cooldown_epochs", "warmup_epochs"})
+    if (is_given(settings, option) || settings.whole(option) != 0)
+      stated.needs.push_back({Need::Kind::epochs, option});
+  return stated;
+}
+
+}  // namespace
+
+Entry entry() {
+  return {
+      .name = "daso",
+      .summary =
+          "averages gradients within each node, and weights between nodes through one rank per "
+          "node in turn",
+      .paper = "arXiv:2104.05588",
+      .options = {whole("global_skip", "4",
+                        "initial number of batches between two exchanges of the nodes; 0: a "
+                        "blocking exchange in every batch",
+                        0),
+                  whole("local_skip", "1",
+                        "initial number of batches between two averages within a node", 1),
+                  whole(
+                      "wait", "1",
+                      "initial number of batches until an exchange is merged into the weights (S); "
+                      "at most global_skip, because the next exchange merges the previous one",
+                      1),
+                  whole("warmup_epochs", "4",
+                        "epochs at the beginning with a blocking exchange in every batch", 0),
+                  whole("cooldown_epochs", "4",
+                        "epochs at the end with a blocking exchange in every batch", 0),
+                  word("downcast", "bfloat16",
+                       "number format of the weights in blocking exchanges between nodes",
+                       {"bfloat16", "none"})},
+      .role = role,
+      .traits = traits,
+      .make = construct<Daso>,
+      .regimes = regimes};
+}
+
+}  // namespace parajoule::methods::daso

@@ -25,9 +25,9 @@ struct DasoPace {
 class DasoCycle {
  public:
   struct Options {
-    DasoPace start = {.global_skip = 4, .local_skip = 1, .wait = 1};
-    std::int64_t warmup_epochs = 4;
-    std::int64_t cooldown_epochs = 4;
+    DasoPace start;
+    std::int64_t warmup_epochs;
+    std::int64_t cooldown_epochs;
   };
   explicit DasoCycle(Options options) : options_(options) {}
 

@@ -1,10 +1,9 @@
-#include "parallel/methods/local/daso.h"
-
 #include <cmath>
 
 #include <gtest/gtest.h>
 
 #include "base/error.h"
+#include "parallel/methods/local/daso_pace.h"
 #include "parallel/testing/toy_run.h"
 
 namespace parajoule::methods {
@@ -37,7 +36,7 @@ Trial trial(int nodes, int each, const DasoPace& start, int steps) {
 }
 
 TEST(Daso, ChangesItsPaceAsItsCodeDoes) {  // DASO2: 40 epochs of constant loss
-  DasoCycle cycle({});
+  DasoCycle cycle({.start = {4, 1, 1}, .warmup_epochs = 4, .cooldown_epochs = 4});
   const DasoPace stop{}, four{4, 1, 1}, two{2, 1, 1}, one{1, 1, 1}, eight{8, 2, 2};
   const std::vector<std::pair<int, DasoPace>> until{
       {3, stop}, {6, four},   {9, two},   {12, one}, {15, eight}, {18, four}, {21, two},
@@ -51,7 +50,7 @@ TEST(Daso, ChangesItsPaceAsItsCodeDoes) {  // DASO2: 40 epochs of constant loss
 }
 
 TEST(Daso, KeepsItsPaceWhileTheLossFalls) {
-  DasoCycle cycle({.warmup_epochs = 0, .cooldown_epochs = 0});
+  DasoCycle cycle({.start = {4, 1, 1}, .warmup_epochs = 0, .cooldown_epochs = 0});
   double loss = 0;
   for (int epoch = 0; epoch < 20; ++epoch) {
     cycle.begin_epoch(epoch, 20, loss);
@@ -97,7 +96,7 @@ TEST(Daso, BetweenNodesSendsBfloat16WhileItWaits) {  // DASO3, DASO4
 std::string refusal(const Given& given, const comm::Nodes& nodes) {
   const Entry& chosen = method("daso");
   try {
-    chosen.part(0, int(nodes.node.size()), nodes,
+    chosen.role(0, int(nodes.node.size()), nodes,
                 base::Settings(chosen.name, chosen.options, given));
   } catch (const base::Error& error) {
     EXPECT_EQ(error.fault, base::Fault::usage);

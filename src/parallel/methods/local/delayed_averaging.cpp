@@ -11,11 +11,22 @@
 // samples in a step takes the mean as it is. What is evaluated is the mean of the replicas, with
 // the mean of their running statistics: these change linearly, so averaging them every step would
 // give the same. After a step nothing is in flight, so there is nothing to store.
-#include "parallel/methods/local/delayed_averaging.h"
-
+#include "parallel/methods/options.h"
 #include "parallel/methods/push.h"
+#include "parallel/methods/replicated.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::delayed_averaging {
+namespace {
+
+class DelayedAveraging final : public Replicated {
+ public:
+  DelayedAveraging(comm::Communicator& group, const Settings&) : Replicated(group) {}
+
+  void step(Worker& worker) override;
+
+ private:
+  base::Vector mean_;  ///< of all replicas, from the weights at the beginning of the step
+};
 
 void DelayedAveraging::step(Worker& worker) {
   if (mean_.empty()) mean_ = worker.spare();
@@ -28,4 +39,18 @@ void DelayedAveraging::step(Worker& worker) {
   if (worker.progress().samples > 0) worker.update();
 }
 
-}  // namespace parajoule::methods
+Traits traits(const Settings&) { return {.pace = Pace::common, .drift = 1}; }
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "delayed_averaging",
+          .summary =
+              "weights are averaged while each rank computes its gradient, which is then applied "
+              "to the mean",
+          .paper = "arXiv:2002.01119",
+          .traits = traits,
+          .make = construct<DelayedAveraging>};
+}
+
+}  // namespace parajoule::methods::delayed_averaging

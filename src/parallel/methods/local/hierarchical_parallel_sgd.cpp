@@ -19,21 +19,54 @@
 //
 // The rule moves W and x by one optimizer, so that must keep nothing between steps: momentum is
 // refused. Weight decay acts on W once a period. What is evaluated is W.
-#include "parallel/methods/local/hierarchical_parallel_sgd.h"
-
+#include <cstdint>
+#include <optional>
 #include <utility>
 
-#include "base/error.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_vector.h"
 #include "parallel/methods/push.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::hierarchical_parallel_sgd {
+namespace {
 
-void HierarchicalParallelSgd::check_optimizer(std::optional<double> momentum) {
+void check_optimizer(std::optional<double> momentum) {
   if (momentum == 0.0) return;
-  throw base::Error(base::Fault::usage,
-                    "hierarchical_parallel_sgd: updates two sets of weights and cannot keep "
-                    "momentum or moments for both; use optimizer = \"sgd\" with sgd.momentum = 0");
+  refuse(
+      "hierarchical_parallel_sgd: updates two sets of weights and cannot keep "
+      "momentum or moments for both; use optimizer = \"sgd\" with sgd.momentum = 0");
 }
+
+class HierarchicalParallelSgd final : public Method {
+ public:
+  HierarchicalParallelSgd(comm::Communicator& group, const Settings& settings)
+      : group_(group),
+        adaptive_(settings.flag("adaptive")),
+        period_(adaptive_ ? 1 : settings.whole("period")) {}
+
+  void step(Worker& worker) override;
+  void evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) override;
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+  void finish(Worker& worker) override;
+  bool apart() const override { return steps_ > 0; }
+
+ private:
+  void begin(Worker& worker);
+  void apply_last_period(Worker& worker);
+  std::int64_t steps_of_the_last_sum();
+
+  comm::Communicator& group_;
+  bool adaptive_;           ///< H follows from how long sums take
+  std::int64_t period_;     ///< H
+  OwnVector global_;        ///< W, equal on all ranks
+  OwnVector sum_;           ///< S: this rank's gradients since the period began
+  OwnVector last_;          ///< P: those of the period before, of all ranks once they have arrived
+  bool has_last_ = false;   ///< whether P exists
+  comm::Request arriving_;  ///< P
+  std::int64_t steps_ = 0;  ///< of the period
+  std::optional<std::int64_t> arrived_after_;  ///< so many steps of it, P, on this rank
+};
 
 void HierarchicalParallelSgd::begin(Worker& worker) {
   if (global_.made()) return;
@@ -119,4 +152,38 @@ void HierarchicalParallelSgd::finish(Worker& worker) {
   worker.weights().copy(*global_);
 }
 
-}  // namespace parajoule::methods
+Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+  if (settings.flag("adaptive") && is_given(settings, "period"))
+    refuse(
+        "hierarchical_parallel_sgd.adaptive = true: chooses the period itself; set only one of the "
+        "two");
+  return equal_shares(rank, ranks, nodes, settings);
+}
+
+Traits traits(const Settings& settings) {
+  const bool adaptive = settings.flag("adaptive");
+  // An adaptive period is not known here. A rank that is further ahead waits for shared decisions.
+  const std::int64_t steps = adaptive ? 8 : 2 * settings.whole("period");
+  Traits stated{.pace = Pace::common, .drift = steps, .round = steps};
+  if (adaptive) stated.needs = {{Need::Kind::clock, "adaptive"}};
+  return stated;
+}
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "hierarchical_parallel_sgd",
+          .summary =
+              "ranks train on replicas; each period's gradients are summed and move the global "
+              "weights one period later",
+          .paper = "arXiv:2009.02701",
+          .options = {whole("period", "4", "steps in a period (H)", 1),
+                      flag("adaptive", "false",
+                           "make each period as long as the last sum took on the slowest rank")},
+          .role = role,
+          .traits = traits,
+          .make = construct<HierarchicalParallelSgd>,
+          .check_optimizer = check_optimizer};
+}
+
+}  // namespace parajoule::methods::hierarchical_parallel_sgd

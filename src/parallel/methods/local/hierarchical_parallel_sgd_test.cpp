@@ -164,7 +164,7 @@ TEST(HierarchicalParallelSgd, RefusesMomentumAndTwoKindsOfPeriod) {
       base::Error);
   const base::Settings both("hierarchical_parallel_sgd", entry.options,
                             {{"adaptive", true}, {"period", std::int64_t(2)}});
-  EXPECT_THROW(entry.part(0, 1, {.node = {0}}, both), base::Error);
+  EXPECT_THROW(entry.role(0, 1, {.node = {0}}, both), base::Error);
 }
 
 }  // namespace hierarchical_parallel_sgd_test

@@ -7,9 +7,28 @@
 // Running statistics of normalisation are averaged with the weights. The optimizer's state stays
 // each rank's own. A rank without samples in a step leaves its weights alone. What is evaluated is
 // the mean of the replicas, as in the paper's analysis.
-#include "parallel/methods/local/local_sgd.h"
+#include <cstdint>
 
-namespace parajoule::methods {
+#include "parallel/methods/options.h"
+#include "parallel/methods/replicated.h"
+
+namespace parajoule::methods::local_sgd {
+namespace {
+
+class LocalSgd final : public Replicated {
+ public:
+  LocalSgd(comm::Communicator& group, const Settings& settings)
+      : Replicated(group), period_(settings.whole("period")) {}
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override { archive.put("steps", steps_); }
+  void load(const base::Archive& archive) override { steps_ = archive.whole("steps"); }
+  bool apart() const override { return steps_ % period_ != 0; }
+
+ private:
+  std::int64_t period_;
+  std::int64_t steps_ = 0;
+};
 
 void LocalSgd::step(Worker& worker) {
   worker.compute_gradients();
@@ -17,4 +36,20 @@ void LocalSgd::step(Worker& worker) {
   if (++steps_ % period_ == 0) average(worker.weights(), worker.buffers());
 }
 
-}  // namespace parajoule::methods
+Traits traits(const Settings& settings) {
+  const std::int64_t steps = settings.whole("period");
+  return {.pace = Pace::common, .drift = steps, .round = steps, .elastic = true};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "local_sgd",
+          .summary = "each rank trains alone; every `period` steps their weights are averaged",
+          .paper = "arXiv:1805.09767",
+          .options = {whole("period", "8", "steps from one average to the next (H)", 1)},
+          .traits = traits,
+          .make = construct<LocalSgd>};
+}
+
+}  // namespace parajoule::methods::local_sgd

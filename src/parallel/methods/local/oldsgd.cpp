@@ -11,29 +11,56 @@
 // a step leaves its weights alone. Passes of training do not read running statistics, so their mean
 // is taken where it is read. What is evaluated is the mean of the replicas, which mixing does not
 // change, so the end drops what is under way.
-#include "parallel/methods/local/oldsgd.h"
+#include <cstdint>
 
-#include "parallel/methods/push.h"
+#include "parallel/layout/topology.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_vector.h"
+#include "parallel/methods/replicated.h"
+#include "parallel/methods/transfers.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::oldsgd {
+namespace {
 
-constexpr int tag = 1;
+class Oldsgd final : public Replicated {
+ public:
+  Oldsgd(comm::Communicator& group, const Settings& settings)
+      : Replicated(group),
+        period_(settings.whole("period")),
+        mixing_(layout::mixing(settings.word("topology"), group.rank(), group.size())) {}
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+
+ private:
+  void prepare(Worker& worker);
+  void begin_round(base::Vector weights);
+  void end_round(base::Vector weights);
+  base::Vector received(std::size_t neighbour) const;
+  void wait() override { transfers_.wait(); }
+
+  std::int64_t period_;    ///< tau
+  layout::Mixing mixing_;  ///< this rank's row of W
+  std::int64_t steps_ = 0;
+  OwnVector sent_;      ///< z: this rank's weights at the start of the round
+  OwnVector received_;  ///< the neighbours' z, end to end
+  Transfers transfers_;
+};
 
 void Oldsgd::step(Worker& worker) {
   prepare(worker);
-  if (steps_ % options_.period == 0) begin_round(worker.weights());
-  Push push(transfers_);
-  worker.compute_gradients(push);
+  if (steps_ % period_ == 0) begin_round(worker.weights());
+  transfers_.hide_behind_pass(worker);
   if (worker.progress().samples > 0) worker.update();
-  if (++steps_ % options_.period == 0) end_round(worker.weights());
+  if (++steps_ % period_ == 0) end_round(worker.weights());
 }
 
 void Oldsgd::prepare(Worker& worker) {
   if (sent_.made()) return;
   const base::Vector weights = worker.weights();
   sent_.make(worker.spare());
-  received_.make(
-      group_.allocate(weights.element(), options_.mixing.neighbours.size() * weights.count()));
+  received_.make(group_.allocate(weights.element(), mixing_.neighbours.size() * weights.count()));
 }
 
 base::Vector Oldsgd::received(std::size_t neighbour) const {
@@ -42,25 +69,21 @@ base::Vector Oldsgd::received(std::size_t neighbour) const {
 }
 
 void Oldsgd::begin_round(base::Vector weights) {
+  constexpr int tag = 1;
   sent_->copy(weights);
-  const auto& neighbours = options_.mixing.neighbours;
+  const auto& neighbours = mixing_.neighbours;
   for (std::size_t i = 0; i < neighbours.size(); ++i) {
-    transfers_.push_back(group_.start_receive(received(i), neighbours[i].rank, tag));
-    transfers_.push_back(group_.start_send(*sent_, neighbours[i].rank, tag));
+    transfers_.add(group_.start_receive(received(i), neighbours[i].rank, tag));
+    transfers_.add(group_.start_send(*sent_, neighbours[i].rank, tag));
   }
 }
 
 void Oldsgd::end_round(base::Vector weights) {
   wait();
-  weights.add(*sent_, options_.mixing.self - 1);
-  const auto& neighbours = options_.mixing.neighbours;
+  weights.add(*sent_, mixing_.self - 1);
+  const auto& neighbours = mixing_.neighbours;
   for (std::size_t i = 0; i < neighbours.size(); ++i)
     weights.add(received(i), neighbours[i].weight);
-}
-
-void Oldsgd::wait() {
-  for (comm::Request& transfer : transfers_) transfer.wait();
-  transfers_.clear();
 }
 
 void Oldsgd::save(base::Archive& archive) {
@@ -75,10 +98,38 @@ void Oldsgd::load(const base::Archive& archive) {
     return archive.holds(name) ? archive.entries().at(name).bytes.size() : 0;
   };
   // Of another number of ranks: these begin a new round, with the same weights.
-  if (bytes_of("received") != options_.mixing.neighbours.size() * bytes_of("sent")) return;
+  if (bytes_of("received") != mixing_.neighbours.size() * bytes_of("sent")) return;
   steps_ = archive.whole("steps");
   sent_.load(archive, "sent");
   received_.load(archive, "received");
 }
 
-}  // namespace parajoule::methods
+Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+  layout::mixing(settings.word("topology"), rank, ranks);
+  return equal_shares(rank, ranks, nodes, settings);
+}
+
+Traits traits(const Settings& settings) {
+  const std::int64_t steps = 2 * settings.whole("period");
+  return {.pace = Pace::common, .drift = steps, .round = steps};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {
+      .name = "oldsgd",
+      .summary =
+          "each rank trains alone while it receives its neighbours' weights of `period` steps ago",
+      .paper = "arXiv:2601.01493",
+      .options = {whole("period", "4",
+                        "steps in a round, during which one exchange takes place (tau)", 1),
+                  word("topology", "ring",
+                       "which ranks are neighbours: ring, exponential, complete, or a file with "
+                       "the mixing matrix (W)")},
+      .role = role,
+      .traits = traits,
+      .make = construct<Oldsgd>};
+}
+
+}  // namespace parajoule::methods::oldsgd

@@ -17,8 +17,13 @@
 #include "parallel/methods/local/post_local_sgd.h"
 
 #include <algorithm>
+#include <cstdint>
+#include <optional>
 
-namespace parajoule::methods {
+#include "parallel/methods/options.h"
+#include "parallel/methods/replicated.h"
+
+namespace parajoule::methods::post_local_sgd {
 
 bool FirstDecay::after(double rate) {
   // A cosine that changes once an epoch, of ten or more, falls by less until its middle.
@@ -47,6 +52,37 @@ void FirstDecay::load(const base::Archive& archive) {
   decayed_ = archive.whole("decayed") != 0;
 }
 
+namespace {
+
+/// The first epoch of local steps, from 0; none: they begin with the first decay of the rate.
+std::optional<std::int64_t> from_epoch(const Settings& settings) {
+  if (settings.flag("first_decay") && !is_given(settings, "from_epoch")) return std::nullopt;
+  return settings.whole("from_epoch");
+}
+
+class PostLocalSgd final : public Replicated {
+ public:
+  PostLocalSgd(comm::Communicator& group, const Settings& settings)
+      : Replicated(group), period_(settings.whole("period")), from_epoch_(from_epoch(settings)) {}
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+  bool apart() const override { return local_ && local_steps_ % period_ != 0; }
+
+ private:
+  void average(base::Vector weights, base::Vector buffers) override;
+  bool local(const Progress& progress);
+  void step_together(Worker& worker);
+  void step_alone(Worker& worker);
+
+  std::int64_t period_;  ///< H
+  std::optional<std::int64_t> from_epoch_;
+  bool local_ = false;
+  FirstDecay decay_;
+  std::int64_t local_steps_ = 0;
+};
+
 void PostLocalSgd::step(Worker& worker) {
   if (local(worker.progress()))
     step_alone(worker);
@@ -57,7 +93,7 @@ void PostLocalSgd::step(Worker& worker) {
 /// Whether this step is one of the second phase, from which there is no way back.
 bool PostLocalSgd::local(const Progress& progress) {
   const bool decayed = decay_.after(progress.learning_rate);
-  const bool begins = options_.from_epoch ? progress.epoch >= *options_.from_epoch : decayed;
+  const bool begins = from_epoch_ ? progress.epoch >= *from_epoch_ : decayed;
   return local_ = local_ || begins;
 }
 
@@ -74,7 +110,7 @@ void PostLocalSgd::step_together(Worker& worker) {
 void PostLocalSgd::step_alone(Worker& worker) {
   worker.compute_gradients();
   if (worker.progress().samples > 0) worker.update();
-  if (++local_steps_ % options_.period == 0) average(worker.weights(), worker.buffers());
+  if (++local_steps_ % period_ == 0) average(worker.weights(), worker.buffers());
 }
 
 /// Before the change the weights are equal as they are.
@@ -95,4 +131,66 @@ void PostLocalSgd::load(const base::Archive& archive) {
   local_steps_ = archive.whole("local_steps");
 }
 
-}  // namespace parajoule::methods
+/// Where the rate first decays, in epochs; the end, if it never does.
+double first_decay(const Course& course) {
+  constexpr std::int64_t many = 1000;
+  const std::int64_t each = course.epochs < many ? many : 1;  // looks an epoch
+  FirstDecay decay;
+  for (std::int64_t look = 0; look < course.epochs * each; ++look) {
+    const double position = double(look) / double(each);
+    if (decay.after(course.learning_rate(position))) return position;
+  }
+  return double(course.epochs);
+}
+
+std::vector<Regime> regimes(const Settings& settings, const Course& course) {
+  const auto epochs = double(course.epochs);
+  const auto first = from_epoch(settings);
+  const double change = first ? std::min(epochs, double(*first)) : first_decay(course);
+  const auto local_from = [](std::int64_t epoch) -> std::map<std::string, base::Value> {
+    return {{"first_decay", false}, {"from_epoch", epoch}};
+  };
+  std::vector<Regime> all;
+  if (change > 0) all.push_back({.share = change / epochs, .options = local_from(1)});
+  if (change < epochs)
+    all.push_back({.share = 1 - change / epochs,
+                   .options = local_from(0),
+                   .round = settings.whole("period")});
+  return all;
+}
+
+Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+  if (is_given(settings, "from_epoch") && is_given(settings, "first_decay") &&
+      settings.flag("first_decay"))
+    refuse(
+        "post_local_sgd: from_epoch and first_decay = true both say when the local steps begin; "
+        "set only one of them");
+  return equal_shares(rank, ranks, nodes, settings);
+}
+
+Traits traits(const Settings& settings) {
+  const std::int64_t period = settings.whole("period");
+  const auto need = is_given(settings, "from_epoch") ? Need::Kind::epochs : Need::Kind::rates;
+  return {.pace = Pace::common, .drift = period, .needs = {{need, "from_epoch"}}};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {
+      .name = "post_local_sgd",
+      .summary = "synchronous until the first decay of the learning rate, then like local_sgd",
+      .paper = "arXiv:1808.07217",
+      .options = {whole("period", "16", "steps from one average to the next (H)", 1),
+                  whole("from_epoch", "0",
+                        "first epoch with local steps, counted from 0; replaces first_decay", 0),
+                  flag("first_decay", "true",
+                       "begin the local steps with the first decay of the learning rate; with a "
+                       "gradual schedule, when the rate has fallen to half of its peak")},
+      .role = role,
+      .traits = traits,
+      .make = construct<PostLocalSgd>,
+      .regimes = regimes};
+}
+
+}  // namespace parajoule::methods::post_local_sgd

@@ -16,17 +16,45 @@
 //   compensated  g + lambda g g (w - w_p) instead of g, by element: S. Zheng et al., "Asynchronous
 //                Stochastic Gradient Descent with Delay Compensation", ICML 2017, arXiv:1609.08326.
 //                The server keeps w_p of each rank; lambda is constant.
-#include "parallel/methods/server/asp.h"
-
+#include <cstdint>
 #include <string>
+#include <vector>
 
-namespace parajoule::methods {
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_pace.h"
+#include "parallel/methods/own_vector.h"
+#include "parallel/methods/server/parameter_server.h"
 
-Asp::Asp(comm::Communicator& world, Options options)
-    : Served(world, options.servers, options.speeds),
-      options_(options),
+namespace parajoule::methods::asp {
+namespace {
+
+class Asp final : public ParameterServer {
+ public:
+  Asp(comm::Communicator& world, const Settings& settings);
+
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+
+ private:
+  void pushed(Worker& worker, const Push& push) override;
+  void compensate(Worker& worker, base::Vector then);
+
+  bool scaled_;
+  double compensation_;  ///< lambda
+  std::int64_t updates_ = 0;
+  /// For each rank that trains: the updates in the weights that it was sent last, and these weights
+  /// where they are needed.
+  std::vector<std::int64_t> sent_;
+  std::vector<OwnVector> copies_;
+  base::Vector change_;  ///< room to compute in
+};
+
+Asp::Asp(comm::Communicator& world, const Settings& settings)
+    : ParameterServer(world, settings.whole("servers"), settings.wholes("speeds")),
+      scaled_(settings.word("staleness") == "scaled"),
+      compensation_(settings.number("compensation")),
       sent_(std::size_t(workers())) {
-  if (options.staleness == Staleness::compensated) copies_.resize(sent_.size());
+  if (settings.word("staleness") == "compensated") copies_.resize(sent_.size());
 }
 
 void Asp::pushed(Worker& worker, const Push& push) {
@@ -42,8 +70,7 @@ void Asp::pushed(Worker& worker, const Push& push) {
   if (push.share > 0) {
     if (!copies_.empty()) compensate(worker, *copies_[from]);
     const double tau = double(updates_ - sent_[from]);
-    const bool scaled = options_.staleness == Staleness::scaled;
-    update(worker, gradients, push.learning_rate * (scaled ? 1 / (1 + tau) : push.share));
+    update(worker, gradients, push.learning_rate * (scaled_ ? 1 / (1 + tau) : push.share));
     ++updates_;
   }
   sent_[from] = updates_;
@@ -59,7 +86,7 @@ void Asp::compensate(Worker& worker, base::Vector then) {
   change.add(own(then), -1);
   change.multiply(gradients);
   change.multiply(gradients);
-  gradients.add(change, options_.compensation);
+  gradients.add(change, compensation_);
 }
 
 void Asp::save(base::Archive& archive) {
@@ -78,4 +105,32 @@ void Asp::load(const base::Archive& archive) {
     copies_[rank].load(archive, "weights" + std::to_string(rank));
 }
 
-}  // namespace parajoule::methods
+Traits traits(const Settings& settings) {
+  return {.pace = Pace::own,
+          .drift = usual_drift,
+          .lead = unlimited_lead,
+          .serving = Serving::updates,
+          .parameter_servers = int(settings.whole("servers")),
+          .needs = needs_of_speeds(settings)};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "asp",
+          .summary = "a server applies each rank's gradient as it comes; no rank waits for others",
+          .paper = "arXiv:1908.11848",
+          .options = {servers(), speeds(),
+                      word("staleness", "none",
+                           "correction for stale gradients: none, a lower learning rate (scaled), "
+                           "or delay compensation (compensated)",
+                           {"none", "scaled", "compensated"}),
+                      number("compensation", "0.04",
+                             "strength of the correction with staleness = \"compensated\" (lambda)",
+                             0)},
+          .role = role_with_speeds,
+          .traits = traits,
+          .make = construct<Asp>};
+}
+
+}  // namespace parajoule::methods::asp

@@ -10,34 +10,48 @@
 // one that was late passes over its batches of the steps that the others have taken meanwhile.
 // Ranks without samples in a step are not among the N; if fewer than N have any, all are waited
 // for. Gradients are fetched when the last of the N has come, and added in the order of the ranks.
-#include "parallel/methods/server/backup_workers.h"
-
 #include <algorithm>
+#include <cstdint>
+#include <map>
 #include <string>
+#include <vector>
 
-#include "base/error.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/server/parameter_server.h"
+#include "parallel/methods/transfers.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::backup_workers {
 namespace {
 
-constexpr int steps_over = 11;  // a tag, beside those of served.cpp
+constexpr int steps_over = 11;  // a tag, beside those of parameter_server.cpp
 
-base::Vector vector_of(std::int64_t& number) { return base::Vector(std::span(&number, 1)); }
+class BackupWorkers final : public ParameterServer {
+ public:
+  BackupWorkers(comm::Communicator& world, const Settings& settings);
 
-}  // namespace
+  void step(Worker& worker) override;
 
-BackupWorkers::BackupWorkers(comm::Communicator& world, Options options)
-    : Served(world, 1), wanted_(workers() - int(options.backups)), told_(std::size_t(workers())) {}
+ private:
+  void pushed(Worker& worker, const Push& push) override;
+  bool enough() const;
+  void apply(Worker& worker);
+  void let_go(Worker& worker, int rank);
 
-Role BackupWorkers::part(int rank, int ranks, Options options) {
-  if (options.backups + 2 > ranks)
-    throw base::Error(
-        base::Fault::usage,
-        "backup_workers.backups = " + std::to_string(options.backups) + " with " +
-            std::to_string(ranks) + " ranks, of which one serves: no gradient would " +
-            "be waited for; set ranks to at least " + std::to_string(options.backups + 2));
-  return Served::part(rank, ranks, 1);
-}
+  int wanted_;  ///< N
+  // On a rank that trains:
+  std::int64_t taken_ = 0;  ///< steps
+  std::int64_t over_ = 0;   ///< steps that the server has applied, as it said last
+  // On the server:
+  std::int64_t applied_ = 0;
+  std::vector<std::int64_t> told_;  ///< what it said to each rank
+  std::map<int, Push> round_;       ///< of the step under way, by their ranks
+  base::Vector sum_;
+};
+
+BackupWorkers::BackupWorkers(comm::Communicator& world, const Settings& settings)
+    : ParameterServer(world, 1),
+      wanted_(workers() - int(settings.whole("backups"))),
+      told_(std::size_t(workers())) {}
 
 void BackupWorkers::step(Worker& worker) {
   if (taken_++ < over_) return;
@@ -84,4 +98,34 @@ void BackupWorkers::let_go(Worker& worker, int rank) {
   world_.send(vector_of(applied_), rank, steps_over);
 }
 
-}  // namespace parajoule::methods
+Role role(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
+  const std::int64_t backups = settings.whole("backups");
+  if (backups + 2 > ranks)
+    refuse("backup_workers.backups = " + std::to_string(backups) + " with " +
+           std::to_string(ranks) + " ranks, of which one serves: no gradient would " +
+           "be waited for; set ranks to at least " + std::to_string(backups + 2));
+  return ParameterServer::role(rank, ranks, 1);
+}
+
+Traits traits(const Settings&) {
+  return {.pace = Pace::loose,
+          .drift = usual_drift,
+          .serving = Serving::updates,
+          .parameter_servers = 1};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {
+      .name = "backup_workers",
+      .summary =
+          "synchronous; in each step a server drops the gradients of the `backups` slowest ranks",
+      .paper = "arXiv:1604.00981",
+      .options = {whole("backups", "1", "ranks that are not waited for in a step (b)", 0)},
+      .role = role,
+      .traits = traits,
+      .make = construct<BackupWorkers>};
+}
+
+}  // namespace parajoule::methods::backup_workers

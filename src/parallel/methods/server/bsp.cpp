@@ -6,11 +6,30 @@
 //
 // n_p are the samples of rank p in the step, n those of all. Gradients are added in the order of
 // the ranks, whoever comes first, so runs are equal to the last bit.
-#include "parallel/methods/server/bsp.h"
+#include <map>
 
 #include "base/error.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/server/parameter_server.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::bsp {
+namespace {
+
+class Bsp final : public ParameterServer {
+ public:
+  Bsp(comm::Communicator& world, const Settings& settings)
+      : ParameterServer(world, settings.whole("servers")) {}
+
+  bool apart() const override { return false; }
+
+ private:
+  void pushed(Worker& worker, const Push& push) override;
+  void left(Worker& worker) override;
+
+  std::map<int, Push> round_;  ///< by their ranks
+  int added_ = 0;              ///< of the ranks in their order
+  base::Vector sum_;
+};
 
 void Bsp::pushed(Worker& worker, const Push& push) {
   if (sum_.empty()) sum_ = worker.spare();
@@ -32,4 +51,23 @@ void Bsp::left(Worker&) {
   base::ensure(round_.empty(), "ranks that take each step together leave together");
 }
 
-}  // namespace parajoule::methods
+Traits traits(const Settings& settings) {
+  return {.pace = Pace::common,
+          .drift = 1,
+          .serving = Serving::updates,
+          .parameter_servers = int(settings.whole("servers"))};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "bsp",
+          .summary = "synchronous; a server sums the gradients and updates the weights",
+          .paper = "arXiv:1908.11848",
+          .options = {servers()},
+          .role = role_with_servers,
+          .traits = traits,
+          .make = construct<Bsp>};
+}
+
+}  // namespace parajoule::methods::bsp

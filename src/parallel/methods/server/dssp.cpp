@@ -21,11 +21,16 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstdint>
 #include <limits>
+#include <map>
 
-namespace parajoule::methods {
+#include "parallel/methods/options.h"
+#include "parallel/methods/server/staleness_bound.h"
 
-std::int64_t Dssp::extra_steps(const Times& quick, const Times& slow, std::int64_t most) {
+namespace parajoule::methods::dssp {
+
+std::int64_t extra_steps(const Times& quick, const Times& slow, std::int64_t most) {
   const double of_quick = quick.latest - quick.earlier, of_slow = slow.latest - slow.earlier;
   double least = std::numeric_limits<double>::infinity();
   std::int64_t best = 0;
@@ -40,6 +45,43 @@ std::int64_t Dssp::extra_steps(const Times& quick, const Times& slow, std::int64
   return best;
 }
 
+namespace {
+
+class Dssp final : public ParameterServer {
+ public:
+  Dssp(comm::Communicator& world, const Settings& settings)
+      : ParameterServer(world, 1),
+        lower_(settings.whole("lower")),
+        range_(settings.whole("range")),
+        clamped_(settings.word("mode") == "clamped"),
+        bound_(*this, lower_) {}
+
+ private:
+  void pushed(Worker& worker, const Push& push) override;
+  void left(Worker& worker) override { bound_.release(worker); }
+  /// Whether a rank that has just pushed need not wait, however far ahead it is.
+  bool granted(Worker& worker, int rank);
+  bool quickest(int rank) const;
+  std::int64_t controller(int rank) const;
+
+  std::int64_t lower_;  ///< s_L
+  std::int64_t range_;  ///< r_max = s_U - s_L
+  bool clamped_;
+  StalenessBound bound_;
+  std::map<int, Times> times_;
+  std::map<int, std::int64_t> extra_;  ///< r_p
+};
+
+void Dssp::pushed(Worker& worker, const Push& push) {
+  take(push.from, worker.gradients());
+  if (push.share > 0) update(worker, worker.gradients(), push.learning_rate * push.share);
+  if (granted(worker, push.from))
+    answer(push.from, worker.weights());
+  else
+    bound_.hold(push.from);
+  bound_.release(worker);
+}
+
 bool Dssp::granted(Worker& worker, int rank) {
   Times& times = times_[rank];
   times = {.latest = worker.now().count(), .earlier = times.latest};
@@ -49,10 +91,10 @@ bool Dssp::granted(Worker& worker, int rank) {
     --extra;
     return true;
   }
-  if (ahead(rank) <= options_.lower || !quickest(rank)) return false;
+  if (bound_.ahead(rank) <= lower_ || !quickest(rank)) return false;
   extra = controller(rank);
   if (extra == 0) return false;
-  if (options_.mode == Mode::clamped) --extra;
+  if (clamped_) --extra;
   return true;
 }
 
@@ -62,13 +104,46 @@ bool Dssp::quickest(int rank) const {
 }
 
 std::int64_t Dssp::controller(int rank) const {
-  const auto [slow, pushed] = slowest();
+  const auto [slow, pushed] = bound_.slowest();
   if (pushed < 2) return 0;
-  const std::int64_t upper = options_.lower + options_.range;
-  const std::int64_t most = options_.mode == Mode::literal
-                                ? options_.range
-                                : std::max<std::int64_t>(0, upper + 1 - ahead(rank));
+  const std::int64_t upper = lower_ + range_;
+  const std::int64_t most =
+      clamped_ ? std::max<std::int64_t>(0, upper + 1 - bound_.ahead(rank)) : range_;
   return extra_steps(times_.at(rank), times_.at(slow), most);
 }
 
-}  // namespace parajoule::methods
+Role role(int rank, int ranks, const comm::Nodes&, const Settings&) {
+  return ParameterServer::role(rank, ranks, 1);
+}
+
+Traits traits(const Settings& settings) {
+  const std::int64_t lower = settings.whole("lower");
+  const bool clamped = settings.word("mode") == "clamped";
+  return {.pace = Pace::loose,
+          .drift = clamped ? drift_within(lower + settings.whole("range")) : usual_drift,
+          .lead = lower,
+          .serving = Serving::updates,
+          .parameter_servers = 1};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {
+      .name = "dssp",
+      .summary = "like ssp, but adapts the staleness limit to reduce waiting",
+      .paper = "arXiv:1908.11848",
+      .options = {whole("lower", "3",
+                        "steps that any rank may be ahead of the slowest without waiting (s_L)", 0),
+                  whole("range", "12", "steps that the fastest rank may take beyond that (r_max)",
+                        0, 1000),
+                  word("mode", "clamped",
+                       "clamped: the fastest rank is never more than lower + range steps ahead "
+                       "without waiting; literal: no such limit, as in the paper's pseudocode",
+                       {"clamped", "literal"})},
+      .role = role,
+      .traits = traits,
+      .make = construct<Dssp>};
+}
+
+}  // namespace parajoule::methods::dssp

@@ -8,14 +8,36 @@
 // The server has the centre c and works out u, so that both sides take the same one and the sum of
 // all replicas and the centre does not change. The optimizer's state stays each rank's own. What is
 // evaluated, and kept at the end, is the centre.
-#include "parallel/methods/server/easgd.h"
+#include <cstdint>
 
-namespace parajoule::methods {
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_pace.h"
+#include "parallel/methods/server/parameter_server.h"
 
-Easgd::Easgd(comm::Communicator& world, Options options)
-    : Served(world, options.servers, options.speeds),
-      period_(options.period),
-      pull_(options.pull > 0 ? options.pull : 0.9 / workers()) {}
+namespace parajoule::methods::easgd {
+namespace {
+
+class Easgd final : public ParameterServer {
+ public:
+  Easgd(comm::Communicator& world, const Settings& settings);
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override { archive.put("steps", steps_); }
+  void load(const base::Archive& archive) override { steps_ = archive.whole("steps"); }
+
+ private:
+  void pushed(Worker& worker, const Push& push) override;
+
+  std::int64_t period_;  ///< tau
+  double pull_;          ///< beta
+  std::int64_t steps_ = 0;
+  base::Vector difference_;
+};
+
+Easgd::Easgd(comm::Communicator& world, const Settings& settings)
+    : ParameterServer(world, settings.whole("servers"), settings.wholes("speeds")),
+      period_(settings.whole("period")),
+      pull_(settings.number("pull") > 0 ? settings.number("pull") : 0.9 / workers()) {}
 
 void Easgd::step(Worker& worker) {
   worker.compute_gradients();
@@ -36,4 +58,35 @@ void Easgd::pushed(Worker& worker, const Push& push) {
   settle();
 }
 
-}  // namespace parajoule::methods
+Traits traits(const Settings& settings) {
+  return {.pace = Pace::own,
+          .drift = usual_drift,
+          .round = settings.whole("period"),
+          .lead = unlimited_lead,
+          .serving = Serving::weights,
+          .parameter_servers = int(settings.whole("servers")),
+          .needs = needs_of_speeds(settings)};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {
+      .name = "easgd",
+      .summary =
+          "each rank trains alone; every `period` steps it and a centre on a server pull each "
+          "other closer",
+      .paper = "arXiv:1412.6651",
+      .options =
+          {servers(), speeds(),
+           whole("period", "10", "steps of a rank between two exchanges with the centre (tau)", 1),
+           number("pull", "0",
+                  "moving rate (beta): a rank and the centre move towards each other by this "
+                  "fraction of their distance; 0: 0.9 divided by the number of ranks that train",
+                  0, 1)},
+      .role = role_with_speeds,
+      .traits = traits,
+      .make = construct<Easgd>};
+}
+
+}  // namespace parajoule::methods::easgd

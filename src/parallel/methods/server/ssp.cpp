@@ -9,32 +9,54 @@
 // t_i are the pushes of rank i since all ranks met last; one that has taken its last step before
 // they meet again holds nobody up. Of several servers each keeps to the rule on its own, so it
 // holds for all weights.
-#include "parallel/methods/server/ssp.h"
+#include <cstdint>
 
-#include <algorithm>
+#include "parallel/methods/options.h"
+#include "parallel/methods/server/parameter_server.h"
+#include "parallel/methods/server/staleness_bound.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::ssp {
+namespace {
 
-void Ssp::pushed(Worker& worker, const Push& push) {
-  take(push.from, worker.gradients());
-  if (push.share > 0) update(worker, worker.gradients(), push.learning_rate * push.share);
-  if (granted(worker, push.from))
-    answer(push.from, worker.weights());
-  else
-    waiting_.push_back(push.from);
-  let_go(worker);
+class Ssp final : public ParameterServer {
+ public:
+  Ssp(comm::Communicator& world, const Settings& settings)
+      : ParameterServer(world, settings.whole("servers")), bound_(*this, settings.whole("bound")) {}
+
+ private:
+  void pushed(Worker& worker, const Push& push) override {
+    take(push.from, worker.gradients());
+    if (push.share > 0) update(worker, worker.gradients(), push.learning_rate * push.share);
+    bound_.hold(push.from);
+    bound_.release(worker);
+  }
+  void left(Worker& worker) override { bound_.release(worker); }
+
+  StalenessBound bound_;  ///< s
+};
+
+Traits traits(const Settings& settings) {
+  const std::int64_t bound = settings.whole("bound");
+  return {.pace = Pace::loose,
+          .drift = drift_within(bound),
+          .lead = bound,
+          .serving = Serving::updates,
+          .parameter_servers = int(settings.whole("servers"))};
 }
 
-void Ssp::let_go(Worker& worker) {
-  std::erase_if(waiting_, [&](int rank) {
-    if (ahead(rank) > bound_) return false;
-    answer(rank, worker.weights());
-    return true;
-  });
+}  // namespace
+
+Entry entry() {
+  return {
+      .name = "ssp",
+      .summary = "like asp, but no rank gets more than `bound` steps ahead of the slowest",
+      .paper = "arXiv:1908.11848",
+      .options = {servers(),
+                  whole("bound", "3",
+                        "steps that a rank may be ahead of the slowest without waiting (s)", 0)},
+      .role = role_with_servers,
+      .traits = traits,
+      .make = construct<Ssp>};
 }
 
-std::pair<int, std::int64_t> Ssp::slowest() const {
-  return *std::ranges::min_element(pushes(), {}, [](const auto& of) { return of.second; });
-}
-
-}  // namespace parajoule::methods
+}  // namespace parajoule::methods::ssp

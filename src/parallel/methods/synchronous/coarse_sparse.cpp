@@ -21,37 +21,82 @@
 // gradient weighs R n_r / n, which is 1 if all take equally many samples, as in the paper. The
 // important chunks hold the mean, not the sum, when their norms are taken: the paper's division by
 // the number of ranks is in it.
-#include "parallel/methods/synchronous/coarse_sparse.h"
-
 #include <algorithm>
 #include <cmath>
+#include <cstdint>
 #include <functional>
 #include <limits>
 #include <numeric>
+#include <optional>
 #include <span>
 #include <utility>
+#include <vector>
 
-#include "base/error.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_vector.h"
 #include "parallel/methods/synchronous/merge.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::coarse_sparse {
+namespace {
+
+void check_optimizer(std::optional<double> momentum) {
+  if (momentum) return;
+  refuse(
+      "coarse_sparse: gradients that are kept back decay with SGD's momentum, which "
+      "this optimizer does not have; use optimizer = \"sgd\"");
+}
+
+class CoarseSparse final : public Method {
+ public:
+  CoarseSparse(comm::Communicator& group, const Settings& settings)
+      : group_(group),
+        sparsity_(settings.number("sparsity")),
+        chunk_(settings.whole("chunk")),
+        warmup_steps_(settings.whole("warmup_steps")),
+        threshold_bytes_(settings.whole("threshold_bytes")) {}
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+
+ private:
+  /// What one sum is made for: elements of the gradients, the important ones of them, and where
+  /// these lie in `packed_`.
+  struct Region {
+    base::Range all;
+    std::vector<base::Range> important;
+    base::Range packed;
+  };
+
+  void begin(Worker& worker);
+  void compute_gradients(Worker& worker, double weight);
+  comm::Request start_all_reduce(const Region& region, base::Vector gradients, double weight);
+  void measure(base::Vector gradients);
+  void hold_back(base::Vector gradients, double momentum);
+  void choose(std::int64_t step);
+  std::vector<Region> regions() const;
+  std::vector<base::Range> ranges(bool important) const;
+
+  comm::Communicator& group_;
+  double sparsity_;                      ///< share of the chunks that is held back
+  std::int64_t chunk_;                   ///< elements
+  std::int64_t warmup_steps_;            ///< in which the sparsity rises from 0
+  std::int64_t threshold_bytes_;         ///< of important gradients, for a sum to start
+  OwnVector residual_;                   ///< hg: what has not been sent yet
+  base::Vector packed_;                  ///< the important chunks, end to end
+  base::Vector norms_;                   ///< of each chunk
+  std::vector<std::uint8_t> important_;  ///< of each chunk, equal on all ranks
+};
 
 using base::Range;
 using base::Vector;
-
-void CoarseSparse::check_optimizer(std::optional<double> momentum) {
-  if (momentum) return;
-  throw base::Error(base::Fault::usage,
-                    "coarse_sparse: gradients that are kept back decay with SGD's momentum, which "
-                    "this optimizer does not have; use optimizer = \"sgd\"");
-}
 
 void CoarseSparse::begin(Worker& worker) {
   if (residual_.made()) return;
   check_optimizer(worker.momentum());
   residual_.make(worker.spare());
   packed_ = worker.spare();
-  const std::size_t chunk = std::size_t(options_.chunk);
+  const std::size_t chunk = std::size_t(chunk_);
   const std::size_t chunks = (packed_.count() + chunk - 1) / chunk;
   norms_ = group_.allocate(packed_.element(), chunks);
   if (important_.empty()) important_.assign(chunks, 1);
@@ -105,8 +150,8 @@ comm::Request CoarseSparse::start_all_reduce(const Region& region, Vector gradie
 
 /// From the last chunk, whose gradients are final first, to the first.
 std::vector<CoarseSparse::Region> CoarseSparse::regions() const {
-  const std::size_t enough = std::max<std::size_t>(
-      1, std::size_t(options_.threshold_bytes) / base::bytes_of(packed_.element()));
+  const std::size_t enough =
+      std::max<std::size_t>(1, std::size_t(threshold_bytes_) / base::bytes_of(packed_.element()));
   std::vector<Region> regions;
   std::vector<Range> ranges = this->ranges(true);
   std::size_t end = packed_.count(), packed = 0;
@@ -133,7 +178,7 @@ std::vector<CoarseSparse::Region> CoarseSparse::regions() const {
 }
 
 void CoarseSparse::measure(Vector gradients) {
-  const std::size_t chunk = std::size_t(options_.chunk);
+  const std::size_t chunk = std::size_t(chunk_);
   for (std::size_t c = 0; c < norms_.count(); ++c) {
     const Range range{c * chunk, std::min((c + 1) * chunk, gradients.count())};
     norms_[{c, c + 1}].fill(gradients[range].sum_of_magnitudes());
@@ -152,11 +197,10 @@ void CoarseSparse::hold_back(Vector gradients, double momentum) {
 }
 
 void CoarseSparse::choose(std::int64_t step) {
-  const double ramp =
-      step < options_.warmup_steps ? double(step) / double(options_.warmup_steps) : 1;
+  const double ramp = step < warmup_steps_ ? double(step) / double(warmup_steps_) : 1;
   const std::size_t chunks = norms_.count();
   // A product that should be whole may lie a little below.
-  const auto held_back = std::size_t(options_.sparsity * ramp * double(chunks) + 1e-9);
+  const auto held_back = std::size_t(sparsity_ * ramp * double(chunks) + 1e-9);
   std::vector<double> norm(chunks);
   for (std::size_t c = 0; c < chunks; ++c) {
     norm[c] = norms_[{c, c + 1}].sum();
@@ -171,7 +215,7 @@ void CoarseSparse::choose(std::int64_t step) {
 
 /// The chunks that are important, or those that are not; neighbours in one range.
 std::vector<Range> CoarseSparse::ranges(bool important) const {
-  const std::size_t chunk = std::size_t(options_.chunk);
+  const std::size_t chunk = std::size_t(chunk_);
   std::vector<Range> ranges;
   for (std::size_t c = 0; c < important_.size(); ++c) {
     if (bool(important_[c]) != important) continue;
@@ -196,4 +240,33 @@ void CoarseSparse::load(const base::Archive& archive) {
   archive.get("important", Vector(std::as_writable_bytes(std::span(important_))));
 }
 
-}  // namespace parajoule::methods
+Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+  if (settings.number("sparsity") == 1)
+    refuse("coarse_sparse.sparsity = 1: would send nothing; must be below 1");
+  return equal_shares(rank, ranks, nodes, settings);
+}
+
+Traits traits(const Settings&) { return {.pace = Pace::common, .drift = 1}; }
+
+}  // namespace
+
+Entry entry() {
+  return {
+      .name = "coarse_sparse",
+      .summary = "only the chunks of the gradient with the largest norms are summed",
+      .paper = "arXiv:1902.06855",
+      .options = {number("sparsity", "0.85", "fraction of the chunks that is not sent in a step", 0,
+                         1),
+                  whole("chunk", "32000", "elements in a chunk", 1),
+                  whole("warmup_steps", "0", "steps over which the sparsity rises from 0 (W)", 0),
+                  whole("threshold_bytes", "1000000",
+                        "during the backward pass, selected chunks are summed whenever this many "
+                        "bytes are ready",
+                        1)},
+      .role = role,
+      .traits = traits,
+      .make = construct<CoarseSparse>,
+      .check_optimizer = check_optimizer};
+}
+
+}  // namespace parajoule::methods::coarse_sparse

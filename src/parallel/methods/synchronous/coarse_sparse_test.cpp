@@ -187,7 +187,7 @@ TEST(CoarseSparse, RefusesWhatCannotBeMeant) {
   entry.check_optimizer(0);
   EXPECT_THROW(entry.check_optimizer(std::nullopt), base::Error);
   try {
-    entry.part(0, 1, {.node = {0}},
+    entry.role(0, 1, {.node = {0}},
                base::Settings("coarse_sparse", entry.options, {{"sparsity", 1.0}}));
     FAIL();
   } catch (const base::Error& error) {

@@ -18,58 +18,78 @@
 //
 // An empty message in place of gradients says that a worker leaves. Communicators keep no weights:
 // they are told those to be evaluated.
-#include "parallel/methods/synchronous/lsgd.h"
-
 #include <algorithm>
+#include <cstdint>
+#include <memory>
 #include <numeric>
 #include <string>
+#include <vector>
 
 #include "base/error.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_vector.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::lsgd {
 namespace {
 
 constexpr int upwards = 1, downwards = 2, evaluated = 3;  // tags
 
-[[noreturn]] void refuse(const std::string& why) {
-  throw base::Error(base::Fault::usage, "lsgd: " + why);
-}
+using Groups = std::vector<std::vector<int>>;
 
-}  // namespace
-
-Lsgd::Groups Lsgd::groups(int ranks, const comm::Nodes& nodes, Options options) {
-  if (options.ranks_per_group > ranks)
-    refuse("ranks_per_group = " + std::to_string(options.ranks_per_group) + ", but there are " +
+/// The last rank of each group is its communicator, and serves. Throws Error{usage} unless the
+/// ranks make groups of one size, each with a worker.
+Groups groups(int ranks, const comm::Nodes& nodes, const Settings& settings) {
+  const std::int64_t wanted = settings.whole("ranks_per_group");
+  if (wanted > ranks)
+    refuse("lsgd: ranks_per_group = " + std::to_string(wanted) + ", but there are " +
            std::to_string(ranks) + " ranks; set it to a divisor of that number");
-  const int per_group = int(options.ranks_per_group);
-  Groups groups(std::size_t(per_group == 0 ? nodes.count() : (ranks - 1) / per_group + 1));
+  const int per_group = int(wanted);
+  Groups all(std::size_t(per_group == 0 ? nodes.count() : (ranks - 1) / per_group + 1));
   for (int rank = 0; rank < ranks; ++rank)
-    groups[std::size_t(per_group == 0 ? nodes.node[std::size_t(rank)] : rank / per_group)]
-        .push_back(rank);
-  for (const auto& group : groups) {
-    if (group.size() != groups.front().size())
-      refuse(std::to_string(ranks) +
+    all[std::size_t(per_group == 0 ? nodes.node[std::size_t(rank)] : rank / per_group)].push_back(
+        rank);
+  for (const auto& group : all) {
+    if (group.size() != all.front().size())
+      refuse("lsgd: " + std::to_string(ranks) +
              " ranks cannot be divided into groups of equal size; set ranks_per_group " +
              "to a divisor of that number");
     if (group.size() < 2)
-      refuse("a group needs one rank that sums and at least one that trains; set " +
+      refuse("lsgd: a group needs one rank that sums and at least one that trains; set " +
              std::string(ranks < 2 ? "ranks" : "ranks_per_group") + " to at least 2");
   }
-  return groups;
+  return all;
 }
 
-Role Lsgd::part(int rank, int ranks, const comm::Nodes& nodes, Options options) {
-  const Groups all = groups(ranks, nodes, options);
-  std::vector<int> workers;
-  for (const auto& group : all) workers.insert(workers.end(), group.begin(), group.end() - 1);
-  const auto place = std::ranges::find(workers, rank);
-  if (place == workers.end()) return {};
-  return {.trains = int(place - workers.begin()), .share = 1.0 / double(workers.size())};
-}
+class Lsgd final : public Method {
+ public:
+  Lsgd(comm::Communicator& world, const Settings& settings);
 
-Lsgd::Lsgd(comm::Communicator& world, Options options) : world_(world) {
+  void step(Worker& worker) override;
+  void serve(Worker& worker) override;
+  void leave(Worker& worker) override;
+  void evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) override;
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+  void finish(Worker& worker) override;
+
+ private:
+  void receive();
+  void receive_and_update(Worker& worker);
+  bool reduce(base::Vector sum, base::Vector one);
+  void broadcast(base::Vector sum);
+
+  comm::Communicator& world_;
+  std::vector<int> workers_;                           ///< of this rank's group
+  int communicator_ = 0;                               ///< of this rank's group
+  std::unique_ptr<comm::Communicator> communicators_;  ///< none on a worker
+  enum class Due : std::uint8_t { nothing, receive, update } due_ = Due::nothing;
+  OwnVector mean_;   ///< the gradient that is due, once it has been received
+  double rate_ = 0;  ///< of its step
+};
+
+Lsgd::Lsgd(comm::Communicator& world, const Settings& settings) : world_(world) {
   std::vector<int> communicators;
-  for (const auto& group : groups(world.size(), world.nodes(), options)) {
+  for (const auto& group : groups(world.size(), world.nodes(), settings)) {
     communicators.push_back(group.back());
     if (std::ranges::find(group, world.rank()) == group.end()) continue;
     workers_.assign(group.begin(), group.end() - 1);
@@ -165,4 +185,33 @@ void Lsgd::finish(Worker& worker) {
   if (!communicators_) receive_and_update(worker);
 }
 
-}  // namespace parajoule::methods
+Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+  std::vector<int> workers;
+  for (const auto& group : groups(ranks, nodes, settings))
+    workers.insert(workers.end(), group.begin(), group.end() - 1);
+  const auto place = std::ranges::find(workers, rank);
+  if (place == workers.end()) return {};
+  return {.trains = int(place - workers.begin()), .share = 1.0 / double(workers.size())};
+}
+
+Traits traits(const Settings&) {
+  return {.pace = Pace::common, .drift = 2, .round = 2, .serving = Serving::sums};
+}
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "lsgd",
+          .summary =
+              "synchronous; one rank per group only sums gradients, while the others load their "
+              "batches",
+          .paper = "arXiv:1906.05936",
+          .options = {whole(
+              "ranks_per_group", "0",
+              "ranks in a group, including the one that only sums; 0: all ranks of a node", 0)},
+          .role = role,
+          .traits = traits,
+          .make = construct<Lsgd>};
+}
+
+}  // namespace parajoule::methods::lsgd

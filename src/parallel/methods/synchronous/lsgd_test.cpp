@@ -156,7 +156,7 @@ TEST(Lsgd, ServesAgainAfterAMeeting) {
 std::optional<int> trains(int rank, int ranks, const comm::Nodes& nodes, std::int64_t per_group) {
   const Entry& entry = method("lsgd");
   const Role part =
-      entry.part(rank, ranks, nodes, base::Settings("lsgd", entry.options, groups_of(per_group)));
+      entry.role(rank, ranks, nodes, base::Settings("lsgd", entry.options, groups_of(per_group)));
   return part.trains;
 }
 

@@ -193,9 +193,9 @@ TEST(Overlap, EachEntryIsCompleteAndNamesItsOptions) {
     names.push_back(known.name);
   }
   EXPECT_EQ(names, (std::vector<std::string_view>{"none", "layer", "merged", "lazy"}));
-  EXPECT_TRUE(method("synchronous").overlaps());
+  EXPECT_TRUE(method("synchronous").offers("overlap"));
   EXPECT_TRUE(method("synchronous").own_options().empty());
-  EXPECT_FALSE(method("local_sgd").overlaps());
+  EXPECT_FALSE(method("local_sgd").offers("overlap"));
   EXPECT_EQ(method("local_sgd").own_options().size(), 1U);
 }
 

@@ -22,22 +22,70 @@
 // A sum is started after the oldest has been applied, not before: K - 1 vectors are enough then,
 // and sums run one after the other anyway. At the end what is in the pipe is applied. A checkpoint
 // holds the sums, unapplied.
-#include "parallel/methods/synchronous/pipe_sgd.h"
-
+#include <cstdint>
+#include <deque>
+#include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "parallel/comm/collectives/codecs.h"
+#include "parallel/comm/collectives/sums.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/own_vector.h"
 #include "parallel/methods/push.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::pipe_sgd {
+namespace {
 
-PipeSgd::PipeSgd(comm::Communicator& group, Options options) : group_(group), options_(options) {
-  if (options_.codec) ring_ = std::make_unique<comm::Summing>(group);
+const comm::Codec* codec(std::string_view name) {
+  if (name == "truncate16") return &comm::truncate16();
+  return name == "scale8" ? &comm::scale8() : nullptr;
+}
+
+class PipeSgd final : public Method {
+ public:
+  PipeSgd(comm::Communicator& group, const Settings& settings);
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override;
+  void load(const base::Archive& archive) override;
+  void finish(Worker& worker) override;
+
+ private:
+  struct Sum {
+    OwnVector gradients;
+    comm::Request under_way;
+  };
+  comm::Request start_all_reduce(base::Vector gradients, double factor);
+  bool synchronous(std::int64_t step) const;
+  bool fills_by_repeating(std::int64_t step) const;
+  void take_up(Worker& worker);
+  void apply_oldest(Worker& worker);
+  Sum& keep(Worker& worker);
+
+  comm::Communicator& group_;
+  std::int64_t width_;                   ///< K: iterations in the pipe
+  bool repeats_;                         ///< whether the first gradient fills the pipe
+  std::int64_t warmup_steps_;            ///< W: synchronous ones before it
+  const comm::Codec* codec_;             ///< on every hop of a sum; none: sums are exact
+  std::unique_ptr<comm::Summing> ring_;  ///< with a codec
+  std::deque<Sum> pipe_;                 ///< G_{t-K+1} ... G_{t-1}: at most K - 1, the oldest first
+  std::vector<OwnVector> free_;
+};
+
+PipeSgd::PipeSgd(comm::Communicator& group, const Settings& settings)
+    : group_(group),
+      width_(settings.whole("width")),
+      repeats_(settings.word("start") == "repeat"),
+      warmup_steps_(settings.whole("warmup_steps")),
+      codec_(codec(settings.word("codec"))) {
+  if (codec_) ring_ = std::make_unique<comm::Summing>(group);
 }
 
 comm::Request PipeSgd::start_all_reduce(base::Vector gradients, double factor) {
   if (!ring_) return group_.start_all_reduce(gradients, factor);
-  return comm::start_ring_sum(*ring_, gradients, factor, options_.codec);
+  return comm::start_ring_sum(*ring_, gradients, factor, codec_);
 }
 
 void PipeSgd::step(Worker& worker) {
@@ -52,18 +100,18 @@ void PipeSgd::step(Worker& worker) {
     worker.update();
     if (fills_by_repeating(at.step)) keep(worker);
   } else {
-    if (std::int64_t(pipe_.size()) == options_.width - 1) apply_oldest(worker);
+    if (std::int64_t(pipe_.size()) == width_ - 1) apply_oldest(worker);
     Sum& sum = keep(worker);
     sum.under_way = start_all_reduce(*sum.gradients, factor);
   }
 }
 
 bool PipeSgd::synchronous(std::int64_t step) const {
-  return options_.width == 1 || step < options_.warmup_steps || fills_by_repeating(step);
+  return width_ == 1 || step < warmup_steps_ || fills_by_repeating(step);
 }
 
 bool PipeSgd::fills_by_repeating(std::int64_t step) const {
-  return options_.start == Start::repeat && options_.width > 1 && step == options_.warmup_steps;
+  return repeats_ && width_ > 1 && step == warmup_steps_;
 }
 
 /// Puts a copy of the gradients at the end of the pipe: the next pass overwrites them.
@@ -108,4 +156,44 @@ void PipeSgd::finish(Worker& worker) {
   while (!pipe_.empty()) apply_oldest(worker);
 }
 
-}  // namespace parajoule::methods
+Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& settings) {
+  if (settings.word("start") == "repeat" && settings.whole("width") != 2)
+    refuse("pipe_sgd.start = repeat: needs width = 2; otherwise use start = \"zero\"");
+  return equal_shares(rank, ranks, nodes, settings);
+}
+
+Traits traits(const Settings& settings) {
+  const std::int64_t width = settings.whole("width");
+  Traits stated{.pace = Pace::common, .drift = width, .round = width};
+  if (settings.word("codec") != "none") stated.needs = {{Need::Kind::polling, "codec"}};
+  return stated;
+}
+
+}  // namespace
+
+Entry entry() {
+  return {
+      .name = "pipe_sgd",
+      .summary =
+          "gradients are summed while the next ones are computed, and applied `width` - 1 steps "
+          "late",
+      .paper = "arXiv:1811.03619",
+      .options =
+          {whole("width", "2",
+                 "pipeline depth in steps (K): gradients are K - 1 steps old when they are applied",
+                 1),
+           word("start", "zero",
+                "while the pipeline fills: make no update (zero), or apply the first gradient "
+                "twice (repeat)",
+                {"zero", "repeat"}),
+           whole("warmup_steps", "0", "synchronous steps before the pipeline starts (W)", 0),
+           word("codec", "none",
+                "how gradients are sent: in full, truncated to 16 bits, or as 8 bits and a scale "
+                "for each chunk",
+                {"none", "truncate16", "scale8"})},
+      .role = role,
+      .traits = traits,
+      .make = construct<PipeSgd>};
+}
+
+}  // namespace parajoule::methods::pipe_sgd

@@ -95,7 +95,7 @@ TEST(PipeSgd, RefusesToRepeatInAnotherWidthThanTwo) {
   const Entry& entry = method("pipe_sgd");
   for (int width : {1, 3}) {
     try {
-      entry.part(
+      entry.role(
           0, 1, {.node = {0}},
           base::Settings("pipe_sgd", entry.options,
                          {{"width", std::int64_t(width)}, {"start", std::string("repeat")}}));

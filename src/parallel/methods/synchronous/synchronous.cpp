@@ -6,9 +6,23 @@
 //   w  <- w - lr g
 //
 // A rank without samples has the gradient zero and the weight zero, and takes part all the same.
-#include "parallel/methods/synchronous/synchronous.h"
+#include "parallel/methods/options.h"
+#include "parallel/methods/synchronous/overlap.h"
 
-namespace parajoule::methods {
+namespace parajoule::methods::synchronous {
+namespace {
+
+class Synchronous final : public Method {
+ public:
+  Synchronous(comm::Communicator& group, const Settings& settings) : gradients_(group, settings) {}
+
+  void step(Worker& worker) override;
+  void save(base::Archive& archive) override { gradients_.save(archive); }
+  void load(const base::Archive& archive) override { gradients_.load(archive); }
+
+ private:
+  OverlappedSum gradients_;
+};
 
 void Synchronous::step(Worker& worker) {
   const Progress progress = worker.progress();
@@ -18,4 +32,17 @@ void Synchronous::step(Worker& worker) {
   worker.update();
 }
 
-}  // namespace parajoule::methods
+Traits traits(const Settings&) { return {.pace = Pace::common, .drift = 1}; }
+
+}  // namespace
+
+Entry entry() {
+  return {.name = "synchronous",
+          .summary = "every step applies the mean gradient of the global batch on all ranks",
+          .paper = "arXiv:1706.02677",
+          .addons = {{"overlap", overlap_options()}},
+          .traits = traits,
+          .make = construct<Synchronous>};
+}
+
+}  // namespace parajoule::methods::synchronous

@@ -1,9 +1,9 @@
-#include "parallel/methods/server/served.h"
+#include "parallel/methods/server/parameter_server.h"
 
 #include <array>
 #include <string>
 
-#include "base/error.h"
+#include "parallel/methods/options.h"
 #include "parallel/methods/own_pace.h"
 
 namespace parajoule::methods {
@@ -15,34 +15,44 @@ constexpr int announcement = 1, push_of_values = 2, answer_to_push = 3;
 
 using Numbers = std::array<double, 2>;
 
-base::Vector vector_of(Numbers& numbers) { return base::Vector(std::span<double>(numbers)); }
-
 }  // namespace
 
-Served::Served(comm::Communicator& world, std::int64_t servers, const Speeds& speeds)
+ParameterServer::ParameterServer(comm::Communicator& world, std::int64_t servers,
+                                 const Speeds& speeds)
     : world_(world),
       workers_(world.size() - int(servers)),
       servers_(int(servers)),
       one_pace_(speeds.empty()) {}
 
-Role Served::part(int rank, int ranks, std::int64_t servers, const Speeds& speeds) {
+Role ParameterServer::role(int rank, int ranks, std::int64_t servers, const Speeds& speeds) {
   if (servers >= ranks)
-    throw base::Error(base::Fault::usage, "servers = " + std::to_string(servers) +
-                                              ": no rank is left to train; set " +
-                                              "ranks to at least " + std::to_string(servers + 1));
-  return part_by_speed(rank, ranks - int(servers), speeds);
+    refuse("servers = " + std::to_string(servers) + ": no rank is left to train; set " +
+           "ranks to at least " + std::to_string(servers + 1));
+  return role_by_speed(rank, ranks - int(servers), speeds);
 }
 
-void Served::step(Worker& worker) {
+base::Option servers() {
+  return whole("servers", "1", "ranks that only serve, each with a part of the weights", 1);
+}
+
+Role role_with_servers(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
+  return ParameterServer::role(rank, ranks, settings.whole("servers"));
+}
+
+Role role_with_speeds(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
+  return ParameterServer::role(rank, ranks, settings.whole("servers"), settings.wholes("speeds"));
+}
+
+void ParameterServer::step(Worker& worker) {
   worker.compute_gradients();
   exchange(worker, worker.gradients(), worker.weights());
 }
 
-void Served::cut(Worker& worker) {
+void ParameterServer::cut(Worker& worker) {
   if (ranges_.empty()) ranges_ = cut_between_layers(worker.layout(), servers_);
 }
 
-void Served::exchange(Worker& worker, base::Vector values, base::Vector answer) {
+void ParameterServer::exchange(Worker& worker, base::Vector values, base::Vector answer) {
   const Progress at = worker.progress();
   // Not all ranks take every step if they take different numbers of them.
   const std::int64_t of_all = one_pace_ ? at.samples_of_all : at.batch * workers_;
@@ -52,19 +62,20 @@ void Served::exchange(Worker& worker, base::Vector values, base::Vector answer) 
   for (int server = 0; server < servers_; ++server) {
     const int to = workers_ + server;
     const base::Range range = ranges_[std::size_t(server)];
-    under_way.push_back(world_.start_send(vector_of(numbers), to, announcement));
+    under_way.push_back(
+        world_.start_send(base::Vector(std::span<double>(numbers)), to, announcement));
     under_way.push_back(world_.start_send(values[range], to, push_of_values));
     under_way.push_back(world_.start_receive(answer[range], to, answer_to_push));
   }
   for (comm::Request& one : under_way) one.wait();
 }
 
-void Served::leave(Worker& worker) {
+void ParameterServer::leave(Worker& worker) {
   for (int server = 0; server < servers_; ++server)
     world_.send(worker.gradients()[{0, 0}], workers_ + server, announcement);
 }
 
-void Served::serve(Worker& worker) {
+void ParameterServer::serve(Worker& worker) {
   cut(worker);
   for (int rank = 0; rank < workers_; ++rank) pushes_[rank] = 0;
   log_.begin(workers_);
@@ -78,60 +89,60 @@ void Served::serve(Worker& worker) {
       continue;
     }
     Numbers numbers{};
-    world_.receive(vector_of(numbers), next.from, announcement);
+    world_.receive(base::Vector(std::span<double>(numbers)), next.from, announcement);
     log_.pushed(next.from, ++pushes_[next.from]);
     pushed(worker, {.from = next.from, .learning_rate = numbers[0], .share = numbers[1]});
   }
   settle();
 }
 
-base::Vector Served::own(base::Vector values) const {
+base::Vector ParameterServer::own(base::Vector values) const {
   return values[ranges_[std::size_t(world_.rank() - workers_)]];
 }
 
-void Served::take(int from, base::Vector values) {
+void ParameterServer::take(int from, base::Vector values) {
   world_.receive(own(values), from, push_of_values);
 }
 
-void Served::update(Worker& worker, base::Vector gradients, double learning_rate) {
+void ParameterServer::update(Worker& worker, base::Vector gradients, double learning_rate) {
   settle();
   worker.update(worker.weights(), gradients, ranges_[std::size_t(world_.rank() - workers_)],
                 learning_rate);
   log_.updated();
 }
 
-void Served::answer(int to, base::Vector values) {
+void ParameterServer::answer(int to, base::Vector values) {
   log_.answered(to);
   answers_.push_back(world_.start_send(own(values), to, answer_to_push));
 }
 
-void Served::settle() {
+void ParameterServer::settle() {
   for (comm::Request& one : answers_) one.wait();
   answers_.clear();
 }
 
 /// Leaves on all ranks what each server has of its own.
-void Served::gather(Worker& worker, base::Vector weights) {
+void ParameterServer::gather(Worker& worker, base::Vector weights) {
   cut(worker);
   for (int server = 0; server < servers_; ++server)
     world_.broadcast(weights[ranges_[std::size_t(server)]], workers_ + server);
 }
 
-void Served::evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) {
+void ParameterServer::evaluation_weights(Worker& worker, base::Vector weights,
+                                         base::Vector buffers) {
   Method::evaluation_weights(worker, weights, buffers);
   gather(worker, weights);
 }
 
-void Served::finish(Worker& worker) { gather(worker, worker.weights()); }
+void ParameterServer::finish(Worker& worker) { gather(worker, worker.weights()); }
 
 std::vector<base::Range> cut_between_layers(const layout::Layout& layout, int parts) {
   const auto& layers = layout.parameters;
   if (std::size_t(parts) > layers.size())
-    throw base::Error(base::Fault::usage, "servers = " + std::to_string(parts) +
-                                              ": each needs some parameters of its own, and the "
-                                              "model has " +
-                                              std::to_string(layers.size()) +
-                                              ", counting weights and biases of each layer");
+    refuse("servers = " + std::to_string(parts) +
+           ": each needs some parameters of its own, and the "
+           "model has " +
+           std::to_string(layers.size()) + ", counting weights and biases of each layer");
   std::vector<base::Range> ranges;
   std::size_t next = 0;  // of the layers
   for (int part = 1; part <= parts; ++part) {

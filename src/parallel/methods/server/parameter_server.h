@@ -1,6 +1,6 @@
 #pragma once
 
-// What the methods with a parameter server share.
+// The parameter server, on which the methods of this folder build.
 
 #include <cstdint>
 #include <map>
@@ -19,26 +19,31 @@ namespace parajoule::methods {
 ///
 /// Between two meetings of all ranks a server remembers nothing but the weights and the state of
 /// their optimizer, which the loop keeps, unless a method says so.
-class Served : public Method {
+class ParameterServer : public Method {
  public:
   /// How many steps each rank that trains takes while the others take theirs; empty: equally many.
   using Speeds = std::vector<std::int64_t>;
 
-  Served(comm::Communicator& world, std::int64_t servers, const Speeds& speeds = {});
+  ParameterServer(comm::Communicator& world, std::int64_t servers, const Speeds& speeds = {});
 
   /// The last `servers` ranks serve, the others train. Throws Error{usage} if none is left for it,
   /// or if there is not a speed for each.
-  static Role part(int rank, int ranks, std::int64_t servers, const Speeds& speeds = {});
+  static Role role(int rank, int ranks, std::int64_t servers, const Speeds& speeds = {});
 
   /// A pass on the weights that were sent last.
   void step(Worker& worker) override;
   void serve(Worker& worker) final;
   void leave(Worker& worker) final;
-  /// Those of the servers.
+  /// The weights of the servers are evaluated.
   void evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) final;
   void finish(Worker& worker) final;
   bool apart() const override { return true; }
   std::vector<Staleness> staleness() const final { return log_.staleness(); }
+
+  /// Starts to send this server's part of `values`, which stays as it is until `settle`.
+  void answer(int to, base::Vector values);
+  /// The number of pushes of each rank that has not left, since all ranks met.
+  const std::map<int, std::int64_t>& pushes() const { return pushes_; }
 
  protected:
   /// What comes with a gradient.
@@ -63,18 +68,15 @@ class Served : public Method {
 
   /// This server's part of a vector as long as the weights.
   base::Vector own(base::Vector values) const;
-  /// Of what `from` has pushed, into the own part of `values`.
+  /// Receives what `from` has pushed into this server's part of `values`.
   void take(int from, base::Vector values);
   /// The optimizer's step, on the own part of the weights, once all answers have been taken.
   void update(Worker& worker, base::Vector gradients, double learning_rate);
-  /// Starts to send the own part of `values`, which stays as it is until `settle`.
-  void answer(int to, base::Vector values);
+
   /// Returns when all answers have been taken.
   void settle();
 
   int workers() const { return workers_; }
-  /// Of each rank that has not left, since all ranks met.
-  const std::map<int, std::int64_t>& pushes() const { return pushes_; }
 
   comm::Communicator& world_;
 
@@ -90,6 +92,11 @@ class Served : public Method {
   std::vector<comm::Request> answers_;
   ServerLog log_;
 };
+
+/// The option `servers`, and the roles of a method that has it, without and with `speeds`.
+base::Option servers();
+Role role_with_servers(int rank, int ranks, const comm::Nodes&, const base::Settings& settings);
+Role role_with_speeds(int rank, int ranks, const comm::Nodes&, const base::Settings& settings);
 
 /// Cuts the weights between parameters into `parts` ranges of about equal length. Throws
 /// Error{usage} if there are too few.
