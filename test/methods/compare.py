@@ -160,8 +160,8 @@ def row(method, runs, reference):
     apart = statistics.mean(column("error")) - statistics.mean([run.error for run in reference])
     margin = MARGIN_EQUAL if method in EQUAL else MARGIN
     kept = "yes" if apart <= margin else f"no (margin {margin})"
-    return [f"`{method}`", GOOD_FOR.get(method, ""), spread(column("error"), "{:.2f}"), f"{apart:+.2f}", kept,
-            spread(column("seconds"), "{:.1f}"),
+    return [f"`{method}`", GOOD_FOR.get(method, ""), spread(column("error"), "{:.2f}"),
+            f"{apart:+.2f}", kept, spread(column("seconds"), "{:.1f}"),
             f"{statistics.mean(column('bytes_a_step')) / 1e6:.3f}",
             f"{100 * statistics.mean(column('exposed')):.0f} %",
             f"{statistics.mean(column('memory')) / 1024:.0f}",

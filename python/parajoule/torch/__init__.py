@@ -2,7 +2,7 @@
 
     from parajoule.torch import Method
 
-    method = Method("local_sgd", model, optimizer, period=8)    # after init_process_group
+    method = Method(name, model, optimizer, **options)          # after init_process_group
     for x, y in loader:
         optimizer.zero_grad()
         loss_fn(model(x), y).backward()

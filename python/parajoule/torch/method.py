@@ -99,7 +99,7 @@ class Method:
             _tell_transport(start.setup, self._training)
         self._optimizer = optimizer
         self._bypass = Bypass(start.model, optimizer, self._training.updates)
-        self._name = name
+        self._name, self._needs_rates = name, bool(traits.needs_rates)
         others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler,
                   "server": self._training.background.server}
         self._parts = state.Parts(name, self._ranks, self._meetings, self._epochs, self._training,
@@ -119,7 +119,7 @@ class Method:
                             "or a count by name: method.step(loss=loss, samples=len(x))")
         self._training.settle()
         self._bypass.look()
-        if self._training.traits.needs_rates and self._meetings.steps == 0 and self._ranks.rank == 0:
+        if self._needs_rates and self._meetings.steps == 0 and self._ranks.rank == 0:
             _tell_lost_decay(self._name, self._optimizer)
         if self._training.replica.model.device.type != "cpu":
             self._ranks.look()

@@ -23,7 +23,7 @@ class Sampler(torch.utils.data.Sampler):
 
         sampler = Sampler(dataset, batch_size=32, seed=1)
         loader = sampler.loader(num_workers=4)          # a DataLoader with these options
-        method = Method("local_sgd", model, optimizer, sampler=sampler)
+        method = Method(name, model, optimizer, sampler=sampler)
         for epoch in range(sampler.epoch, 10):
             for x, y in loader:
 
