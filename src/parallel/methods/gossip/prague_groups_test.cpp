@@ -29,7 +29,8 @@ TEST(GroupGenerator, ContractsAsARandomDivisionDoes) {  // S2
       std::vector<double> x(static_cast<std::size_t>(ranks));
       std::iota(x.begin(), x.end(), 0);
       const double before = distance(x);
-      GroupGenerator generator({.size = 4}, ranks, {}, {std::uint64_t(trial)});
+      GroupGenerator generator({.size = 4, .inter_intra = false, .slowdown_threshold = 2}, ranks,
+                               {}, {std::uint64_t(trial)});
       for (const Members& members : generator.ask(0)) average(x, members);
       ratio += distance(x) / before / trials;
     }
@@ -78,7 +79,7 @@ TEST(GroupGenerator, ServesEveryRequestWithDisjointGroups) {  // S3
 }
 
 TEST(GroupGenerator, LeavesASlowRankOutUntilItAsks) {
-  GroupGenerator generator({.size = 4}, 3, {}, {1});
+  GroupGenerator generator({.size = 4, .inter_intra = false, .slowdown_threshold = 2}, 3, {}, {1});
   const auto step_of_the_quick = [&] {
     auto groups = generator.ask(0);
     EXPECT_TRUE(generator.ask(1).empty());
@@ -92,7 +93,8 @@ TEST(GroupGenerator, LeavesASlowRankOutUntilItAsks) {
 }
 
 TEST(GroupGenerator, CrossesNodesWithOneRankOfEachInEverySecondStep) {
-  GroupGenerator generator({.inter_intra = true}, 6, {{0, 0, 0, 1, 1, 1}}, {1});
+  GroupGenerator generator({.size = 3, .inter_intra = true, .slowdown_threshold = 2}, 6,
+                           {{0, 0, 0, 1, 1, 1}}, {1});
   const auto across = generator.ask(0);
   ASSERT_EQ(across.size(), 3U);
   EXPECT_TRUE(across[0].size() == 2 && across[0].back() < 3);
