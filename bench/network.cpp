@@ -31,6 +31,7 @@
 #include "bench/spread.h"
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/comm/transport/mpi.h"
+#include "parallel/methods/driver.h"
 
 namespace parajoule::bench {
 namespace {
@@ -142,33 +143,28 @@ class Bench {
   double run(const Case& one, Computes computes) {
     const methods::Entry& method = methods::method(one.method);
     std::int64_t training = 0;
-    bool trains = false;
-    for (int rank = 0; rank < world_.size(); ++rank) {
-      const bool this_one =
-          method.role(rank, world_.size(), nodes_, one.options).trains.has_value();
-      training += this_one;
-      if (rank == world_.rank()) trains = this_one;
-    }
+    const auto role = [&](int rank) {
+      return method.role(rank, world_.size(), nodes_, one.options);
+    };
+    for (int rank = 0; rank < world_.size(); ++rank) training += role(rank).trains.has_value();
     simulate::Plan plan = plan_;
     plan.ranks_that_train = training;
     const auto everyone = apart();
     comm::Summing summing(*everyone, comm::sum(one.sum));
-    const auto strategy = method.make(summing, one.options);
     SleepingWorker worker(summing, plan, computes);
+    methods::Driver driver(method.make(summing, one.options), worker, role(world_.rank()));
     world_.barrier();
     const auto begin = Clock::now();
     double first = 0, last = 0;
-    for (std::int64_t step = 0; trains && step < plan.steps; ++step) {
-      worker.begin_step(step);
-      strategy->step(worker);
-      last = base::Seconds(Clock::now() - begin).count();
-      if (step == 0) first = last;
-    }
-    if (trains)
-      strategy->leave(worker);
-    else
-      strategy->serve(worker);
-    strategy->finish(worker);
+    driver.train([&] {
+      for (std::int64_t step = 0; step < plan.steps; ++step) {
+        worker.begin_step(step);
+        driver.step();
+        last = base::Seconds(Clock::now() - begin).count();
+        if (step == 0) first = last;
+      }
+    });
+    driver.finish();
     return (world_.maximum(last) - world_.maximum(first)) / double(plan.steps - 1);
   }
 

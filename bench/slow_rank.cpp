@@ -20,6 +20,7 @@
 #include "bench/spread.h"
 #include "parallel/comm/transport/mpi.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/driver.h"
 
 namespace parajoule::bench {
 namespace {
@@ -47,26 +48,27 @@ simulate::Plan plan_of(const comm::Communicator& world) {
   return plan;
 }
 
-std::unique_ptr<methods::Method> made(const Way& way, comm::Communicator& world) {
+methods::Driver made(const Way& way, comm::Communicator& world, methods::Worker& worker) {
   const methods::Entry& method = methods::method(way.method);
-  return method.make(world, {method.name, method.options, way.options});
+  return {method.make(world, {method.name, method.options, way.options}),
+          worker,
+          {.trains = world.rank()}};
 }
 
 double steps_a_second(const Way& way, comm::Communicator& world, int steps) {
   const simulate::Plan plan = plan_of(world);
-  const auto strategy = made(way, world);
   SleepingWorker worker(world, plan, SleepingWorker::Computes::in_time);
-  strategy->enter(worker);
+  methods::Driver driver = made(way, world, worker);
+  driver.resume();
   world.barrier();
   const auto begin = Clock::now();
   std::vector<double> ends;
   for (int step = 0; step < steps; ++step) {
     worker.begin_step(step);
-    strategy->step(worker);
+    driver.step();
     ends.push_back(Seconds(Clock::now() - begin).count());
   }
-  strategy->leave(worker);
-  strategy->finish(worker);
+  driver.finish();
   const double end = world.minimum(ends.back());
   return world.all_reduce(double(std::ranges::upper_bound(ends, end) - ends.begin())) / end;
 }
@@ -75,13 +77,13 @@ double steps_a_second(const Way& way, comm::Communicator& world, int steps) {
 double cost_of_waiting(comm::Communicator& world) {
   constexpr Seconds quiet{2};
   const simulate::Plan plan = plan_of(world);
-  const auto strategy = made({"prague"}, world);
   SleepingWorker worker(world, plan, SleepingWorker::Computes::in_time);
-  strategy->enter(worker);
+  methods::Driver driver = made({"prague"}, world, worker);
+  driver.resume();
   const std::clock_t before = std::clock();
   std::this_thread::sleep_for(quiet);
   const double used = double(std::clock() - before) / CLOCKS_PER_SEC;
-  strategy->finish(worker);
+  driver.finish();
   return world.maximum(used / quiet.count());
 }
 

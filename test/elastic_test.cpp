@@ -13,6 +13,7 @@
 
 #include "parallel/comm/threads.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/driver.h"
 #include "parallel/testing/made_up_cluster.h"
 #include "training/data/order.h"
 #include "training/train/handover.h"
@@ -128,7 +129,8 @@ class Course {
     const methods::Entry& known = methods::method(method_);
     std::map<std::string, base::Value> given;
     if (averages_all()) given["period"] = period;
-    const auto method = known.make(world, {known.name, known.options, given});
+    methods::Driver driver(known.make(world, {known.name, known.options, given}), learner,
+                           {.trains = world.rank()});
     const auto state = handover.take_up(world, learner.weights(), learner.buffers());
     const std::int64_t first = state ? state->steps : 0;
     handover.keep_weights(learner.weights(), learner.buffers());
@@ -139,14 +141,14 @@ class Course {
       learner.taken = share(world, step);
       note(id, step / epoch_steps, learner.taken);
       handover.keep({.steps = step + 1});
-      method->step(learner);
+      driver.step();
       handover.keep_weights(learner.weights(), learner.buffers());
       if ((step - first + 1) % period != 0) continue;
       if (world.maximum(double(cluster.someone_waits())) == 0) continue;
-      method->leave(learner);
+      driver.pause();
       return false;
     }
-    method->finish(learner);
+    driver.finish();
     const std::lock_guard lock(mutex_);
     weights[id].assign(learner.weights().as<double>().begin(),
                        learner.weights().as<double>().end());

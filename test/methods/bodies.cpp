@@ -93,11 +93,11 @@ Outcome outcome_of(const Case& wanted, comm::Communicator& world, const trace::C
   Setting setting(wanted);
   Row evaluated;
   if (wanted.evaluate)
-    setting.run.before_finish = [&](methods::Method& strategy, trace::Worker& worker) {
+    setting.run.before_finish = [&](methods::Driver& driver, trace::Worker& worker) {
       const base::Vector weights = worker.spare();
       const base::Vector buffers =
           world.allocate(base::Element::float64, worker.layout().buffer_count());
-      strategy.evaluation_weights(worker, weights, buffers);
+      driver.evaluation_weights(weights, buffers);
       evaluated = loaded(weights);
     };
   trace::check(setting.run, world.nodes());

@@ -9,6 +9,7 @@
 
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/driver.h"
 #include "passing.h"
 
 namespace parajoule::method_tests {
@@ -64,22 +65,19 @@ void take_part(const Case& each, comm::Communicator& everyone, const trace::Cloc
     trainers += parts.back().trains.has_value();
   }
   const methods::Role& own = parts[std::size_t(group.rank())];
-  const auto strategy = method.make(group, settings);
   trace::Worker worker(group, each.problem, {.trainer = own.trains, .trainers = trainers},
                        {.clock = clock, .epochs = 2});
-  if (own.trains) {
+  methods::Driver driver(method.make(group, settings), worker, own);
+  driver.train([&] {
     double largest = 0;
     for (const methods::Role& part : parts) largest = std::max(largest, part.share);
     const auto steps = std::int64_t(double(each.steps) * own.share / largest + 0.5);
     for (std::int64_t step = 0; step < steps; ++step) {
       worker.begin_step(step);
-      strategy->step(worker);
+      driver.step();
     }
-    strategy->leave(worker);
-  } else {
-    strategy->serve(worker);
-  }
-  strategy->finish(worker);
+  });
+  driver.finish();
   EXPECT_EQ(tally.over.load(), tally.begun.load())
       << told(each) << ": of what rank " << group.rank() << " began";
   // A message to somebody who never takes it would be under way for ever.

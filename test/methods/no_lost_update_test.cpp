@@ -10,6 +10,7 @@
 #include "gossip.h"
 #include "parallel/comm/threads.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/driver.h"
 
 namespace parajoule::method_tests {
 namespace no_lost_update_test {
@@ -23,7 +24,6 @@ using GoesOn = std::function<bool(std::int64_t steps)>;
 
 void take_part(const Case& made, comm::Communicator& world, const GoesOn& goes_on) {
   const methods::Entry& method = methods::method(made.method);
-  const auto strategy = method.make(world, {method.name, method.options, made.settings});
   base::Stream stream{std::uint64_t(world.rank())};
   const auto sleep = [&](base::Seconds) {
     if (stream.below(4) == 0)
@@ -33,20 +33,22 @@ void take_part(const Case& made, comm::Communicator& world, const GoesOn& goes_o
   problem.durations = {{1}};
   trace::Worker worker(world, problem, {.trainer = world.rank(), .trainers = ranks},
                        {.clock = {.now = trace::real_clock().now, .spend = sleep}});
+  methods::Driver driver(method.make(world, {method.name, method.options, made.settings}), worker,
+                         {.trains = world.rank()});
   const base::Vector evaluated = worker.spare();
   std::int64_t steps = 0;
   do {
     for (const std::int64_t end = steps + stretch; steps < end; ++steps) {
       worker.begin_step(steps);
-      strategy->step(worker);
+      driver.step();
       sleep({});
     }
-    strategy->evaluation_weights(worker, evaluated, worker.buffers());
+    driver.evaluation_weights(evaluated, worker.buffers());
     const Row wanted = mean(problem.start);
     for (std::size_t k = 0; k < wanted.size(); ++k)
       EXPECT_NEAR(evaluated.as<double>()[k], wanted[k], 1e-9) << made.method << ", step " << steps;
   } while (world.minimum(double(goes_on(steps))) > 0);
-  strategy->finish(worker);
+  driver.finish();
 }
 
 /// All methods at once, which also makes the order of the threads less regular.

@@ -7,6 +7,7 @@
 #include "base/seed.h"
 #include "gossip.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/driver.h"
 #include "parallel/trace/virtual.h"
 
 namespace parajoule::method_tests {
@@ -28,18 +29,19 @@ Timed timed(const Case& made, const Row& seconds) {
   Timed found{.ends = std::vector<Row>(seconds.size()), .staleness = {}};
   virtual_time::World world(made.ranks, trace::virtual_options(problem, made.ranks_per_node));
   world.run([&](comm::Communicator& group) {
-    const auto trains = method.role(group.rank(), made.ranks, group.nodes(), settings).trains;
-    const auto strategy = method.make(group, settings);
-    trace::Worker worker(group, problem, {.trainer = trains, .trainers = int(seconds.size())},
+    const methods::Role role = method.role(group.rank(), made.ranks, group.nodes(), settings);
+    trace::Worker worker(group, problem, {.trainer = role.trains, .trainers = int(seconds.size())},
                          {.clock = trace::clock_of(world)});
-    for (std::int64_t step = 0; trains && step < made.steps; ++step) {
-      worker.begin_step(step);
-      strategy->step(worker);
-      found.ends[std::size_t(*trains)].push_back(world.now().count());
-    }
-    trains ? strategy->leave(worker) : strategy->serve(worker);
-    strategy->finish(worker);
-    for (const auto& one : strategy->staleness()) found.staleness.push_back(one);
+    methods::Driver driver(method.make(group, settings), worker, role);
+    driver.train([&] {
+      for (std::int64_t step = 0; step < made.steps; ++step) {
+        worker.begin_step(step);
+        driver.step();
+        found.ends[std::size_t(*role.trains)].push_back(world.now().count());
+      }
+    });
+    driver.finish();
+    for (const auto& one : driver.method().staleness()) found.staleness.push_back(one);
   });
   return found;
 }

@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "base/text.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/driver.h"
 #include "parallel/methods/rounds.h"
 
 namespace parajoule::simulate {
@@ -45,10 +46,9 @@ class Run {
         nodes_(nodes_of(rehearsal.ranks, rehearsal.ranks_per_node)),
         notes_(rehearsal.ranks) {
     outcome_.steps.resize(std::size_t(std::min(rehearsal.ranks, Outcome::most_recorded)));
-    std::vector<methods::Role> parts;
     for (int rank = 0; rank < rehearsal.ranks; ++rank)
-      parts.push_back(method_.role(rank, rehearsal.ranks, nodes_, rehearsal.options));
-    rounds_ = methods::rounds_of(parts);
+      roles_.push_back(method_.role(rank, rehearsal.ranks, nodes_, rehearsal.options));
+    rounds_ = methods::rounds_of(roles_);
     training_ = rehearsal.ranks - std::ranges::count(rounds_.steps, 0);
     // The first step is another than the rest: nothing of an earlier one is under way.
     const std::int64_t steps = rehearsal.plan.steps;
@@ -60,16 +60,17 @@ class Run {
   std::int64_t training() const { return training_; }
 
   void rank(comm::Communicator& group, const Plan& plan) {
-    const auto strategy = method_.make(group, rehearsal_.options);
     Worker worker(world_, group, plan);
-    if (trains(group.rank()))
-      train(*strategy, worker, group.rank());
-    else
-      serve(*strategy, worker);
+    methods::Driver driver(method_.make(group, rehearsal_.options), worker,
+                           roles_[std::size_t(group.rank())]);
+    driver.train([&] { take_steps(driver, worker, group.rank()); });
+    // A server counts no steps: those that count have their part of all it does.
+    if (!trains(group.rank()))
+      notes_.counted.add({}, world_.so_far(), double(end_ - first_) / double(plan.steps));
     const virtual_time::Account before = world_.so_far();
     outcome_.steps_end = std::max(outcome_.steps_end, world_.now());
     notes_.steps.add({}, before);
-    strategy->finish(worker);
+    driver.finish();
     notes_.end.add(before, world_.so_far());
     const double held = worker.bytes_held() +
                         rehearsal_.plan.state_vectors * double(worker.weights().bytes()) +
@@ -106,12 +107,11 @@ class Run {
  private:
   bool trains(int rank) const { return rounds_.steps[std::size_t(rank)] > 0; }
 
-  void train(methods::Method& strategy, Worker& worker, int rank) {
+  void take_steps(methods::Driver& driver, Worker& worker, int rank) {
     const bool recorded = std::size_t(rank) < outcome_.steps.size();
     const std::int64_t steps = rounds_.taken(rank, rehearsal_.plan.steps);
     const std::int64_t first = rounds_.taken(rank, first_), end = rounds_.taken(rank, end_);
     virtual_time::Account counted_from;
-    strategy.enter(worker);
     for (std::int64_t step = 0; step < steps; ++step) {
       const virtual_time::Account before = world_.so_far();
       if (step == first) {
@@ -120,7 +120,7 @@ class Run {
       }
       worker.await_batch();
       worker.begin_step(step);
-      strategy.step(worker);
+      driver.step();
       if (step + 1 == end) {
         notes_.lasts[std::size_t(rank)] = world_.now();
         notes_.counted.add(counted_from, world_.so_far());
@@ -134,13 +134,6 @@ class Run {
            .waited = after.waited - before.waited,
            .sent_bytes = after.traffic.bytes - before.traffic.bytes});
     }
-    strategy.leave(worker);
-  }
-
-  /// It counts no steps: those that count have their part of all it does.
-  void serve(methods::Method& strategy, Worker& worker) {
-    strategy.serve(worker);
-    notes_.counted.add({}, world_.so_far(), double(end_ - first_) / double(rehearsal_.plan.steps));
   }
 
   const Rehearsal& rehearsal_;
@@ -148,6 +141,7 @@ class Run {
   Outcome& outcome_;
   const methods::Entry& method_;
   comm::Nodes nodes_;
+  std::vector<methods::Role> roles_;
   methods::Rounds rounds_;
   std::int64_t first_ = 0, end_ = 1;  ///< steps that count, of the ranks with the largest share
   std::int64_t training_ = 0;  ///< ranks that train: counted once, for there may be a million

@@ -136,7 +136,7 @@ void parajoule_method_close(parajoule_method* method) {
 }
 
 int parajoule_method_apart(const parajoule_method* method) {
-  return method->method && method->method->apart();
+  return method->driver && method->driver->method().apart();
 }
 
 void* parajoule_method_vector(parajoule_method* method, int32_t which) {

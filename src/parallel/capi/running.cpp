@@ -13,12 +13,12 @@ namespace {
 
 /// Nobody may come any more to what is under way. Only while an exception unwinds them are
 /// transfers not waited for.
-void abandon(std::unique_ptr<methods::Method> method) {
+void abandon(std::unique_ptr<methods::Driver> driver) {
   struct Last {
-    std::unique_ptr<methods::Method> method;
+    std::unique_ptr<methods::Driver> driver;
   };
   try {
-    [[maybe_unused]] const Last last{std::move(method)};
+    [[maybe_unused]] const Last last{std::move(driver)};
     throw 0;
   } catch (int) {
     return;
@@ -54,7 +54,7 @@ Running::Running(Setup wanted, std::shared_ptr<Shared> met)
 Running::~Running() {
   if (!shared) return;
   shared->leave_at_once(setup.place.rank);
-  abandon(std::move(method));
+  abandon(std::move(driver));
 }
 
 void Running::run(int task) {
@@ -76,22 +76,22 @@ void Running::perform(int task) {
     case PARAJOULE_MAKE:
       return make();
     case PARAJOULE_STEP:
-      return method->step(*worker);
+      return driver->step();
     case PARAJOULE_ENTER:
-      return method->enter(*worker);
+      return driver->resume();
     case PARAJOULE_SERVE:
-      return method->serve(*worker);
+      return driver->train([] {});
     case PARAJOULE_EVALUATE:
       return evaluate();
     case PARAJOULE_SAVE:
-      leave_servers();
       saved = {};
-      return method->save(saved);
+      if (setup.servers == 0) return driver->save_alone(saved);
+      pause();
+      return driver->save(saved);
     case PARAJOULE_LOAD:
-      leave_servers();
-      if (setup.servers == 0) method->leave(*worker);
-      method = setup.method.make(world, setup.settings);
-      return method->load(std::exchange(given, {}));
+      pause();
+      make_driver();
+      return driver->load(std::exchange(given, {}));
     case PARAJOULE_FINISH:
       return finish();
     default:
@@ -103,7 +103,13 @@ void Running::make() {
   if (!setup.serves()) meet();
   if (shared) world.use(shared->world(setup.place.rank));
   worker = std::make_unique<Worker>(requests, world, setup.model);
-  method = setup.method.make(world, setup.settings);
+  make_driver();
+}
+
+void Running::make_driver() {
+  driver = std::make_unique<methods::Driver>(
+      setup.method.make(world, setup.settings), *worker,
+      methods::Role{.trains = setup.serves() ? std::nullopt : std::optional(setup.place.rank)});
 }
 
 /// Other methods are as quick over the program's transport, unless all ranks share memory.
@@ -126,10 +132,11 @@ void Running::meet() {
   requests.ask(asked);
 }
 
-/// Nobody pushes again before the servers have seen all ranks leave.
-void Running::leave_servers() {
-  if (setup.servers == 0) return;
-  if (!setup.serves()) method->leave(*worker);
+/// Servers begin a stretch after every task, so the ranks that train end one even if they took no
+/// step. Nobody pushes again before the servers have seen that.
+void Running::pause() {
+  if (setup.servers == 0) return driver->pause();
+  if (!setup.serves()) driver->train([] {});
   world.barrier();
 }
 
@@ -140,18 +147,18 @@ void Running::average_buffers(base::Vector buffers) {
 }
 
 void Running::evaluate() {
-  leave_servers();
+  pause();
   if (evaluated_weights_.empty()) {
     evaluated_weights_ = worker->spare();
     evaluated_buffers_ = world.allocate(setup.model.element, setup.model.buffers);
   }
-  method->evaluation_weights(*worker, evaluated_weights_, evaluated_buffers_);
+  driver->evaluation_weights(evaluated_weights_, evaluated_buffers_);
   average_buffers(evaluated_buffers_);
 }
 
 void Running::finish() {
-  leave_servers();
-  method->finish(*worker);
+  pause();
+  driver->finish();
   average_buffers(worker->buffers());
   if (!shared) return;
   shared->leave(setup.place.rank);

@@ -13,6 +13,7 @@
 #include "parallel/capi/shared.h"
 #include "parallel/capi/worker.h"
 #include "parallel/capi/world.h"
+#include "parallel/methods/driver.h"
 
 namespace parajoule::capi {
 
@@ -35,14 +36,15 @@ struct Running {
   bool shares_memory = false;
   World world;
   std::unique_ptr<Worker> worker;
-  std::unique_ptr<methods::Method> method;
+  std::unique_ptr<methods::Driver> driver;
   base::Archive saved, given;
 
  private:
   void perform(int task);
   void make();
   void meet();
-  void leave_servers();
+  void make_driver();
+  void pause();
   void average_buffers(base::Vector buffers);
   void evaluate();
   void finish();

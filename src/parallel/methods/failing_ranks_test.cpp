@@ -39,20 +39,18 @@ class AMethod : public testing::TestWithParam<Case> {
 
   /// Trains, or serves, on one rank.
   static void run(comm::Communicator& group, toy::Worker& worker) {
-    const auto strategy = toy::make(GetParam().method, GetParam().options, group);
-    if (group.rank() < GetParam().trainers) {
+    Driver driver(toy::make(GetParam().method, GetParam().options, group), worker,
+                  toy::inside::role(trial(), group, group.rank()));
+    driver.train([&] {
       for (int step = 0; step < steps; ++step) {
         worker.progress_ = {.step = step,
                             .samples = 1,
                             .samples_of_all = GetParam().trainers,
                             .learning_rate = toy::rate};
-        strategy->step(worker);
+        driver.step();
       }
-      strategy->leave(worker);
-    } else {
-      strategy->serve(worker);
-    }
-    strategy->finish(worker);
+    });
+    driver.finish();
   }
 };
 

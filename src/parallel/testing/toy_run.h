@@ -15,6 +15,7 @@
 
 #include "parallel/comm/threads.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/driver.h"
 #include "parallel/testing/toy_worker.h"
 
 namespace parajoule::methods::toy {
@@ -61,86 +62,66 @@ inline Replicas::Row row(base::Vector vector) {
   return {values.begin(), values.end()};
 }
 
-inline std::unique_ptr<Method> resumed(Method& strategy, const Trial& trial,
-                                       comm::Communicator& group) {
-  base::Archive archive;
-  strategy.save(archive);
-  auto made = make(trial.method, trial.options, group);
-  made->load(archive);
-  // What was loaded and not used yet is kept.
-  base::Archive again;
-  made->save(again);
-  EXPECT_EQ(again.entries(), archive.entries());
-  return made;
-}
-
-inline std::optional<int> number(const Trial& trial, const comm::Communicator& group, int rank) {
+inline Role role(const Trial& trial, const comm::Communicator& group, int rank) {
   const Entry& chosen = method(trial.method);
   const base::Settings settings(trial.method, chosen.options, trial.options);
-  return chosen.role(rank, group.size(), group.nodes(), settings).trains;
+  return chosen.role(rank, group.size(), group.nodes(), settings);
 }
 
 inline int count_trainers(const Trial& trial, const comm::Communicator& group) {
   int trainers = 0;
   for (int rank = 0; rank < group.size(); ++rank)
-    trainers += number(trial, group, rank).has_value();
+    trainers += role(trial, group, rank).trains.has_value();
   return trainers;
 }
 
-inline std::vector<double> evaluate(Method& strategy, Worker& worker, comm::Communicator& group,
-                                    double& buffer) {
-  const base::Vector weights = worker.spare();
-  const base::Vector buffers = group.allocate(base::Element::float64, 1);
-  strategy.evaluation_weights(worker, weights, buffers);
-  buffer = buffers.as<double>()[0];
-  return row(weights);
-}
-
-/// One rank that trains, from its first step to its last; what it sent in them.
-inline comm::Communicator::Traffic train(const Trial& trial, comm::Communicator& group,
-                                         std::size_t trainer, int trainers, Trained& trained) {
-  auto strategy = make(trial.method, trial.options, group);
-  Worker worker(group, trial.count, trial.momentum, int(trainer));
-  for (std::size_t k = 0; k < trial.count; ++k)
-    worker.weights().as<double>()[k] = trial.start(int(trainer), k);
-  for (int step = 0; step < trial.steps; ++step) {
-    worker.progress_ = {
-        .step = step, .samples = 1, .samples_of_all = trainers, .learning_rate = rate};
-    trial.progress(int(trainer), step, worker.progress_);
-    strategy->step(worker);
-    trained.after[step][trainer] = row(worker.weights());
-    if (trial.resume_after == step + 1) {
-      strategy->leave(worker);
-      strategy = resumed(*strategy, trial, group);
-    }
+/// Runs one rank from its first step to its last, and returns what it sent in them. A server
+/// leaves the weights to evaluate in `told`.
+inline comm::Communicator::Traffic take_part(const Trial& trial, comm::Communicator& group,
+                                             Trained& trained, Replicas::Row& told) {
+  const Role own = role(trial, group, group.rank());
+  const int trainers = count_trainers(trial, group), trainer = own.trains.value_or(0);
+  Worker worker(group, trial.count, trial.momentum, own.trains);
+  for (std::size_t k = 0; own.trains && k < trial.count; ++k)
+    worker.weights().as<double>()[k] = trial.start(trainer, k);
+  std::optional<Driver> driver(std::in_place, make(trial.method, trial.options, group), worker,
+                               own);
+  const auto train = [&](int begin, int end) {
+    driver->train([&] {
+      for (int step = begin; step < end; ++step) {
+        worker.progress_ = {
+            .step = step, .samples = 1, .samples_of_all = trainers, .learning_rate = rate};
+        trial.progress(trainer, step, worker.progress_);
+        driver->step();
+        trained.after[step][trainer] = row(worker.weights());
+      }
+    });
+  };
+  if (trial.resume_after) {
+    train(0, *trial.resume_after);
+    base::Archive saved, again;
+    driver->save(saved);
+    driver.emplace(make(trial.method, trial.options, group), worker, own);
+    driver->load(saved);
+    driver->save(again);
+    EXPECT_EQ(again.entries(), saved.entries()) << "what was loaded and not used yet is kept";
   }
-  strategy->leave(worker);
+  train(trial.resume_after.value_or(0), trial.steps);
   const auto traffic = group.traffic();
   const auto before = row(worker.weights());
-  trained.evaluated[trainer] = evaluate(*strategy, worker, group, trained.buffers[trainer]);
+  const base::Vector weights = worker.spare();
+  const base::Vector buffers = group.allocate(base::Element::float64, 1);
+  driver->evaluation_weights(weights, buffers);
+  (own.trains ? trained.evaluated[trainer] : told) = row(weights);
   // Where ranks serve, what is due from them is applied.
   if (trainers == group.size()) {
     const auto after = row(worker.weights());  // by their bits: what is no number is not equal
     EXPECT_EQ(std::memcmp(after.data(), before.data(), after.size() * sizeof(double)), 0);
   }
-  strategy->finish(worker);
+  driver->finish();
+  if (!own.trains) return traffic;
+  trained.buffers[trainer] = buffers.as<double>()[0];
   trained.finished[trainer] = row(worker.weights());
-  return traffic;
-}
-
-inline comm::Communicator::Traffic serve(const Trial& trial, comm::Communicator& group,
-                                         Replicas::Row& told) {
-  auto strategy = make(trial.method, trial.options, group);
-  Worker worker(group, trial.count, trial.momentum);
-  strategy->serve(worker);
-  if (trial.resume_after) {
-    strategy = resumed(*strategy, trial, group);
-    strategy->serve(worker);
-  }
-  const auto traffic = group.traffic();
-  double buffer = 0;
-  told = evaluate(*strategy, worker, group, buffer);
-  strategy->finish(worker);
   return traffic;
 }
 
@@ -157,12 +138,7 @@ inline Trained train(const Trial& trial) {
   comm::Options options;
   options.ranks_per_node = trial.ranks_per_node;
   comm::Threads(trial.ranks, options).run([&](comm::Communicator& group) {
-    const int trainers = inside::count_trainers(trial, group);
-    const std::size_t rank = group.rank();
-    if (const auto trainer = inside::number(trial, group, group.rank()))
-      traffic[rank] = inside::train(trial, group, std::size_t(*trainer), trainers, trained);
-    else
-      traffic[rank] = inside::serve(trial, group, told[rank]);
+    traffic[group.rank()] = inside::take_part(trial, group, trained, told[group.rank()]);
   });
   for (const auto& row : told)
     if (!row.empty()) trained.told.push_back(row);

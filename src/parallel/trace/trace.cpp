@@ -54,12 +54,13 @@ class Tracing {
   }
 
   std::vector<Line> take_part() {
-    if (part().trains)
-      train();
-    else
-      serve();
-    if (run_.before_finish) run_.before_finish(*strategy_, *worker_);
-    strategy_->finish(*worker_);
+    if (run_.resume_after) {
+      train(0, *run_.resume_after);
+      make_anew();
+    }
+    train(run_.resume_after.value_or(0), run_.steps);
+    if (run_.before_finish) run_.before_finish(*driver_, *worker_);
+    driver_->finish();
     write_down({});
     return std::move(lines_);
   }
@@ -68,38 +69,29 @@ class Tracing {
   const methods::Role& part() const { return parts_.of[std::size_t(world_.rank())]; }
 
   void make() {
-    strategy_ = run_.method.make(world_, run_.settings);
+    auto method = run_.method.make(world_, run_.settings);
     worker_ = std::make_unique<Worker>(
         world_, run_.problem, Role{.trainer = part().trains, .trainers = parts_.trainers},
         Worker::Options{.clock = clock_,
                         .optimizer = run_.optimizer,
                         .epochs = epochs(),
                         .served = [this](std::int64_t updates) { write_down(updates); }});
-  }
-
-  void train() {
-    const std::int64_t middle = run_.resume_after.value_or(0);
-    if (run_.resume_after) {
-      train(0, middle);
-      strategy_->leave(*worker_);
-      make_anew();
-    }
-    train(middle, run_.steps);
-    strategy_->leave(*worker_);
+    driver_.emplace(std::move(method), *worker_, part());
   }
 
   /// While the ranks with the largest share take these steps.
   void train(std::int64_t begin, std::int64_t end) {
     const auto steps = steps_of(rounds_, begin, end);
-    strategy_->enter(*worker_);
-    if (taking_turns_) return take_turns(turns(run_.problem.events, steps));
-    for (std::int64_t left = steps[std::size_t(world_.rank())]; left > 0; --left) take_step();
+    driver_->train([&] {
+      if (taking_turns_) return take_turns(turns(run_.problem.events, steps));
+      for (std::int64_t left = steps[std::size_t(world_.rank())]; left > 0; --left) take_step();
+    });
   }
 
   void take_step(std::optional<int> partner = {}) {
     worker_->begin_step(step_);
     worker_->give_partner(partner);
-    strategy_->step(*worker_);
+    driver_->step();
     write_down(++step_);
   }
 
@@ -117,24 +109,16 @@ class Tracing {
     }
   }
 
-  /// Until all ranks meet: to be made anew, and at the end.
-  void serve() {
-    strategy_->serve(*worker_);
-    if (!run_.resume_after) return;
-    make_anew();
-    strategy_->serve(*worker_);
-  }
-
   /// All ranks meet, and nothing is left but what was saved.
   void make_anew() {
     world_.barrier();
-    base::Archive of_strategy, of_worker;
-    strategy_->save(of_strategy);
+    base::Archive of_method, of_worker;
+    driver_->save(of_method);
     worker_->save(of_worker);
-    strategy_.reset();
+    driver_.reset();
     make();
     worker_->load(of_worker);
-    strategy_->load(of_strategy);
+    driver_->load(of_method);
   }
 
   std::int64_t epochs() const {
@@ -156,8 +140,8 @@ class Tracing {
   methods::Rounds rounds_;
   std::unique_ptr<comm::Communicator> taking_turns_;  ///< none if the order is left to the ranks
   std::int64_t step_ = 0;                             ///< of this rank
-  std::unique_ptr<methods::Method> strategy_;
   std::unique_ptr<Worker> worker_;
+  std::optional<methods::Driver> driver_;
   std::vector<Line> lines_;
 };
 

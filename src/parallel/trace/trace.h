@@ -12,6 +12,7 @@
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/driver.h"
 #include "parallel/trace/clock.h"
 #include "parallel/trace/problem.h"
 #include "parallel/trace/worker.h"
@@ -40,7 +41,7 @@ struct Run {
   /// method and a worker made anew.
   std::optional<std::int64_t> resume_after = {};
   /// For tests: called by each rank before `finish`.
-  std::function<void(methods::Method&, Worker&)> before_finish = {};
+  std::function<void(methods::Driver&, Worker&)> before_finish = {};
 };
 
 /// Throws what speaks against the run, before anything starts: Error{usage} of the method, and

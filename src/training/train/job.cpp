@@ -74,6 +74,7 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
       fault(InjectedFault::of_environment(world.rank())),
       group(world, phases, fault),
       method(methods::method(experiment.strategy.name)),
+      traits(method.traits(experiment.strategy.settings)),
       part(part_of(experiment, world, world.rank())),
       rounds(rounds_of(experiment, world)),
       trainers(trainers_of(experiment, world)),
@@ -103,7 +104,6 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
             .global_batch_size = experiment.global_batch_size,
             .epochs = experiment.epochs,
             .samples = training->size()}),
-      strategy(method.make(group, experiment.strategy.settings)),
       worker({.group = group,
               .net = net,
               .replica = replica,
@@ -117,7 +117,8 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
               .on_no_gradient = experiment.on_no_gradient,
               .loss_scale = loss_scale,
               .batches = batches,
-              .samples = training->size()}) {
+              .samples = training->size()}),
+      driver(method.make(group, experiment.strategy.settings), worker, part) {
   base::ensure(trainers.front() == 0, "rank 0 tells what is shared: it trains");
   data::need_alike(*training, *validation);
   nn::bind(evaluated, copies);
@@ -167,7 +168,7 @@ Evaluation Job::evaluation(const data::Dataset& dataset, std::int64_t epoch) {
 }
 
 nn::Net& Job::fill_evaluated() {
-  strategy->evaluation_weights(worker, copies.weights, copies.buffers);
+  driver.evaluation_weights(copies.weights, copies.buffers);
   if (experiment.buffers == experiment::Buffers::first) {
     copies.buffers.copy(replica.buffers);  // the method may have left their mean
     group.broadcast(copies.buffers, trainers.front());
@@ -179,7 +180,7 @@ nn::Net& Job::fill_evaluated() {
 
 void Job::finish() {
   copies.buffers.copy(replica.buffers);
-  strategy->finish(worker);
+  driver.finish();
   if (experiment.buffers == experiment::Buffers::mean) return;
   replica.buffers.copy(copies.buffers);
   group.broadcast(replica.buffers, trainers.front());
@@ -193,7 +194,7 @@ void Job::save(base::Archive& archive) {
   };
   nested("model", [&](base::Archive& part) { nn::save(net, part); });
   nested("optimizer", [&](base::Archive& part) { optimizer->save(part); });
-  nested("strategy", [&](base::Archive& part) { strategy->save(part); });
+  nested("strategy", [&](base::Archive& part) { driver.save(part); });
   nested("schedule", [&](base::Archive& part) { rate.save(part); });
   nested("loss_scale", [&](base::Archive& part) { loss_scale.save(part); });
   nested("samples", [&](base::Archive& part) { worker.save(part); });
@@ -202,7 +203,7 @@ void Job::save(base::Archive& archive) {
 void Job::load(std::string_view part, const base::Archive& archive) {
   if (part == "model") nn::load(net, archive);
   if (part == "optimizer") optimizer->load(archive);
-  if (part == "strategy") strategy->load(archive);
+  if (part == "strategy") driver.load(archive);
   if (part == "schedule") rate.load(archive);
   if (part == "loss_scale") loss_scale.load(archive);
   if (part == "samples") worker.load(archive);

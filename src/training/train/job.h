@@ -12,7 +12,7 @@
 #include "parallel/comm/communicator.h"
 #include "parallel/layout/layout.h"
 #include "parallel/methods/catalog.h"
-#include "parallel/methods/method.h"
+#include "parallel/methods/driver.h"
 #include "parallel/methods/rounds.h"
 #include "parallel/optimize/learning_rate.h"
 #include "parallel/optimize/optimizer.h"
@@ -76,6 +76,7 @@ class Job {
   InjectedFault fault;
   Timed group;  ///< what the method speaks through
   const methods::Entry& method;
+  methods::Traits traits;
   methods::Role part;
   methods::Rounds rounds;     ///< who takes which steps
   std::vector<int> trainers;  ///< the ranks that train, in the order of their numbers
@@ -94,8 +95,8 @@ class Job {
       optimizer_blocks;  ///< its state: of this rank alone, never summed
   std::unique_ptr<optimize::Optimizer> optimizer;
   optimize::LearningRate rate;
-  std::unique_ptr<methods::Method> strategy;
   ModelWorker worker;
+  methods::Driver driver;
 
  private:
   base::Vector optimizer_memory(std::size_t count);

@@ -53,7 +53,7 @@ Outcome Training::train() {
   if (job_.method.fences) lost_.see(at_.steps, job_.worker.weights().finite());
   if (done()) job_.finish();
   save(Checkpoints::Need::now);
-  for (const auto& [key, value] : staleness_settings(*control_, job_.strategy->staleness()))
+  for (const auto& [key, value] : staleness_settings(*control_, job_.driver.method().staleness()))
     recorder_.found(key, value);
   if (done() && job_.method.fences) end_if_lost("; the other ranks have finished without this one");
   const char* by = handover_ ? "a signal or a change of ranks" : "a signal";
@@ -67,6 +67,7 @@ void Training::train_epoch() {
   shares_ = job_.shards(at_.epoch, at_.steps - at_.step);
   steps_of_epoch_ = shares_.steps();
   if (steps_are_done()) return;
+  job_.driver.resume();
   if (at_.step >= steps_of_epoch_) {  // only its evaluation is still to come
     meet(Meeting::evaluation);
     return;
@@ -90,7 +91,7 @@ void Training::train_epoch() {
 void Training::serve_epoch() {
   if (steps_are_done()) return;
   do {
-    job_.strategy->serve(job_.worker);
+    job_.driver.resume();
     if (meet(Meeting::evaluation) == Meeting::evaluation) return;
     save(Checkpoints::Need::later);
   } while (true);
@@ -99,7 +100,7 @@ void Training::serve_epoch() {
 /// Before all ranks do something together. Those that serve count no steps: they are told what it
 /// is and where training stands.
 Training::Meeting Training::meet(Meeting why) {
-  if (trainers_) job_.strategy->leave(job_.worker);
+  job_.driver.pause();
   if (job_.all_train()) return why;
   const auto waiting = job_.phases.enter(Phase::exposed_communication);
   std::array told{double(why),  double(at_.step), double(at_.steps),
@@ -117,7 +118,7 @@ Training::Meeting Training::meet(Meeting why) {
 /// nevertheless, and need not wait for the others before its next batch.
 void Training::take_step() {
   const bool takes = shares_.takes(at_.step);
-  job_.strategy->enter(job_.worker);
+  job_.driver.resume();
   if (takes) compute_step();
   ++at_.step;
   ++at_.steps;
@@ -147,7 +148,7 @@ void Training::compute_step() {
   waiting.end();
   within_step_ = true;
   job_.worker.begin_step(batch, job_.axes, progress(batch.count, samples_of_all(batch.count)));
-  job_.strategy->step(job_.worker);
+  job_.driver.step();
   within_step_ = false;
   if (handover_) handover_->keep_weights(job_.worker.weights(), job_.worker.buffers());
 }

@@ -74,13 +74,14 @@ std::vector<std::optional<base::Fault>> faults(const Trial& trial, std::int64_t 
     comm::Failing failing(world, world.rank() == 1 ? call : 1 << 20,
                           [] { throw std::runtime_error("gone"); });
     try {
-      const auto strategy = toy::make(trial.method, trial.options, failing);
       toy::Worker worker(world, 3);
+      Driver driver(toy::make(trial.method, trial.options, failing), worker,
+                    {.trains = world.rank()});
       for (int step = 0; step < trial.steps; ++step) {
         worker.progress_ = {.step = step, .samples = 1, .samples_of_all = 3, .learning_rate = 0.1};
-        strategy->step(worker);
+        driver.step();
       }
-      strategy->finish(worker);
+      driver.finish();
       world.barrier();
     } catch (const base::Error& error) {
       faults[world.rank()] = error.fault;

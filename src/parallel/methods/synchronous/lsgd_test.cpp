@@ -95,11 +95,16 @@ TEST(Lsgd, WorkersSpeakToTheirCommunicatorOnlyAndSendEachGradientOnce) {
   constexpr std::size_t elements = 1000, bytes = elements * sizeof(double);
   comm::Threads(8).run([&](comm::Communicator& world) {
     Log log(world);
-    const auto strategy = toy::make("lsgd", groups_of(4), log);
     toy::Worker worker(log, elements);
     const bool communicates = world.rank() % 4 == 3;
+    Driver driver(toy::make("lsgd", groups_of(4), log), worker, communicates ? Role() : Role{0});
+    driver.train([&] {
+      for (int step = 0; step < steps; ++step) {
+        worker.progress_ = {.step = step, .samples = 1, .samples_of_all = 6};
+        driver.step();
+      }
+    });
     if (communicates) {
-      strategy->serve(worker);
       std::vector<Log::Message> sent;
       for (int step = 0; step < steps; ++step)
         for (int local = 0; local < 3; ++local) sent.push_back({world.rank() - 3 + local, bytes});
@@ -109,11 +114,6 @@ TEST(Lsgd, WorkersSpeakToTheirCommunicatorOnlyAndSendEachGradientOnce) {
       // sums of the communicators are counted on both.
       EXPECT_EQ(log.collectives, 0);
     } else {
-      for (int step = 0; step < steps; ++step) {
-        worker.progress_ = {.step = step, .samples = 1, .samples_of_all = 6};
-        strategy->step(worker);
-      }
-      strategy->leave(worker);
       std::vector<Log::Message> sent(steps, {world.rank() / 4 * 4 + 3, bytes});
       sent.push_back({world.rank() / 4 * 4 + 3, 0});  // goodbye
       EXPECT_EQ(log.sent, sent);
@@ -125,22 +125,20 @@ TEST(Lsgd, WorkersSpeakToTheirCommunicatorOnlyAndSendEachGradientOnce) {
 
 TEST(Lsgd, ServesAgainAfterAMeeting) {
   comm::Threads(3).run([](comm::Communicator& world) {
-    const auto strategy = toy::make("lsgd", groups_of(3), world);
     toy::Worker worker(world, 3);
+    Driver driver(toy::make("lsgd", groups_of(3), world), worker,
+                  world.rank() == 2 ? Role() : Role{world.rank()});
     for (int epoch = 0; epoch < 3; ++epoch) {
-      if (world.rank() == 2) {
-        strategy->serve(worker);
-      } else {
+      driver.train([&] {
         for (int step = 0; step < 2; ++step) {
           worker.progress_ = {
               .step = 2 * epoch + step, .samples = 1, .samples_of_all = 2, .learning_rate = 0.1};
-          strategy->step(worker);
+          driver.step();
         }
-        strategy->leave(worker);
-      }
+      });
       const base::Vector weights = worker.spare();
       const base::Vector buffers = world.allocate(base::Element::float64, 1);
-      strategy->evaluation_weights(worker, weights, buffers);
+      driver.evaluation_weights(weights, buffers);
     }
     Replicas all(2, 3);
     for (int step = 0; step < 6; ++step) {
