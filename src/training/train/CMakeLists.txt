@@ -4,8 +4,8 @@ set_source_files_properties(../testing/failing_disk.cpp PROPERTIES SKIP_UNITY_BU
 # sanitizers too.
 part(train_state
   FILES agreement.cpp bad_samples.cpp checkpoint.cpp checkpoint_file.cpp checkpoint_header.cpp
-    earlier_record.cpp fault.cpp lost.cpp merged_phases.cpp pace.cpp phases.cpp place.cpp recorder.cpp rows.cpp
-    staleness.cpp stop.cpp weights.cpp handover.cpp
+    earlier_record.cpp fault.cpp merged_phases.cpp nan_guard.cpp pace.cpp phases.cpp place.cpp recorder.cpp rows.cpp
+    stop.cpp weights.cpp handover.cpp
   USES base comm energy launch measure meter store LINKS ZLIB::ZLIB
   TESTS agreement_test.cpp bad_samples_test.cpp checkpoint_file_test.cpp checkpoint_test.cpp
     earlier_record_test.cpp ../testing/failing_disk.cpp fault_test.cpp merged_phases_test.cpp pace_test.cpp phases_test.cpp
@@ -15,7 +15,7 @@ part(train_state
 fuzz(checkpoint FILE ../testing/checkpoint_fuzz.cpp USES train_state)
 if(PARAJOULE_TRAIN)
   part(train
-    FILES batches.cpp beginning.cpp evaluation.cpp forecasting.cpp found.cpp job.cpp keep_best.cpp learnt.cpp left.cpp checkpoint_content.cpp task_of.cpp timed.cpp train.cpp worker.cpp
+    FILES batches.cpp beginning.cpp epoch_end.cpp evaluation.cpp forecasting.cpp found.cpp job.cpp learnt.cpp checkpoint_content.cpp steps.cpp task_of.cpp timed.cpp train.cpp worker.cpp
       inference.cpp
     USES base layout optimize nn data weather comm energy meter store methods experiment train_state TORCH
     TESTS batches_test.cpp methods_test.cpp resume_test.cpp shares_test.cpp train_test.cpp weather_test.cpp)

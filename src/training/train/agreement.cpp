@@ -43,4 +43,10 @@ Standing Agreement::take_oldest() {
           .checkpoint = sum[5]};
 }
 
+void end_together(comm::Communicator& knowing, bool speaks, base::Fault fault,
+                  const std::string& why) {
+  if (speaks) throw base::Error(fault, why);
+  while (true) knowing.barrier();  // until it throws what that rank said
+}
+
 }  // namespace parajoule::train

@@ -5,8 +5,10 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
+#include "base/error.h"
 #include "parallel/comm/communicator.h"
 
 namespace parajoule::train {
@@ -50,5 +52,10 @@ class Agreement {
   std::size_t said_ = 0;
   std::size_t taken_ = 0;
 };
+
+/// Every rank of `knowing` knows that the run must end: the one that `speaks` throws, and the
+/// others wait until it has. Servers that do not know it may be in any collective of all ranks.
+[[noreturn]] void end_together(comm::Communicator& knowing, bool speaks, base::Fault fault,
+                               const std::string& why);
 
 }  // namespace parajoule::train

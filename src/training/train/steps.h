@@ -1,0 +1,47 @@
+#pragma once
+
+// The steps of a rank that trains, from one meeting of all ranks to the next.
+
+#include <cstdint>
+
+#include "training/train/agreement.h"
+#include "training/train/elasticity.h"
+#include "training/train/meeting.h"
+#include "training/train/pace.h"
+
+namespace parajoule::train {
+
+/// Steps are counted as the ranks with the largest share take them; the others pass over some.
+class Steps {
+ public:
+  Steps(Training& run, Elasticity& elasticity);
+
+  /// Collective over the ranks that train. Takes steps until they must meet, and returns why.
+  Meeting take();
+
+ private:
+  void begin_epoch();
+  void end_epoch();
+  void take_step();
+  void compute();
+  methods::Progress progress(std::int64_t samples);
+  void record(std::int64_t samples);
+  void absorb(const Standing& standing);
+  void show();
+  bool checkpoint_is_old() const;
+
+  Training& run_;
+  Job& job_ = run_.job;
+  Position& at_ = run_.at;
+  Elasticity& elasticity_;
+  Agreement agreement_;
+  data::Shards shares_;
+  std::int64_t steps_of_epoch_ = 0;
+  bool reading_ = false;                    ///< The loader reads this epoch's batches.
+  bool stop_ = false, checkpoint_ = false;  ///< as agreed
+  Pace pace_;
+  base::Seconds waited_{0};  ///< exposed communication until the last step
+  std::uint64_t sent_ = 0;   ///< bytes until the last step
+};
+
+}  // namespace parajoule::train
