@@ -1,13 +1,13 @@
 # Methods on exact problems, in every world. A method's tests are one file here, which needs no line.
 # Under MPI there are as many ranks as the largest case wants.
-set(without_mpi own_pace_test.cpp timing_test.cpp waiting_test.cpp)
+set(without_mpi meetings_test.cpp own_pace_test.cpp timing_test.cpp waiting_test.cpp)
 file(GLOB everywhere CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_test.cpp)
 list(REMOVE_ITEM everywhere ${without_mpi} no_lost_update_test.cpp worlds_mpi_test.cpp)
 shared_tests(methods_bodies bodies.cpp ${everywhere})
 set(methods $<TARGET_OBJECTS:methods_bodies>)
 
 joined_test(methods_exact_test FILES ${methods} ${without_mpi} worlds.cpp
-  USES trace methods optimize comm)
+  USES trace methods optimize comm train_state)
 # Under a sanitizer it takes minutes: if it started last, the other cores would wait for it.
 set_tests_properties(methods_exact_test PROPERTIES COST 100)
 

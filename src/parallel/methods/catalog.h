@@ -63,8 +63,8 @@ inline constexpr std::int64_t unlimited_lead = std::numeric_limits<std::int64_t>
 /// The facts about a method with given settings. Each method states its own.
 struct Traits {
   Pace pace = Pace::common;
-  /// Ranks may drift apart by this many steps. A decision of all ranks takes effect that many steps
-  /// later, so that no rank waits for it.
+  /// A rank may begin a step that is not local (method.h) this many steps ahead of the slowest.
+  /// Beyond that it would wait anyway, and waits in the loop, where it can hear of a stop.
   std::int64_t drift = 1;
   /// The method's pattern of communication repeats after this many steps. A method with
   /// `regimes` states this for each of them instead.

@@ -48,6 +48,11 @@ class Method {
   /// Between two steps: whether the ranks may have different weights.
   virtual bool apart() const { return false; }
 
+  /// Between two steps: whether this rank can take the next one even if the others stop before it.
+  /// Ranks may then pause and save at different steps. The answer is equal on all ranks for the
+  /// same step, and such a step does not read `Progress::samples_of_all`.
+  virtual bool next_step_is_local() const { return false; }
+
   /// What this rank has counted since it was made: of itself, or of those it serves. Empty with
   /// methods whose staleness does not depend on who is quicker.
   virtual std::vector<Staleness> staleness() const { return {}; }

@@ -1,12 +1,13 @@
 #pragma once
 
-// What the ranks decide together at every step boundary: whether to stop, whether a loss is no
-// number, and the loss that is shown. Never derived from a rank's own values alone.
+// How the ranks that train agree on where to meet, and add up their losses on the way.
 
 #include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "base/error.h"
 #include "parallel/comm/communicator.h"
@@ -16,41 +17,67 @@ namespace parajoule::train {
 /// One rank's part of a step, or the sum over all ranks.
 struct Standing {
   double samples = 0;
-  double loss = 0;          ///< sum over the samples; a loss that is no number counts as 0 here
-  double wrong = 0;         ///< samples whose first guess is wrong
-  double stop = 0;          ///< 1 if this rank was told to stop
-  double not_a_number = 0;  ///< 1 if this rank's loss is no number
-  double checkpoint = 0;    ///< 1 if this rank finds one due
+  double loss = 0;     ///< sum over the samples; a loss that is no number counts as 0 here
+  double wrong = 0;    ///< samples whose first guess is wrong
+  double seconds = 0;  ///< since the rank's last step, divided by the number of ranks
 };
 
-/// Adds up the standings of a step while the next `drift` steps run, at most `most_drift`, so that
-/// deciding together holds nobody up who may run ahead by as many steps anyway.
+/// Any rank can call a meeting, and each rank then stops after the step that it is in. The only
+/// exception is a coupled step, which all ranks must take once one has begun it. Each rank tells
+/// the next in a ring before it begins one, since it may be blocked in it when the call comes.
+///
+///   agreement.begin(steps);
+///   while (agreement.next(coupled)) unsummed.push_back(take_a_step());
 class Agreement {
  public:
-  /// However long a method lets ranks train alone, a wish to stop and a loss that is no number are
-  /// heard after so many steps.
-  static constexpr std::int64_t most_drift = 32;
+  static constexpr std::int64_t most_lead = 32;
 
-  /// `drift` is the method's (methods/catalog.h); all ranks say as many standings.
-  Agreement(comm::Communicator& group, std::int64_t drift);
+  struct Rank {
+    /// This rank's steps that not all ranks have taken yet, the oldest first. The agreement sums
+    /// and removes them; those of a rank that is ahead at a meeting stay.
+    std::deque<Standing>& unsummed;
+    std::function<void(const Standing&)> summed;  ///< gets each step's sum, in order
+    std::function<bool()> wants_meeting;          ///< asked after each step, and in long waits
+  };
 
-  /// Says this rank's standing at the end of a step. Returns the sum for the step `drift` steps
-  /// ago, if there was one: at the same boundary on every rank.
-  std::optional<Standing> say(const Standing& own);
+  /// A coupled step begins at most `lead` steps ahead of the slowest rank, and at most `most_lead`,
+  /// which bounds what that rank must catch up before a meeting. Other steps never wait.
+  Agreement(comm::Communicator& group, std::int64_t lead, Rank rank);
 
-  /// Waits for the steps said and not yet returned. All ranks call it at the same boundary.
-  std::vector<Standing> drain();
+  /// The ranks meet at the latest when all have taken `steps` more than the slowest has now.
+  void begin(std::int64_t steps);
+  /// Whether this rank takes another step; `coupled` is equal on all ranks for the same step.
+  /// Returns false when all ranks have met. The slowest has then taken a step, if one was planned.
+  bool next(bool coupled);
 
  private:
-  static constexpr std::size_t width = 6;
-  Standing take_oldest();
+  std::int64_t taken() const { return summed_ + std::ssize(rank_.unsummed); }
+  bool must_wait(bool coupled);
+  void wait();
+  bool listen();
+  void receive(int from);
+  void ask();
+  void reach(std::int64_t step);
+  base::Vector slot(std::int64_t step) const;
+  void start_sums();
+  void take_sum();
+  void meet();
 
-  comm::Communicator& group_;
-  std::size_t slots_;
-  base::Vector memory_;                   ///< slots x width, float64
-  std::vector<comm::Request> under_way_;  ///< of each slot
-  std::size_t said_ = 0;
-  std::size_t taken_ = 0;
+  /// Ranks start their sums at other moments than their other collectives.
+  std::unique_ptr<comm::Communicator> group_, summing_;
+  std::int64_t lead_;
+  Rank rank_;
+  base::Vector slots_;
+  std::deque<comm::Request> sums_;  ///< under way, for the first of `unsummed`
+
+  // Steps count from the last meeting.
+  std::int64_t planned_ = 0, summed_ = 0;
+  std::int64_t due_ = 0;   ///< the last coupled step that some rank is known to have begun
+  std::int64_t told_ = 0;  ///< the same, as told by the rank before this one
+  bool called_ = false;
+  int calls_ = 0;                         ///< received from other ranks
+  double last_due_ = 0;                   ///< the maximum of `due_`, once `closing_` is done
+  std::optional<comm::Request> closing_;  ///< This rank takes only steps that are due.
 };
 
 /// Every rank of `knowing` knows that the run must end: the one that `speaks` throws, and the

@@ -69,6 +69,24 @@ Position load_position(const base::Archive& archive) {
           .evaluated_epoch = evaluated_epoch(archive)};
 }
 
+/// A rank that is ahead keeps the samples and the loss of each further step in its own file.
+constexpr std::string_view steps_ahead = "position.ahead";
+
+void save_ahead(base::Archive& own, const Position& position) {
+  std::vector<double> pairs;
+  for (const Standing& step : position.ahead) pairs.insert(pairs.end(), {step.samples, step.loss});
+  if (!pairs.empty()) own.put(steps_ahead, base::Vector(std::span(pairs)));
+}
+
+void load_ahead(const base::Archive& own, Position& position) {
+  const auto stored = own.entries().find(steps_ahead);
+  if (stored == own.entries().end()) return;
+  std::vector<double> pairs(stored->second.bytes.size() / (2 * sizeof(double)) * 2);
+  own.get(steps_ahead, base::Vector(std::span(pairs)));
+  for (std::size_t i = 0; i < pairs.size(); i += 2)
+    position.ahead.push_back({.samples = pairs[i], .loss = pairs[i + 1]});
+}
+
 double fingerprint(const base::Archive::Entry& entry) {
   const std::string_view bytes(reinterpret_cast<const char*>(entry.bytes.data()),
                                entry.bytes.size());
@@ -111,6 +129,7 @@ Checkpoint gather(Job& job, const Position& position) {
     nn::save(job.fill_evaluated(), evaluated);
     checkpoint.shared.nest("evaluated", evaluated);
   }
+  save_ahead(own, position);
   if (job.group.maximum(double(!own.entries().empty())) > 0) checkpoint.own = std::move(own);
   checkpoint.shared.nest("learnt", learnt_by(job.experiment, *job.training));
   checkpoint.shared.put(samples, job.training->size());
@@ -155,6 +174,7 @@ std::vector<std::string> take_up(Job& job, Position& position,
       for (const auto& [name, entry] : restored.checkpoint.own->entries())
         all.entries().insert_or_assign(name, entry);
     for (const std::string_view part : Job::parts) job.load(part, all.part(part));
+    load_ahead(all, position);
     return {};
   }
   if (!job.one_pace())

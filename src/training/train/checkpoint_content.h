@@ -3,18 +3,21 @@
 // From what all ranks hold to a checkpoint and back.
 
 #include <cstdint>
+#include <deque>
 #include <string>
 #include <vector>
 
 #include "base/archive.h"
 #include "parallel/comm/communicator.h"
+#include "training/train/agreement.h"
 #include "training/train/checkpoint.h"
 #include "training/train/handover.h"
 #include "training/train/job.h"
 
 namespace parajoule::train {
 
-/// Where training stands between two steps, which are those of the ranks that take most.
+/// Where training stands: the steps that all ranks have done, counted as the ranks that take most
+/// count them.
 struct Position {
   std::int64_t epoch = 0;  ///< under way, from 0
   std::int64_t step = 0;   ///< done in it; all of them: its evaluation is still to come
@@ -23,6 +26,7 @@ struct Position {
   double loss_samples = 0;
   double last_loss = 0;              ///< mean of the epoch before
   std::int64_t evaluated_epoch = 0;  ///< the last one; it seeds `augment_validation`
+  std::deque<Standing> ahead = {};   ///< further steps that this rank has done
 };
 
 /// Collective. What is equal on all ranks is shared; the rest is each rank's own. Where replicas

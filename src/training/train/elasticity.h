@@ -40,8 +40,9 @@ class Elasticity {
   void hand_over() {
     if (!keeps_) return;
     Position next = run_.at;
-    next.step += within_step_;
-    next.steps += within_step_;
+    const std::int64_t further = std::ssize(next.ahead) + int(within_step_);
+    next.step += further;
+    next.steps += further;
     handover_->keep(state_to_hand_over(run_.job, next));
   }
 

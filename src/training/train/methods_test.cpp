@@ -1,8 +1,11 @@
 // What every method must do in real training, with ranks as threads: learn, stop, resume.
 
 #include <algorithm>
+#include <array>
+#include <atomic>
 #include <cmath>
 #include <cstdlib>
+#include <latch>
 #include <map>
 #include <string>
 #include <string_view>
@@ -85,13 +88,18 @@ TEST_P(EveryMethod, LearnsOverEpochs) {
 }
 
 // A signal may reach one process only; the others must not wait for it in the next sum.
-TEST_P(EveryMethod, StopsAllRanksAtOneStepWhenOneIsAsked) {
+TEST_P(EveryMethod, StopsAllRanksWhenOneIsAskedAndTakesEachStepOnce) {
   experiment::Experiment made = quick("asked");
   const Result stopped = run_asking(made, 3, [](int rank) { return rank == 1; });
   EXPECT_TRUE(stopped.outcome.stopped);
   ASSERT_GT(stopped.outcome.steps, 0);
-  EXPECT_EQ(stopped.steps.size(), std::size_t(trainers(3) * stopped.outcome.steps));
-  EXPECT_EQ(run(made, 3).outcome.steps, 20);
+  const Result resumed = run(made, 3);
+  EXPECT_EQ(resumed.outcome.steps, 20);
+  std::map<int, std::int64_t> next;
+  for (const Result* part : {&stopped, &resumed})
+    for (const store::Step& row : part->steps) EXPECT_EQ(row.step, next[row.rank]++);
+  EXPECT_EQ(std::ssize(next), trainers(3));
+  for (const auto& [rank, steps] : next) EXPECT_EQ(steps, 20) << rank;
 }
 
 TEST_P(EveryMethod, GoesOnWhereOnlyTheEvaluationOfAnEpochWasStillToCome) {
@@ -104,9 +112,11 @@ TEST_P(EveryMethod, GoesOnWhereOnlyTheEvaluationOfAnEpochWasStillToCome) {
   };
   const int ranks = reproducible();
   const Result whole = run(made("unasked"), ranks);
-  int steps = 0;
-  const Result stopped =
-      run_asking(made("asked"), ranks, [&](int rank) { return rank == 0 && ++steps >= 5; });
+  std::array<int, 3> steps{};
+  std::atomic<int> done = 0;
+  const Result stopped = run_asking(made("asked"), ranks, [&](int rank) {
+    return ++steps.at(std::size_t(rank)) == 5 && ++done == trainers(ranks);
+  });
   ASSERT_TRUE(stopped.outcome.stopped);
   ASSERT_EQ(stopped.outcome.steps, 5);
   const Result resumed = run(made("asked"), ranks);
@@ -145,6 +155,59 @@ TEST_P(EveryMethod, GoesOnWithAnotherNumberOfRanks) {
     forget_the_end(made, 12);
     EXPECT_EQ(run(made, 3).steps.size(), std::size_t(trainers(3)));
   }
+}
+
+class RanksApart : public Train {
+ protected:
+  /// One epoch of 125 steps.
+  experiment::Experiment long_epoch(std::string_view name, experiment::Choice method) const {
+    experiment::Experiment made = experiment(name);
+    made.strategy = std::move(method);
+    made.data = small_pictures();
+    made.global_batch_size = made.reference_batch_size = 2;
+    made.learning_rate = 0.001;
+    made.steps.reset();
+    return made;
+  }
+
+  /// Rank 1 stands still after one step until rank 0 has taken a hundred; then both are stopped.
+  void stop_apart(const experiment::Experiment& made, int ranks) const {
+    std::latch far_ahead(1);
+    int steps = 0;
+    const Result stopped = run_asking(made, ranks, [&](int rank) {
+      if (rank == 1) far_ahead.wait();
+      if (rank == 0 && ++steps == 100) far_ahead.count_down();
+      return rank == 1 || steps >= 100;
+    });
+    EXPECT_EQ(stopped.outcome.steps, 1);
+    EXPECT_EQ(stopped.steps.size(), 100u + 1u);
+  }
+};
+
+TEST_F(RanksApart, StopWhereTheyAreAndResumeBitForBit) {
+  const auto method = choice(methods::method("local_sgd"), {{"period", std::int64_t(110)}});
+  const auto whole = long_epoch("whole", method), halves = long_epoch("halves", method);
+  run(whole, 2);
+  stop_apart(halves, 2);
+  EXPECT_EQ(run(halves, 2).steps.size(), 25u + 124u);
+  for (const char* file : {"126.ckpt", "126.rank0.ckpt", "126.rank1.ckpt"})
+    EXPECT_EQ(read_archive(fs::path(halves.folder) / file).entries(),
+              read_archive(fs::path(whole.folder) / file).entries())
+        << file;
+}
+
+TEST_F(RanksApart, AtTheirOwnPaceStopWhereTheyAre) {
+  for (const auto& [name, ranks] : {std::pair{"asp", 3}, {"adpsgd", 2}}) {
+    const auto made = long_epoch(name, choice(methods::method(name)));
+    stop_apart(made, ranks);
+    EXPECT_EQ(run(made, ranks).steps.size(), 25u + 124u) << name;
+  }
+}
+
+TEST_F(RanksApart, GoOnFromTheSlowestWithOtherRanks) {
+  const auto made = long_epoch("others", choice(methods::method("adpsgd")));
+  stop_apart(made, 2);
+  EXPECT_EQ(run(made, 1).steps.size(), 124u);
 }
 
 TEST_F(Train, ALossThatIsNoNumberIsNamedWhileTheServerIsAtACheckpoint) {

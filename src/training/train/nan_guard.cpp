@@ -20,6 +20,7 @@ void NanGuard::see(std::int64_t step, bool finite) {
 }
 
 void NanGuard::judge(double lost_ranks) {
+  judged_ = lost();
   if (lost_ranks >= (fences_ ? trainers_->size() : 1)) end_if_lost("");
   if (lost_ranks > 0 && !std::exchange(warned_, true) && all_.rank() == 0)
     recorder_.note(store::Severity::warning,

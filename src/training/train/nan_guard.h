@@ -25,6 +25,8 @@ class NanGuard {
 
   void see(std::int64_t step, bool finite);
   bool lost() const { return since_.has_value(); }
+  /// Whether the other ranks have yet to learn that this one is lost.
+  bool has_news() const { return lost() && !judged_; }
   /// Collective over the ranks that train, once they know how many of them are lost.
   void judge(double lost_ranks);
 
@@ -46,7 +48,7 @@ class NanGuard {
   methods::Worker& worker_;
   Recorder& recorder_;
   bool fences_;
-  bool warned_ = false;
+  bool warned_ = false, judged_ = false;
   std::optional<std::int64_t> since_;
 };
 

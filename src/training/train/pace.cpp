@@ -1,7 +1,5 @@
 #include "training/train/pace.h"
 
-#include "base/error.h"
-
 namespace parajoule::train {
 namespace {
 
@@ -11,18 +9,16 @@ void accumulate(Standing& sum, const Standing& step, double sign) {
   sum.samples += sign * step.samples;
   sum.loss += sign * step.loss;
   sum.wrong += sign * step.wrong;
+  sum.seconds += sign * step.seconds;
 }
 
 }  // namespace
 
 void Pace::add(const Standing& step) {
-  base::ensure(!unheard_.empty(), "a step is taken before it is heard of");
-  const base::Seconds now = unheard_.front();
-  unheard_.pop_front();
-  steps_.push_back({now, step});
+  steps_.push_back(step);
   accumulate(sum_, step, 1);
-  while (steps_.size() > 2 && now - steps_.front().at > moments) {
-    accumulate(sum_, steps_.front().standing, -1);
+  while (steps_.size() > 2 && base::Seconds(sum_.seconds - steps_.front().seconds) > moments) {
+    accumulate(sum_, steps_.front(), -1);
     steps_.pop_front();
   }
 }
@@ -34,9 +30,9 @@ double Pace::top1_error() const { return sum_.samples > 0 ? 100 * sum_.wrong / s
 double Pace::samples_per_second() const {
   if (steps_.size() < 2) return 0;
   // The first step began before the moments did.
-  const double samples = sum_.samples - steps_.front().standing.samples;
-  const base::Seconds length = steps_.back().at - steps_.front().at;
-  return length.count() > 0 ? samples / length.count() : 0;
+  const double samples = sum_.samples - steps_.front().samples;
+  const double seconds = sum_.seconds - steps_.front().seconds;
+  return seconds > 0 ? samples / seconds : 0;
 }
 
 std::optional<base::Seconds> Pace::time_for(double samples) const {

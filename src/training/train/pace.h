@@ -14,10 +14,6 @@ namespace parajoule::train {
 /// Sums of the steps of about the last five seconds.
 class Pace {
  public:
-  /// This rank has taken a step; what all ranks say of it is heard later.
-  void took(base::Seconds now) { unheard_.push_back(now); }
-  /// The standing of the first step that was taken and not heard of yet. Several may be heard at
-  /// once: they count from when they were taken.
   void add(const Standing& step);
 
   double loss() const;                ///< mean over the samples
@@ -27,12 +23,7 @@ class Pace {
   std::optional<base::Seconds> time_for(double samples) const;
 
  private:
-  struct Step {
-    base::Seconds at;
-    Standing standing;
-  };
-  std::deque<base::Seconds> unheard_;
-  std::deque<Step> steps_;
+  std::deque<Standing> steps_;
   Standing sum_;
 };
 

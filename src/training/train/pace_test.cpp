@@ -5,16 +5,12 @@
 namespace parajoule::train {
 namespace pace_test {
 
-constexpr Standing step{.samples = 64, .loss = 64 * 0.5, .wrong = 16};
+constexpr Standing step{.samples = 64, .loss = 64 * 0.5, .wrong = 16, .seconds = 8};
 
-// 64 samples every 8 s, though the last two steps are heard of at once, as at the end of an epoch.
 TEST(Pace, OfSlowStepsIsThatAtWhichTheyWereTaken) {
   Pace pace;
-  pace.took(base::Seconds(8));
-  pace.took(base::Seconds(16));
   pace.add(step);
   EXPECT_EQ(pace.samples_per_second(), 0);
-  pace.took(base::Seconds(24));
   pace.add(step);
   EXPECT_DOUBLE_EQ(pace.samples_per_second(), 8);
   pace.add(step);
@@ -26,10 +22,8 @@ TEST(Pace, OfSlowStepsIsThatAtWhichTheyWereTaken) {
 
 TEST(Pace, ForgetsWhatWasLongerAgoThanFiveSeconds) {
   Pace pace;
-  for (int second = 1; second <= 20; ++second) {
-    pace.took(base::Seconds(second));
-    pace.add({.samples = second <= 10 ? 1000.0 : 10.0});
-  }
+  for (int second = 1; second <= 20; ++second)
+    pace.add({.samples = second <= 10 ? 1000.0 : 10.0, .seconds = 1});
   EXPECT_DOUBLE_EQ(pace.samples_per_second(), 10);
 }
 

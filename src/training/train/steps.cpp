@@ -1,27 +1,33 @@
 #include "training/train/steps.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <limits>
+#include <span>
 #include <utility>
 
 namespace parajoule::train {
 
 Steps::Steps(Training& run, Elasticity& elasticity)
-    : run_(run), elasticity_(elasticity), agreement_(*job_.together, job_.traits.drift) {}
+    : run_(run),
+      elasticity_(elasticity),
+      agreement_(*job_.together, elasticity.on() ? Agreement::most_lead : job_.traits.drift,
+                 {.unsummed = at_.ahead,
+                  .summed = [this](const Standing& sum) { absorb(sum); },
+                  .wants_meeting = [this] { return wants_meeting(); }}) {}
 
 Meeting Steps::take() {
   if (!reading_) begin_epoch();
   const std::int64_t every = run_.experiment.checkpoint_every_steps;
+  std::int64_t end = at_.steps - at_.step + steps_of_epoch_;
+  end = std::min(end, run_.experiment.steps.value_or(end));
+  if (every > 0) end = std::min(end, at_.steps - at_.steps % every + every);
   checkpoint_ = false;
-  while (at_.step < steps_of_epoch_ && !run_.steps_are_done() && !stop_ && !checkpoint_) {
-    take_step();
+  while (at_.steps < end && !stop_ && !checkpoint_) {
+    take_stretch(end - at_.steps);
     if (every > 0 && at_.steps % every == 0) checkpoint_ = true;
   }
-  auto waiting = job_.phases.enter(Phase::exposed_communication);
-  const std::vector<Standing> standings = agreement_.drain();
-  waiting.end();
-  for (const Standing& standing : standings) absorb(standing);
   if (!stop_ && checkpoint_ && at_.step < steps_of_epoch_) return Meeting::checkpoint;
   if (reading_) end_epoch();
   return stop_ ? Meeting::stop : Meeting::evaluation;
@@ -31,7 +37,7 @@ void Steps::begin_epoch() {
   shares_ = job_.shards(at_.epoch, at_.steps - at_.step);
   steps_of_epoch_ = shares_.steps();
   reading_ = at_.step < steps_of_epoch_ && !run_.steps_are_done();
-  if (reading_) job_.begin_epoch(shares_, at_.epoch, at_.step);
+  if (reading_) job_.begin_epoch(shares_, at_.epoch, own_step());
 }
 
 void Steps::end_epoch() {
@@ -42,32 +48,55 @@ void Steps::end_epoch() {
                  "no sample of the training set can be read; the record lists the causes");
 }
 
+/// Takes at most so many steps, and then finds out what the ranks want.
+void Steps::take_stretch(std::int64_t steps) {
+  agreement_.begin(steps);
+  const auto goes_on = [&] {
+    const auto waiting = job_.phases.enter(Phase::exposed_communication);
+    // A change of ranks goes on from the furthest one, so the ranks of an elastic run stay close.
+    return agreement_.next(elasticity_.on() || is_coupled());
+  };
+  while (goes_on()) take_step();
+  const auto waiting = job_.phases.enter(Phase::exposed_communication);
+  std::array wishes{double(stop_), double(checkpoint_), double(run_.nan.lost())};
+  job_.together->all_reduce(base::Vector(std::span<double>(wishes)));
+  stop_ = wishes[0] > 0;
+  checkpoint_ = wishes[1] > 0;
+  run_.nan.judge(wishes[2]);
+}
+
+/// Only rank 0 looks at the age of the checkpoint, because clocks differ.
+bool Steps::wants_meeting() {
+  const base::Seconds every = run_.experiment.checkpoint_every;
+  stop_ = stop_ || run_.asked_to_stop();
+  checkpoint_ =
+      run_.control.rank() == 0 && every > base::Seconds(0) && run_.checkpoints.age() > every;
+  return stop_ || checkpoint_ || run_.nan.has_news();
+}
+
+bool Steps::is_coupled() const {
+  return job_.traits.pace != methods::Pace::own && !job_.driver.method().next_step_is_local();
+}
+
 void Steps::take_step() {
-  const bool takes = shares_.takes(at_.step);
-  if (takes) compute();
-  ++at_.step;
-  ++at_.steps;
-  pace_.took(monotonic_now());
-  const double samples = takes ? double(job_.worker.samples()) : 0;
-  const double loss = takes ? job_.worker.loss_sum() : 0;
-  run_.nan.see(at_.steps, std::isfinite(loss));
-  const bool counts = takes && std::isfinite(loss);
-  auto agreeing = job_.phases.enter(Phase::exposed_communication);
-  const auto agreed = agreement_.say({.samples = counts ? samples : 0,
-                                      .loss = counts ? loss : 0,
-                                      .wrong = counts ? job_.worker.wrong().value_or(0) : 0,
-                                      .stop = double(run_.asked_to_stop()),
-                                      .not_a_number = double(run_.nan.lost()),
-                                      .checkpoint = double(checkpoint_is_old())});
-  agreeing.end();
-  if (takes) record(std::int64_t(samples));
-  if (agreed) absorb(*agreed);
+  Standing own;
+  if (shares_.takes(own_step())) {
+    compute();
+    const ModelWorker& worker = job_.worker;
+    const bool finite = std::isfinite(worker.loss_sum());
+    run_.nan.see(own_steps() + 1, finite);
+    if (finite) own = {double(worker.samples()), worker.loss_sum(), worker.wrong().value_or(0)};
+    record(worker.samples());
+  }
+  const base::Seconds now = monotonic_now();
+  own.seconds = (now - std::exchange(stepped_, now)).count() / shares_.ranks;
+  at_.ahead.push_back(own);
 }
 
 void Steps::compute() {
-  job_.group.begin_step(at_.steps);
+  job_.group.begin_step(own_steps());
   auto waiting = job_.phases.enter(Phase::data_wait);
-  job_.fault.reach(FaultPlace::data, at_.steps);
+  job_.fault.reach(FaultPlace::data, own_steps());
   const data::Loader::Batch batch = job_.batches.take();
   waiting.end();
   elasticity_.begin_step();
@@ -80,15 +109,15 @@ methods::Progress Steps::progress(std::int64_t samples) {
   const experiment::Experiment& experiment = run_.experiment;
   // A rank knows what the others have unless bad samples are skipped. Ranks that do not meet in
   // every step count what was planned even then.
-  auto of_all = std::int64_t(shares_.whole(at_.step).size());
+  auto of_all = std::int64_t(shares_.whole(own_step()).size());
   if (experiment.on_bad_sample == data::OnBadSample::skip && job_.one_pace() &&
-      job_.traits.pace == methods::Pace::common) {
+      job_.traits.pace == methods::Pace::common && is_coupled()) {
     const auto waiting = job_.phases.enter(Phase::exposed_communication);
     of_all = std::int64_t(job_.together->all_reduce(double(samples)));
   }
-  const std::int64_t taken = shares_.taken(at_.step);
+  const std::int64_t taken = shares_.taken(own_step());
   return {
-      .step = shares_.own_steps(at_.step),
+      .step = shares_.own_steps(own_step()),
       .epoch = at_.epoch,
       .samples = samples,
       .samples_of_all = of_all,
@@ -96,7 +125,7 @@ methods::Progress Steps::progress(std::int64_t samples) {
       .learning_rate = job_.rate.at({.epochs = at_.epoch, .samples = taken, .of = shares_.samples}),
       .loss = at_.last_loss,
       .epochs = experiment.epochs,
-      .last_of_epoch = at_.step + 1 == steps_of_epoch_ || at_.steps + 1 == experiment.steps,
+      .last_of_epoch = own_step() + 1 == steps_of_epoch_ || own_steps() + 1 == experiment.steps,
       .seed = experiment.seed};
 }
 
@@ -104,7 +133,7 @@ void Steps::record(std::int64_t samples) {
   const base::Seconds waited = job_.phases.total(Phase::exposed_communication);
   const std::uint64_t sent = job_.group.traffic().bytes;
   run_.recorder.step({.rank = run_.control.rank(),
-                      .step = at_.steps - 1,
+                      .step = own_steps(),
                       .seconds = run_.recorder.now(),
                       .samples = samples,
                       .loss = job_.worker.loss_sum() / double(samples),  // NaN without samples
@@ -114,13 +143,13 @@ void Steps::record(std::int64_t samples) {
 }
 
 void Steps::absorb(const Standing& standing) {
-  run_.nan.judge(standing.not_a_number);
+  ++at_.step;
+  ++at_.steps;
   at_.loss_sum += standing.loss;
   at_.loss_samples += standing.samples;
-  if (standing.stop > 0) stop_ = true;
-  if (standing.checkpoint > 0) checkpoint_ = true;
   pace_.add(standing);
   if (run_.control.rank() == 0) show();
+  if (at_.ahead.size() > 1) run_.recorder.move();  // it may wait long for the others
 }
 
 /// The live line. A sample that is only evaluated counts as a third of one that is trained on.
@@ -145,12 +174,6 @@ void Steps::show() {
        .samples_per_second = pace_.samples_per_second(),
        .left = pace_.time_for(std::min(to_last_epoch, to_last_step)),
        .energy = run_.recorder.energy()});
-}
-
-/// Rank 0 decides it for all, because clocks differ.
-bool Steps::checkpoint_is_old() const {
-  const base::Seconds every = run_.experiment.checkpoint_every;
-  return run_.control.rank() == 0 && every > base::Seconds(0) && run_.checkpoints.age() > every;
 }
 
 }  // namespace parajoule::train

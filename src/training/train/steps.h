@@ -22,13 +22,18 @@ class Steps {
  private:
   void begin_epoch();
   void end_epoch();
+  void take_stretch(std::int64_t steps);
+  bool wants_meeting();
+  bool is_coupled() const;
   void take_step();
   void compute();
   methods::Progress progress(std::int64_t samples);
   void record(std::int64_t samples);
   void absorb(const Standing& standing);
   void show();
-  bool checkpoint_is_old() const;
+  /// This rank's own position, in the epoch and in the run.
+  std::int64_t own_step() const { return at_.step + std::ssize(at_.ahead); }
+  std::int64_t own_steps() const { return at_.steps + std::ssize(at_.ahead); }
 
   Training& run_;
   Job& job_ = run_.job;
@@ -38,7 +43,8 @@ class Steps {
   data::Shards shares_;
   std::int64_t steps_of_epoch_ = 0;
   bool reading_ = false;                    ///< The loader reads this epoch's batches.
-  bool stop_ = false, checkpoint_ = false;  ///< as agreed
+  bool stop_ = false, checkpoint_ = false;  ///< this rank's wishes; after a meeting, those of all
+  base::Seconds stepped_ = monotonic_now();
   Pace pace_;
   base::Seconds waited_{0};  ///< exposed communication until the last step
   std::uint64_t sent_ = 0;   ///< bytes until the last step

@@ -48,7 +48,6 @@ Role role(int rank, int ranks, const comm::Nodes&, const Settings& settings) {
 
 Traits traits(const Settings& settings) {
   return {.pace = Pace::own,
-          .drift = usual_drift,
           .lead = unlimited_lead,
           .services = true,
           .fences = true,

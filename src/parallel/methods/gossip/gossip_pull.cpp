@@ -26,6 +26,7 @@ class GossipPullInRounds final : public Replicated {
       : Replicated(group), period_(settings.whole("period")) {}
 
   void step(Worker& worker) override;
+  bool next_step_is_local() const override { return (steps_ + 1) % period_ != 0; }
   void save(base::Archive& archive) override { archive.put("steps", steps_); }
   void load(const base::Archive& archive) override { steps_ = archive.whole("steps"); }
 

@@ -34,6 +34,7 @@ class GossipPushInRounds final : public Replicated {
         masses_(std::size_t(group.size()), 1.0) {}
 
   void step(Worker& worker) override;
+  bool next_step_is_local() const override { return (steps_ + 1) % period_ != 0; }
   void save(base::Archive& archive) override;
   void load(const base::Archive& archive) override;
 

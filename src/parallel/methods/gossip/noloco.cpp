@@ -32,6 +32,7 @@ class Noloco final : public Replicated {
         outer_momentum_(settings.number("outer_momentum")) {}
 
   void step(Worker& worker) override;
+  bool next_step_is_local() const override { return (steps_ + 1) % period_ != 0; }
   void save(base::Archive& archive) override;
   void load(const base::Archive& archive) override;
 

@@ -30,6 +30,7 @@ class CocodSgd final : public Replicated {
       : Replicated(group), period_(settings.whole("period")) {}
 
   void step(Worker& worker) override;
+  bool next_step_is_local() const override { return steps_ % period_ != 0; }
   void save(base::Archive& archive) override;
   void load(const base::Archive& archive) override;
 

@@ -21,6 +21,7 @@ class LocalSgd final : public Replicated {
       : Replicated(group), period_(settings.whole("period")) {}
 
   void step(Worker& worker) override;
+  bool next_step_is_local() const override { return (steps_ + 1) % period_ != 0; }
   void save(base::Archive& archive) override { archive.put("steps", steps_); }
   void load(const base::Archive& archive) override { steps_ = archive.whole("steps"); }
   bool apart() const override { return steps_ % period_ != 0; }
@@ -37,8 +38,7 @@ void LocalSgd::step(Worker& worker) {
 }
 
 Traits traits(const Settings& settings) {
-  const std::int64_t steps = settings.whole("period");
-  return {.pace = Pace::common, .drift = steps, .round = steps, .elastic = true};
+  return {.pace = Pace::common, .drift = 1, .round = settings.whole("period"), .elastic = true};
 }
 
 }  // namespace

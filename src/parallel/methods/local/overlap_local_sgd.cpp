@@ -33,6 +33,7 @@ class OverlapLocalSgd final : public Replicated {
         momentum_(settings.number("momentum")) {}
 
   void step(Worker& worker) override;
+  bool next_step_is_local() const override { return (steps_ + 1) % period_ != 0; }
   void save(base::Archive& archive) override;
   void load(const base::Archive& archive) override;
 

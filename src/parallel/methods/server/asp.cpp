@@ -107,7 +107,6 @@ void Asp::load(const base::Archive& archive) {
 
 Traits traits(const Settings& settings) {
   return {.pace = Pace::own,
-          .drift = usual_drift,
           .lead = unlimited_lead,
           .serving = Serving::updates,
           .parameter_servers = int(settings.whole("servers")),

@@ -60,7 +60,6 @@ void Easgd::pushed(Worker& worker, const Push& push) {
 
 Traits traits(const Settings& settings) {
   return {.pace = Pace::own,
-          .drift = usual_drift,
           .round = settings.whole("period"),
           .lead = unlimited_lead,
           .serving = Serving::weights,
