@@ -81,12 +81,12 @@ if(PARAJOULE_TRAIN)
   set_tests_properties(quickstart.epoch PROPERTIES LABELS epoch)
 endif()
 
-add_subdirectory(compatibility)
 add_subdirectory(faults)
 add_subdirectory(methods)
 add_subdirectory(measure)
 add_subdirectory(python)
 add_subdirectory(cluster)  # with the Python that python/ has chosen
+add_subdirectory(compatibility)  # likewise
 add_subdirectory(report)
 add_subdirectory(slurm)
 

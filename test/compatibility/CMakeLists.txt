@@ -2,11 +2,13 @@
 find_program(PARAJOULE_PYTHON python3 REQUIRED)
 set(stored ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/stored.py)
 set(surface ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/surface.py)
+set(torch_python PARAJOULE_TORCH_PYTHON=${PARAJOULE_TORCH_PYTHON})
 
 # compatible(NAME COMMAND...): one test with the label of all of these.
 function(compatible name)
   add_test(NAME compatible.${name} COMMAND ${ARGN})
-  set_tests_properties(compatible.${name} PROPERTIES LABELS compatibility TIMEOUT 300)
+  set_tests_properties(compatible.${name} PROPERTIES LABELS compatibility TIMEOUT 300
+    ENVIRONMENT ${torch_python})
 endfunction()
 
 # program_in(NAME SOURCE HEADERS): compiled with these headers, run with today's library.
@@ -19,26 +21,35 @@ function(program_in name source headers)
   compatible(${name} compatible_${name})
 endfunction()
 
-set(cases records energies)
-if(PARAJOULE_TRAIN)
-  list(APPEND cases checkpoints study prepared keys)
-endif()
+# stored_cases(LABEL CASE...): cases of stored.py. Those with the label `stress` take too long for
+# every check.
+function(stored_cases label)
+  foreach(case IN LISTS ARGN)
+    set(name compatible.${case})
+    if(label STREQUAL stress)
+      set(name stress.${case})
+    endif()
+    add_test(NAME ${name}
+      COMMAND ${stored} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
+    set_tests_properties(${name} PROPERTIES LABELS ${label} TIMEOUT 600 ENVIRONMENT ${torch_python})
+  endforeach()
+  set(all ${all} ${ARGN} PARENT_SCOPE)
+endfunction()
+
 file(GLOB releases CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/released/*)
 foreach(folder IN LISTS releases)
   get_filename_component(release ${folder} NAME)
-  foreach(case IN LISTS cases)
-    list(APPEND all ${case}_${release})
-    compatible(${case}_${release} ${stored} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR}
-      ${case}_${release})
-  endforeach()
+  stored_cases(compatibility records_${release} energies_${release})
   if(PARAJOULE_TRAIN)
-    compatible(surface_${release} ${surface} ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR} --keeps
-      ${folder}/surface)
-    # The methods that `checkpoints` leaves out.
-    list(APPEND all every_checkpoint_${release})
-    add_test(NAME stress.every_checkpoint_${release} COMMAND ${stored} $<TARGET_FILE:parajoule>
-      ${CMAKE_CURRENT_BINARY_DIR} every_checkpoint_${release})
-    set_tests_properties(stress.every_checkpoint_${release} PROPERTIES LABELS stress TIMEOUT 600)
+    stored_cases(compatibility checkpoints_${release} study_${release} keys_${release})
+    stored_cases(stress every_checkpoint_${release})
+    if(release VERSION_GREATER 0.1.0)
+      stored_cases(compatibility prediction_${release} states_${release})
+      stored_cases(stress prepared_${release})
+    else()
+      stored_cases(compatibility prepared_${release})
+    endif()
+    list(APPEND promises ${folder}/surface)
   endif()
   if(NOT PARAJOULE_SANITIZE)
     program_in(c_${release} program.c ${folder})
@@ -47,6 +58,7 @@ endforeach()
 
 if(PARAJOULE_TRAIN)
   compatible(all_are_registered ${stored} --registered ${all})
+  compatible(surface ${surface} ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR} --keeps ${promises})
   compatible(surface_self_test ${surface} --self-test)
 endif()
 if(NOT PARAJOULE_SANITIZE)

@@ -11,6 +11,7 @@ in released/*/files.tar.xz; `make` has written them.
 from __future__ import annotations
 
 import json
+import math
 import pathlib
 import shutil
 import sqlite3
@@ -18,17 +19,25 @@ import sys
 import tarfile
 from typing import Any
 
-from trainings import METHODS, newest_checkpoint, run, run_folder, weights, words_of
+import trainings
+import written
+from trainings import REPEATING, newest_checkpoint, run, run_folder, weights, words_of
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 import cases
 
 RELEASED = sorted(pathlib.Path(__file__).resolve().parent.glob("released/*"))
-# Every method is stored; these have each kind of state of their own: none, weights, weights with a
-# sum under way, gradients held back. The others go on in side_by_side.
-QUICK = ("synchronous", "local_sgd", "overlap_local_sgd", "coarse_sparse")
+# Every method is stored; these have each kind of state of their own. The others go on in
+# `every_checkpoint`.
+QUICK = {
+    # None, weights, weights with a sum under way, gradients held back.
+    "0.1.0": ("synchronous", "local_sgd", "overlap_local_sgd", "coarse_sparse"),
+    # A server's optimizer, messages under way between two ranks, a rank that was lost.
+    "0.2.0": ("single_asp", "sgp", "elastic"),
+}
 # Kernels of another processor differ by 1e-16 a step; a moment or a sample that is lost by 1e-3.
 MOST_APART = 1e-9
+SENTENCES = {"assumed", "why", "pilot", "left_out"}  # members of JSON that are text for people
 
 
 class Bench:
@@ -37,14 +46,15 @@ class Bench:
     def __init__(self, program: str, folder: pathlib.Path) -> None:
         self.program = pathlib.Path(program)
         self.folder = folder
+        self.root = trainings.HERE.parents[1]  # the checkout of the program
+        self.release, = (each for each in RELEASED if folder.name.endswith(f"_{each.name}"))
         self.most_apart = MOST_APART
         self.unpack()
+        shutil.copytree(self.release / "keys", self.folder / "keys")
 
     def unpack(self) -> None:
-        release, = (each for each in RELEASED if self.folder.name.endswith(f"_{each.name}"))
-        with tarfile.open(release / "files.tar.xz") as files:
+        with tarfile.open(self.release / "files.tar.xz") as files:
             files.extractall(self.folder)
-        shutil.copytree(release / "keys", self.folder / "keys")
 
     def run(self, *words: str | pathlib.Path) -> str:
         return run([self.program, *words], self.folder)
@@ -103,26 +113,31 @@ def energies(bench: Bench) -> None:
 
 
 def goes_on(bench: Bench, method: str) -> None:
-    """A training that was interrupted ends with the weights of an undisturbed one."""
+    """A training that was interrupted goes on. If it repeats, it ends with the stored weights."""
     folder = run_folder(bench.folder, method)
     before = newest_checkpoint(folder)
     run(words_of(bench.program, method), bench.folder)
     after = newest_checkpoint(run_folder(bench.folder, method))
     assert int(after.stem) > int(before.stem), f"{method}: no step was taken"
-    expected, found = weights(bench.folder / "expected" / f"{method}.ckpt"), weights(after)
+    whole = bench.folder / "expected" / f"{method}.ckpt"
+    expected, found = weights(whole), weights(after)
     assert expected.keys() == found.keys(), f"{method}: other weights: {list(found)}"
+    if method not in REPEATING:
+        return
     apart = max(abs(one - other) for name in expected
                 for one, other in zip(expected[name], found[name], strict=True))
     assert apart <= bench.most_apart, f"{method}: weights are {apart} from those of a run in one go"
 
 
 def checkpoints(bench: Bench) -> None:
-    for method in QUICK:
+    for method in QUICK[bench.release.name]:
         goes_on(bench, method)
 
 
 def every_checkpoint(bench: Bench) -> None:
-    for method in METHODS:
+    methods = sorted(file.stem for file in bench.folder.glob("expected/*.ckpt"))
+    assert set(QUICK[bench.release.name]) < set(methods), methods
+    for method in methods:
         goes_on(bench, method)
 
 
@@ -162,22 +177,57 @@ def prepared(bench: Bench) -> None:
 
 def keys(bench: Bench) -> None:
     """Files that name every key of their kind are read."""
+    for experiment in bench.folder.glob("keys/experiment.toml"):  # from 0.2.0 on
+        bench.run("train", experiment, "--settings")
     for study_file in ("study.toml", "axes.toml"):
         bench.run("sweep", f"keys/{study_file}", "--dry-run")
     bench.run("rehearse", "small.toml", "--machine=keys/machine.toml",
               "--profile=keys/profile.toml", "--no-record")
     problems = sorted(bench.folder.glob("keys/*.json"))
-    assert len(problems) == 5, problems
+    assert len(problems) >= 5, problems
     for problem in problems:
-        bench.run("trace", problem, "--strategy=synchronous", "--world=virtual", "--steps=2")
+        method = "asp" if problem.stem == "events" else "synchronous"
+        bench.run("trace", problem, f"--strategy={method}", "--world=virtual", "--steps=2")
     refused = run([bench.program, "sensors", "--meters=keys/meters.toml"], bench.folder, 2)
     assert "no_such_key" in refused, refused
 
 
+def differences(stored: Any, today: Any, place: str = "it") -> list[str]:
+    """Where JSON of today lacks a stored value. It may have more members, and other sentences."""
+    if isinstance(stored, dict) and isinstance(today, dict):
+        return [found for name in stored.keys() - SENTENCES
+                for found in differences(stored[name], today.get(name, ...), f"{place}.{name}")]
+    if isinstance(stored, list) and isinstance(today, list) and len(stored) == len(today):
+        return [found for pair in zip(stored, today) for found in differences(*pair, f"{place}[]")]
+    close = isinstance(stored, float) and isinstance(today, float) and \
+        math.isclose(stored, today, rel_tol=MOST_APART)
+    return [] if close or stored == today else [f"{place} was {stored}, and is {today}"]
+
+
+def prediction(bench: Bench) -> None:
+    """The plan is the same, its run is validated as before, and its experiment can be run."""
+    for name, words in (("plan", written.PLAN), ("validate", "validate predicted --json")):
+        stored = json.loads((bench.folder / f"{name}.json").read_text())
+        wrong = differences(stored, json.loads(bench.run(*words.split())))
+        assert not wrong, f"{name}: {wrong}"
+    bench.run("train", "plans/small/run-1/experiment.toml", "--set=records=predicted")
+    before, again = json.loads(bench.run("validate", "predicted", "--json"))["runs"]
+    for member in ("predicted_seconds", "predicted_joules", "label"):
+        assert before[member] == again[member], f"{before} and {again} differ in {member}"
+
+
+def states(bench: Bench) -> None:
+    """A PyTorch program goes on from the state of each method, and from that of a Sampler."""
+    trainings.with_torch(bench.root, bench.program, "resume", bench.folder / "states.pt",
+                         str(bench.most_apart))
+
+
 CASES = {"records": records, "energies": energies, "checkpoints": checkpoints,
          "every_checkpoint": every_checkpoint, "study": study, "prepared": prepared,
-         "keys": keys}
+         "keys": keys, "prediction": prediction, "states": states}
+NOT_STORED = {"prediction_0.1.0", "states_0.1.0"}  # that release had neither
+ALL = {f"{name}_{release.name}": case for release in RELEASED for name, case in CASES.items()
+       if f"{name}_{release.name}" not in NOT_STORED}
 
 if __name__ == "__main__":
-    cases.run({f"{name}_{release.name}": case for release in RELEASED
-               for name, case in CASES.items()}, Bench, sys.argv[1:])
+    cases.run(ALL, Bench, sys.argv[1:])

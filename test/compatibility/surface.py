@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """The public surface as a list: what programs and scripts may name, a line each.
 
-    surface.py ROOT BUILD               prints it, for the checkout ROOT with the build folder BUILD
-    surface.py ROOT BUILD --keeps FILE  fails if something that FILE lists is gone, and names it
-    surface.py --self-test              shows that what is gone is found, and what is new passes
+    surface.py ROOT BUILD                  prints it, for the checkout ROOT with its folder BUILD
+    surface.py ROOT BUILD --keeps FILE...  fails if something that a FILE lists is gone; names it
+    surface.py --self-test                 shows that what is gone is found, and what is new passes
 
 `(needed)` ends a line of what must be given: later it may be left out, and nothing else may become
 needed. `(always)` ends a line of what an output always has.
@@ -20,11 +20,13 @@ import pathlib
 import re
 import subprocess
 import sys
+import tarfile
 import tempfile
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 import trainings
+import written
 from trainings import Word
 
 NEEDED, ALWAYS = " (needed)", " (always)"
@@ -152,13 +154,33 @@ def arguments(owner: str, function: Any) -> Iterator[str]:
     parameters = [each for each in inspect.signature(function).parameters.values()
                   if each.name != "self"]
     for number, each in enumerate(parameters, 1):
+        place = "keyword" if each.kind == each.KEYWORD_ONLY else f"argument {number}"
         if each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD):
-            yield f"{owner}: {each}"
+            yield f"{owner}: {each.replace(annotation=each.empty)}"
         elif each.default is each.empty:
-            yield f"{owner}: argument {number} {each.name}{NEEDED}"
+            yield f"{owner}: {place} {each.name}{NEEDED}"
         else:
-            yield f"{owner}: argument {number} {each.name}"
+            yield f"{owner}: {place} {each.name}"
             yield f"{owner}: {each.name} is {each.default!r} if left out"
+
+
+def interface(owner: str, value: Any) -> Iterator[str]:
+    """The arguments of a function; or the bases, fields and methods of a class."""
+    yield owner
+    if not isinstance(value, type):
+        yield from arguments(owner, value)
+        return
+    yield from (f"{owner} is a {base.__name__}" for base in value.__mro__[1:-1]
+                if not base.__name__.startswith("_")
+                and base.__name__ not in (owner.split()[-1], "Generic"))
+    fields = getattr(value, "_fields", ())
+    yield from (f"{owner}: field {number} {field}" for number, field in enumerate(fields, 1))
+    if not fields and not issubclass(value, Exception):
+        yield from arguments(owner, value.__init__)
+        for method, body in inspect.getmembers(value, inspect.isfunction):
+            if method[0] != "_" or method in ("__enter__", "__call__", "__len__", "__iter__"):
+                yield f"{owner}.{method}"
+                yield from arguments(f"{owner}.{method}", body)
 
 
 def python(file: pathlib.Path, meter: pathlib.Path) -> Iterator[str]:
@@ -168,23 +190,8 @@ def python(file: pathlib.Path, meter: pathlib.Path) -> Iterator[str]:
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
     for name, value in vars(module).items():
-        if name.startswith("_") or getattr(value, "__module__", "") != "parajoule":
-            continue
-        owner = f"parajoule.py: {name}"
-        yield owner
-        if not isinstance(value, type):
-            yield from arguments(owner, value)
-            continue
-        yield from (f"{owner} is a {base.__name__}" for base in value.__mro__[1:-1]
-                    if not base.__name__.startswith("_") and base.__name__ != name)
-        fields = getattr(value, "_fields", ())
-        yield from (f"{owner}: field {number} {field}" for number, field in enumerate(fields, 1))
-        if not fields and not issubclass(value, Exception):
-            yield from arguments(owner, value)
-            for method, body in vars(value).items():
-                if callable(body) and (method[0] != "_" or method in ("__enter__", "__call__")):
-                    yield f"{owner}.{method}"
-                    yield from arguments(f"{owner}.{method}", body)
+        if not name.startswith("_") and getattr(value, "__module__", "") == "parajoule":
+            yield from interface(f"parajoule.py: {name}", value)
 
 
 # What outputs hold.
@@ -232,6 +239,28 @@ def found_in(place: str, value: Any) -> Iterator[str]:
             yield from found_in(f"{place}[]", each)
 
 
+def types_in(place: str, value: Any) -> Iterator[str]:
+    """Every member that a value has, with its type unless it is null."""
+    kinds = {bool: "boolean", int: "integer", float: "number", str: "string", list: "array",
+             dict: "object"}
+    yield place if value is None else f"{place} is {kinds[type(value)]}"
+    if isinstance(value, dict):
+        for name, each in value.items():
+            yield from types_in(f"{place}.{name}", each)
+    if isinstance(value, list):
+        for each in value:
+            yield from types_in(f"{place}[]", each)
+
+
+def predictions(program: pathlib.Path, archive: pathlib.Path) -> Iterator[str]:
+    """The JSON of `plan` and `validate`, for the pilot runs and the record of a release."""
+    with tempfile.TemporaryDirectory() as folder, tarfile.open(archive) as files:
+        files.extractall(folder)
+        for words in (written.PLAN.split(), ["validate", "predicted", "--json"]):
+            answer = json.loads(said([program, *words], cwd=folder))
+            yield from types_in(f"JSON of {words[0]}: it", answer)
+
+
 def outputs(program: pathlib.Path, records: pathlib.Path) -> Iterator[str]:
     """What no schema describes: by what the commands print."""
     for command in ("sensors", "doctor", "doctor --admin"):
@@ -256,13 +285,14 @@ def outputs(program: pathlib.Path, records: pathlib.Path) -> Iterator[str]:
             yield f"Prometheus: {name}"
 
 
-def of(root: pathlib.Path, build: pathlib.Path) -> list[str]:
-    """All of it, each line once."""
+def of(root: pathlib.Path, build: pathlib.Path, archive: pathlib.Path) -> list[str]:
+    """All of it, each line once. `archive`: the stored files of the newest release."""
     program, meter = build / "bin/parajoule", build / "lib/libparajoule_meter.so.1"
     return list(dict.fromkeys([
         *commands(program), *statuses(program), *keys(program), *library(meter),
-        *python(root / "python/parajoule.py", meter), *schemas(root / "docs"),
-        *outputs(program, root / "test/records")]))
+        *python(root / "python/parajoule.py", meter),
+        *trainings.with_torch(root, program, "surface").splitlines(), *schemas(root / "docs"),
+        *outputs(program, root / "test/records"), *predictions(program, archive)]))
 
 
 def broken(promised: list[str], today: list[str]) -> list[str]:
@@ -302,16 +332,18 @@ def self_test() -> None:
 def main(words: list[str]) -> None:
     if words == ["--self-test"]:
         return self_test()
-    if len(words) != 2 and words[2:3] != ["--keeps"]:
+    if len(words) != 2 and (len(words) < 4 or words[2] != "--keeps"):
         sys.exit(__doc__)
-    today = of(pathlib.Path(words[0]).resolve(), pathlib.Path(words[1]).resolve())
+    today = of(pathlib.Path(words[0]).resolve(), pathlib.Path(words[1]).resolve(),
+               max(trainings.HERE.glob("released/*/files.tar.xz")))
     if len(words) == 2:
         print(*today, sep="\n")
         return
-    promised = pathlib.Path(words[3]).read_text().splitlines()
-    if wrong := broken(promised, today):
-        print(f"{words[3]} promises what no longer holds; docs/compatibility.md says how a name is "
-              "changed:", *wrong, sep="\n")
+    wrong = [f"{file}: {line}" for file in words[3:]
+             for line in broken(pathlib.Path(file).read_text().splitlines(), today)]
+    if wrong:
+        print("A promise no longer holds; docs/compatibility.md says how a name is changed:",
+              *wrong, sep="\n")
         sys.exit(1)
 
 

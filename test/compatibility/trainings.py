@@ -18,11 +18,13 @@ from read_checkpoint import entries
 
 Word = str | pathlib.Path
 
+HERE = pathlib.Path(__file__).resolve().parent
 START_SECONDS = 100  # a machine under load takes its time to start ranks
 DONE, STOPPED = 0, 75
 
 # What each method needs to be itself on two ranks that train: none may fall back to another one.
-METHODS: dict[str, dict[str, str]] = {
+# A training is called like its method, unless it sets `strategy`. These repeat bit for bit.
+REPEATING: dict[str, dict[str, str]] = {
     "synchronous": {},
     "local_sgd": {"local_sgd.period": "3"},
     "lsgd": {"ranks": "3"},
@@ -37,7 +39,34 @@ METHODS: dict[str, dict[str, str]] = {
     "oldsgd": {"oldsgd.period": "3"},
     "biased_local_sgd": {"biased_local_sgd.slow_ranks": "[1]", "biased_local_sgd.fast_steps": "3"},
     "daso": {"ranks_per_node": "1", "daso.warmup_epochs": "0", "daso.cooldown_epochs": "0"},
+    "bsp": {"ranks": "4", "bsp.servers": "2"},
+    "gossip_pull": {},
+    "gossip_push": {"gossip_push.period": "2"},
+    "dpsgd": {},
+    "sgp": {"sgp.late": "2"},
+    "noloco": {"noloco.period": "3"},
+    "static_prague": {"strategy": "prague", "prague.generator": "static", "prague.group_size": "2"},
+    # With a single rank that trains, an asynchronous server repeats too.
+    "single_asp": {"strategy": "asp", "asp.staleness": "compensated"},
+    "single_easgd": {"strategy": "easgd", "easgd.period": "3"},
+    "ring": {"strategy": "synchronous", "sum": "ring", "merged.merge_bytes": "64",
+             "give_up_seconds": "500"},
+    "elastic": {"strategy": "local_sgd", "local_sgd.period": "3", "elastic": "true",
+                "global_batch_size": "18"},
 }
+# The order of their exchanges depends on timing, so their weights differ from run to run.
+ASYNCHRONOUS: dict[str, dict[str, str]] = {
+    "asp": {"ranks": "3"},
+    "ssp": {"ranks": "3"},
+    "dssp": {"ranks": "3"},
+    "easgd": {"ranks": "3", "easgd.period": "3"},
+    "backup_workers": {"ranks": "3"},
+    "adpsgd": {},
+    "hierarchical_adpsgd": {"ranks_per_node": "1"},
+    "prague": {"prague.group_size": "2"},
+    "free_gossip_push": {"strategy": "gossip_push", "gossip_push.mode": "free"},
+}
+METHODS = REPEATING | ASYNCHRONOUS
 
 # Double precision: the kernels of another processor change the last digits of 16, not of 8.
 EXPERIMENT = """
@@ -55,7 +84,7 @@ precision = "float64"
 evaluation_batch_size = 16
 
 [mlp]
-hidden = [8]
+hidden = [4]
 
 [idx]
 folder = "pictures"
@@ -95,7 +124,7 @@ def environment(**more: str) -> dict[str, str]:
     """Ours without what would change a run: variables of the program, and of a job around us."""
     kept = {name: value for name, value in os.environ.items()
             if not name.startswith(("PARAJOULE_", "SLURM_", "PMI"))}
-    return {**kept, **more}
+    return {**kept, "PARAJOULE_SECRET": "the secret of these tests", **more}
 
 
 def run(words: Sequence[Word], folder: pathlib.Path, status: int = DONE,
@@ -110,21 +139,35 @@ def run(words: Sequence[Word], folder: pathlib.Path, status: int = DONE,
     return done.stdout
 
 
+def with_torch(root: pathlib.Path, program: pathlib.Path, *words: Word) -> str:
+    """Runs torch_program.py with the package of the checkout `root` and the build of `program`."""
+    libraries = program.resolve().parents[1] / "lib"
+    python = os.environ.get("PARAJOULE_TORCH_PYTHON", "/usr/bin/python3")
+    return run([python, "-B", HERE / "torch_program.py", *words], HERE,
+               PYTHONPATH=str(root / "python"), OMP_NUM_THREADS="1",
+               PARAJOULE_LIBRARY=str(libraries / "libparajoule_meter.so.1"),
+               PARAJOULE_METHOD_LIBRARY=str(libraries / "libparajoule_method.so.1"))
+
+
+def settings_of(method: str) -> dict[str, str]:
+    return {"name": method, "strategy": method, **METHODS[method]}
+
+
 def words_of(program: pathlib.Path, method: str, *more: str) -> list[Word]:
     """The command line of one method's training; its run is called like the method."""
-    settings = {"name": method, "strategy": method, **METHODS[method]}
     return [program, "train", "small.toml", *more,
-            *(f"--set={key}={value}" for key, value in settings.items())]
+            *(f"--set={key}={value}" for key, value in settings_of(method).items())]
 
 
-def start_waiting(words: Sequence[Word], folder: pathlib.Path) -> subprocess.Popen[bytes]:
+def start_waiting(words: Sequence[Word], folder: pathlib.Path,
+                  **variables: str) -> subprocess.Popen[bytes]:
     """Starts a command and comes back when rank 0 waits in the step INTERRUPTED_AT."""
     mark = folder / "mark"
     fault = f"rank=0 step={INTERRUPTED_AT} kind=slow_forward seconds=60 mark={mark}"
     with open(folder / "said", "wb") as said:
         process = subprocess.Popen([str(word) for word in words], cwd=folder, stdout=said,
                                    stderr=subprocess.STDOUT, stdin=subprocess.DEVNULL,
-                                   env=environment(PARAJOULE_FAULT=fault))
+                                   env=environment(PARAJOULE_FAULT=fault, **variables))
     began = time.monotonic()
     while not mark.exists():
         assert process.poll() is None and time.monotonic() - began < START_SECONDS, \
@@ -134,9 +177,9 @@ def start_waiting(words: Sequence[Word], folder: pathlib.Path) -> subprocess.Pop
     return process
 
 
-def interrupt(words: Sequence[Word], folder: pathlib.Path) -> None:
+def interrupt(words: Sequence[Word], folder: pathlib.Path, **variables: str) -> None:
     """Starts a command and tells it to stop in the step INTERRUPTED_AT."""
-    process = start_waiting(words, folder)
+    process = start_waiting(words, folder, **variables)
     process.send_signal(signal.SIGUSR1)
     ended = process.wait(START_SECONDS)
     assert ended == STOPPED, f"{words}: status {ended}:\n{(folder / 'said').read_text()}"

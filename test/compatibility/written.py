@@ -1,5 +1,6 @@
 """All that a release writes, small: an interrupted training of each method, a record of each kind,
-an unfinished study, prepared data. It is stored for later releases, which open it: stored.py."""
+an unfinished study, prepared data, a prediction, states of PyTorch programs. It is stored for later
+releases, which open it: stored.py."""
 
 from __future__ import annotations
 
@@ -7,7 +8,9 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import struct
+import subprocess
 import sys
 import time
 
@@ -22,8 +25,14 @@ seeds = [{seeds}]
 resume = true
 idle_seconds = 0.2
 
+[set]
+sum = "ring"
+give_up_seconds = 500
+merged.merge_bytes = 64
+
 [axes]
 ranks = [1]
+strategy = ["synchronous"]
 optimizer = ["sgd", "adam"]
 """
 
@@ -66,6 +75,23 @@ BOARD = """timestamp, index, name, power.draw [W]
 2025/11/30 10:11:15.000, 0, NVIDIA A100-SXM4-40GB, 300.00 W
 """
 
+PILOTS = """nodes,devices_per_node,local_batch_size,power_cap_watts,step_seconds,node_watts
+,,,,,40
+1,1,4,,0.016,126
+1,1,8,,0.031,115
+1,1,8,100,0.033,98
+2,1,8,,0.032,115
+"""
+PRICES = """time,price_per_kwh
+2026-12-24T00:00Z,0.4
+2026-12-24T01:00Z,0.2
+2026-12-24T02:00Z,0.3
+"""
+# Every limit and every cost, and a batch that cannot be predicted: the answer has all its members.
+PLAN = ("plan small.toml --pilots=pilots.csv --nodes=1..4 --batches=4,8,16 --deadline=2h "
+        "--most-kwh=1 --most-node-hours=10 --largest-global-batch=16 --price=prices.csv "
+        "--carbon=300 --start=2026-12-24T00:00Z --json")
+
 
 def write_wall(file: pathlib.Path) -> None:
     """A wall meter's readings of the next minutes, for a source that is measured anywhere."""
@@ -106,17 +132,46 @@ def write_netcdf(file: pathlib.Path) -> None:
                                        for numbers in content.values()))
 
 
+def undisturbed(program: pathlib.Path, method: str, folder: pathlib.Path) -> pathlib.Path:
+    """The last checkpoint of a training in one go, which runs only once for each folder."""
+    if not folder.exists():
+        folder.mkdir()
+        trainings.write_experiment(folder)
+    if not any(folder.glob(f"checkpoints/*-{method}-*")):
+        run(words_of(program, method), folder)
+    return trainings.newest_checkpoint(trainings.run_folder(folder, method))
+
+
+def elastic(program: pathlib.Path, folder: pathlib.Path) -> pathlib.Path:
+    """Three ranks lose one, and the others are interrupted. No undisturbed run is like it, so the
+    last checkpoint that is returned is that of a copy which was resumed."""
+    words = words_of(program, "elastic", "--ranks=3")
+    with socket.socket() as reserved:  # nobody else is given this port, but rank 0 can listen at it
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        world = {"WORLD_SIZE": "3", "MASTER_ADDR": "127.0.0.1",
+                 "MASTER_PORT": str(reserved.getsockname()[1])}
+        others = [subprocess.Popen(words, cwd=folder, stdout=subprocess.DEVNULL,
+                                   env=trainings.environment(
+                                       RANK=rank, PARAJOULE_FAULT="rank=2 step=4 kind=kill_forward",
+                                       **world)) for rank in "12"]
+        interrupt(words, folder, RANK="0", **world)
+    ended = [process.wait(trainings.START_SECONDS) for process in others]
+    assert ended == [trainings.STOPPED, -signal.SIGKILL], ended
+    copy = shutil.copytree(folder, folder.parent / "resumed")
+    run(words_of(program, "elastic"), copy)
+    return trainings.newest_checkpoint(trainings.run_folder(copy, "elastic"))
+
+
 def trained(program: pathlib.Path, folder: pathlib.Path) -> None:
     """An interrupted training of each method, and the weights that an undisturbed one ends with."""
-    apart = folder.parent / "undisturbed"
-    apart.mkdir()
-    trainings.write_experiment(apart)
     (folder / "expected").mkdir()
     for method in METHODS:
-        words = words_of(program, method)
-        interrupt(words, folder)
-        run(words, apart)
-        last = trainings.newest_checkpoint(trainings.run_folder(apart, method))
+        if method == "elastic":
+            last = elastic(program, folder)
+        else:
+            interrupt(words_of(program, method), folder)
+            last = undisturbed(program, method, folder.parent / "undisturbed")
         shutil.copy(last, folder / "expected" / f"{method}.ckpt")
 
 
@@ -173,6 +228,16 @@ def prepared(program: pathlib.Path, folder: pathlib.Path) -> None:
     run([program, "train", "weather.toml"], folder)
 
 
+def planned(program: pathlib.Path, folder: pathlib.Path) -> None:
+    """A plan, the experiment that it writes, the record of that run, and its validation."""
+    (folder / "pilots.csv").write_text(PILOTS)
+    (folder / "prices.csv").write_text(PRICES)
+    (folder / "plan.json").write_text(run([program, *PLAN.split()], folder))
+    run([program, "plan", "small.toml", "--pilots=pilots.csv", "--batches=8", "--write=1"], folder)
+    run([program, "train", "plans/small/run-1/experiment.toml", "--set=records=predicted"], folder)
+    (folder / "validate.json").write_text(run([program, "validate", "predicted", "--json"], folder))
+
+
 def write_all(root: pathlib.Path, program: pathlib.Path, folder: pathlib.Path) -> None:
     """By `program`, which is of the checkout `root`, into a new folder."""
     folder.mkdir()
@@ -181,3 +246,5 @@ def write_all(root: pathlib.Path, program: pathlib.Path, folder: pathlib.Path) -
     recorded(program, root, folder)
     studied(program, folder)
     prepared(program, folder)
+    planned(program, folder)
+    trainings.with_torch(root, program, "write", folder / "states.pt")

@@ -1,0 +1,135 @@
+"""A PyTorch program on two ranks, as a user of a release would write it.
+
+    torch_program.py surface            prints the interface of parajoule.torch, for surface.py
+    torch_program.py write FILE         trains with each method; stores its state in the middle
+    torch_program.py resume FILE APART  goes on from these states; weights may differ by APART
+"""
+
+from __future__ import annotations
+
+import pathlib
+import sys
+from typing import Any
+
+import parajoule.torch
+import surface
+import torch
+from parajoule.torch import Method, Sampler
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "python"))
+import ranks
+
+SAMPLES, BATCH, EPOCHS = 30, 4, 3  # four steps an epoch, of which the last is smaller
+SAVED_AT = 7  # within the second epoch, and within a period
+REPEATING: dict[str, dict[str, Any]] = {
+    "synchronous": {"merge_bytes": 64},
+    "local_sgd": {"period": 3},
+    "pipe_sgd": {"width": 3},
+    "hierarchical_parallel_sgd": {"period": 3},
+    "delayed_averaging": {},
+    "coarse_sparse": {"chunk": 5, "sparsity": 0.5},
+    "post_local_sgd": {"period": 3, "from_epoch": 1, "steps_per_epoch": 4, "epochs": EPOCHS},
+    "cocod_sgd": {"period": 3},
+    "overlap_local_sgd": {"period": 3},
+    "oldsgd": {"period": 3},
+    "biased_local_sgd": {"fast_steps": 3},
+    "daso": {"warmup_epochs": 1, "cooldown_epochs": 0, "global_skip": 2, "ranks_per_node": 1,
+             "steps_per_epoch": 4, "epochs": EPOCHS},
+    "bsp": {},
+    "gossip_pull": {"period": 3},
+    "gossip_push": {"period": 3},
+    "dpsgd": {},
+    "sgp": {"late": 2},
+    "noloco": {"period": 3},
+}
+ASYNCHRONOUS: dict[str, dict[str, Any]] = {
+    "asp": {"staleness": "compensated"}, "ssp": {}, "dssp": {}, "easgd": {"period": 3},
+    "backup_workers": {}, "adpsgd": {}, "hierarchical_adpsgd": {"ranks_per_node": 1},
+    "prague": {"group_size": 2},
+}
+METHODS = REPEATING | ASYNCHRONOUS
+DATA = torch.arange(SAMPLES * 3, dtype=torch.float64).square().sin().reshape(SAMPLES, 3)
+
+
+class Training:
+    """One rank's part. With another `seed`, it begins with other weights and shuffles otherwise."""
+
+    def __init__(self, name: str, seed: int) -> None:
+        torch.manual_seed(seed)
+        self.model = torch.nn.Sequential(torch.nn.Linear(3, 3), torch.nn.BatchNorm1d(3),
+                                         torch.nn.Linear(3, 1)).double()
+        momentum = 0 if name == "hierarchical_parallel_sgd" else 0.9
+        self.optimizer = torch.optim.SGD(self.model.parameters(), 0.05, momentum=momentum)
+        self.sampler = Sampler(DATA, BATCH, seed=seed)
+        self.method = Method(name, self.model, self.optimizer, sampler=self.sampler,
+                             **METHODS[name])
+
+    def weights(self) -> list[float]:
+        return [value for tensor in self.model.state_dict().values()
+                for value in tensor.flatten().tolist()]
+
+    def averaged(self) -> list[float]:
+        with self.method.averaged():
+            return self.weights()
+
+    def train(self, saved_at: int = 0) -> dict[str, Any]:
+        """Trains to the end, and tells what it has seen after step `saved_at`."""
+        seen: dict[str, Any] = {"batches": []}
+        step = 0
+        for _ in range(self.sampler.epoch, EPOCHS):
+            for inputs in self.sampler.loader():
+                self.optimizer.zero_grad()
+                loss = (self.model(inputs) - inputs.sum(1, keepdim=True)).square().mean()
+                loss.backward()
+                self.method.step(loss=loss)
+                seen["batches"].append([DATA.tolist().index(row) for row in inputs.tolist()])
+                if (step := step + 1) == saved_at:
+                    seen = {"state": self.method.state_dict(), "averaged": self.averaged(),
+                            "sampler": self.sampler.state_dict(), "batches": []}
+        self.method.finish()
+        return {**seen, "weights": self.weights()}
+
+
+def write(rank: int) -> dict[str, Any]:
+    return {name: Training(name, seed=1).train(SAVED_AT) for name in METHODS}
+
+
+def resume(rank: int, stored: list[dict[str, Any]], most_apart: float) -> None:
+    def compare(what: str, expected: list[float], found: list[float]) -> None:
+        assert all(abs(one - other) <= most_apart
+                   for one, other in zip(expected, found, strict=True)), f"{what}: other weights"
+
+    for name, then in stored[rank].items():
+        training = Training(name, seed=2)
+        training.method.load_state_dict(then["state"])
+        compare(f"{name}, when loaded", then["averaged"], training.averaged())
+        now = training.train()
+        assert now["batches"] == then["batches"], f"{name}: other samples"
+        if name in REPEATING:
+            compare(f"{name}, at the end", then["weights"], now["weights"])
+
+
+def resume_sampler(stored: list[dict[str, Any]]) -> None:
+    """A Sampler's state by itself, on one rank that takes the batches of both."""
+    first, second = (of_rank["synchronous"] for of_rank in stored)
+    sampler = Sampler(range(SAMPLES), 2 * BATCH, rank=0, ranks=1)
+    sampler.load_state_dict(first["sampler"])
+    batches = [batch.tolist() for _ in range(sampler.epoch, EPOCHS) for batch in sampler.loader()]
+    assert batches == [one + other for one, other in zip(first["batches"], second["batches"])], \
+        "the Sampler goes on with other samples"
+
+
+if __name__ == "__main__":
+    match sys.argv[1:]:
+        case ["surface"]:
+            for public in parajoule.torch.__all__:
+                print(*surface.interface(f"parajoule.torch: {public}",
+                                         getattr(parajoule.torch, public)), sep="\n")
+        case ["write", file]:
+            torch.save(ranks.values(2, write), file)
+        case ["resume", file, apart]:
+            states = torch.load(file)
+            ranks.values(2, resume, states, float(apart))
+            resume_sampler(states)
+        case _:
+            sys.exit(__doc__)
