@@ -7,6 +7,9 @@
 
 `(needed)` ends a line of what must be given: later it may be left out, and nothing else may become
 needed. `(always)` ends a line of what an output always has.
+
+An old name need not be listed by the program any more. Each promised command is asked for its own
+help; a flag or key may be listed by its new name, if the program treats both alike: renamed.py.
 """
 
 from __future__ import annotations
@@ -22,9 +25,10 @@ import subprocess
 import sys
 import tarfile
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
+import renamed
 import trainings
 import written
 from trainings import Word
@@ -48,24 +52,39 @@ def entries_of(text: str) -> Iterator[tuple[str, str, str]]:
     """Of each entry below a heading: the heading, its names, and what follows them."""
     heading = ""
     for line in text.splitlines():
-        if found := re.fullmatch(r"(\w+):", line):
+        if found := re.fullmatch(r"(\w[\w ]*):", line):
             heading = found[1].lower()
         elif found := re.match(r"  ([^\s].*?)(  |$)", line):
             names, _, rest = found[1].partition(" ")
             yield heading, names, rest
 
 
-def commands(program: pathlib.Path, words: tuple[str, ...] = ()) -> Iterator[str]:
-    text = said([program, *words, "--help"])
-    owner = " ".join(("parajoule", *words))
+def help_of(program: pathlib.Path, command: str) -> str:
+    """Empty if there is no such command."""
+    done = subprocess.run([program, *command.split()[1:], "--help"], capture_output=True,
+                          text=True, check=False, env=trainings.environment())
+    return done.stdout if done.returncode == 0 else ""
+
+
+def listed(program: pathlib.Path, command: str = "parajoule") -> Iterator[str]:
+    """A command and all that its help lists. That of the program has a heading for each group."""
+    yield command
+    for heading, names, _ in entries_of(help_of(program, command)):
+        if heading == "subcommands" or (command == "parajoule" and heading != "options"):
+            for name in filter(None, names.split(",")):
+                yield from listed(program, f"{command} {name}")
+
+
+def command_line(program: pathlib.Path, owner: str) -> Iterator[str]:
+    text = help_of(program, owner)
+    # For a word that it does not know, a command prints its own help.
+    if not text or (" " in owner and text == help_of(program, owner.rpartition(" ")[0])):
+        return
     yield owner
     usage = next(line for line in text.splitlines() if line.startswith("Usage: "))
     arguments = 0
     for heading, names, rest in entries_of(text):
-        if heading == "subcommands":
-            for name in names.split(","):
-                yield from commands(program, (*words, name))
-        elif heading == "positionals":
+        if heading == "positionals":
             arguments += 1
             needed = "" if f"[{names}]" in usage else NEEDED
             many = " ..." if "..." in rest + usage.partition(names)[2][:4] else ""
@@ -121,23 +140,34 @@ def statuses(program: pathlib.Path) -> Iterator[str]:
 
 def keys(program: pathlib.Path) -> Iterator[str]:
     """A default is part of it: an experiment that leaves the key out goes on meaning the same."""
-    table = choice = ""
+    tables, choice = [""], ""
+    values: dict[tuple[str, str], list[str]] = {}  # that a table allows for a key
+
+    def key(name: str, default: str | None, allowed: list[str]) -> Iterator[str]:
+        for table in tables:
+            values[table, name] = allowed
+            whole = f"{table}.{name}" if table else name
+            yield f"experiment: {whole}"
+            if default:
+                yield f"experiment: {whole} is {default} if left out"
+            yield from (f"experiment: {whole} = {each}" for each in allowed)
+
     for line in said([program, "train", "--keys"]).splitlines():
         if line.startswith("## "):
             found = re.match(r"## `(\w+)`", line)
-            table, choice = "", found[1] if found else ""
-        elif found := re.match(r"### `(\w+)`", line):
-            table = found[1]
-            yield f"experiment: {choice or 'recipe'} = {table}"
+            tables, choice = [""], found[1] if found else ""
+        elif line.startswith("### "):
+            tables = re.findall(r"`(\w+)`", line)
+            yield from (f"experiment: {choice or 'recipe'} = {table}" for table in tables)
         elif found := re.match(r"Default `\"(\w+)\"`", line):
             yield f"experiment: {choice} is {found[1]} if left out"
-        elif found := re.match(r"\| `(\w+)` \| [^|]* \| (?:`(.*?)`)? ?\| (.*) \|$", line):
-            key = f"{table}.{found[1]}" if table else found[1]
-            yield f"experiment: {key}"
-            if found[2]:
-                yield f"experiment: {key} is {found[2]} if left out"
-            if choices := re.search(r"; one of ([\w, ]+)$", found[3]):
-                yield from (f"experiment: {key} = {each}" for each in choices[1].split(", "))
+        # Up to 0.2.0, the second column has the type.
+        elif found := re.match(r"\| `(\w+)` \| (?:[\w ]+ \| )?(?:`(.*?)`)? ?\| (.*) \|$", line):
+            allowed = re.search(r"; one of ([\w, ]+)$", found[3])
+            yield from key(found[1], found[2], allowed[1].split(", ") if allowed else [])
+        elif found := re.match(r"As for `(\w+)`: (.*)", line):
+            for name, default in re.findall(r"`(\w+)=?([^`]*)`", found[2]):
+                yield from key(name, default, values[found[1], name])
 
 
 # What programs in C and Python call.
@@ -285,19 +315,44 @@ def outputs(program: pathlib.Path, records: pathlib.Path) -> Iterator[str]:
             yield f"Prometheus: {name}"
 
 
-def of(root: pathlib.Path, build: pathlib.Path, archive: pathlib.Path) -> list[str]:
-    """All of it, each line once. `archive`: the stored files of the newest release."""
+def of(root: pathlib.Path, build: pathlib.Path, archive: pathlib.Path,
+       commands: Iterable[str] = ()) -> list[str]:
+    """All of it, each line once. `archive`: the stored files of the newest release. `commands`:
+    those to look at; without any, all that the help lists."""
     program, meter = build / "bin/parajoule", build / "lib/libparajoule_meter.so.1"
     return list(dict.fromkeys([
-        *commands(program), *statuses(program), *keys(program), *library(meter),
+        *(line for owner in commands or listed(program) for line in command_line(program, owner)),
+        *statuses(program), *keys(program), *library(meter),
         *python(root / "python/parajoule.py", meter),
         *trainings.with_torch(root, program, "surface").splitlines(), *schemas(root / "docs"),
         *outputs(program, root / "test/records"), *predictions(program, archive)]))
 
 
-def broken(promised: list[str], today: list[str]) -> list[str]:
-    """What no longer holds, a line each."""
+def aliases(answers: Iterable[tuple[str, str | None, str | None]]) -> tuple[list[str], list[str]]:
+    """The old names that do what their successors do; and the uses that fail or do otherwise."""
+    alike, wrong = [], []
+    for use, old, new in answers:
+        if old is None:
+            wrong.append(f"fails: {use}")
+        elif old == new:
+            alike += renamed.names_in(use)
+        elif new is not None:
+            wrong.append(f"differs from its new spelling: {use}")
+    return alike, wrong
+
+
+def broken(promised: list[str], today: list[str], alike: Sequence[str] = ()) -> list[str]:
+    """What no longer holds, a line each. The old names `alike` may be listed by their new ones."""
     have = set(today)
+
+    def as_today(line: str) -> str:
+        owner, _, rest = line.partition(": ")
+        names = (renamed.KEYS if owner == "experiment"
+                 else renamed.FLAGS if owner.startswith("parajoule ") else {})
+        if line in have or not set(renamed.names_in(rest)) & set(names) & set(alike):
+            return line
+        return f"{owner}: {renamed.respelled(rest, names)}"
+    promised = [as_today(line) for line in promised]
     empty = {line.removesuffix(ANY) for line in today if line.endswith(ANY)}
     unseen = tuple(place for place in empty
                    if not any(line.startswith(f"{place}.") for line in today))
@@ -329,18 +384,37 @@ def self_test() -> None:
         ["gone: JSON: .list[].c"]
 
 
+def self_test_of_names() -> None:
+    assert set(renamed.names_in(" ".join(renamed.USES))) == set(renamed.NAMES)
+    old = ["parajoule trace: --strategy VALUE", "experiment: sum is auto if left out", "JSON: .sum"]
+    new = ["parajoule trace: --method VALUE", "experiment: allreduce is auto if left out", old[2]]
+    both = ["--strategy", "sum"]
+    assert broken(old, old, both) == broken(old, new, both) == []
+    assert broken(old, new, ["sum"]) == [f"gone: {old[0]}"]
+    assert broken(old, [line.replace("auto", "ring") for line in new], both) == [f"gone: {new[1]}"]
+    assert broken(old, [*new[:2], "JSON: .allreduce"], both) == [f"gone: {old[2]}"]
+    assert aliases([("sum=a", "x", "x"), ("--strategy", "x", None)]) == (["sum"], [])
+    assert aliases([("sum=a", "x", "y"), ("--strategy", None, "x")]) == \
+        ([], ["differs from its new spelling: sum=a", "fails: --strategy"])
+
+
 def main(words: list[str]) -> None:
     if words == ["--self-test"]:
-        return self_test()
+        self_test()
+        return self_test_of_names()
     if len(words) != 2 and (len(words) < 4 or words[2] != "--keeps"):
         sys.exit(__doc__)
-    today = of(pathlib.Path(words[0]).resolve(), pathlib.Path(words[1]).resolve(),
-               max(trainings.HERE.glob("released/*/files.tar.xz")))
+    root, build = (pathlib.Path(word).resolve() for word in words[:2])
+    promises = {file: pathlib.Path(file).read_text().splitlines() for file in words[3:]}
+    commands = {line for lines in promises.values() for line in lines
+                if re.fullmatch(r"parajoule( \w+)*", line)}
+    today = of(root, build, max(trainings.HERE.glob("released/*/files.tar.xz")), commands)
     if len(words) == 2:
         print(*today, sep="\n")
         return
-    wrong = [f"{file}: {line}" for file in words[3:]
-             for line in broken(pathlib.Path(file).read_text().splitlines(), today)]
+    alike, wrong = aliases(renamed.answers(build / "bin/parajoule"))
+    wrong += [f"{file}: {line}" for file, promised in promises.items()
+              for line in broken(promised, today, alike)]
     if wrong:
         print("A promise no longer holds; docs/compatibility.md says how a name is changed:",
               *wrong, sep="\n")
