@@ -19,6 +19,7 @@ import sys
 import tarfile
 from typing import Any
 
+import renamed
 import trainings
 import written
 from trainings import REPEATING, newest_checkpoint, run, run_folder, weights, words_of
@@ -112,11 +113,11 @@ def energies(bench: Bench) -> None:
         bench.run("runs", "recompute", bench.records()[name])
 
 
-def goes_on(bench: Bench, method: str) -> None:
+def goes_on(bench: Bench, method: str, *words: str) -> None:
     """A training that was interrupted goes on. If it repeats, it ends with the stored weights."""
     folder = run_folder(bench.folder, method)
     before = newest_checkpoint(folder)
-    run(words_of(bench.program, method), bench.folder)
+    run([bench.program, *words] if words else words_of(bench.program, method), bench.folder)
     after = newest_checkpoint(run_folder(bench.folder, method))
     assert int(after.stem) > int(before.stem), f"{method}: no step was taken"
     whole = bench.folder / "expected" / f"{method}.ckpt"
@@ -162,6 +163,22 @@ def study(bench: Bench) -> None:
     assert len(continued) == 1, f"{len(continued)} runs went on"
     bench.run("sweep", "study.toml")
     assert states() == after, "a study that is done was run again"
+
+
+def new_keys(bench: Bench) -> None:
+    """A run and a study go on after their files were rewritten with the new names of keys."""
+    # 0.1.0 has stored the renamed keys at their defaults, 0.2.0 with other values.
+    method = "synchronous" if bench.release.name == "0.1.0" else "ring"
+    settings = {"sum": "auto", "give_up_seconds": "600", "merged.merge_bytes": "4194304",
+                **trainings.settings_of(method)}
+    name = settings.pop("name")
+    lines = "".join(f"{key} = {value if value.isdigit() else json.dumps(value)}\n"
+                    for key, value in settings.items())
+    for file, before in (("small.toml", lines), ("study.toml", "")):
+        text = before + (bench.folder / file).read_text()
+        (bench.folder / file).write_text(renamed.respelled(text, renamed.KEYS))
+    goes_on(bench, method, "train", "small.toml", f"--set=name={name}")
+    study(bench)
 
 
 def prepared(bench: Bench) -> None:
@@ -224,7 +241,7 @@ def states(bench: Bench) -> None:
 
 CASES = {"records": records, "energies": energies, "checkpoints": checkpoints,
          "every_checkpoint": every_checkpoint, "study": study, "prepared": prepared,
-         "keys": keys, "prediction": prediction, "states": states}
+         "keys": keys, "prediction": prediction, "states": states, "new_keys": new_keys}
 NOT_STORED = {"prediction_0.1.0", "states_0.1.0"}  # that release had neither
 ALL = {f"{name}_{release.name}": case for release in RELEASED for name, case in CASES.items()
        if f"{name}_{release.name}" not in NOT_STORED}
