@@ -104,9 +104,9 @@ class Bench:
         return (ends[-1] - ends[first]) / (len(ends) - 1 - first), inside / len(ends)
 
     def rehearse(self, case, machine, pass_seconds):
-        said = call([self.binaries / "parajoule", "rehearse", *self.experiment(), *settings(case),
+        said = call([self.binaries / "parajoule", "simulate", *self.experiment(), *settings(case),
                      "--machine", machine, "--profile", self.profile, "--pass-seconds",
-                     pass_seconds, "--no-record"])
+                     pass_seconds, "--no-record", "--details"])
         return seconds_per_step(said)
 
 

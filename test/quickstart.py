@@ -41,6 +41,10 @@ def main(binaries, example, short=None):
         print(shown)
         assert run.returncode == 0, f"status {run.returncode}"
         assert not re.search(r"[\x00-\x09\x0b-\x1f]", shown), "control characters in a file"
+        ending = shown[shown.rindex("parajoule train ─"):].splitlines()
+        assert len(ending) <= 15 and "top-1 error" in ending[1], ending
+        shown = subprocess.run([run.args[0], *ending[-1].split()[2:]], cwd=folder, check=True,
+                               stdout=subprocess.PIPE, text=True).stdout
         missing = [row for row in ROWS if row not in shown]
         assert not missing, f"not in the table: {missing}"
         check_weights(shown, pathlib.Path(example).resolve().parent)

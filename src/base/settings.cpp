@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "base/nearest.h"
 #include "base/option_text.h"
+#include "base/public_names.h"
 #include "base/text.h"
 
 namespace parajoule::base {
@@ -26,7 +27,7 @@ struct Entry {
 
   [[noreturn]] void refuse(std::string_view value, const std::string& reason) const {
     throw Error(Fault::usage, fmt::format("{}{}{} = {}: {}", table, table.empty() ? "" : ".",
-                                          option.name, shown(value), reason));
+                                          public_name(option.name), shown(value), reason));
   }
 
   [[noreturn]] void refuse_kind(std::string_view value) const {
@@ -142,9 +143,7 @@ const T& Settings::held(std::string_view name) const {
 
 Settings::Settings(std::string_view table, std::span<const Option> options,
                    const std::map<std::string, Value>& given) {
-  std::vector<std::string_view> names;
   for (const Option& option : options) {
-    names.push_back(option.name);
     const auto said = given.find(std::string(option.name));
     const bool is_given = said != given.end();
     Value value = is_given ? checked({table, option}, said->second) : fallback(option);
@@ -154,9 +153,9 @@ Settings::Settings(std::string_view table, std::span<const Option> options,
   }
   for (const auto& [name, value] : given)
     if (!entries_.contains(name))
-      throw Error(Fault::usage,
-                  fmt::format("{}{}{} = {}: no such option{}", table, table.empty() ? "" : ".",
-                              shown(name), shown(written(value)), hint(name, names)));
+      throw Error(Fault::usage, fmt::format("{}{}{} = {}: no such option{}", table,
+                                            table.empty() ? "" : ".", shown(public_name(name)),
+                                            shown(written(value)), key_hint(name, options)));
 }
 
 std::int64_t Settings::whole(std::string_view name) const { return held<std::int64_t>(name); }

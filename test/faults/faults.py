@@ -112,6 +112,7 @@ def broken_picture(bench):
     replaced = [note for note in last_record(bench).notes if "7.png" in note]
     assert len(replaced) == 2 and "replaced by sample " in replaced[0], replaced
     assert run.table_line("samples replaced by others") == "2", run.text()
+    assert "warning      bad samples: 2 left out" in run.text(), run.text()
 
 
 def broken_training_pictures(bench):
@@ -134,6 +135,7 @@ def broken_validation_picture(bench):
     assert len(skipped) == 2 and all("skipped" in note for note in skipped), record.notes
     assert record.evaluated == {7}, record.evaluated
     assert run.table_line("samples left out") == "2", run.text()
+    assert "warning      bad samples: 2 left out" in run.text(), run.text()
 
 
 def last_update_diverges(bench):
@@ -196,6 +198,8 @@ def stops(number, place, *settings):
         stopped_at = int(bench.newest_checkpoint().stem)
         earlier = last_record(bench)
         shown = bench.run(settings=settings).ended_with(DONE).text()
+        assert "\nall starts " in shown, shown
+        shown = bench.details()
         assert f"\n{earlier.id} " in shown and "\ntogether " in shown, shown
         record = last_record(bench)
         assert record.state == "done"

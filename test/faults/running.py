@@ -118,6 +118,11 @@ class Bench:
     def run(self, **options):
         return self.start(**options).end()
 
+    def details(self):
+        """What `runs show` says about the last run."""
+        return subprocess.run([self.program, "runs", "show", self.records()[-1]], check=True,
+                              stdout=subprocess.PIPE, text=True).stdout
+
     # What is left in the folder.
 
     def newest_checkpoint(self):
@@ -223,8 +228,8 @@ class Run:
 
 
     def table_line(self, name):
-        """The rest of the one line of the final table that begins with `name`."""
-        lines = [line for line in self.text().splitlines() if line.startswith(name)]
+        """The rest of the one line of `runs show` that begins with `name`."""
+        lines = [line for line in self.bench.details().splitlines() if line.startswith(name)]
         assert len(lines) == 1, f"{name}: {lines}\n{self.text()}"
         return lines[0][len(name):].strip()
 

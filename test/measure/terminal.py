@@ -187,6 +187,7 @@ def window(bench):
     os.kill(told()["pid"], signal.SIGUSR2)
     lines = job.everything().decode().splitlines()
     shown = lines[next(i for i, line in enumerate(lines) if "parajoule measure" in line):]
+    assert len(shown) <= 15, shown
     for line in shown:
         plain = re.sub(r"\x1b\[[0-9;]*m", "", line)
         assert len(plain) <= 57, f"too wide for the terminal: {plain!r}"

@@ -9,7 +9,7 @@
         method.step()                                           # in place of optimizer.step()
     method.finish()
 
-`python3 -m parajoule.torch` lists the methods, `parajoule strategies NAME` their options, and
+`python3 -m parajoule.torch` lists the methods, `parajoule methods NAME` their options, and
 docs/pytorch.md is the manual. Needs PyTorch 1.13 or later and libparajoule_method.so, which is
 looked for at the path in the environment variable PARAJOULE_METHOD_LIBRARY, and where
 libparajoule_meter.so is.

@@ -64,7 +64,7 @@ class Method:
     """Trains a model on all ranks of torch.distributed by a method of Parajoule.
 
     All ranks make it together, with the same arguments, and begin with the weights of rank 0.
-    `options` are those of the method: `parajoule strategies NAME` lists them. Besides:
+    `options` are those of the method: `parajoule methods NAME` lists them. Besides:
 
     sampler          the parajoule.torch.Sampler of the training data: ranks are weighted by their
                      samples, and state_dict has its state

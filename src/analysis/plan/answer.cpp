@@ -209,7 +209,7 @@ std::vector<std::string> assumptions(const Answer& answer) {
   for (const Choice& choice : answer.table) most = std::max(most, choice.global_batch());
   lines.push_back(fmt::format(
       "{:.0f} samples are enough, and training still learns with {} samples in an update "
-      "(--largest-global-batch sets another limit)",
+      "(--max-global-batch sets another limit)",
       answer.question.samples, most));
   if (answer.known.machine.empty())
     lines.emplace_back("all nodes are like those of the pilot runs, and nobody else uses them");

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/public_names.h"
 #include "base/text.h"
 #include "base/toml.h"
 
@@ -45,7 +46,10 @@ void set(toml::table& table, const std::string& key, const std::string& value) {
     last = key.substr(dot + 1);
     place = table.emplace<toml::table>(key.substr(0, dot)).first->second.as_table();
   }
-  if (place) place->insert_or_assign(last, *one.get("value"));
+  if (!place) return;
+  // A key that the file has in its old spelling keeps it: both together are an error.
+  place->insert_or_assign(place->contains(last) ? last : base::public_name(last),
+                          *one.get("value"));
 }
 
 std::string heading(const Answer& answer, std::size_t row) {

@@ -85,13 +85,23 @@ TEST(PlannedExperiment, IsTheOldOneWithTheSettingsOfTheRun) {
   EXPECT_THAT(text, HasSubstr("epochs = 3"));
   EXPECT_THAT(text, HasSubstr("ranks = 2"));
   EXPECT_THAT(text, HasSubstr("local_batch_size = 64"));
-  EXPECT_THAT(text, HasSubstr("strategy = 'local_sgd'"));
+  EXPECT_THAT(text, HasSubstr("method = 'local_sgd'"));
   EXPECT_THAT(text, HasSubstr("period = 4"));
   EXPECT_THAT(text, HasSubstr("hidden = [ 8 ]"));
   EXPECT_THAT(text, HasSubstr("prediction = 'seconds 90 "));
   EXPECT_THAT(text, Not(HasSubstr("global_batch_size")));
   EXPECT_THAT(text, Not(HasSubstr("sum")));
+  EXPECT_THAT(text, Not(HasSubstr("allreduce")));
   EXPECT_THAT(text, Not(HasSubstr("steps")));
+}
+
+TEST(PlannedExperiment, NeverHasBothSpellingsOfAKey) {
+  for (const auto& [used, other] : {std::pair("strategy", "method"), {"method", "strategy"}}) {
+    const std::string text =
+        plan::planned_experiment({.text = std::string(used) + " = 'synchronous'\n"}, answer(), 0);
+    EXPECT_THAT(text, HasSubstr(std::string(used) + " = 'local_sgd'"));
+    EXPECT_THAT(text, Not(HasSubstr(std::string(other) + " =")));
+  }
 }
 
 TEST(PlannedExperiment, TrainsOnTheSamplesThatWerePlanned) {

@@ -18,9 +18,9 @@ void add_limits(CLI::App& command, Request& request) {
   add(command, "--nodes", request.nodes, "N..M", "numbers of nodes: 1..64 by doubling, or 1,3,6");
   add(command, "--deadline", request.deadline, "TIME",
       "longest time that the run may take, such as 12h");
-  add(command, "--most-kwh", request.most_kwh, "KWH", "energy budget");
-  add(command, "--most-node-hours", request.most_node_hours, "H", "budget of node hours");
-  add(command, "--largest-global-batch", request.largest_global_batch, "N",
+  add(command, "--max-kwh", request.most_kwh, "KWH", "energy budget");
+  add(command, "--max-node-hours", request.most_node_hours, "H", "budget of node hours");
+  add(command, "--max-global-batch", request.largest_global_batch, "N",
       "largest global batch size at which training still converges");
   add(command, "--batches", request.batches, "N,N",
       "local batch sizes; default: from the pilot runs");

@@ -59,9 +59,9 @@ Question question_of(const Request& request, const Planned& planned) {
   if (request.samples && *request.samples < 1)
     throw base::Error(base::Fault::usage,
                       fmt::format("--samples {}: must be at least 1", *request.samples));
-  require_positive("--most-kwh", request.most_kwh);
-  require_positive("--most-node-hours", request.most_node_hours);
-  require_positive("--largest-global-batch", std::optional<double>(request.largest_global_batch));
+  require_positive("--max-kwh", request.most_kwh);
+  require_positive("--max-node-hours", request.most_node_hours);
+  require_positive("--max-global-batch", std::optional<double>(request.largest_global_batch));
   Question question{.samples = request.samples ? *request.samples : samples_of(planned)};
   if (request.samples && planned.training_set > 0)
     question.epochs = std::int64_t(std::ceil(*request.samples / double(planned.training_set)));
@@ -103,7 +103,7 @@ std::string cannot_tell(const Unknown& unknown) {
 
 std::string nothing_left(const Answer& answer) {
   const auto& nearest = answer.explored.nearest;
-  if (!nearest) return "no run has a global batch as small as --largest-global-batch";
+  if (!nearest) return "no run has a global batch as small as --max-global-batch";
   const Limits& limits = answer.question.limits;
   const bool only_time = !limits.energy && !limits.node_hours;
   const bool only_energy = !limits.deadline && !limits.node_hours;

@@ -10,6 +10,7 @@
 #include "analysis/plan/kept.h"
 #include "analysis/summary/whole_training.h"
 #include "base/error.h"
+#include "base/public_names.h"
 #include "metering/store/folder.h"
 
 namespace parajoule::plan {
@@ -45,8 +46,8 @@ class Validator {
       return leave_out(record, "did not come to its end");
     for (const store::Setting& setting : record.rows<store::Setting>())
       if (setting.origin == "command line" && changes_work(setting.key))
-        return leave_out(record,
-                         setting.key + " was set on the command line, after the prediction");
+        return leave_out(record, base::public_name(setting.key) +
+                                     " was set on the command line, after the prediction");
     add(record, *prediction);
   }
 

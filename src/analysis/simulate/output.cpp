@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
+#include <map>
 #include <optional>
 
 #include <fmt/format.h>
 
+#include "base/option_text.h"
 #include "metering/store/record.h"
 #include "runs/terminal/numbers.h"
 
@@ -18,19 +20,62 @@ using terminal::run_time;
 
 std::string watt_hours(base::Joules energy) { return amount(energy.value / 3600, "Wh"); }
 
-std::string memory_remark(const Experiment& experiment, const Outcome& outcome) {
-  const Machine& machine = experiment.rehearsal.machine;
-  if (outcome.memory_bytes <= machine.memory_bytes) return "simulated: at least, without buffers";
-  return fmt::format("does not fit: a device of {} has {}; use a smaller local batch size",
-                     machine.name, amount(machine.memory_bytes, "B"));
+std::string counted(double count, std::string_view what) {
+  return fmt::format("{:.0f} {}{}", count, what, count == 1 ? "" : "s");
 }
 
-class Lines {
+/// What limits the trust in a simulation; the first note is always there.
+std::vector<store::Note> notes_of(const Rehearsal& r, const Outcome& outcome) {
+  std::vector<store::Note> notes;
+  const auto add = [&](store::Severity severity, std::string text) {
+    notes.push_back({.seconds = base::Seconds(0), .severity = severity, .text = std::move(text)});
+  };
+  add(store::Severity::note,
+      fmt::format("simulated: rehearsals were checked against measurements with up to {} ranks; "
+                  "this one has {}",
+                  checked_ranks, r.ranks));
+  if (outcome.memory_bytes > r.machine.memory_bytes)
+    add(store::Severity::warning,
+        fmt::format("does not fit: a device of {} has {}; use a smaller local batch size",
+                    r.machine.name, amount(r.machine.memory_bytes, "B")));
+  return notes;
+}
+
+/// The table of a simulation's settings. Records of earlier versions lack some of its rows.
+class Details {
  public:
+  explicit Details(const std::vector<store::Setting>& settings) {
+    for (const store::Setting& setting : settings) settings_[setting.key] = setting.value;
+  }
+
+  std::string word(const std::string& key) const {
+    const auto found = settings_.find(key);
+    return found == settings_.end() ? "-" : terminal::shown(found->second);
+  }
+
+  /// The setting `rehearsal.KEY`; NaN if there is none.
+  double operator[](const std::string& key) const {
+    const auto value = base::value_in(base::Option::Kind::number, word("rehearsal." + key));
+    return value ? std::get<double>(*value) : std::numeric_limits<double>::quiet_NaN();
+  }
+
+  /// Adds a row, unless its number is missing. `unit` is "s", a unit that takes a prefix, or "".
+  void add(std::string_view what, double number, std::string_view unit, std::string_view remark) {
+    if (std::isnan(number)) return;
+    add(what,
+        unit == "s"    ? step_time(base::Seconds(number))
+        : unit.empty() ? fmt::format("{:.4g}", number)
+                       : amount(number, unit),
+        remark);
+  }
   void add(std::string_view what, const std::string& number, std::string_view remark) {
     text += fmt::format("{:<28}{:>12}   {}\n", what, number, remark);
   }
+
   std::string text;
+
+ private:
+  std::map<std::string, std::string> settings_;
 };
 
 store::Source source_of(int number, const std::string& device, const std::string& kind,
@@ -84,11 +129,11 @@ void add_steps(store::Record& record, const Experiment& experiment, const Outcom
   }
 }
 
-void add_numbers(store::Record& record, const Experiment& experiment, const Outcome& outcome) {
+std::vector<store::Setting> settings_of(const Experiment& experiment, const Outcome& outcome) {
   const Rehearsal& r = experiment.rehearsal;
+  std::vector<store::Setting> settings = experiment.settings;
   const auto say = [&](std::string key, std::string value) {
-    record.add(
-        store::Setting{.key = std::move(key), .value = std::move(value), .origin = "rehearsal"});
+    settings.push_back({.key = std::move(key), .value = std::move(value), .origin = "rehearsal"});
   };
   say("model", experiment.model);
   say("machine", r.machine.name);
@@ -109,74 +154,120 @@ void add_numbers(store::Record& record, const Experiment& experiment, const Outc
     say("rehearsal.host_joules_per_step", fmt::format("{}", (*hosts * outcome.per_step).value));
   say("rehearsal.bytes_at_end", fmt::format("{}", outcome.bytes_at_end));
   say("rehearsal.device_memory_bytes", fmt::format("{}", outcome.memory_bytes));
+  say("rehearsal.pass_seconds", fmt::format("{}", outcome.pass.count()));
+  say("rehearsal.local_batch_size", fmt::format("{}", r.plan.local_batch_size));
+  say("rehearsal.training_ranks", fmt::format("{}", outcome.ranks_that_train));
+  say("rehearsal.messages_per_step", fmt::format("{}", outcome.messages_per_step));
   const auto run = whole_run(r, experiment.length, outcome);
-  if (!run) return;
+  if (!run) return settings;
   say("rehearsal.whole_run_steps", fmt::format("{}", run->steps));
   say("rehearsal.whole_run_seconds", fmt::format("{}", run->time.count()));
   say("rehearsal.whole_run_device_joules", fmt::format("{}", run->devices.value));
   if (run->hosts) say("rehearsal.whole_run_host_joules", fmt::format("{}", run->hosts->value));
+  return settings;
 }
 
-void add_whole_run(Lines& lines, const std::optional<WholeRun>& run, const Plan& plan) {
+void add_whole_run(Details& table) {
   constexpr std::string_view time = "time of the whole run";
-  if (!run)
-    return lines.add(time, "not known", "give the size of the training set with --samples N");
-  lines.add(
-      time, run_time(run->time),
-      fmt::format("simulated: {} step{}, without {}evaluation and checkpoints", run->steps,
-                  run->steps == 1 ? "" : "s", plan.load > base::Seconds(0) ? "" : "loading, "));
-  lines.add("energy of the whole run",
-            watt_hours(run->devices + run->hosts.value_or(base::Joules{0})),
-            fmt::format("simulated: devices {}, hosts {}", watt_hours(run->devices),
-                        run->hosts ? watt_hours(*run->hosts) : "not known"));
+  if (std::isnan(table["whole_run_seconds"]))
+    return table.add(time, "not known", "give the size of the training set with --samples N");
+  table.add(time, run_time(base::Seconds(table["whole_run_seconds"])),
+            fmt::format("simulated: {}, without {}evaluation and checkpoints",
+                        counted(table["whole_run_steps"], "step"),
+                        table["load_seconds"] > 0 ? "" : "loading, "));
+  const base::Joules devices{table["whole_run_device_joules"]},
+      hosts{table["whole_run_host_joules"]};
+  const bool known = !std::isnan(hosts.value);
+  table.add("energy of the whole run", watt_hours(known ? devices + hosts : devices),
+            fmt::format("simulated: devices {}, hosts {}", watt_hours(devices),
+                        known ? watt_hours(hosts) : "not known"));
 }
 
 }  // namespace
 
-std::string trust_in(int ranks) {
-  return fmt::format(
-      "simulated: rehearsals were checked against measurements with up to {} ranks; this one has "
-      "{}",
-      checked_ranks, ranks);
+terminal::Ending ending_of(const Experiment& experiment, const Outcome& outcome,
+                           std::string details) {
+  const Rehearsal& r = experiment.rehearsal;
+  const auto hosts = power_of_hosts(r);
+  const base::Joules of_step =
+      outcome.device_per_step * double(r.ranks) + hosts.value_or(base::Watts{0}) * outcome.per_step;
+  std::string time = step_time(outcome.per_step) + " per step";
+  std::string energy = amount(of_step.value, "J") + " per step";
+  if (const auto run = whole_run(r, experiment.length, outcome)) {
+    time = fmt::format("{} for {}, {}", run_time(run->time), counted(double(run->steps), "step"),
+                       time);
+    energy = fmt::format("{} for the run, {}",
+                         watt_hours(run->devices + run->hosts.value_or(base::Joules{0})), energy);
+  } else {
+    time += "; for the whole run give --samples N";
+  }
+  std::string uses[] = {
+      fmt::format("forward and backward {:.0f} %", 100 * (outcome.pass / outcome.per_step)),
+      fmt::format("exposed communication {:.0f} %", 100 * (outcome.exposed / outcome.per_step))};
+  if (outcome.exposed > outcome.pass) std::swap(uses[0], uses[1]);
+  terminal::Ending ending{
+      .title = "parajoule simulate",
+      .answer = {{"simulated", fmt::format("{} with {} on {} of {}", experiment.model, r.strategy,
+                                           counted(r.ranks, "rank"), r.machine.name)},
+                 {"time", time},
+                 {"speed", terminal::rounded(outcome.samples_per_step / outcome.per_step.count()) +
+                               " samples/s"},
+                 {"energy", energy + ", simulated"},
+                 {"time use", uses[0] + ", " + uses[1]},
+                 {"uncertainty",
+                  fmt::format("not known; checked against real runs of up to {} ranks",
+                              checked_ranks)}},
+      .extras = {{"traffic", amount(outcome.bytes_per_step, "B") + " sent per rank and step"},
+                 {"memory",
+                  fmt::format("at least {} per device", amount(outcome.memory_bytes, "B"))}},
+      .unmetered = fmt::format("{}{}evaluation, checkpoints", hosts ? "" : "hosts, ",
+                               r.plan.load > base::Seconds(0) ? "" : "loading, "),
+      .details = std::move(details)};
+  for (const store::Note& note : notes_of(r, outcome))
+    if (note.severity != store::Severity::note) ending.warnings.push_back(note.text);
+  return ending;
 }
 
-std::string outcome_text(const Experiment& experiment, const Outcome& outcome) {
-  const Rehearsal& r = experiment.rehearsal;
-  const double samples = outcome.samples_per_step / outcome.per_step.count();
-  Lines lines;
-  lines.text =
-      fmt::format("{} with {} on {} ranks of {}, {} per node, {} steps\n\n", experiment.model,
-                  r.strategy, r.ranks, r.machine.name, r.ranks_per_node, r.plan.steps);
-  lines.add("time per step", step_time(outcome.per_step), "simulated");
-  lines.add("  of which one pass", step_time(outcome.pass),
-            fmt::format("simulated: forward and backward pass of {} sample{}",
-                        r.plan.local_batch_size, r.plan.local_batch_size == 1 ? "" : "s"));
-  lines.add("exposed communication", step_time(outcome.exposed),
+std::string details_text(const std::vector<store::Setting>& settings) {
+  Details table(settings);
+  const double step = table["seconds_per_step"], hosts = table["host_joules_per_step"];
+  const double trainers = table["training_ranks"];
+  table.text =
+      fmt::format("{} with {} on {} ranks of {}, {} per node, {} steps\n\n", table.word("model"),
+                  table.word("strategy"), table.word("rehearsal.ranks"), table.word("machine"),
+                  table.word("rehearsal.ranks_per_node"), table.word("rehearsal.steps"));
+  table.add("time per step", step, "s", "simulated");
+  table.add(
+      "  of which one pass", table["pass_seconds"], "s",
+      "simulated: forward and backward pass of " + counted(table["local_batch_size"], "sample"));
+  table.add("exposed communication", table["exposed_seconds_per_step"], "s",
             "simulated: per step, mean over the ranks");
-  if (r.plan.load > base::Seconds(0))
-    lines.add("loading one batch", step_time(r.plan.load), "as given: beside the steps");
-  lines.add("samples per second", terminal::rounded(samples),
-            fmt::format("simulated: by {} training rank{}", outcome.ranks_that_train,
-                        outcome.ranks_that_train == 1 ? "" : "s"));
-  lines.add("traffic", amount(outcome.bytes_per_step, "B"), "simulated: sent per rank and step");
-  lines.add("messages", fmt::format("{:.4g}", outcome.messages_per_step),
-            "simulated: sent per rank and step");
-  if (outcome.bytes_at_end > 0)
-    lines.add("traffic at the end", amount(outcome.bytes_at_end, "B"),
+  table.add("loading one batch", table["load_seconds"], "s", "as given: beside the steps");
+  if (const double samples = table["samples_per_step"]; !std::isnan(samples))
+    table.add(
+        "samples per second", terminal::rounded(samples / step),
+        std::isnan(trainers) ? "simulated" : "simulated: by " + counted(trainers, "training rank"));
+  table.add("traffic", table["bytes_per_step"], "B", "simulated: sent per rank and step");
+  table.add("messages", table["messages_per_step"], "", "simulated: sent per rank and step");
+  if (table["bytes_at_end"] > 0)
+    table.add("traffic at the end", table["bytes_at_end"], "B",
               "simulated: sent per rank once, after the last step");
-  lines.add("memory per device", amount(outcome.memory_bytes, "B"),
-            memory_remark(experiment, outcome));
-  lines.add("energy per device and step", amount(outcome.device_per_step.value, "J"), "simulated");
-  lines.add("energy per device hour",
-            amount(outcome.device_per_step.value / outcome.per_step.count(), "Wh"), "simulated");
-  const auto hosts = power_of_hosts(r);
-  lines.add("energy of the hosts",
-            hosts ? amount((*hosts * outcome.per_step).value, "J") : "not known",
-            hosts ? "simulated: per step, all nodes without their devices"
-                  : "the machine's file has no host_watts");
-  add_whole_run(lines, whole_run(r, experiment.length, outcome), r.plan);
-  lines.text += "\n" + trust_in(r.ranks) + "\n";
-  return lines.text;
+  table.add("memory per device", table["device_memory_bytes"], "B",
+            "simulated: at least, without buffers");
+  table.add("energy per device and step", table["device_joules_per_step"], "J", "simulated");
+  table.add("energy per device hour", table["device_joules_per_step"] / step, "Wh", "simulated");
+  table.add("energy of the hosts", hosts, "J",
+            "simulated: per step, all nodes without their devices");
+  if (std::isnan(hosts))
+    table.add("energy of the hosts", "not known", "the machine's file has no host_watts");
+  add_whole_run(table);
+  return table.text;
+}
+
+std::string details_text(const Experiment& experiment, const Outcome& outcome) {
+  std::string text = details_text(settings_of(experiment, outcome)) + '\n';
+  for (const store::Note& note : notes_of(experiment.rehearsal, outcome)) text += note.text + '\n';
+  return text;
 }
 
 std::filesystem::path write_record(const Experiment& experiment, const Outcome& outcome,
@@ -187,16 +278,10 @@ std::filesystem::path write_record(const Experiment& experiment, const Outcome& 
                         .version = recorded.version,
                         .command = recorded.command});
   const Rehearsal& r = experiment.rehearsal;
-  for (const store::Setting& row : experiment.settings) record.add(row);
-  add_numbers(record, experiment, outcome);
+  for (const store::Setting& row : settings_of(experiment, outcome)) record.add(row);
   add_energy(record, experiment, outcome);
   add_steps(record, experiment, outcome);
-  record.add(store::Note{
-      .seconds = base::Seconds(0), .severity = store::Severity::note, .text = trust_in(r.ranks)});
-  if (outcome.memory_bytes > r.machine.memory_bytes)
-    record.add(store::Note{.seconds = base::Seconds(0),
-                           .severity = store::Severity::warning,
-                           .text = memory_remark(experiment, outcome)});
+  for (const store::Note& note : notes_of(r, outcome)) record.add(note);
   if (r.ranks > Outcome::most_recorded)
     record.add(store::Note{.seconds = base::Seconds(0),
                            .severity = store::Severity::note,

@@ -4,8 +4,10 @@
 
 #include <filesystem>
 #include <string>
+#include <vector>
 
 #include "analysis/simulate/experiment.h"
+#include "runs/terminal/ending.h"
 #include "runs/terminal/numbers.h"
 
 namespace parajoule::simulate {
@@ -14,12 +16,17 @@ namespace parajoule::simulate {
 /// together with docs/simulation.md, which says how far off they were.
 inline constexpr int checked_ranks = 4;
 
-/// One line: whether so many ranks were ever checked.
-std::string trust_in(int ranks);
-
 using terminal::step_time;
 
-std::string outcome_text(const Experiment& experiment, const Outcome& outcome);
+/// The answer; `details` is the command that shows everything.
+terminal::Ending ending_of(const Experiment& experiment, const Outcome& outcome,
+                           std::string details);
+
+/// All numbers of a simulation, from the settings in its record.
+std::string details_text(const std::vector<store::Setting>& settings);
+
+/// The same of a simulation that has just been run, with its notes.
+std::string details_text(const Experiment& experiment, const Outcome& outcome);
 
 /// Where a record is written, and what it says of the program.
 struct Recorded {

@@ -155,7 +155,7 @@ virtual_time::Link link_of(const std::string& machine, std::string_view name,
   throw base::Error(
       base::Fault::input,
       fmt::format("the file of machine {0} has no [link.{1}], which this many ranks need; add it, "
-                  "or measure it: `parajoule machine --help` says how",
+                  "or measure it: `parajoule calibrate --help` says how",
                   base::shown(machine), name));
 }
 

@@ -66,7 +66,7 @@ std::string text_of(const Bounds& bounds, const Outcome& outcome) {
   constexpr double visible = 5e-4;
   if (std::abs(step / outcome.per_step - 1) > visible)
     text += fmt::format(
-        "The rehearsed step takes {}; the model assumes that all ranks are through with a sum at "
+        "The simulated step takes {}; the model assumes that all ranks are through with a sum at "
         "the same time.\n",
         step_time(outcome.per_step));
   return text + loading_text(bounds);

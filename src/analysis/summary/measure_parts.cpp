@@ -35,15 +35,11 @@ struct Shown {
 };
 
 /// What stands below a device: why it has no number or is in no total, and what is odd.
-std::vector<std::string> below(const Shown& row, const terminal::EnergyUnit& unit,
-                               const TextOptions& options) {
+std::vector<std::string> below(const Shown& row, const terminal::EnergyUnit& unit) {
   const energy::SourceAccount& source = *row.source;
   const energy::Description& description = source.description;
-  const bool full = options.detail == Detail::full;
-  const std::size_t width = options.columns - std::min(options.columns, margin);
-  std::vector<std::string> lines = {full ? description.covers
-                                         : terminal::cut(description.covers, width)};
-  if (full && description.label != energy::Label::measured && description.formula)
+  std::vector<std::string> lines = {description.covers};
+  if (description.label != energy::Label::measured && description.formula)
     lines.push_back(*description.formula);
   if (row.above && row.above->energy)
     lines.push_back(
@@ -89,7 +85,7 @@ std::vector<std::string> narrow_row(const std::string& place, const energy::Sour
 void add_below(std::string& text, const Shown& source, const terminal::EnergyUnit& unit,
                const TextOptions& options) {
   const std::size_t width = std::max<std::size_t>(options.columns, margin + 20) - margin;
-  for (const std::string& line : below(source, unit, options))
+  for (const std::string& line : below(source, unit))
     for (const std::string& part : terminal::wrapped(terminal::shown(line), width))
       text += terminal::dim(fmt::format("{:{}}{}\n", "", margin, part), options.look);
 }

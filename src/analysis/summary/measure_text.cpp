@@ -19,37 +19,6 @@ namespace {
 
 using Align = terminal::Table::Align;
 
-base::Joules most_of(const measure::Account& account) {
-  base::Joules most{};
-  const auto see = [&](const auto& total) {
-    if (total) most = std::max(most, total->energy());
-  };
-  see(account.totals.measured);
-  see(account.totals.modelled);
-  see(account.totals.simulated);
-  return most;
-}
-
-std::string ending(const measure::Account& account) {
-  if (account.status) {
-    const auto signal = account.setting("signal");
-    return signal ? fmt::format("killed by signal {} (status {})", *signal, *account.status)
-                  : fmt::format("status {}", *account.status);
-  }
-  if (account.standing == store::Standing::running) return "still running";
-  return "the meter was killed before the command ended";
-}
-
-std::string time_line(const measure::Account& account) {
-  std::string text = fmt::format("{} wall", terminal::spoken(account.wall));
-  if (account.cpu) {
-    text += fmt::format(", {} CPU", terminal::spoken(*account.cpu));
-    if (account.wall > base::Seconds(0))
-      text += fmt::format(" ({:.2f} processors busy)", *account.cpu / account.wall);
-  }
-  return fmt::format("{}, {}", text, ending(account));
-}
-
 std::string nodes_line(const measure::Account& account) {
   const int held = int(account.nodes.size());
   if (held < account.expected_nodes)
@@ -72,10 +41,8 @@ void add_set_in(std::string& text, std::string_view name, std::string_view body,
 std::string head(const measure::Account& account, std::size_t columns) {
   std::string text;
   add_set_in(text, "command", command_text(account.run.command), columns);
-  add_set_in(text, "time", time_line(account), columns);
-  if (account.expected_nodes > 1) add_set_in(text, "nodes", nodes_line(account), columns);
-  if (const auto cap = account.setting("power_cap_watts"))
-    add_set_in(text, "power cap", *cap + " W for each GPU", columns);
+  add_set_in(text, "time", times_text(account) + ", " + status_text(account), columns);
+  for (const NamedLine& line : job_lines(account)) add_set_in(text, line.name, line.text, columns);
   return text;
 }
 
@@ -163,13 +130,6 @@ std::string wholes_of(const measure::Account& account, terminal::Look look) {
   return wholes_text(nodes, look);
 }
 
-std::string slurm_line(const measure::Account& account) {
-  const auto consumed = account.setting("slurm.consumed_energy_joules");
-  if (!consumed) return {};
-  return fmt::format(
-      "ConsumedEnergy {} J: Slurm's value for whole nodes, not part of the totals here", *consumed);
-}
-
 }  // namespace
 
 const std::string_view uncertainty_defined =
@@ -177,8 +137,51 @@ const std::string_view uncertainty_defined =
     "averages out. `bias` is a systematic error of the sensor type or the model; repeating runs "
     "does not reduce it.";
 
+terminal::EnergyUnit unit_of(const measure::Account& account) {
+  base::Joules most{};
+  const auto see = [&](const auto& total) {
+    if (total) most = std::max(most, total->energy());
+  };
+  see(account.totals.measured);
+  see(account.totals.modelled);
+  see(account.totals.simulated);
+  return terminal::unit_for(most);
+}
+
+std::string status_text(const measure::Account& account) {
+  if (account.status) {
+    const auto signal = account.setting("signal");
+    return signal ? fmt::format("killed by signal {} (status {})", *signal, *account.status)
+                  : fmt::format("status {}", *account.status);
+  }
+  if (account.standing == store::Standing::running) return "still running";
+  return "the meter was killed before the command ended";
+}
+
+std::string times_text(const measure::Account& account) {
+  std::string text = fmt::format("{} wall", terminal::spoken(account.wall));
+  if (account.cpu) {
+    text += fmt::format(", {} CPU", terminal::spoken(*account.cpu));
+    if (account.wall > base::Seconds(0))
+      text += fmt::format(" ({:.2f} processors busy)", *account.cpu / account.wall);
+  }
+  return text;
+}
+
+std::vector<NamedLine> job_lines(const measure::Account& account) {
+  std::vector<NamedLine> lines;
+  if (account.expected_nodes > 1) lines.push_back({"nodes", nodes_line(account)});
+  if (const auto cap = account.setting("power_cap_watts"))
+    lines.push_back({"power cap", *cap + " W for each GPU"});
+  if (const auto joules = account.setting("slurm.consumed_energy_joules"))
+    lines.push_back(
+        {"Slurm", "ConsumedEnergy " + *joules +
+                      " J: Slurm's value for whole nodes, not part of the totals here"});
+  return lines;
+}
+
 std::string measure_text(const measure::Account& account, const TextOptions& options) {
-  const terminal::EnergyUnit unit = terminal::unit_for(most_of(account));
+  const terminal::EnergyUnit unit = unit_of(account);
   const terminal::Look look = options.look;
   const std::size_t columns = options.columns;
   std::string text =
@@ -194,7 +197,6 @@ std::string measure_text(const measure::Account& account, const TextOptions& opt
     add(text, "not counted",
         fmt::format("neither measured nor modelled: {}", fmt::join(parts, ", ")));
   add(text, "devices", device_hours(account));
-  add(text, "Slurm", slurm_line(account));
   for (const std::string& line : converted(account, options.conversions)) add(text, "", line);
   text += "\n" + devices_text(account, unit, options);
   const std::string wholes = wholes_of(account, look);

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "runs/terminal/numbers.h"
 
@@ -52,6 +53,28 @@ std::string quality_text(const Scores& scores, terminal::Look look) {
     last_set = score.set;
   }
   return table.text(look);
+}
+
+std::string quality_line(const Scores& scores) {
+  std::vector<std::string> parts;
+  for (const bool errors : {true, false})
+    for (const store::Score& score : scores)
+      if (score.set == "validation" && !of_variable(score) &&
+          score.metric.ends_with("_error") == errors)
+        parts.push_back(
+            fmt::format("{} {}", terminal::metric_name(score.metric), metric_value(score)));
+  return parts.empty() ? "" : fmt::format("validation {}", fmt::join(parts, ", "));
+}
+
+std::string skill_line(const Scores& scores) {
+  std::vector<std::string> parts;
+  for (const store::Score& score : scores) {
+    if (score.set != "validation" || !score.metric.starts_with(error)) continue;
+    if (const auto persistence = value_of(scores, score.set, "persistence_" + score.metric))
+      parts.push_back(
+          fmt::format("{} {:.2f}", score.metric.substr(error.size()), score.value / *persistence));
+  }
+  return parts.empty() ? "" : fmt::format("RMSE / that of persistence: {}", fmt::join(parts, ", "));
 }
 
 std::string skill_text(const Scores& scores, terminal::Look look) {

@@ -13,6 +13,12 @@ namespace parajoule::summary {
 /// A line for each metric, without those of single variables.
 std::string quality_text(const std::vector<store::Score>& scores, terminal::Look look);
 
+/// The metrics of the validation set in one line, errors first; empty without any.
+std::string quality_line(const std::vector<store::Score>& scores);
+
+/// The RMSE of each variable over that of persistence, in one line; empty without a forecast.
+std::string skill_line(const std::vector<store::Score>& scores);
+
 /// A line for each variable of a forecast, beside what costs nothing: persistence and climatology.
 /// Empty if the run forecast none.
 std::string skill_text(const std::vector<store::Score>& scores, terminal::Look look);

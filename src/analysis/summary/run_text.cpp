@@ -21,8 +21,8 @@ std::string run_text(const std::filesystem::path& file, terminal::Look look, std
   const std::string again = show_command(file, record.run().id, store::records_folder(""));
   if (record.run().kind == store::Kind::measure) {
     const measure::Account account = measure::account_of(record);
-    return measure_text(account, {conversions_in(account), again, look,
-                                  std::min(columns, most_columns), Detail::full});
+    return measure_text(account,
+                        {conversions_in(account), again, look, std::min(columns, most_columns)});
   }
   if (record.run().kind == store::Kind::rehearsal) return rehearsal_summary(record, again, look);
   const metrics::RunAccount account = metrics::account_of(record);

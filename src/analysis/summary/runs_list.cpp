@@ -37,7 +37,7 @@ std::string error_text(const store::Summary& summary) {
 std::string state_of(const store::Summary& summary) {
   const bool rehearsed =
       summary.run.kind == store::Kind::rehearsal && summary.standing == store::Standing::done;
-  return rehearsed ? "rehearsed" : std::string(store::word_for(summary.standing));
+  return rehearsed ? "simulated" : std::string(store::word_for(summary.standing));
 }
 
 template <energy::Label label>

@@ -36,46 +36,6 @@ std::string failure_text(const std::vector<store::Note>& notes) {
   return last == notes.rend() ? failed : last->text;
 }
 
-std::string state_text(const metrics::RunAccount& account) {
-  const store::Summary& summary = account.summary;
-  const std::string end = terminal::spoken(summary.whole.end);
-  switch (summary.standing) {
-    case store::Standing::running:
-      return fmt::format("running; recorded {} so far", end);
-    case store::Standing::stopped:
-      if (summary.run.kind == store::Kind::import && !account.notes.empty())
-        return account.notes.back().text;
-      return "stopped; start the same experiment again to resume it";
-    case store::Standing::killed:
-      return fmt::format("killed; its record ends after {}", end);
-    case store::Standing::unknown:
-      return fmt::format("on another machine; was still running {} after its start", end);
-    case store::Standing::failed:
-      return failure_text(account.notes);
-    case store::Standing::done:
-      break;
-  }
-  return std::string(store::word_for(summary.standing));
-}
-
-terminal::Table head(const metrics::RunAccount& account, std::string_view show_again) {
-  const store::Run& run = account.summary.run;
-  terminal::Table table({{}, {}});
-  const auto add = [&](const std::string& name, std::string_view text) {
-    bool first = true;
-    for (const std::string& part : terminal::wrapped(terminal::shown(text), most_columns - 12)) {
-      table.add({first ? name : "", part});
-      first = false;
-    }
-  };
-  add("run", fmt::format("{} ({})", run.name, run.id));
-  add("state", state_text(account));
-  add("started", terminal::spoken_utc(run.started_utc));
-  add("command", command_text(run.command));
-  if (!show_again.empty()) add("show again", show_again);
-  return table;
-}
-
 /// One line of the comparison of the whole run with its settled part.
 struct Line {
   std::string name;
@@ -193,6 +153,46 @@ std::string bad_samples_text(const metrics::BadSamples& bad, terminal::Look look
 
 }  // namespace
 
+std::string state_text(const metrics::RunAccount& account) {
+  const store::Summary& summary = account.summary;
+  const std::string end = terminal::spoken(summary.whole.end);
+  switch (summary.standing) {
+    case store::Standing::running:
+      return fmt::format("running; recorded {} so far", end);
+    case store::Standing::stopped:
+      if (summary.run.kind == store::Kind::import && !account.notes.empty())
+        return account.notes.back().text;
+      return "stopped; start the same experiment again to resume it";
+    case store::Standing::killed:
+      return fmt::format("killed; its record ends after {}", end);
+    case store::Standing::unknown:
+      return fmt::format("on another machine; was still running {} after its start", end);
+    case store::Standing::failed:
+      return failure_text(account.notes);
+    case store::Standing::done:
+      break;
+  }
+  return std::string(store::word_for(summary.standing));
+}
+
+std::string head_text(const store::Run& run, std::string_view state, std::string_view show_again,
+                      terminal::Look look) {
+  terminal::Table table({{}, {}});
+  const auto add = [&](const std::string& name, std::string_view text) {
+    bool first = true;
+    for (const std::string& part : terminal::wrapped(terminal::shown(text), most_columns - 12)) {
+      table.add({first ? name : "", part});
+      first = false;
+    }
+  };
+  add("run", fmt::format("{} ({})", run.name, run.id));
+  add("state", state);
+  add("started", terminal::spoken_utc(run.started_utc));
+  add("command", command_text(run.command));
+  if (!show_again.empty()) add("show again", show_again);
+  return table.text(look);
+}
+
 std::string show_command(const std::filesystem::path& file, std::string_view id,
                          const std::filesystem::path& folder) {
   std::error_code unknown;
@@ -208,7 +208,7 @@ std::string show_command(const std::filesystem::path& file, std::string_view id,
 std::string summary_text(const metrics::RunAccount& account, std::string_view show_again,
                          terminal::Look look) {
   const store::Stretch& work = account.whole.work;
-  std::string text = head(account, show_again).text(look);
+  std::string text = head_text(account.summary.run, state_text(account), show_again, look);
   text += section("quality", quality_text(account.summary.scores, look), look);
   text += section("forecasts, one step ahead", skill_text(account.summary.scores, look), look);
   text += section("work and energy", compared(account, work_lines()).text(look), look);

@@ -1,6 +1,6 @@
 #pragma once
 
-// The table a training run ends with, and `parajoule runs show` shows again.
+// All that `parajoule runs show` says about a training run.
 
 #include <filesystem>
 #include <string>
@@ -11,6 +11,13 @@
 #include "runs/terminal/table.h"
 
 namespace parajoule::summary {
+
+/// "done", or how far the run came and why.
+std::string state_text(const metrics::RunAccount& account);
+
+/// The first lines of a summary: which run it is, and its `state`.
+std::string head_text(const store::Run& run, std::string_view state, std::string_view show_again,
+                      terminal::Look look);
 
 /// At most 100 columns wide. `show_again`: the command that prints it once more.
 std::string summary_text(const metrics::RunAccount& account, std::string_view show_again,

@@ -18,10 +18,6 @@ std::string training_table(const measure::Account& account, const terminal::Ener
                            const TextOptions& options);
 
 /// What a step and a sample took, and which rank is slow.
-struct NamedLine {
-  std::string name;
-  std::string text;
-};
 std::vector<NamedLine> training_lines(const measure::Account& account);
 
 /// All of it, with the times of each rank; null without a training.

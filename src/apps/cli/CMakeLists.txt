@@ -17,8 +17,8 @@ part(cli
 
 # bin/parajoule: neither torch nor MPI.
 add_executable(parajoule data.cpp doctor.cpp forecast.cpp import.cpp machine.cpp main.cpp measure.cpp
-  models.cpp optimizers.cpp plan.cpp plan_pilots.cpp rehearsal_request.cpp rehearse.cpp report.cpp
-  sensors.cpp serve.cpp strategies.cpp sums.cpp sweep.cpp trace.cpp train.cpp inference.cpp)
+  models.cpp plan.cpp plan_pilots.cpp rehearsal_request.cpp rehearse.cpp report.cpp
+  sensors.cpp serve.cpp sweep.cpp trace.cpp train.cpp inference.cpp)
 target_link_libraries(parajoule cli simulate)
 usual_headers(parajoule)
 light(parajoule)

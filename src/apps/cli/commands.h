@@ -15,9 +15,7 @@ using Chosen = std::function<int()>;
 
 // Each adds a command to `app`, which puts what it does into `chosen` when it is called.
 void add_train(CLI::App& app, Chosen& chosen);
-void add_strategies(CLI::App& app, Chosen& chosen);
-void add_sums(CLI::App& app, Chosen& chosen);
-void add_optimizers(CLI::App& app, Chosen& chosen);
+void add_listings(CLI::App& app, Chosen& chosen);  ///< methods, allreduce, optimizers
 void add_models(CLI::App& app, Chosen& chosen);
 void add_evaluate(CLI::App& app, Chosen& chosen);
 void add_predict(CLI::App& app, Chosen& chosen);
@@ -25,8 +23,8 @@ void add_forecast(CLI::App& app, Chosen& chosen);
 void add_import(CLI::App& app, Chosen& chosen);
 void add_plan(CLI::App& app, Chosen& chosen);
 void add_validate(CLI::App& app, Chosen& chosen);
-void add_rehearse(CLI::App& app, Chosen& chosen);
-void add_machine(CLI::App& app, Chosen& chosen);
+void add_simulate(CLI::App& app, Chosen& chosen);
+void add_calibrate(CLI::App& app, Chosen& chosen);
 void add_data(CLI::App& app, Chosen& chosen);
 void add_doctor(CLI::App& app, Chosen& chosen);
 void add_report(CLI::App& app, Chosen& chosen);

@@ -9,19 +9,26 @@
 
 #include "base/error.h"
 #include "base/nearest.h"
+#include "base/public_names.h"
 #include "runs/launch/exit_status.h"
+#include "training/experiment/alternatives.h"
 #include "training/experiment/example.h"
 
 namespace parajoule::cli {
 namespace {
 
-const experiment::Alternative& entry_called(const Listing& listing, const std::string& name) {
-  const auto found = std::ranges::find(listing.entries, name, &experiment::Alternative::name);
-  if (found != listing.entries.end()) return *found;
+/// What `parajoule COMMAND [NAME]` prints of the choice `key`.
+std::string listed(std::string_view command, std::string_view key, const std::string& name) {
+  const experiment::Vocabulary all{.choices = experiment::method_choices(), .recipes = {}};
+  const std::vector<experiment::Alternative>& entries = all.choice(key)->alternatives;
+  if (name.empty()) return list_of(entries);
   std::vector<std::string_view> names;
-  for (const experiment::Alternative& entry : listing.entries) names.push_back(entry.name);
-  throw base::Error(base::Fault::usage, fmt::format("{} {}: no such name{}", listing.command, name,
-                                                    base::hint(name, names)));
+  for (const experiment::Alternative& entry : entries) {
+    if (entry.name == name) return explained(entry, base::public_name(key));
+    names.push_back(entry.name);
+  }
+  throw base::Error(base::Fault::usage,
+                    fmt::format("{} {}: no such name{}", command, name, base::hint(name, names)));
 }
 
 }  // namespace
@@ -46,17 +53,21 @@ std::string explained(const experiment::Alternative& entry, std::string_view key
   return text;
 }
 
-void add_listing(CLI::App& app, Chosen& chosen, const Listing& listing) {
-  auto* command = app.add_subcommand(listing.command, listing.help);
-  auto name = std::make_shared<std::string>();
-  command->add_option("name", *name, "explain this one")->type_name("NAME");
-  command->callback([listing, name, &chosen] {
-    chosen = [listing, name] {
-      std::cout << (name->empty() ? list_of(listing.entries)
-                                  : explained(entry_called(listing, *name), listing.key));
-      return int(launch::done);
-    };
-  });
+void add_listings(CLI::App& app, Chosen& chosen) {
+  const auto add = [&](const char* word, const char* key, std::string_view what) {
+    auto* command = app.add_subcommand(word, fmt::format("list {}, or one with its options", what));
+    auto name = std::make_shared<std::string>();
+    command->add_option("name", *name, "explain this one")->type_name("NAME");
+    command->callback([word, key, name, &chosen] {
+      chosen = [word, key, name] {
+        std::cout << listed(word, key, *name);
+        return int(launch::done);
+      };
+    });
+  };
+  add("methods", "strategy", "the methods of parallel training");
+  add("allreduce", "sum", "the all-reduce algorithms");
+  add("optimizers", "optimizer", "the optimizers");
 }
 
 }  // namespace parajoule::cli

@@ -11,15 +11,6 @@
 
 namespace parajoule::cli {
 
-struct Listing {
-  std::string command;
-  std::string help;
-  std::string key;  ///< of the experiment file that takes the names
-  std::vector<experiment::Alternative> entries;
-};
-
-void add_listing(CLI::App& app, Chosen& chosen, const Listing& listing);
-
 /// All entries, a line each.
 std::string list_of(const std::vector<experiment::Alternative>& entries);
 

@@ -1,5 +1,5 @@
-// parajoule machine: what this machine can do, as a file for `parajoule rehearse`. parajoule-train
-// measures it.
+// parajoule calibrate: what this machine can do, as a file for `parajoule simulate`.
+// parajoule-train measures it.
 
 #include <memory>
 #include <optional>
@@ -43,11 +43,11 @@ struct MachineArguments {
 
 }  // namespace
 
-void add_machine(CLI::App& app, Chosen& chosen) {
+void add_calibrate(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand(
-      "machine", "measure this machine's speed and power, and write a file for `rehearse`");
+      "calibrate", "measure this machine's speed and power, and write a file for `simulate`");
   auto arguments = std::make_shared<MachineArguments>();
-  command->add_option("--write", arguments->write, "write a machine file for `parajoule rehearse`")
+  command->add_option("--write", arguments->write, "write a machine file for `parajoule simulate`")
       ->type_name("FILE")
       ->check(terminal::wrong_name);
   command

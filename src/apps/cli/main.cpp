@@ -18,6 +18,7 @@
 #include "base/environment.h"
 #include "base/error.h"
 #include "base/nearest.h"
+#include "base/public_names.h"
 #include "base/text.h"
 #include "runs/launch/cause.h"
 #include "runs/launch/exit_status.h"
@@ -88,6 +89,37 @@ std::vector<std::string> from_home(int count, char** words) {
   return read;
 }
 
+/// Adds all commands, in the groups and the order of the help.
+void add_commands(CLI::App& app, cli::Chosen& chosen, const std::vector<std::string>& measured) {
+  using namespace cli;
+  const auto group = [&](const char* title, std::initializer_list<decltype(&add_train)> adders) {
+    for (const auto add : adders) add(app, chosen);
+    for (CLI::App* command : app.get_subcommands(nullptr))
+      if (command->get_group() == app.get_group()) command->group(title);
+  };
+  add_measure(app, chosen, measured);
+  group("Measure", {add_sensors, add_doctor, add_serve});
+  group("Train", {add_train, add_sweep, add_data, add_evaluate, add_predict, add_forecast});
+  group("Predict", {add_plan, add_validate, add_simulate, add_calibrate});
+  group("Results", {add_runs, add_report, add_import});
+  group("Look up", {add_listings, add_models, add_trace});
+}
+
+/// Replaces the old names of a command and of its flags, which the help does not list.
+void use_public_names(const CLI::App& app, std::vector<std::string>& words) {
+  const std::string program = app.get_name() + ' ';
+  words[1] = base::public_name(program + words[1]).substr(program.size());
+  for (const CLI::App* command : app.get_subcommands(nullptr)) {
+    if (command->get_name() != words[1]) continue;
+    for (std::string& word : words) {
+      if (word == "--") return;
+      const std::size_t end = word.find('=');
+      const std::string flag = base::public_name(word.substr(0, end));
+      if (word.starts_with("--") && command->get_option_no_throw(flag)) word.replace(0, end, flag);
+    }
+  }
+}
+
 /// Fills `chosen`, or gives the status to end with at once.
 std::optional<int> parse(int count, char** words, cli::Chosen& chosen) {
   CLI::App app("Trains neural networks in parallel and meters the energy of every device.",
@@ -95,16 +127,8 @@ std::optional<int> parse(int count, char** words, cli::Chosen& chosen) {
   app.set_version_flag("--version", "parajoule " PARAJOULE_VERSION);
   app.require_subcommand(1);
   std::vector<std::string> command;
-  cli::add_train(app, chosen);
-  const CLI::App& measure = cli::add_measure(app, chosen, command);
-  for (const auto add :
-       {cli::add_sweep,    cli::add_plan,       cli::add_validate, cli::add_rehearse,
-        cli::add_machine,  cli::add_models,     cli::add_data,     cli::add_runs,
-        cli::add_report,   cli::add_import,     cli::add_evaluate, cli::add_predict,
-        cli::add_forecast, cli::add_sensors,    cli::add_doctor,   cli::add_serve,
-        cli::add_trace,    cli::add_strategies, cli::add_sums,     cli::add_optimizers}) {
-    add(app, chosen);
-  }
+  add_commands(app, chosen, command);
+  const CLI::App& measure = *app.get_subcommand("measure");
   if (count <= 1) {
     std::cerr << app.help();
     return int(launch::wrong_usage);
@@ -119,8 +143,9 @@ std::optional<int> parse(int count, char** words, cli::Chosen& chosen) {
     // `measure` starts is to be given the same, so it sees to it itself.
     std::signal(SIGCHLD, SIG_DFL);
   }
-  refuse_unknown_command(app, words[1]);
-  const std::vector<std::string> read = from_home(own, words);
+  std::vector<std::string> read = from_home(own, words);
+  use_public_names(app, read);
+  refuse_unknown_command(app, read[1]);
   std::vector<const char*> given;
   for (const std::string& word : read) given.push_back(word.c_str());
   try {

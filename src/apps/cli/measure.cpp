@@ -71,7 +71,8 @@ CLI::App& add_measure(CLI::App& app, Chosen& chosen, const std::vector<std::stri
   add_options(*measure, *arguments);
   measure->footer(
       "parajoule measure [OPTIONS] -- COMMAND...\nThe command keeps its terminal, its input and "
-      "output, its signals and its exit status. When it has\nended, a table is printed on standard "
+      "output, its signals and its exit status. When it has\nended, a summary is printed on "
+      "standard "
       "error. Under srun or mpirun each node is metered once.");
   measure->callback([arguments, &command, &chosen] {
     arguments->command = command;

@@ -90,12 +90,12 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
     app.add_option(option, to, help)->type_name("FILE")->check(terminal::wrong_name);
   };
   add_file("--output", arguments.output,
-           "write the table to this file instead of standard error; -: standard output");
+           "write all details to this file instead of the summary; -: standard output");
   add_file("--json", arguments.json, "write the results to this file as JSON");
   add_file("--csv", arguments.csv, "append a row for each device to this CSV file");
   add_file("--prometheus", arguments.prometheus,
            "write energy counters to this file, for node_exporter's textfile collector");
-  app.add_flag("--quiet", arguments.quiet, "do not print the table");
+  app.add_flag("--quiet", arguments.quiet, "do not print the summary");
   app.add_flag("--torch", arguments.torch,
                "also report the time and energy of each phase of training in PyTorch programs");
   add("--name", arguments.name, "NAME", "name of the record (default: the program's)");

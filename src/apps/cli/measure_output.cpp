@@ -7,11 +7,11 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/file.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "analysis/plan/tariff.h"
+#include "analysis/summary/endings.h"
 #include "analysis/summary/energy_text.h"
 #include "analysis/summary/measure_csv.h"
 #include "analysis/summary/measure_json.h"
@@ -28,12 +28,6 @@
 
 namespace parajoule::cli {
 namespace {
-
-std::size_t width_of(int file) {
-  winsize size{};
-  if (ioctl(file, TIOCGWINSZ, &size) != 0 || size.ws_col == 0) return summary::most_columns;
-  return std::min<std::size_t>(size.ws_col, summary::most_columns);
-}
 
 /// What has to stand between the rows of others and ours: the names of the columns in a new file,
 /// an end of the line where a writer was killed within one. Rows of other columns are refused.
@@ -99,18 +93,18 @@ std::vector<std::string> tell_measurement(const std::filesystem::path& record,
     const measure::Account account = measure::account_of(store::Reader(record));
     const std::string again =
         summary::show_command(record, account.run.id, store::records_folder(""));
-    const auto text = [&](terminal::Look look, std::size_t columns, summary::Detail detail) {
-      return summary::measure_text(account, {conversions, again, look, columns, detail});
-    };
     if (!arguments.output.empty())
       attempt([&] {
-        terminal::write_file(arguments.output, text(terminal::Look::plain, summary::most_columns,
-                                                    summary::Detail::full));
+        terminal::write_file(
+            arguments.output,
+            summary::measure_text(
+                account, {conversions, again, terminal::Look::plain, summary::most_columns}));
       });
     else if (!arguments.quiet)
       // If it cannot be written there is nobody to tell.
-      base::write_all(STDERR_FILENO, text(terminal::look_of(STDERR_FILENO), width_of(STDERR_FILENO),
-                                          summary::Detail::brief));
+      base::write_all(STDERR_FILENO,
+                      terminal::ending_text(summary::measure_ending(account, conversions, again),
+                                            STDERR_FILENO));
     if (!arguments.json.empty())
       attempt([&] {
         terminal::write_file(arguments.json, summary::measure_json(account, conversions, record));

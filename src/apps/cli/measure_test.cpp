@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "analysis/summary/endings.h"
 #include "analysis/summary/measure_json.h"
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/measure_text.h"
@@ -72,8 +73,7 @@ measure::Account account_with(std::vector<energy::SourceAccount> sources) {
 
 std::string text_of(const measure::Account& account, std::size_t columns = 100,
                     summary::Conversions conversions = {}) {
-  return summary::measure_text(
-      account, {conversions, "", terminal::Look::plain, columns, summary::Detail::full});
+  return summary::measure_text(account, {conversions, "", terminal::Look::plain, columns});
 }
 
 measure::Account mixed() {
@@ -178,6 +178,76 @@ TEST(MeasureText, DefinesUncertaintyOnce) {
   const std::string text = text_of(mixed());
   EXPECT_EQ(text.find("95 %"), text.rfind("95 %"));
   EXPECT_NE(text.find("95 %"), text.npos);
+}
+
+std::string ending_of(const measure::Account& account, std::size_t columns = 80,
+                      summary::Conversions conversions = {}) {
+  return terminal::ending_text(
+      summary::measure_ending(account, conversions, "parajoule runs show x"), terminal::Look::plain,
+      columns);
+}
+
+TEST(MeasureEnding, KeepsLabelsApartAndNamesADeadSensor) {
+  const std::string text = ending_of(mixed());
+  EXPECT_THAT(text, HasSubstr("energy       1234 ± 124 J measured, mean 123.4 W\n"
+                              "energy       321.0 ± 32.2 J modelled, mean 32.1 W\n"
+                              "warning      psys: the counter stood still\n"
+                              "not metered  psys\n"
+                              "details      parajoule runs show x\n"));
+  EXPECT_THAT(ending_of(account_with({})), HasSubstr("none was measured or modelled"));
+}
+
+TEST(MeasureEnding, ShowsTheMeterOfAWholeNodeBesideTheTotals) {
+  energy::SourceAccount outlet = source("outlet", Label::measured, 500);
+  outlet.description.device_kind = "outlet";
+  outlet.remarks = {"averages over 1.000 s"};
+  const std::string text = ending_of(account_with({outlet, source("cpu", Label::modelled, 321)}));
+  EXPECT_THAT(text, HasSubstr("whole nodes  500.0 ± 50.1 J measured, not added above\n"));
+  EXPECT_THAT(text, Not(HasSubstr("warning")));
+}
+
+TEST(MeasureEnding, HasFifteenLinesForALargeJobWithEverything) {
+  energy::SourceAccount failing = source("GPU 0", Label::measured, 150);
+  failing.covered = Seconds(5);
+  measure::Account account = account_with({failing, source("memory", Label::modelled, 321)});
+  account.nodes.resize(64, measure::NodeEnergy(account.nodes[0]));
+  account.expected_nodes = 65;
+  account.above = account.totals;
+  account.run.command = std::string(10'000, 'x');
+  account.training = {.ranks = {{.process = 0, .rank = 0, .node = 0, .steps = 10, .samples = 800}},
+                      .phases = {{"data_wait", Seconds(1)}, {"forward", Seconds(3)}}};
+  for (int i = 0; i < 100; ++i) {
+    account.regions.push_back({.name = fmt::format("r{}", i), .node = 0, .time = Seconds(i)});
+    account.notes.push_back(
+        {.seconds = {}, .severity = store::Severity::warning, .text = std::string(300, 'w')});
+  }
+  for (const std::size_t columns : {80, 100}) {
+    const std::string text = ending_of(account, columns, {.pue = 2, .carbon = 300, .price = 1});
+    EXPECT_LE(std::ranges::count(text, '\n'), 15) << text;
+    std::istringstream lines(text);
+    for (std::string line; std::getline(lines, line);)
+      EXPECT_LE(terminal::columns_of(line), columns) << line;
+    for (const char* part : {"status 0", "measured (partial)", "J modelled", "200.0 samples/s",
+                             "forward 75 %, data wait 25 %", "only 64 of 65 nodes", "98 more",
+                             "above idle", "runs show x"})
+      EXPECT_THAT(text, HasSubstr(part));
+  }
+}
+
+TEST(MeasureEnding, ShowsTheLongestRegionsAndCountsTheOthers) {
+  measure::Account account = mixed();
+  for (int i = 1; i <= 5; ++i)
+    account.regions.push_back({.name = fmt::format("r{}", i),
+                               .node = 0,
+                               .time = Seconds(i),
+                               .energies = {{.device = "package-0",
+                                             .label = Label::measured,
+                                             .energy = Joules{1000},
+                                             .uncertainty = {Joules{100}, {}},
+                                             .counts = true}}});
+  const std::string text = ending_of(account);
+  EXPECT_THAT(text, HasSubstr("region       r5: 5.0 s, 1000 ± 100 J measured\nregion       r4"));
+  EXPECT_THAT(text, HasSubstr("region       2 more"));
 }
 
 TEST(MeasureJson, SaysWhichNumbersMakeASum) {

@@ -49,7 +49,7 @@ void add_models(CLI::App& app, Chosen& chosen) {
   auto arguments = std::make_shared<ModelsArguments>();
   command->add_option("name", arguments->name, "explain this one")->type_name("NAME");
   command->add_flag("--profile", arguments->profile,
-                    "print what each layer costs, as a profile for `rehearse`: models/NAME.toml");
+                    "print what each layer costs, as a profile for `simulate`: models/NAME.toml");
   command
       ->add_option("--set", arguments->set,
                    "with --profile: an option of the model, as in the experiment: width=24")

@@ -114,7 +114,7 @@ class Sorted {
     std::set<std::string> unused = unused_;
     if (data::known_size(data_set) == 0) unused.insert("data");
     if (!unused.empty())
-      lines.push_back(fmt::format("a rehearsal ignores {}", fmt::join(unused, ", ")));
+      lines.push_back(fmt::format("a simulation ignores {}", fmt::join(unused, ", ")));
     if (!profiled && unused_.contains(fmt::format("[{}]", model)))
       lines.push_back(
           fmt::format("the layers are those of {0} with its default options, not with [{0}]; for "
@@ -197,7 +197,7 @@ void check_leaders(const base::Settings& sum) {
     throw base::Error(
         base::Fault::usage,
         fmt::format(
-            "hierarchical.leaders = {}: a rehearsal supports only halving_doubling between nodes",
+            "hierarchical.leaders = {}: a simulation supports only halving_doubling between nodes",
             name));
 }
 

@@ -1,4 +1,4 @@
-// parajoule rehearse: what a run would take, in virtual time.
+// parajoule simulate: what a run would take, in virtual time.
 
 #include <chrono>
 #include <iostream>
@@ -6,15 +6,19 @@
 #include <optional>
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include "analysis/simulate/output.h"
 #include "analysis/simulate/why.h"
+#include "analysis/summary/summary.h"
 #include "analysis/summary/timeline.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
 #include "apps/cli/rehearsal_request.h"
 #include "base/error.h"
 #include "base/shell.h"
+#include "metering/store/folder.h"
+#include "metering/store/reader.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/live.h"
 #include "runs/terminal/numbers.h"
@@ -31,6 +35,7 @@ struct RehearseArguments {
   std::optional<std::string> records;
   bool no_record = false;
   bool why = false;
+  bool details = false;
 };
 
 /// The measured times that are given, each with its option.
@@ -41,6 +46,7 @@ std::vector<std::pair<std::string, double>> times_of(const RehearsalRequest& req
   return times;
 }
 
+/// The command as records store it.
 std::string typed(const RehearseArguments& arguments) {
   std::vector<std::string> words{"parajoule", "rehearse", arguments.request.experiment, "--machine",
                                  arguments.request.machine};
@@ -59,7 +65,7 @@ std::string typed(const RehearseArguments& arguments) {
 void check(const RehearsalRequest& request) {
   const auto refuse = [](const std::string& what) { throw base::Error(base::Fault::usage, what); };
   if (request.machine.empty())
-    refuse("rehearse needs --machine FILE, such as machines/a100-hdr.toml");
+    refuse("simulate needs --machine FILE, such as machines/a100-hdr.toml");
   constexpr double most_seconds = 1e6;
   for (const auto& [option, seconds] : times_of(request))
     if (!(seconds > 0 && seconds <= most_seconds))
@@ -106,6 +112,37 @@ class Progress {
   std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now(), said_ = begun_;
 };
 
+/// Writes the record and prints the result, also if the record cannot be written.
+void conclude(const RehearseArguments& arguments, simulate::Experiment plan,
+              const simulate::Outcome& outcome) {
+  const bool output_taken = arguments.timeline == terminal::standard_output_name;
+  std::ostream& out = output_taken ? std::cerr : std::cout;
+  if (arguments.why) {
+    const std::string why = simulate::why_text(plan.rehearsal, outcome);
+    plan.settings.push_back({"rehearsal.why", why, "rehearsal"});
+    out << why << '\n';
+  }
+  const auto print = [&](const std::string& details) {
+    out << (arguments.details
+                ? simulate::details_text(plan, outcome)
+                : terminal::ending_text(simulate::ending_of(plan, outcome, details),
+                                        output_taken ? STDERR_FILENO : STDOUT_FILENO));
+  };
+  const std::string without_record = "the same command with --details";
+  if (arguments.no_record) return print(without_record);
+  try {
+    const auto path = simulate::write_record(plan, outcome,
+                                             {.folder = arguments.records.value_or(plan.records),
+                                              .version = PARAJOULE_VERSION,
+                                              .command = typed(arguments)});
+    print(summary::show_command(path, store::Reader(path).run().id, store::records_folder("")));
+    if (arguments.details) out << "record " << path.string() << '\n';
+  } catch (const base::Error&) {
+    print(without_record);
+    throw;
+  }
+}
+
 int rehearse(const RehearseArguments& arguments) {
   check(arguments.request);
   simulate::Experiment plan = rehearsal_of(arguments.request);
@@ -124,16 +161,7 @@ int rehearse(const RehearseArguments& arguments) {
   plan.rehearsal.on_step = Progress(timeline);
   const simulate::Outcome outcome = simulate::run(plan.rehearsal, plan.course);
   if (timeline) timeline->finish();
-  std::ostream& table =
-      arguments.timeline == terminal::standard_output_name ? std::cerr : std::cout;
-  table << simulate::outcome_text(plan, outcome);
-  if (arguments.why) table << '\n' << simulate::why_text(plan.rehearsal, outcome);
-  if (arguments.no_record) return launch::done;
-  const auto path = simulate::write_record(plan, outcome,
-                                           {.folder = arguments.records.value_or(plan.records),
-                                            .version = PARAJOULE_VERSION,
-                                            .command = typed(arguments)});
-  table << "record " << path.string() << '\n';
+  conclude(arguments, std::move(plan), outcome);
   return launch::done;
 }
 
@@ -151,9 +179,9 @@ void add_times(CLI::App& command, RehearsalRequest& request) {
 
 }  // namespace
 
-void add_rehearse(CLI::App& app, Chosen& chosen) {
+void add_simulate(CLI::App& app, Chosen& chosen) {
   auto* command =
-      app.add_subcommand("rehearse", "simulate a run to predict its time, traffic and energy");
+      app.add_subcommand("simulate", "simulate a run to predict its time, traffic and energy");
   auto arguments = std::make_shared<RehearseArguments>();
   RehearsalRequest& request = arguments->request;
   command->add_option("experiment", request.experiment, "experiment file of the run")
@@ -199,6 +227,7 @@ void add_rehearse(CLI::App& app, Chosen& chosen) {
       ->add_option("--records", arguments->records,
                    "folder of the record (default: PARAJOULE_RECORDS, else records)")
       ->type_name("DIR");
+  command->add_flag("--details", arguments->details, "print all numbers instead of the summary");
   command->add_flag("--no-record", arguments->no_record, "do not write a record");
   command->footer(
       "All numbers are simulated from the machine's file: nothing is measured, nothing is trained, "

@@ -10,6 +10,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "analysis/summary/endings.h"
 #include "analysis/summary/runs_list.h"
 #include "analysis/summary/summary.h"
 #include "apps/cli/commands.h"
@@ -88,6 +89,21 @@ std::string line_of(const std::string& text, const std::string& name) {
     return result;
   }
   return "no such line";
+}
+
+TEST(TrainEnding, BeginsWithTheResultAndKeepsTheWarnings) {
+  const TemporaryFolder folder;
+  const std::string text = terminal::ending_text(
+      summary::train_ending(made_record(folder, "mlp", 1)), terminal::Look::plain, 80);
+  EXPECT_EQ(line_of(text, "result"), "validation top-1 error 14.00 %, loss 0.4500");
+  EXPECT_EQ(line_of(text, "time"), "40.0 s for 384 samples on 2 training ranks");
+  EXPECT_EQ(line_of(text, "speed"), "9.600 samples/s; 9.481 after step 1");  // 256 in 27 s
+  EXPECT_THAT(text, testing::ContainsRegex("energy +1.111 ± [0-9.]+ Wh measured, mean 100.0 W\n"
+                                           "energy +0.04000 ± [0-9.]+ Wh modelled, mean 3.6 W\n"));
+  EXPECT_EQ(line_of(text, "time use"), "backward 45 %, forward 30 %, other 25 %");
+  EXPECT_EQ(line_of(text, "warning"), "a sample was skipped");
+  EXPECT_EQ(line_of(text, "not metered"), "GPUs");
+  EXPECT_THAT(line_of(text, "details"), testing::StartsWith("parajoule runs show "));
 }
 
 TEST(Summary, JoinsWorkAndEnergyWithMeasuredAndModelledApart) {

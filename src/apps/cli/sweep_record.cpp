@@ -41,7 +41,7 @@ void tidy(const study::Study& study, const study::Run& run) {
   std::map<std::string, std::string> names = idle_settings(run);
   names["study"] = run.study;
   names["study.regime"] = fmt::format("{}", fmt::join(run.point.series, "; "));
-  names["study.point"] = study::spoken(without_seed);
+  names["study.point"] = study::point_name(without_seed);
   names["study.repeat"] = fmt::format("{}", run.repeat);
   write(*run.record, names);
   forget_idle(run);

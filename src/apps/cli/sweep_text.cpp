@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "analysis/summary/energy_text.h"
+#include "base/public_names.h"
 #include "runs/launch/difference.h"
 
 namespace parajoule::cli {
@@ -42,7 +43,8 @@ std::string configurations_text(const study::Program& program, terminal::Look lo
   const auto keys = keys_of(program);
   std::vector<terminal::Table::Column> columns = {{.heading = "regime", .most = 40}};
   for (const std::string& key : keys)
-    columns.push_back({.heading = key, .align = terminal::Table::Align::right, .most = 24});
+    columns.push_back(
+        {.heading = base::public_name(key), .align = terminal::Table::Align::right, .most = 24});
   columns.push_back({.heading = "runs", .align = terminal::Table::Align::right});
   columns.push_back({.heading = "done", .align = terminal::Table::Align::right});
   terminal::Table table(columns);

@@ -53,7 +53,7 @@ std::vector<trace::Line> in_virtual_time(const Tracing& tracing) {
 /// written here: mpirun would lose it without a word where it cannot be written.
 int over_mpi(const Tracing& tracing, const TraceWords& words) {
   std::vector<std::string> program = {
-      launch::train_program(), "--trace", "--strategy=" + words.strategy,
+      launch::train_program(), "--trace", "--method=" + words.strategy,
       fmt::format("--steps={}", words.steps), fmt::format("--ranks={}", tracing.ranks())};
   if (access(program[0].c_str(), X_OK) != 0)  // of which mpirun's status alone would tell
     throw launch::NotStarted(program[0], errno);
@@ -105,11 +105,11 @@ void add_trace(CLI::App& app, Chosen& chosen) {
   auto arguments = std::make_shared<TraceArguments>();
   TraceWords& words = arguments->words;
   command->add_option("problem", words.file, "problem file; see --example")->type_name("FILE");
-  command->add_option("--strategy", words.strategy, "method; see `parajoule strategies`")
+  command->add_option("--method", words.strategy, "method; see `parajoule methods`")
       ->type_name("NAME");
   command
       ->add_option("--set", words.set,
-                   "an option of the method, or sum=ring, ranks_per_node=2; may be repeated")
+                   "an option of the method, or allreduce=ring, ranks_per_node=2; may be repeated")
       ->type_name("KEY=VALUE")
       ->allow_extra_args(false);
   command->add_option("--steps", words.steps, "steps of each rank (default: 10)")

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "base/nearest.h"
+#include "base/public_names.h"
 #include "training/experiment/wishes.h"
 
 namespace parajoule::cli {
@@ -19,7 +19,7 @@ constexpr std::string_view per_node = "ranks_per_node";
 const methods::Entry& method_called(const std::string& name) {
   if (name.empty())
     throw base::Error(base::Fault::usage,
-                      "trace needs a method: --strategy NAME; `parajoule strategies` lists them");
+                      "trace needs a method: --method NAME; `parajoule methods` lists them");
   return methods::method(name);
 }
 
@@ -39,11 +39,10 @@ struct Options {
 
  private:
   [[noreturn]] void refuse(const experiment::Assignment& assignment) const {
-    std::vector<std::string_view> names;
-    for (const base::Option& option : options) names.push_back(option.name);
-    throw base::Error(base::Fault::usage,
-                      fmt::format("{}.{} = {}: no such option{}", name, assignment.key,
-                                  assignment.value, base::hint(assignment.key, names)));
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("{}.{} = {}: no such option{}", name, base::public_name(assignment.key),
+                    assignment.value, base::key_hint(assignment.key, options)));
   }
 };
 
@@ -90,8 +89,8 @@ void sort(const std::vector<experiment::Assignment>& assignments, Options& strat
       throw base::Error(
           base::Fault::usage,
           fmt::format(
-              "--set {}.{}: a trace has only options of its strategy, {}, and of its sum, {}",
-              assignment.table, assignment.key, strategy.name, sum.name));
+              "--set {}.{}: a trace has only options of its method, {}, and of its all-reduce, {}",
+              assignment.table, base::public_name(assignment.key), strategy.name, sum.name));
   }
 }
 

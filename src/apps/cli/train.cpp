@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "analysis/summary/run_text.h"
+#include "analysis/summary/endings.h"
 #include "analysis/summary/told.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/other_meters.h"
@@ -150,7 +150,8 @@ int report(const launch::Ended& ended, const launch::LaunchFacts& facts,
   }
   say(verdict.line);
   if (verdict.status == launch::done && !notes[0]->text.empty()) {
-    std::cout << summary::run_text(notes[0]->text, terminal::look_of(STDOUT_FILENO)) << std::flush;
+    std::cout << terminal::ending_text(summary::train_ending(notes[0]->text), STDOUT_FILENO)
+              << std::flush;
     if (const std::string why = summary::keep_told(notes[0]->text); !why.empty()) say(why);
     if (!std::cout)
       say("cannot write to standard output; `parajoule runs show last` shows the result");

@@ -251,7 +251,7 @@ int measure_as_rank(const MachineWords& words, const cli::OtherMeters& meters) {
   file->text() << simulate::written(machine.machine);
   file->end();
   if (!only_file)
-    std::cout << "\nmachine file " << words.write << "; use it with `parajoule rehearse EXPERIMENT "
+    std::cout << "\nmachine file " << words.write << "; use it with `parajoule simulate EXPERIMENT "
               << base::shell_command({"--machine", words.write}) << "`\n";
   return launch::done;
 }

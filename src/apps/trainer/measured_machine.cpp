@@ -174,7 +174,7 @@ class Description {
                                    spread(rest))});
     } else {
       rows_.push_back({"host_watts", "", "not measured",
-                       "no meter has told the power of a whole node; rehearsals leave it out"});
+                       "no meter has told the power of a whole node; simulations leave it out"});
     }
   }
 
@@ -193,9 +193,10 @@ class Description {
       add_link("link.network", machine_.network, *links.network, found_.links.far,
                found_.links.ranks, links);
     } else {
-      rows_.push_back({"link.network", "", "not measured",
-                       "all ranks were on one node: start `parajoule machine` by srun or mpirun on "
-                       "two nodes, or state it with --network GB/S,SECONDS"});
+      rows_.push_back(
+          {"link.network", "", "not measured",
+           "all ranks were on one node: start `parajoule calibrate` by srun or mpirun on "
+           "two nodes, or state it with --network GB/S,SECONDS"});
     }
   }
 

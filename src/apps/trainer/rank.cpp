@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "analysis/summary/run_text.h"
+#include "analysis/summary/endings.h"
 #include "analysis/summary/told.h"
 #include "apps/trainer/as_rank.h"
 #include "apps/trainer/contact.h"
@@ -345,7 +345,7 @@ class Rank {
     if (rank_ != 0 && has_own_terminal()) say("training has finished; rank 0 shows the result");
     if (!options_.folder && rank_ == 0) {
       terminal::Live(terminal::standard_output())
-          .print(summary::run_text(outcome.record, terminal::look_of(STDOUT_FILENO)));
+          .print(terminal::ending_text(summary::train_ending(outcome.record), STDOUT_FILENO));
       if (const std::string why = summary::keep_told(outcome.record); !why.empty()) say(why);
     }
   }

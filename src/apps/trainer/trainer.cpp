@@ -95,7 +95,7 @@ void declare(CLI::App& app, Words& words) {
   app.add_option("--top", words.inference.top);
   app.add_flag("--json", words.inference.json);
   app.add_flag("--trace", words.trace);
-  app.add_option("--strategy", words.trace_words.strategy);
+  app.add_option("--method", words.trace_words.strategy);
   app.add_option("--steps", words.trace_words.steps);
   app.add_option("--machine", words.machine.seconds);
   app.add_option("--write", words.machine.write);

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/public_names.h"
 #include "parallel/methods/server/parameter_server.h"
 
 namespace parajoule::capi {
@@ -20,7 +21,8 @@ namespace {
 base::Settings settings_of(const methods::Entry& method, const parajoule_setup& given) {
   std::map<std::string, base::Value> values;
   for (int i = 0; i < given.options; ++i) {
-    const std::string key = given.keys[i];
+    const std::string key = base::stored_name(given.keys[i]);
+    if (values.contains(key)) refuse(base::set_twice(key));
     const auto option = std::ranges::find(method.options, key, &base::Option::name);
     values[key] = option == method.options.end()
                       ? base::Value(std::string(given.values[i]))  // refused below, by its name

@@ -54,6 +54,15 @@ std::string refusal(const Wanted& wanted) {
   return why ? why : "";
 }
 
+TEST(Setup, TakesAnOptionInEitherSpellingButNotInBoth) {
+  for (const char* key : {"bucket_bytes", "merge_bytes"}) {
+    EXPECT_EQ(refusal({"synchronous", {{key, "8"}}}), "");
+    EXPECT_THAT(refusal({"synchronous", {{key, "0"}}}), HasSubstr("bucket_bytes = 0: must be"));
+  }
+  EXPECT_THAT(refusal({"synchronous", {{"bucket_bytes", "8"}, {"merge_bytes", "8"}}}),
+              HasSubstr("`bucket_bytes` and `merge_bytes` are the same key"));
+}
+
 TEST(Setup, EveryMethodRunsOrSaysWhyNot) {
   for (const methods::Entry& method : methods::methods()) {
     const std::string why = refusal({.method = method.name.data()});

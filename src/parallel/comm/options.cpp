@@ -14,7 +14,7 @@ void check(const Options& options) {
   if (options.stall <= base::Seconds(0) || options.give_up <= base::Seconds(0)) {
     throw base::Error(
         base::Fault::usage,
-        fmt::format("stall_seconds and give_up_seconds must be above 0, not {} and {}",
+        fmt::format("stall_seconds and timeout_seconds must be above 0, not {} and {}",
                     options.stall.count(), options.give_up.count()));
   }
 }

@@ -31,8 +31,8 @@ std::vector<Layers::Layer> Layers::within(base::Range range) const {
     if (layer->range.begin < range.begin || layer->range.end > range.end) {
       throw base::Error(
           base::Fault::usage,
-          fmt::format("optimizer = {}: needs the norm of all of '{}', but the strategy updates it "
-                      "in parts; use another optimizer, such as sgd or adam, or another strategy",
+          fmt::format("optimizer = {}: needs the norm of all of '{}', but the method updates it "
+                      "in parts; use another optimizer, such as sgd or adam, or another method",
                       optimizer_, layer->name));
     }
     if (layer->range.size() > 0) found.push_back(*layer);

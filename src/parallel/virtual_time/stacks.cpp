@@ -23,7 +23,7 @@ std::byte* reserve(std::size_t count, std::size_t bytes) {
   throw base::Error(
       base::Fault::environment,
       fmt::format("{} ranks in virtual time need {} MB of address space for their stacks: {}; "
-                  "rehearse fewer ranks, or raise `ulimit -v`",
+                  "simulate fewer ranks, or raise `ulimit -v`",
                   count, count * bytes >> 20, std::strerror(errno)));
 }
 

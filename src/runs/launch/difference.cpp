@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/public_names.h"
 #include "base/shell.h"
 
 namespace parajoule::launch {
@@ -53,7 +54,8 @@ std::string settings_to_add(const std::vector<Difference>& changed) {
   std::vector<std::string> words;
   for (const Difference& each : changed)
     if (!each.here.empty())
-      words.insert(words.end(), {"--set", fmt::format("{}={}", each.key, each.here)});
+      words.insert(words.end(),
+                   {"--set", fmt::format("{}={}", base::public_name(each.key), each.here)});
   return base::shell_command(words);
 }
 
@@ -71,7 +73,8 @@ std::string as_stored(std::string_view stored, std::string_view settings, std::s
 }
 
 std::string setting_text(const std::string& key, const std::string& value) {
-  return value.empty() ? fmt::format("no `{}`", key) : fmt::format("{} = {}", key, value);
+  const std::string name = base::public_name(key);
+  return value.empty() ? fmt::format("no `{}`", name) : fmt::format("{} = {}", name, value);
 }
 
 }  // namespace parajoule::launch

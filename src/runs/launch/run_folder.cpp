@@ -21,6 +21,7 @@
 
 #include "base/error.h"
 #include "base/plain_file.h"
+#include "base/public_names.h"
 #include "runs/launch/difference.h"
 #include "runs/launch/notes.h"
 
@@ -109,7 +110,7 @@ std::string way_back(const fs::path& run, const std::vector<Difference>& changed
       continue;
     was.push_back(setting_text(each.key, each.here));
     is.push_back(setting_text(each.key, each.there));
-    if (each.here.empty()) how.push_back(fmt::format("without `{}`", each.key));
+    if (each.here.empty()) how.push_back(fmt::format("without `{}`", base::public_name(each.key)));
     // With another number of ranks the local one makes another global one.
     if (each.key == "global_batch_size") how.emplace_back("without `local_batch_size`");
   }

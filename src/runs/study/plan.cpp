@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/public_names.h"
 #include "base/seed.h"
 #include "base/text.h"
 
@@ -83,7 +84,12 @@ std::vector<Point> points_of(const Study& study) {
   return times(points, seeds);
 }
 
-std::string spoken(const std::vector<Assignment>& set) {
+std::string spoken(std::vector<Assignment> set) {
+  for (Assignment& said : set) said.key = base::public_name(said.key);
+  return point_name(set);
+}
+
+std::string point_name(const std::vector<Assignment>& set) {
   if (set.empty()) return "as the experiment says";
   std::string text;
   for (const Assignment& said : set)

@@ -30,7 +30,9 @@ std::int64_t count_runs(const Study& study);
 std::vector<Point> points_of(const Study& study);
 
 /// "ranks 2, local_batch_size 64".
-std::string spoken(const std::vector<Assignment>& set);
+std::string spoken(std::vector<Assignment> set);
+/// The same with the keys as they are stored, for records.
+std::string point_name(const std::vector<Assignment>& set);
 
 /// The repeat `repeat`, from 1, of the point `point`.
 struct Turn {

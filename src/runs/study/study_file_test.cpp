@@ -55,6 +55,19 @@ step.milestones = [[1, 2], [3]]
   EXPECT_THAT(study.axes[2].values, ElementsAre("[1, 2]", "[3]"));
 }
 
+TEST(StudyFile, TakesAKeyInEitherSpellingButNotInBoth) {
+  const Study study =
+      read("experiment = 'x.toml'\nset.merged.bucket_bytes = 8\naxes.method = ['asp']");
+  EXPECT_THAT(study.set, ElementsAre(Assignment{"merged.merge_bytes", "8"}));
+  EXPECT_EQ(study.axes.at(0).key, "strategy");
+  EXPECT_THAT(refusal("[set]\nsum = 'ring'\nallreduce = 'tree'"),
+              HasSubstr("small.toml:4: `allreduce` and `sum` are the same key"));
+  EXPECT_THAT(refusal("[axes]\nmethod = ['asp']\nstrategy = ['bsp']"),
+              HasSubstr("`method` and `strategy` are the same key"));
+  EXPECT_THAT(refusal("set.strategy = 'asp'\naxes.method = ['bsp']"),
+              HasSubstr("axes.method: is already set for all runs"));
+}
+
 TEST(StudyFile, HoldsAnExperimentOfItsOwn) {
   const Study study = read("[experiment]\nmodel = \"mlp\"\n[experiment.sgd]\nmomentum = 0.5\n");
   EXPECT_EQ(study.experiment, "studies/small.toml");

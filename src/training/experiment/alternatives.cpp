@@ -24,8 +24,7 @@ std::vector<ChoiceKey> method_choices() {
       {"strategy", methods::methods().front().name, "the method of parallel training",
        strategies()},
       {"overlap", methods::usual_overlap,
-       "how sums of gradients overlap with the backward pass, for strategies that sum them "
-       "there",
+       "how sums of gradients overlap with the backward pass, for methods that sum them there",
        alternatives(methods::overlaps())},
       {"sum", comm::sums().front().name, "the all-reduce algorithm", alternatives(comm::sums())},
       {"optimizer", "sgd", "the optimizer", alternatives(optimize::optimizers())},

@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "base/nearest.h"
+#include "base/public_names.h"
 #include "base/text.h"
 #include "training/experiment/guesses.h"
 
@@ -20,16 +21,9 @@ const base::Option* find_option(const List& options, std::string_view name) {
   return found == std::ranges::end(options) ? nullptr : &*found;
 }
 
-template <class List>
-std::vector<std::string_view> names_of(const List& options) {
-  std::vector<std::string_view> names;
-  for (const base::Option& option : options) names.push_back(option.name);
-  return names;
-}
-
 std::string said(const Wish& wish) {
   return fmt::format("{}: {}{}{} = {}", wish.place, base::shown(wish.table),
-                     wish.table.empty() ? "" : ".", base::shown(wish.key),
+                     wish.table.empty() ? "" : ".", base::shown(base::public_name(wish.key)),
                      base::shown(base::written(wish.value)));
 }
 
@@ -170,7 +164,7 @@ const base::Option& Collected::option_of(const Wish& wish) const {
   if (!alternative) throw unknown_table(wish);
   if (const base::Option* option = find_option(alternative->options, wish.key)) return *option;
   throw wrong(fmt::format("{}: unknown option{}", said(wish),
-                          base::hint(wish.key, names_of(alternative->options))));
+                          base::key_hint(wish.key, alternative->options)));
 }
 
 std::string Collected::not_chosen_with(std::string_view option) const {
@@ -178,7 +172,7 @@ std::string Collected::not_chosen_with(std::string_view option) const {
   for (const ChoiceKey& choice : vocabulary_.choices) {
     for (const Alternative& alternative : choice.alternatives) {
       if (find_option(alternative.options, option))
-        found.push_back(fmt::format("{} = {}", choice.key, alternative.name));
+        found.push_back(fmt::format("{} = {}", base::public_name(choice.key), alternative.name));
     }
   }
   return fmt::format("{}", fmt::join(found, ", "));
@@ -189,7 +183,7 @@ base::Error Collected::unknown_key(const Wish& wish) const {
     const std::string name = chosen(choice.key);
     if (find_option(vocabulary_.alternative(name)->options, wish.key)) {
       return wrong(fmt::format("{}: unknown key; it is an option of {}: write {}.{}", said(wish),
-                               name, name, wish.key));
+                               name, name, base::public_name(wish.key)));
     }
   }
   if (const std::string others = not_chosen_with(wish.key); !others.empty()) {
@@ -202,17 +196,18 @@ base::Error Collected::unknown_key(const Wish& wish) const {
   }
   const std::string meant = guessed(wish.key);
   return wrong(fmt::format("{}: unknown key{}", said(wish),
-                           meant.empty() ? base::hint(wish.key, names_of(top_)) : meant));
+                           meant.empty() ? base::key_hint(wish.key, top_) : meant));
 }
 
 base::Error Collected::unknown_table(const Wish& wish) const {
-  if (vocabulary_.choice(wish.table)) {
-    const std::string name = chosen(wish.table);
+  const std::string key = base::stored_name(wish.table);
+  if (vocabulary_.choice(key)) {
+    const std::string name = chosen(key);
     return wrong(
         fmt::format("{}: `{}` is a key, not a table; the options of {} belong in the table [{}]",
                     said(wish), wish.table, name, name));
   }
-  if (top_option(wish.table)) {
+  if (top_option(key)) {
     return wrong(fmt::format("{}: `{}` is a key, not a table", said(wish), wish.table));
   }
   std::vector<std::string_view> names;

@@ -1,12 +1,15 @@
 #include "training/experiment/example.h"
 
 #include <algorithm>
+#include <functional>
+#include <map>
 #include <sstream>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "base/option_text.h"
+#include "base/public_names.h"
 #include "training/experiment/collected.h"
 #include "training/experiment/top_settings.h"
 
@@ -51,7 +54,12 @@ std::string allowed(const base::Option& option) {
 
 std::string help_of(const base::Option& option) {
   const std::string range = allowed(option);
-  return range.empty() ? std::string(option.help) : fmt::format("{}; {}", option.help, range);
+  std::istringstream words{std::string(option.help)};
+  std::string help;  // which may name other options; a word without `_` is plain English
+  for (std::string word; words >> word;)
+    help +=
+        (help.empty() ? "" : " ") + (word.find('_') == word.npos ? word : base::public_name(word));
+  return range.empty() ? help : fmt::format("{}; {}", help, range);
 }
 
 std::string heading(std::string_view text) { return fmt::format("\n# --- {}\n\n", text); }
@@ -100,7 +108,8 @@ std::string of_choices(const Vocabulary& vocabulary, const Said& said) {
     std::vector<std::string_view> names;
     for (const Alternative& alternative : choice.alternatives) names.push_back(alternative.name);
     text += comment(fmt::format("{}; one of {}", choice.help, fmt::join(names, ", ")));
-    text += fmt::format("{} = \"{}\"\n", choice.key, said.value(choice.key, choice.fallback));
+    text += fmt::format("{} = \"{}\"\n", base::public_name(choice.key),
+                        said.value(choice.key, choice.fallback));
   }
   return text;
 }
@@ -127,25 +136,6 @@ std::string of_chosen_tables(const Vocabulary& vocabulary, const Said& said) {
   return text;
 }
 
-std::string kind_text(base::Option::Kind kind) {
-  using Kind = base::Option::Kind;
-  switch (kind) {
-    case Kind::whole:
-      return "whole number";
-    case Kind::number:
-      return "number";
-    case Kind::word:
-      return "string";
-    case Kind::flag:
-      return "true or false";
-    case Kind::wholes:
-      return "whole numbers";
-    case Kind::numbers:
-      break;
-  }
-  return "numbers";
-}
-
 /// A cell of a Markdown table.
 std::string cell(std::string text) {
   for (std::size_t at = 0; (at = text.find('|', at)) != text.npos; at += 2) {
@@ -155,11 +145,13 @@ std::string cell(std::string text) {
 }
 
 std::string rows(std::span<const base::Option> options) {
-  std::string text = "\n| key | value | default | meaning |\n|---|---|---|---|\n";
+  using Kind = base::Option::Kind;
+  std::string text = "\n| key | default | meaning |\n|---|---|---|\n";
   for (const base::Option& option : options) {
     const std::string fallback = left_out(option) ? "" : fmt::format("`{}`", value_text(option));
-    text += fmt::format("| `{}` | {} | {} | {} |\n", option.name, kind_text(option.kind), fallback,
-                        cell(help_of(option)));
+    const bool whole = option.kind == Kind::whole || option.kind == Kind::wholes;
+    text += fmt::format("| `{}` | {} | {}{} |\n", base::public_name(option.name), fallback,
+                        cell(help_of(option)), whole ? " (integer)" : "");
   }
   return text;
 }
@@ -178,13 +170,55 @@ std::string key_sections() {
   return text;
 }
 
+/// Whether two options differ at most in their default.
+bool same_meaning(const base::Option& a, const base::Option& b) {
+  return a.name == b.name && a.kind == b.kind && help_of(a) == help_of(b);
+}
+
+bool same_table(const Alternative& a, const Alternative& b) {
+  const auto same = [](const base::Option& one, const base::Option& other) {
+    return same_meaning(one, other) && one.fallback == other.fallback;
+  };
+  return !a.options.empty() && std::ranges::equal(a.options, b.options, same);
+}
+
+/// The options of `entry`: a table of the new ones, and the defaults of those explained `earlier`.
+std::string options_text(const Alternative& entry, std::span<const Alternative> earlier) {
+  std::vector<base::Option> own;
+  std::map<std::string_view, std::vector<std::string>> shared;
+  for (const base::Option& option : entry.options) {
+    const auto first = std::ranges::find_if(earlier, [&](const Alternative& other) {
+      return std::ranges::any_of(other.options, std::bind_front(same_meaning, option));
+    });
+    if (first == earlier.end())
+      own.push_back(option);
+    else
+      shared[first->name].push_back(
+          fmt::format("`{}={}`", base::public_name(option.name), value_text(option)));
+  }
+  std::string text = own.empty() ? "" : rows(own);
+  for (const auto& [name, defaults] : shared)
+    text += fmt::format("\nAs for `{}`: {}\n", name, fmt::join(defaults, ", "));
+  return text;
+}
+
+/// Neighbours with equal options share a section.
 std::string choice_section(const ChoiceKey& choice) {
-  std::string text = fmt::format("\n## `{}`: {}\n", choice.key, choice.help);
+  std::string text = fmt::format("\n## `{}`: {}\n", base::public_name(choice.key), choice.help);
   text += fmt::format("\nDefault `\"{}\"`.\n", choice.fallback);
-  for (const Alternative& alternative : choice.alternatives) {
-    text += fmt::format("\n### `{}`\n\n{}\n", alternative.name, alternative.summary);
-    if (!alternative.paper.empty()) text += fmt::format("\n{}\n", alternative.paper);
-    if (!alternative.options.empty()) text += rows(alternative.options);
+  const std::span all(choice.alternatives);
+  for (std::size_t begin = 0, end = 1; begin < all.size(); begin = end++) {
+    while (end < all.size() && same_table(all[begin], all[end])) ++end;
+    std::vector<std::string_view> names;
+    std::string summaries;
+    for (const Alternative& each : all.subspan(begin, end - begin)) {
+      names.push_back(each.name);
+      if (end - begin > 1) summaries += fmt::format("- `{}`: ", each.name);
+      summaries += each.paper.empty() ? fmt::format("{}\n", each.summary)
+                                      : fmt::format("{} ({})\n", each.summary, each.paper);
+    }
+    text += fmt::format("\n### `{}`\n\n{}{}", fmt::join(names, "`, `"), summaries,
+                        options_text(all[begin], all.first(begin)));
   }
   return text;
 }
@@ -205,7 +239,7 @@ std::string recipe_section(const Vocabulary& vocabulary, const Recipe& recipe) {
   for (const Preset& preset : recipe.presets) {
     if (preset.table != table) text += fmt::format("\n[{}]\n", table = preset.table);
     const std::string_view quote = is_word(vocabulary, preset) ? "\"" : "";
-    text += fmt::format("{} = {}{}{}\n", preset.key, quote, preset.value, quote);
+    text += fmt::format("{} = {}{}{}\n", base::public_name(preset.key), quote, preset.value, quote);
   }
   return text + "```\n";
 }
@@ -213,15 +247,16 @@ std::string recipe_section(const Vocabulary& vocabulary, const Recipe& recipe) {
 }  // namespace
 
 std::string explained(const base::Option& option) {
-  const std::string help = comment(help_of(option));
-  if (left_out(option)) return fmt::format("{}# {} =\n", help, option.name);
-  return fmt::format("{}{} = {}\n", help, option.name, value_text(option));
+  const std::string help = comment(help_of(option)), name = base::public_name(option.name);
+  if (left_out(option)) return fmt::format("{}# {} =\n", help, name);
+  return fmt::format("{}{} = {}\n", help, name, value_text(option));
 }
 
 std::string shown_settings(const Experiment& experiment) {
   std::string text;
   for (const Setting& setting : experiment.settings) {
-    text += fmt::format("{:<48}  # {}\n", fmt::format("{} = {}", setting.key, setting.value),
+    text += fmt::format("{:<48}  # {}\n",
+                        fmt::format("{} = {}", base::public_name(setting.key), setting.value),
                         setting.origin);
   }
   return text;
@@ -245,16 +280,22 @@ std::string example(const Vocabulary& vocabulary, const Request& request) {
 }
 
 std::string page(const Vocabulary& vocabulary) {
-  std::string text =
-      "# The experiment file\n\nWritten by `parajoule train --keys`; do not edit by hand.\n\nThe "
-      "keys `model`, `data`, `strategy`, `optimizer` and `schedule` choose something by its "
-      "name;\nits options are in the table of that name, such as `[resnet50]`. On the command "
-      "line\n`--set key=value` and `--set table.key=value` override the file; a key without a "
-      "table is a\ntop-level key, or else an option of the chosen strategy. In the file "
-      "strings need quotes,\nas in any TOML file; after `--set` they don't. Tables of anything "
-      "that is not chosen are checked,\nbut have no effect. The record of a run keeps every value "
-      "with its origin: default, recipe,\nfile, command line, or the key that it was computed "
-      "from.\n";
+  std::string text = R"(# The experiment file
+
+Written by `parajoule train --keys`; do not edit by hand.
+
+The keys `model`, `data`, `method`, `optimizer` and `schedule` choose something by its name;
+its options are in the table of that name, such as `[resnet50]`. On the command line
+`--set key=value` and `--set table.key=value` override the file; a key without a table is a
+top-level key, or else an option of the chosen method. In the file strings need quotes,
+as in any TOML file; after `--set` they don't. Tables of anything that is not chosen are checked,
+but have no effect. The record of a run keeps every value with its origin: default, recipe,
+file, command line, or the key that it was computed from.
+
+A value has the type of its default: a string, true or false, a number, or a list of numbers. Numbers
+may have a fraction unless marked "integer". A line that begins with "As for" lists further options
+with their defaults; they are explained in the section that it names.
+)";
   text += key_sections();
   for (const ChoiceKey& choice : vocabulary.choices) text += choice_section(choice);
   text +=

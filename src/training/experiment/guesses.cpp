@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/public_names.h"
 #include "training/experiment/alternatives.h"
 #include "training/experiment/keys.h"
 
@@ -41,15 +42,13 @@ constexpr auto guesses = std::to_array<Guess>({
     {"net", "model"},
     {"network", "model"},
     {"dataset", "data"},
-    {"method", "strategy"},
-    {"algorithm", "strategy"},
+    {"algorithm", "method"},
     {"opt", "optimizer"},
     {"optim", "optimizer"},
     {"scheduler", "schedule"},
     {"lr_scheduler", "schedule"},
     {"lr_schedule", "schedule"},
-    {"all_reduce", "sum"},
-    {"allreduce", "sum"},
+    {"all_reduce", "allreduce"},
     {"dtype", "precision"},
     {"amp", "precision"},
     {"fp16", "precision"},
@@ -106,10 +105,11 @@ std::string as_setting(std::string_view option) {
   std::ranges::replace(word, '-', '_');
   if (is_device(word)) return std::string(of_devices);
   const Guess* const meant = guess(word);
-  if (!meant && !is_key(word)) return "";
+  if (!meant && !is_key(base::stored_name(word))) return "";
   const std::string_view value =
       option.find('=') == option.npos ? "VALUE" : option.substr(option.find('=') + 1);
-  std::string set = fmt::format("; write --set {}={}", meant ? meant->key : word, value);
+  std::string set =
+      fmt::format("; write --set {}={}", meant ? meant->key : base::public_name(word), value);
   if (!meant || meant->or_key.empty()) return set;
   return fmt::format("{} or --set {}={}", set, meant->or_key, value);
 }

@@ -249,7 +249,7 @@ std::string rehearsals_alone(const Request& request) {
   const auto file = read_wishes(request.path, request.table);
   const bool any = for_training(file).size() < file.size() ||
                    for_training(request.set).size() < request.set.size();
-  return any ? "[slow] is only for `parajoule rehearse`; training ignores it" : "";
+  return any ? "[slow] is only for `parajoule simulate`; training ignores it" : "";
 }
 
 void check_ranks_on_node(const Experiment& experiment, int on_a_node) {

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "base/error.h"
+#include "base/public_names.h"
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/synchronous/overlap.h"
@@ -87,6 +88,33 @@ TEST(Experiment, AServerThatUpdatesTheWeightsCannotScaleTheLoss) {
   EXPECT_THAT(refusal("ranks = 2\nstrategy = \"asp\"\nprecision = \"float16\""),
               HasSubstr("use bfloat16"));
   EXPECT_EQ(made("ranks = 2\nstrategy = \"easgd\"\nprecision = \"float16\"").precision, "float16");
+}
+
+TEST(Experiment, HasTheSameStoredSettingsInEitherSpelling) {
+  const auto rows = [](std::string_view file, std::vector<std::string> set) {
+    std::string text;
+    for (const Setting& row : made(file, {.set = std::move(set)}).settings)
+      text += row.key + " = " + row.value + "\n";
+    return text;
+  };
+  const std::string old = rows(
+      "strategy = 'synchronous'\nsum = 'ring'\ngive_up_seconds = 7\nmerged.merge_bytes = 9", {});
+  EXPECT_THAT(old, HasSubstr("merged.merge_bytes = 9\n"));
+  EXPECT_EQ(old, rows("method = 'synchronous'\nallreduce = 'ring'\ntimeout_seconds = 7\n"
+                      "merged.bucket_bytes = 9",
+                      {}));
+  EXPECT_EQ(old,
+            rows("strategy = 'asp'\nallreduce = 'tree'",
+                 {"method=synchronous", "sum=ring", "timeout_seconds=7", "merged.bucket_bytes=9"}));
+  EXPECT_EQ(refusal("method = 'asp'\nstrategy = 'asp'"),
+            "x.toml:2: `method` and `strategy` are the same key; remove `strategy`");
+}
+
+TEST(Experiment, NoOptionIsHiddenByThePublicNameOfAnother) {
+  for (const ChoiceKey& choice : method_choices())
+    for (const Alternative& alternative : choice.alternatives)
+      for (const Option& option : alternative.options)
+        EXPECT_EQ(base::stored_name(option.name), option.name) << alternative.name;
 }
 
 TEST(Experiment, AnEmptyFileIsAllDefaults) {
@@ -305,8 +333,9 @@ TEST(Experiment, TheExampleAndThePageHoldEveryKey) {
   const std::string text = example(small());
   const std::string markdown = page(small());
   for (const Key& key : keys()) {
-    EXPECT_THAT(text, HasSubstr(fmt::format("{} =", key.option.name))) << key.option.name;
-    EXPECT_THAT(markdown, HasSubstr(fmt::format("`{}`", key.option.name)));
+    const std::string name = base::public_name(key.option.name);
+    EXPECT_THAT(text, HasSubstr(name + " ="));
+    EXPECT_THAT(markdown, HasSubstr(fmt::format("`{}`", name)));
   }
   EXPECT_THAT(markdown, HasSubstr("### `famous`"));
   EXPECT_THAT(markdown, HasSubstr("### `local_sgd`"));

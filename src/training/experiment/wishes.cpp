@@ -7,12 +7,14 @@
 #include <fstream>
 #include <iterator>
 #include <map>
+#include <set>
 #include <sstream>
 
 #include <fmt/format.h>
 
 #include "base/error.h"
 #include "base/plain_file.h"
+#include "base/public_names.h"
 #include "base/text.h"
 #include "base/toml.h"
 
@@ -63,11 +65,15 @@ class Reader {
           fmt::format("{}: {}{}{}: must be a number, a string, true or false, or a list of numbers",
                       place, base::shown(table), dot, base::shown(key)));
     }
-    wishes_.push_back({line, {.table = table, .key = key, .value = *value, .place = place}});
+    const std::string stored = base::stored_name(key);
+    if (!seen_.emplace(table, stored).second)
+      throw wrong(fmt::format("{}: {}", place, base::set_twice(key)));
+    wishes_.push_back({line, {.table = table, .key = stored, .value = *value, .place = place}});
   }
 
   const std::string& path_;
   std::vector<At> wishes_;
+  std::set<std::pair<std::string, std::string>> seen_;  ///< table and key
 };
 
 }  // namespace
@@ -99,7 +105,7 @@ std::vector<Wish> read_wishes(const std::string& path, const std::string& table)
 
 Assignment assignment_in(const std::string& argument) {
   const std::size_t equals = argument.find('=');
-  const std::string name = argument.substr(0, equals);
+  const std::string name = base::stored_name(argument.substr(0, equals));
   const std::size_t dot = name.rfind('.');  // tables may lie in tables: slow.random.seed
   if (equals == argument.npos || name.empty() || dot == 0 || dot + 1 == name.size()) {
     throw wrong(fmt::format("--set {}: write --set key=value or --set table.key=value",
@@ -118,7 +124,7 @@ base::Settings settings_of(std::string_view name, std::span<const base::Option> 
     const Assignment said = assignment_in(argument);
     if (!said.table.empty() && said.table != name)
       throw wrong(fmt::format("--set {}: only options of {} can be set here; write --set {}=...",
-                              base::shown(argument), name, said.key));
+                              base::shown(argument), name, base::public_name(said.key)));
     const auto option = std::ranges::find(options, said.key, &base::Option::name);
     // A key that is none is refused below, with the nearest one.
     given[said.key] =

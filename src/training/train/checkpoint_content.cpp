@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/public_names.h"
 #include "training/nn/archived.h"
 #include "training/train/learnt.h"
 #include "training/train/weights.h"
@@ -150,7 +151,7 @@ void check_identity(const Job& job, const base::Archive& shared) {
   };
   for (const auto& [key, value] : identity(job.experiment, &shared))
     if (const std::string stored = shared.text("identity." + key); stored != value)
-      refuse(fmt::format("{} was '{}' and is now '{}'", key, stored, value));
+      refuse(fmt::format("{} was '{}' and is now '{}'", base::public_name(key), stored, value));
   // The same settings may lead to data that have changed.
   const base::Archive then = shared.part("learnt"), now = learnt_by(job.experiment, *job.training);
   if (const std::string changed = difference(then, now); !changed.empty()) refuse(changed);

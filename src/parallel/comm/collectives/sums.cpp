@@ -81,8 +81,8 @@ const Sum& sum(std::string_view name) {
   if (found != table.end()) return *found;
   std::vector<std::string_view> names;
   for (const Sum& known : table) names.push_back(known.name);
-  throw base::Error(base::Fault::usage,
-                    fmt::format("sum = {}: no such algorithm{}", name, base::hint(name, names)));
+  throw base::Error(base::Fault::usage, fmt::format("allreduce = {}: no such algorithm{}", name,
+                                                    base::hint(name, names)));
 }
 
 }  // namespace parajoule::comm
