@@ -112,7 +112,7 @@ def broken_picture(bench):
     replaced = [note for note in last_record(bench).notes if "7.png" in note]
     assert len(replaced) == 2 and "replaced by sample " in replaced[0], replaced
     assert run.table_line("samples replaced by others") == "2", run.text()
-    assert "warning      bad samples: 2 left out" in run.text(), run.text()
+    assert "warning      bad samples: 2 replaced" in run.text(), run.text()
 
 
 def broken_training_pictures(bench):

@@ -70,9 +70,10 @@ def lost_cap(bench):
               "    f.write('R 0 - 1\\n')\n"
               "    for _ in range(30): time.sleep(0.01); f.write(f'S {now():.6f} 8 0\\n')")
     errors = bench.run([sys.executable, "-c", trains], CAP, environment=gpu.environment)[2]
+    errors = b" ".join(errors.split())
     assert b"GPU 0 has a limit of 300 W now" in errors and gpu.limit() == b"300000", errors
     status, _, errors = bench.run([], words=[bench.program, "plan", "--samples", "1000"])
-    assert status == 7 and b"the power cap may not have held" in errors, errors
+    assert status == 7 and b"the power cap may not have held" in b" ".join(errors.split()), errors
 
 
 def refused_cap(bench):

@@ -301,6 +301,7 @@ def odd_regions(bench):
     """What the command leaves among the regions is waited for by nobody."""
     status, _, errors = bench.run(
         [SHELL, "-c", "mkfifo $PARAJOULE_REGIONS/88; ln -s /dev/zero $PARAJOULE_REGIONS/89; exit 8"])
+    errors = b" ".join(errors.split())
     assert status == 8 and b"not a regular file" in errors and b"is a symbolic link" in errors, (status, errors)
 
 
