@@ -1,7 +1,6 @@
-#include "apps/trainer/check.h"
-
 #include <fmt/format.h>
 
+#include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/vocabulary.h"
 #include "runs/launch/surroundings.h"

@@ -1,5 +1,3 @@
-#include "apps/trainer/examine.h"
-
 #include <algorithm>
 #include <array>
 #include <exception>
@@ -9,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/vocabulary.h"
 #include "base/error.h"

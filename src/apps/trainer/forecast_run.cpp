@@ -1,5 +1,3 @@
-#include "apps/trainer/forecast_run.h"
-
 #include <filesystem>
 #include <iostream>
 
@@ -7,6 +5,7 @@
 #include <unistd.h>
 
 #include "analysis/report/write_page.h"
+#include "apps/trainer/commands.h"
 #include "apps/trainer/forecast_page.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/vocabulary.h"

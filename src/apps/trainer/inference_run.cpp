@@ -1,5 +1,3 @@
-#include "apps/trainer/inference_run.h"
-
 #include <algorithm>
 #include <iostream>
 
@@ -7,6 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <unistd.h>
 
+#include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/reporting.h"
 #include "apps/trainer/vocabulary.h"

@@ -1,5 +1,3 @@
-#include "apps/trainer/shown.h"
-
 #include <regex>
 #include <string_view>
 
@@ -7,6 +5,7 @@
 
 #include "analysis/simulate/profile_file.h"
 #include "apps/cli/listing.h"
+#include "apps/trainer/commands.h"
 #include "base/error.h"
 #include "base/text.h"
 #include "training/experiment/wishes.h"

@@ -1,11 +1,10 @@
-#include "apps/trainer/trace_rank.h"
-
 #include <string>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "apps/trainer/as_rank.h"
+#include "apps/trainer/commands.h"
 #include "apps/trainer/meeting.h"
 #include "base/error.h"
 #include "runs/launch/exit_status.h"

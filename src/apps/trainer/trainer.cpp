@@ -12,16 +12,11 @@
 #include <CLI/Formatter.hpp>
 
 #include "apps/cli/other_meters.h"
-#include "apps/trainer/check.h"
+#include "apps/trainer/commands.h"
 #include "apps/trainer/data_sets.h"
-#include "apps/trainer/examine.h"
-#include "apps/trainer/forecast_run.h"
-#include "apps/trainer/inference_run.h"
 #include "apps/trainer/machine_rank.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/rank.h"
-#include "apps/trainer/shown.h"
-#include "apps/trainer/trace_rank.h"
 #include "apps/trainer/vocabulary.h"
 #include "base/text.h"
 #include "metering/meter/machine.h"

@@ -13,12 +13,11 @@
 //   w <- w - lr lambda w
 //
 // t counts the steps of each element by itself, so that ranges may be updated in any cut.
-#include "parallel/optimize/adam.h"
-
 #include <cmath>
 
 #include "parallel/optimize/decay.h"
 #include "parallel/optimize/moments.h"
+#include "parallel/optimize/optimizers.h"
 
 namespace parajoule::optimize {
 namespace {

@@ -4,10 +4,7 @@
 
 #include "base/error.h"
 #include "base/nearest.h"
-#include "parallel/optimize/adam.h"
-#include "parallel/optimize/lamb.h"
-#include "parallel/optimize/lars.h"
-#include "parallel/optimize/sgd.h"
+#include "parallel/optimize/optimizers.h"
 
 namespace parajoule::optimize {
 namespace {

@@ -8,13 +8,12 @@
 //
 // The ratio is 1 where |w| or |u| is zero, and for biases and normalisation if `adapt` spares them:
 // ours, the paper says nothing of it. A layer is a parameter.
-#include "parallel/optimize/lamb.h"
-
 #include <cmath>
 
 #include "parallel/optimize/decay.h"
 #include "parallel/optimize/layers.h"
 #include "parallel/optimize/moments.h"
+#include "parallel/optimize/optimizers.h"
 
 namespace parajoule::optimize {
 namespace {

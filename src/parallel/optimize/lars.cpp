@@ -9,10 +9,9 @@
 // at once and needs no correction (Goyal et al., arXiv:1706.02677, section 3), and with a constant
 // rate it is the same. rho is 1 where |w| or what it is divided by is zero, and for biases and
 // normalisation if `adapt` spares them: ours, the paper says nothing of it. A layer is a parameter.
-#include "parallel/optimize/lars.h"
-
 #include "parallel/optimize/decay.h"
 #include "parallel/optimize/layers.h"
+#include "parallel/optimize/optimizers.h"
 
 namespace parajoule::optimize {
 namespace {

@@ -7,12 +7,11 @@
 //   w <- w - lr v                      momentum
 //   w <- w - lr (g + mu v)             Nesterov's momentum
 //   w <- w - lr g                      mu = 0, no v is kept
-#include "parallel/optimize/sgd.h"
-
 #include <fmt/format.h>
 
 #include "base/error.h"
 #include "parallel/optimize/decay.h"
+#include "parallel/optimize/optimizers.h"
 
 namespace parajoule::optimize {
 namespace {

@@ -1,0 +1,71 @@
+#pragma once
+
+// The commands of parajoule-train other than training. Each has a source of its own.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "apps/cli/tracing.h"
+#include "apps/trainer/rank.h"
+#include "runs/launch/launch.h"
+#include "runs/study/settings.h"
+#include "training/experiment/read.h"
+
+namespace parajoule::trainer {
+
+/// Finds out, without MPI, whether an experiment can be started here, and what its start needs.
+/// Makes the run's folder. Throws base::Error with the reason if not.
+launch::LaunchFacts check(const RankOptions& options);
+
+/// `points`: assignments as `--set` takes them, a line each, on top of those of `request`.
+std::vector<study::Examined> examine(const experiment::Request& request,
+                                     const std::vector<std::string>& points);
+
+/// What two runs must have in common to be repeats: all but names and folders, and the threads that
+/// follow from the machine.
+study::Settings settings_of_run(const experiment::Experiment& experiment);
+
+struct ForecastWords {
+  std::int64_t steps = 4;
+  std::string from;             ///< whose weights; none: the last run of the experiment
+  std::string to = "forecast";  ///< folder of the page
+};
+
+/// Forecasts with the weights of a run, prints how good it is and writes a page of maps and curves.
+int forecast_run(const experiment::Request& request, const ForecastWords& words);
+
+struct InferenceWords {
+  std::string from;  ///< whose weights; none: the last run of the experiment
+  bool json = false;
+  std::vector<std::string> images;  ///< files and folders
+  std::int64_t top = 1;
+};
+
+/// Prints the metrics of a run's last weights on the validation set.
+int evaluate_run(const experiment::Request& request, const InferenceWords& words);
+
+/// Prints the most probable classes of images, by the best weights if the run kept them. If an
+/// image cannot be read, the others are printed and the status is that of a wrong input.
+int predict_run(const experiment::Request& request, const InferenceWords& words);
+
+/// The table of models with parameters and FLOPs, or one model with its options. Throws
+/// Error{usage} for an unknown name.
+std::string shown_models(const std::string& name);
+
+/// A model, and the data it is trained on.
+struct ProfileWords {
+  std::string name;
+  std::vector<std::string> set;  ///< options of the model: width=24
+  std::string input;             ///< 1x28x28: channels, height, width; "": as published
+  std::optional<int> classes;    ///< none: as published
+};
+
+/// What its layers cost, as models/*.toml has it. Throws Error{usage}.
+std::string model_profile(const ProfileWords& words);
+
+/// One rank of `parajoule trace --world mpi`; gives the status to end with.
+int trace_rank(const cli::TraceWords& words);
+
+}  // namespace parajoule::trainer
