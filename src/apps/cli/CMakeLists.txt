@@ -9,7 +9,7 @@ part(cli
     listing.cpp measure_options.cpp measure_output.cpp notation.cpp other_meters.cpp patient.cpp
     runs.cpp runs_compare.cpp sensed.cpp sensors_json.cpp sensors_text.cpp sweep_ask.cpp
     sweep_here.cpp sweep_jobs.cpp sweep_record.cpp sweep_rest.cpp sweep_run.cpp
-    sweep_text.cpp tracing.cpp
+    tracing.cpp
   USES metrics base comm energy trace experiment importers launch measure meter optimize plan report serve summary
     store methods study tables terminal
   TESTS doctor_test.cpp measure_test.cpp other_meters_test.cpp 

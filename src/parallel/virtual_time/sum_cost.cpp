@@ -2,13 +2,169 @@
 
 #include <algorithm>
 #include <bit>
+#include <cstdint>
 #include <numeric>
+#include <span>
+#include <vector>
 
-#include "parallel/virtual_time/halving.h"
-#include "parallel/virtual_time/trees.h"
+#include "parallel/virtual_time/rounds.h"
 
 namespace parajoule::virtual_time {
 namespace {
+
+// Vector halving with distance doubling among some members of a group.
+
+/// Among a power of two of members: rounds at the distances 1, 2, 4 ... with a half, a quarter ...
+/// of the values. Back it takes as long.
+class Halving {
+ public:
+  Halving(const Ways& ways, const std::vector<int>& players);
+  double seconds(double bytes) const;
+  comm::Communicator::Traffic sent(std::uint64_t bytes) const;
+
+ private:
+  int players_;
+  std::vector<Round> rounds_;
+};
+
+/// A whole sum among any number of `players`.
+class HalvingDoubling {
+ public:
+  HalvingDoubling(const Ways& ways, std::vector<int> players);
+  /// Clocks of all members of the group, of which those of the players move.
+  void finish(double bytes, std::span<double> clocks) const;
+  double least(double bytes) const { return 2 * halving_.seconds(bytes); }
+  comm::Communicator::Traffic sent(std::uint64_t bytes, int place) const;
+
+ private:
+  std::vector<int> unpaired() const;
+  Round pairs(const Ways& ways) const;
+
+  std::vector<int> players_;
+  int paired_;  ///< pairs, of the first players
+  Halving halving_;
+  Round pairs_;
+};
+
+using Traffic = comm::Communicator::Traffic;
+
+Halving::Halving(const Ways& ways, const std::vector<int>& players)
+    : players_(int(players.size())) {
+  for (int distance = 1; distance < players_; distance *= 2)
+    rounds_.push_back(ways.exchange(players, distance));
+}
+
+double Halving::seconds(double bytes) const {
+  double sum = 0;
+  for (const Round& round : rounds_) sum += round.seconds(bytes /= 2);
+  return sum;
+}
+
+Traffic Halving::sent(std::uint64_t bytes) const {
+  const auto n = std::uint64_t(players_);
+  return {(n - 1) * bytes / n, rounds_.size()};
+}
+
+HalvingDoubling::HalvingDoubling(const Ways& ways, std::vector<int> players)
+    : players_(std::move(players)),
+      paired_(int(players_.size() - std::bit_floor(players_.size()))),
+      halving_(ways, unpaired()),
+      pairs_(pairs(ways)) {}
+
+std::vector<int> HalvingDoubling::unpaired() const {
+  std::vector<int> unpaired;
+  for (int place = 0; place < int(players_.size()); ++place)
+    if (place >= 2 * paired_ || place % 2 == 0) unpaired.push_back(players_[std::size_t(place)]);
+  return unpaired;
+}
+
+Round HalvingDoubling::pairs(const Ways& ways) const {
+  std::vector<Ways::Message> messages;
+  for (std::size_t pair = 0; pair < std::size_t(paired_); ++pair)
+    messages.push_back({players_[2 * pair + 1], players_[2 * pair]});
+  return ways.round(messages);
+}
+
+void HalvingDoubling::finish(double bytes, std::span<double> clocks) const {
+  const auto clock = [&](std::size_t place) -> double& {
+    return clocks[std::size_t(players_[place])];
+  };
+  // A pair exchanges halves, then one of them hands over its half of the sum.
+  const double joining = paired_ > 0 ? 2 * pairs_.seconds(bytes / 2) : 0;
+  const double returning = paired_ > 0 ? pairs_.seconds(bytes) : 0;
+  for (std::size_t pair = 0; pair < std::size_t(paired_); ++pair)
+    clock(2 * pair) = clock(2 * pair + 1) =
+        std::max(clock(2 * pair), clock(2 * pair + 1)) + joining;
+  double last = clock(0);
+  for (std::size_t place = 0; place < players_.size(); ++place) last = std::max(last, clock(place));
+  last += 2 * halving_.seconds(bytes);
+  for (std::size_t place = 0; place < players_.size(); ++place)
+    clock(place) = place < 2 * std::size_t(paired_) ? last + returning : last;
+}
+
+Traffic HalvingDoubling::sent(std::uint64_t bytes, int place) const {
+  Traffic all = halving_.sent(bytes);
+  all = {2 * all.bytes, 2 * all.messages};
+  if (place >= 2 * paired_) return all;
+  // Half of the values each; then the odd one its half of the sum, and at the end the even one all.
+  if (place % 2 == 1) return {bytes, 2};
+  return {all.bytes + bytes / 2 + bytes, all.messages + 2};
+}
+
+// A binomial tree among some members of a group.
+
+/// The first of `players` is the root. Clocks are those of all members of the group, of which those
+/// of the players move. Exact, however early or late each came.
+///
+///   8 players     0 <- 1, 2, 4;  2 <- 3;  4 <- 5, 6;  6 <- 7
+class Tree {
+ public:
+  Tree(const Ways& ways, std::vector<int> players);
+  /// Each takes from those right below it one after the other, the one with the least below it
+  /// first.
+  void reduce(double bytes, std::span<double> clocks) const;
+  /// Each sends to those below it one after the other, the one with the most below it first.
+  void broadcast(double bytes, std::span<double> clocks) const;
+  /// Players right below the one at `place`.
+  const std::vector<int>& below(int place) const { return below_[std::size_t(place)]; }
+
+ private:
+  const Ways& ways_;
+  std::vector<int> players_;
+  std::vector<std::vector<int>> below_;
+};
+
+Tree::Tree(const Ways& ways, std::vector<int> players)
+    : ways_(ways), players_(std::move(players)), below_(players_.size()) {
+  const int count = int(players_.size());
+  for (int place = 0; place < count; ++place)
+    for (int d = 1; place + d < count && (place & d) == 0; d *= 2)
+      below_[std::size_t(place)].push_back(place + d);
+}
+
+void Tree::reduce(double bytes, std::span<double> clocks) const {
+  const auto player = [&](int place) { return players_[std::size_t(place)]; };
+  for (int place = int(players_.size()) - 1; place >= 0; --place) {
+    double& clock = clocks[std::size_t(player(place))];
+    for (int child : below(place)) {
+      const double both = std::max(clock, clocks[std::size_t(player(child))]);
+      clock = both + ways_.hop(player(child), player(place)).seconds(bytes);
+    }
+  }
+}
+
+void Tree::broadcast(double bytes, std::span<double> clocks) const {
+  const auto player = [&](int place) { return players_[std::size_t(place)]; };
+  for (int place = 0; place < int(players_.size()); ++place) {
+    const std::vector<int>& children = below(place);
+    double& clock = clocks[std::size_t(player(place))];
+    for (auto child = children.rbegin(); child != children.rend(); ++child) {
+      clock += ways_.hop(player(place), player(*child)).seconds(bytes);
+      double& theirs = clocks[std::size_t(player(*child))];
+      theirs = std::max(theirs, clock);
+    }
+  }
+}
 
 using Traffic = comm::Communicator::Traffic;
 

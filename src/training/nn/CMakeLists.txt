@@ -16,7 +16,7 @@ part(nn
   FILES afno.cpp archived.cpp backend.cpp batch_norm.cpp blocks.cpp catalog.cpp channel_loops.cpp
     cifar_resnet.cpp forecast.cpp fourcastnet.cpp gelu.cpp gradients.cpp initialise.cpp landing.cpp layers.cpp
     linear.cpp loss_scale.cpp mlp.cpp net.cpp ${parts} precision.cpp profile.cpp replica.cpp
-    resnet.cpp spectrum.cpp task.cpp tokens.cpp view.cpp
+    resnet.cpp spectrum.cpp task.cpp tokens.cpp
   USES base layout
   TORCH
   LINKS ${CMAKE_DL_LIBS} ${OpenMP_CXX_LIBRARIES}
