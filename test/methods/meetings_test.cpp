@@ -10,6 +10,7 @@
 
 #include "base/seed.h"
 #include "every_method.h"
+#include "parallel/comm/collectives/sums.h"
 #include "parallel/comm/threads.h"
 #include "parallel/methods/driver.h"
 #include "parallel/methods/rounds.h"
@@ -100,7 +101,9 @@ std::vector<Row> finished(const Case& made, std::uint64_t seed) {
   std::vector<Row> weights(std::size_t(made.ranks));
   comm::Threads(made.ranks, {.give_up = base::Seconds(60), .ranks_per_node = made.ranks_per_node})
       .run([&](comm::Communicator& world) {
-        weights[std::size_t(world.rank())] = Rank(made, world, seed).run();
+        // As in the trainer, the loop's own sums go by the experiment's algorithm.
+        comm::Summing summing(world, comm::sum("ring"));
+        weights[std::size_t(world.rank())] = Rank(made, summing, seed).run();
       });
   return weights;
 }

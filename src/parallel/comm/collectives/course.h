@@ -42,6 +42,9 @@ class Course {
   const std::exception_ptr& failure() const;
   /// What it waits for, unless it is finished or being advanced.
   Request* awaited() const;
+  /// Sleeps in the awaited transfer. `advance` does nothing meanwhile: it would destroy that
+  /// transfer, and `enough` may push on all transfers of the rank.
+  void wait_or(const std::function<bool()>& enough);
   /// Throws `why` where it waits.
   void fail(std::exception_ptr why);
 
@@ -113,6 +116,18 @@ struct Course::promise_type {
 inline const std::exception_ptr& Course::failure() const { return handle_.promise().failure; }
 
 inline Request* Course::awaited() const { return handle_.promise().awaited; }
+
+inline void Course::wait_or(const std::function<bool()>& enough) {
+  promise_type& own = handle_.promise();
+  own.advancing = true;
+  try {
+    own.awaited->wait_or(enough);
+  } catch (...) {
+    own.advancing = false;
+    throw;
+  }
+  own.advancing = false;
+}
 
 inline void Course::fail(std::exception_ptr why) {
   handle_.promise().broken = std::move(why);

@@ -19,11 +19,10 @@ struct Summing::Lane {
 /// The sums that are under way on this rank.
 class Summing::Work {
  public:
-  /// All go on as far as they can; but not this one.
-  void push(const Course* but = nullptr) {
+  /// All go on as far as they can.
+  void push() {
     // Where ranks are fibers others may come and go meanwhile.
-    for (std::size_t i = 0; i < courses_.size(); ++i)
-      if (courses_[i] != but) courses_[i]->advance();
+    for (std::size_t i = 0; i < courses_.size(); ++i) courses_[i]->advance();
   }
   /// One that waits for something to come, if there is one.
   Course* waiting() const {
@@ -91,7 +90,7 @@ class Summing::Underway final : public Request::Transfer {
     bool said = false;
     while (!done() && !said && !(said = enough())) {
       const std::exception_ptr failure = sleep([&] {
-        work_->push(&course_);
+        work_->push();
         return said = enough();
       });
       if (failure) course_.fail(failure);
@@ -108,7 +107,7 @@ class Summing::Underway final : public Request::Transfer {
   /// are abandoned as it unwinds, not waited for.
   std::exception_ptr sleep(const std::function<bool()>& enough) {
     try {
-      course_.awaited()->wait_or(enough);
+      course_.wait_or(enough);
     } catch (...) {
       return std::current_exception();
     }
@@ -180,8 +179,8 @@ Communicator::Arrived Summing::await(int from, int tag) {
     Course* const course = work_->waiting();
     if (!course) return inner_->await(from, tag);
     std::optional<Arrived> message;
-    course->awaited()->wait_or([&] {
-      work_->push(course);
+    course->wait_or([&] {
+      work_->push();
       message = inner_->arrived(from, tag);
       return message.has_value();
     });

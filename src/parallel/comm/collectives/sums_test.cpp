@@ -2,6 +2,7 @@
 #include "parallel/comm/collectives/sums.h"
 
 #include <cmath>
+#include <latch>
 #include <limits>
 #include <numeric>
 #include <string>
@@ -225,8 +226,27 @@ TEST(Catalog, NamesTheKnownAlgorithms) {
     FAIL();
   } catch (const base::Error& error) {
     EXPECT_EQ(error.fault, base::Fault::usage);
-    EXPECT_STREQ(error.what(), "sum = rings: no such algorithm; did you mean 'ring'?");
+    EXPECT_STREQ(error.what(), "allreduce = rings: no such algorithm; did you mean 'ring'?");
   }
+}
+
+// Rank 1's first message comes while rank 0 is in `enough`, whose question pushes on all sums.
+TEST(Sums, MayBePushedOnByTheConditionOfTheirOwnWait) {
+  std::latch waiting(1), sent(1);
+  run(2, 2, "ring", [&](Communicator& world) {
+    const Vector values = world.allocate(Element::float64, 2);
+    values.fill(world.rank() + 1);
+    if (world.rank() == 1) waiting.wait();
+    Request request = world.start_all_reduce(values);
+    if (world.rank() == 1) sent.count_down();
+    request.wait_or([&] {
+      if (!waiting.try_wait()) waiting.count_down();
+      sent.wait();
+      return world.arrived(Communicator::anyone, 0).has_value();
+    });
+    request.wait();
+    EXPECT_EQ(values.as<double>()[1], 3);
+  });
 }
 
 TEST(Catalog, TheLeadersOfNodesAddUpByAnyOtherAlgorithm) {
