@@ -52,7 +52,7 @@ TEST(EveryMethod, EndsWithOneModelOnAllRanksThatTrain) {
 
 /// Trains, or serves, from the first step to the last one and through `finish`. Then nothing is
 /// under way, with the method still there: its end would wait for what is.
-void take_part(const Case& each, comm::Communicator& everyone, const trace::Clock& clock) {
+void run_rank(const Case& each, comm::Communicator& everyone, const trace::Clock& clock) {
   comm::Summing summing(everyone);
   Tally tally;
   Tallied group(summing, tally);
@@ -96,7 +96,7 @@ TEST(EveryMethod, LeavesNothingUnderWayAfterTheEnd) {
       }
       for (const Case& each : all)
         world.run(each, [&](comm::Communicator& everyone, const trace::Clock& clock) {
-          take_part(each, everyone, clock);
+          run_rank(each, everyone, clock);
         });
     }
 }
