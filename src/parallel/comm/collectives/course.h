@@ -42,8 +42,8 @@ class Course {
   const std::exception_ptr& failure() const;
   /// What it waits for, unless it is finished or being advanced.
   Request* awaited() const;
-  /// Sleeps in the awaited transfer. `advance` does nothing meanwhile: it would destroy that
-  /// transfer, and `enough` may push on all transfers of the rank.
+  /// Sleeps in the awaited transfer, if there is one. `advance` does nothing meanwhile: it would
+  /// destroy that transfer, and `enough` may push on all transfers of the rank.
   void wait_or(const std::function<bool()>& enough);
   /// Throws `why` where it waits.
   void fail(std::exception_ptr why);
@@ -119,6 +119,7 @@ inline Request* Course::awaited() const { return handle_.promise().awaited; }
 
 inline void Course::wait_or(const std::function<bool()>& enough) {
   promise_type& own = handle_.promise();
+  if (!own.awaited) return;
   own.advancing = true;
   try {
     own.awaited->wait_or(enough);

@@ -230,23 +230,31 @@ TEST(Catalog, NamesTheKnownAlgorithms) {
   }
 }
 
-// Rank 1's first message comes while rank 0 is in `enough`, whose question pushes on all sums.
+// Rank 1 begins while rank 0 is in `enough`, whose question pushes on all sums. The first question
+// comes before rank 0 sleeps in a transfer, and the second one while it does.
 TEST(Sums, MayBePushedOnByTheConditionOfTheirOwnWait) {
-  std::latch waiting(1), sent(1);
-  run(2, 2, "ring", [&](Communicator& world) {
-    const Vector values = world.allocate(Element::float64, 2);
-    values.fill(world.rank() + 1);
-    if (world.rank() == 1) waiting.wait();
-    Request request = world.start_all_reduce(values);
-    if (world.rank() == 1) sent.count_down();
-    request.wait_or([&] {
-      if (!waiting.try_wait()) waiting.count_down();
-      sent.wait();
-      return world.arrived(Communicator::anyone, 0).has_value();
+  for (const int question : {1, 2}) {
+    std::latch waiting(1), sent(1);
+    run(2, 2, "ring", [&](Communicator& world) {
+      const Vector values = world.allocate(Element::float64, 2);
+      values.fill(world.rank() + 1);
+      if (world.rank() == 1) waiting.wait();
+      Request request = world.start_all_reduce(values);
+      if (world.rank() == 1) {
+        while (question == 1 && !request.done()) continue;
+        sent.count_down();
+      }
+      int asked = 0;
+      request.wait_or([&] {
+        if (world.rank() == 1 || ++asked != question) return false;
+        waiting.count_down();
+        while (!sent.try_wait()) world.arrived(Communicator::anyone, 0);
+        return world.arrived(Communicator::anyone, 0).has_value();
+      });
+      request.wait();
+      EXPECT_EQ(values.as<double>()[1], 3);
     });
-    request.wait();
-    EXPECT_EQ(values.as<double>()[1], 3);
-  });
+  }
 }
 
 TEST(Catalog, TheLeadersOfNodesAddUpByAnyOtherAlgorithm) {
