@@ -8,8 +8,14 @@ set(methods $<TARGET_OBJECTS:methods_bodies>)
 
 joined_test(methods_exact_test FILES ${methods} ${without_mpi} worlds.cpp
   USES trace methods optimize comm train_state)
-# Under a sanitizer it takes minutes: if it started last, the other cores would wait for it.
-set_tests_properties(methods_exact_test PROPERTIES COST 100)
+# Under a sanitizer it takes minutes, so it runs in two halves, and they start first.
+add_test(NAME methods_exact_test.second_half COMMAND methods_exact_test)
+get_test_property(methods_exact_test LABELS labels)
+set_tests_properties(methods_exact_test methods_exact_test.second_half PROPERTIES COST 100
+  LABELS "${labels}" TIMEOUT 900 FAIL_REGULAR_EXPRESSION "  SKIPPED |DISABLED TEST")
+set_tests_properties(methods_exact_test PROPERTIES ENVIRONMENT "GTEST_TOTAL_SHARDS=2;GTEST_SHARD_INDEX=0")
+set_tests_properties(methods_exact_test.second_half PROPERTIES
+  ENVIRONMENT "GTEST_TOTAL_SHARDS=2;GTEST_SHARD_INDEX=1")
 
 if(PARAJOULE_TESTS)
   add_executable(no_lost_update_test no_lost_update_test.cpp)
