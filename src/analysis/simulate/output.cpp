@@ -222,6 +222,7 @@ terminal::Ending ending_of(const Experiment& experiment, const Outcome& outcome,
                   fmt::format("at least {} per device", amount(outcome.memory_bytes, "B"))}},
       .unmetered = fmt::format("{}{}evaluation, checkpoints", hosts ? "" : "hosts, ",
                                r.plan.load > base::Seconds(0) ? "" : "loading, "),
+      .unmetered_name = "left out",
       .details = std::move(details)};
   for (const store::Note& note : notes_of(r, outcome))
     if (note.severity != store::Severity::note) ending.warnings.push_back(note.text);

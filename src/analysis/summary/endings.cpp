@@ -130,12 +130,13 @@ std::string unmetered_line(const Texts& unmetered) {
   return line;
 }
 
-/// Adds the warnings of a record: its notes first, then the remarks on its sensors.
+/// Adds the warnings of a record: its notes first, each once, then the remarks on its sensors.
 void add_warnings(Ending& ending, const std::vector<store::Note>& notes,
                   const std::vector<energy::NodeAccount>& nodes) {
   Texts& warnings = ending.warnings;
   for (const store::Note& note : notes)
-    if (note.severity != store::Severity::note) warnings.push_back(note.text);
+    if (note.severity != store::Severity::note && std::ranges::count(warnings, note.text) == 0)
+      warnings.push_back(note.text);
   for (std::string& text : sensor_warnings(nodes)) warnings.push_back(std::move(text));
 }
 
@@ -267,7 +268,7 @@ Ending measure_ending(const measure::Account& account, const Conversions& conver
   ending.extras.push_back({"whole nodes", wholes_line(nodes, unit)});
   if (account.above) ending.extras.push_back({"above idle", totals_line(*account.above, unit)});
   for (const std::string& line : converted(account, conversions))
-    ending.extras.push_back({"", line});
+    ending.extras.push_back({"in total", line});
   for (const NamedLine& line : job_lines(account)) ending.extras.push_back({line.name, line.text});
   add_torch_rows(ending, account);
   add_region_rows(ending, account, unit);

@@ -71,7 +71,7 @@ std::string ending_text(const Ending& ending, Look look, std::size_t columns) {
   EndingLayout layout(columns);
   std::vector<Placed> answer, warnings, unmetered, details;
   layout.place(details, {"details", ending.details, true});
-  layout.place(unmetered, {"not metered", ending.unmetered});
+  layout.place(unmetered, {ending.unmetered_name, ending.unmetered});
   for (const Ending::Row& row : ending.answer) layout.place(answer, row);
   for (const std::string& warning : ending.warnings)
     if (warnings.size() < most_warnings) layout.place(warnings, {"warning", warning});

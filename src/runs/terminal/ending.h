@@ -24,6 +24,7 @@ struct Ending {
   std::vector<Row> extras = {};            ///< shown while there is room, first come first
   std::vector<std::string> warnings = {};  ///< most important first; those left out are counted
   std::string unmetered = {};
+  std::string unmetered_name = "not metered";
   std::string details = {};  ///< the command that shows everything
 };
 
