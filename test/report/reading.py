@@ -15,7 +15,6 @@ from xml.etree import ElementTree
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
 import cases
 from made_up import ROOT, write
-
 from report import Bench, table
 
 

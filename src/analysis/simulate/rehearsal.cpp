@@ -77,6 +77,7 @@ class Run {
     // The first step is another than the rest: nothing of an earlier one is under way.
     const std::int64_t steps = rehearsal.plan.steps;
     const std::int64_t round = std::lcm(rehearsal.round, rounds_.length);
+    base::ensure(round > 0, "a round has at least one step");
     first_ = steps > 1 ? 1 : 0;
     end_ = steps - first_ >= round ? first_ + (steps - first_) / round * round : steps;
   }
