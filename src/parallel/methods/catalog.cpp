@@ -64,8 +64,8 @@ const Entry& method(std::string_view name) {
   if (found != table.end()) return *found;
   std::vector<std::string_view> names;
   for (const Entry& known : table) names.push_back(known.name);
-  throw base::Error(base::Fault::usage, "method: unknown method '" + std::string(name) + "'" +
-                                            base::hint(name, names));
+  throw base::Error(base::Fault::usage,
+                    "method: unknown method '" + std::string(name) + "'" + base::hint(name, names));
 }
 
 bool Entry::offers(std::string_view addon) const {
