@@ -218,8 +218,9 @@ TEST(MeasureEnding, HasFifteenLinesForALargeJobWithEverything) {
                       .phases = {{"data_wait", Seconds(1)}, {"forward", Seconds(3)}}};
   for (int i = 0; i < 100; ++i) {
     account.regions.push_back({.name = fmt::format("r{}", i), .node = 0, .time = Seconds(i)});
-    account.notes.push_back(
-        {.seconds = {}, .severity = store::Severity::warning, .text = std::string(300, 'w')});
+    const store::Note warning{
+        .seconds = {}, .severity = store::Severity::warning, .text = fmt::format("{:w>300}", i)};
+    account.notes.insert(account.notes.end(), 2, warning);  // the copy is not counted
   }
   for (const std::size_t columns : {80, 100}) {
     const std::string text = ending_of(account, columns, {.pue = 2, .carbon = 300, .price = 1});
