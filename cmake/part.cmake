@@ -7,10 +7,11 @@
 #   LINKS         what is not ours
 #   SEQUENTIAL    nothing in the folder starts a thread, so the thread sanitizer could find nothing
 #   NO_THREADS    the same of some of the TESTS
-#   KERNEL_TESTS  tests of vectorised loops, which only the release build has in all their versions
+#   RELEASE_TESTS tests for the release build only: of vectorised loops, which only it has in all their
+#                 versions, and Monte Carlo trials, which take twenty times as long under a sanitizer
 function(part name)
   cmake_parse_arguments(PARSE_ARGV 1 part "FAST;TORCH;SEQUENTIAL" ""
-    "FILES;USES;LINKS;TESTS;NO_THREADS;KERNEL_TESTS")
+    "FILES;USES;LINKS;TESTS;NO_THREADS;RELEASE_TESTS")
   set(links ours ${part_USES} ${part_LINKS})
   if(part_TORCH)
     list(APPEND links torch_libraries)
@@ -39,8 +40,8 @@ function(part name)
       left_to_asan(${name}_test)
     endif()
   endif()
-  if(part_KERNEL_TESTS AND PARAJOULE_TESTS AND NOT PARAJOULE_SANITIZE)
-    part_tests(${name}_kernel_test ${part_KERNEL_TESTS})
+  if(part_RELEASE_TESTS AND PARAJOULE_TESTS AND NOT PARAJOULE_SANITIZE)
+    part_tests(${name}_release_test ${part_RELEASE_TESTS})
   endif()
 endfunction()
 

@@ -12,5 +12,5 @@ part(base FAST SEQUENTIAL
     nearest_test.cpp plain_file_test.cpp quantity_test.cpp seed_test.cpp settings_test.cpp shell_test.cpp text_test.cpp
     toml_test.cpp vector_test.cpp fnv_test.cpp public_names_test.cpp
     isolated_test.cpp process_test.cpp shared_library_test.cpp
-  KERNEL_TESTS host_operations_test.cpp)
+  RELEASE_TESTS host_operations_test.cpp)
 fuzz(settings FILE testing/settings_fuzz.cpp USES base)

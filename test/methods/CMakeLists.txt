@@ -5,6 +5,9 @@ file(GLOB everywhere CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_te
 list(REMOVE_ITEM everywhere ${without_mpi} no_lost_update_test.cpp worlds_mpi_test.cpp)
 shared_tests(methods_bodies bodies.cpp ${everywhere})
 set(methods $<TARGET_OBJECTS:methods_bodies>)
+if(PARAJOULE_SANITIZE STREQUAL "thread")  # virtual time has no threads
+  list(REMOVE_ITEM without_mpi timing_test.cpp waiting_test.cpp)
+endif()
 
 joined_test(methods_exact_test FILES ${methods} ${without_mpi} worlds.cpp
   USES trace methods optimize comm train_state)

@@ -1,9 +1,9 @@
 # libexec/parajoule/parajoule-train: found by its place beside bin/. What knows no torch is tested
 # under the sanitizers too.
-part(trainer FILES measured_machine.cpp meeting.cpp reporting.cpp
-  USES base comm energy launch simulate virtual_time terminal
-  TESTS measured_machine_test.cpp meeting_test.cpp reporting_test.cpp
-  NO_THREADS measured_machine_test.cpp reporting_test.cpp)
+part(trainer_meeting FILES meeting.cpp USES base comm launch TESTS meeting_test.cpp)
+part(trainer SEQUENTIAL FILES measured_machine.cpp reporting.cpp
+  USES trainer_meeting energy simulate virtual_time terminal
+  TESTS measured_machine_test.cpp reporting_test.cpp)
 if(TARGET comm_cluster)
   part(trainer_contact SEQUENTIAL FILES contact.cpp USES comm_cluster launch TESTS contact_test.cpp)
 endif()

@@ -13,7 +13,7 @@ part(comm FAST
     threads_test.cpp collectives/topology_test.cpp shared_memory/rank_files_test.cpp
   NO_THREADS collectives/codecs_test.cpp collectives/combine_test.cpp collectives/topology_test.cpp
     shared_memory/segment_test.cpp shared_memory/rank_files_test.cpp
-  KERNEL_TESTS collectives/combine_test.cpp)
+  RELEASE_TESTS collectives/combine_test.cpp)
 
 if(PARAJOULE_TESTS)
   add_executable(comm_stress_test threads_stress_test.cpp ../testing/random_calls.cpp ${bodies})

@@ -10,7 +10,7 @@ part(data FAST USES base tables weather LINKS JPEG::JPEG PNG::PNG ZLIB::ZLIB
   NO_THREADS cifar_test.cpp crop_test.cpp idx_test.cpp imagenet_test.cpp order_test.cpp
     picture_file_test.cpp resize_test.cpp small_pictures_test.cpp subset_test.cpp tar_test.cpp user_folders_test.cpp
   # A sanitizer keeps memory of its own, which the limit of memory_test would hold against the loader.
-  KERNEL_TESTS ../testing/made_files.cpp ../testing/made_pictures.cpp memory_test.cpp resize_test.cpp)
+  RELEASE_TESTS ../testing/made_files.cpp ../testing/made_pictures.cpp memory_test.cpp resize_test.cpp)
 fuzz(archive FILE ../testing/archive_fuzz.cpp USES data)
 fuzz(image FILE ../testing/image_fuzz.cpp USES data)
 fuzz(idx FILE ../testing/idx_fuzz.cpp USES data)
