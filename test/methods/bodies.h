@@ -47,7 +47,7 @@ struct Outcome {
   std::vector<std::vector<Row>> weights;
   std::vector<Row> finished;   ///< of each rank, after `finish`
   std::vector<Row> evaluated;  ///< of each rank, if that was asked for
-  /// Of each rank, over the steps and `finish`.
+  /// Of each rank, over the steps, an evaluation and `finish`.
   std::vector<comm::Communicator::Traffic> traffic;
 
   const Row& after(std::int64_t step, int rank) const { return weights[step - 1][rank]; }

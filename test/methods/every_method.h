@@ -134,7 +134,7 @@ inline std::vector<Case> methods_with_servers(int ranks) {
   return all;
 }
 
-/// The method with its defaults; none if it refuses so many ranks.
+/// Two rounds of the method with its defaults; none if it refuses so many ranks.
 inline std::optional<Case> with_defaults(const methods::Entry& method, int ranks) {
   const base::Settings settings = method.defaults();
   const comm::Nodes one_node{std::vector<int>(std::size_t(ranks))};
@@ -146,12 +146,14 @@ inline std::optional<Case> with_defaults(const methods::Entry& method, int ranks
     return std::nullopt;
   }
   const Problem problem = layered(uneven(trainers, 37));
+  const methods::Traits traits = method.traits(settings);
   return Case{.method = method.name,
-              .problem = method.traits(settings).lead ? in_turns(problem, trainers) : problem};
+              .problem = traits.lead ? in_turns(problem, trainers) : problem,
+              .steps = 2 * traits.round};
 }
 
-/// Eight steps on a problem whose third batches are short. Methods in which some ranks serve are
-/// there where there are ranks enough.
+/// At least eight steps on a problem whose third batches are short. Methods in which some ranks
+/// serve are there where there are ranks enough.
 inline std::vector<Case> every_method(int ranks) {
   std::vector<Case> all = methods_of_equals(ranks);
   for (Case& each : all) each.problem = layered(uneven(ranks, 37));
@@ -170,8 +172,8 @@ inline std::vector<Case> every_method(int ranks) {
   }
   for (Case& each : all) {
     each.ranks = ranks;
-    each.steps = 8;
-    each.problem.steps_per_epoch = 4;
+    each.steps = std::max<std::int64_t>(each.steps, 8);
+    each.problem.steps_per_epoch = each.steps / 2;
     try {
       methods::method(each.method).check_optimizer(each.problem.momentum);
     } catch (const base::Error&) {

@@ -114,7 +114,7 @@ inline void expect_after(const Outcome& found, std::int64_t step, const std::vec
                 "step " + std::to_string(step) + ", rank " + std::to_string(rank));
 }
 
-/// What the end and an evaluation leave on each rank.
+/// What the end and an evaluation leave on each rank. The case must have `evaluate` set.
 inline void expect_ends_with(const Outcome& found, const Row& wanted, double tolerance = 1e-13) {
   for (const auto* rows : {&found.finished, &found.evaluated})
     for (const Row& row : *rows) {
