@@ -100,7 +100,8 @@ std::optional<Head> head_of(std::string_view text, const Layout& layout) {
         if (head.columns.size() > 1) head.names += layout.separator;
         head.names += name + unit;
       }
-      if (layout.is_head(head.names)) return head;
+      // A remark may show only now, without the odd blanks before it.
+      if (!is_remark(head.names, layout) && layout.is_head(head.names)) return head;
     }
   }
   return {};
