@@ -144,7 +144,7 @@ TEST_P(EitherSink, IsToldOfAtTheEndIfItThrewLast) {
 
 TEST(Sampler, ShowsEnergyAndPowerToAnyThread) {
   std::atomic<int> reads = 0;
-  Sampler sampler(counting(reads, 2), {.hertz = 1000});
+  Sampler sampler(counting(reads, 2), {.hertz = 1000, .deliver_every = Seconds(0.001)});
   std::vector<std::thread> watchers;
   for (int i = 0; i < 3; ++i)
     watchers.emplace_back([&] {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <functional>
 #include <future>
+#include <latch>
 #include <map>
 #include <set>
 #include <stdexcept>
@@ -255,6 +256,21 @@ TEST(Loader, ASkippedSampleLeavesNoHole) {
   EXPECT_EQ(batch.count, 0);
   EXPECT_EQ(batch.warnings, 0);
   EXPECT_THAT(loader.take().indices, ElementsAre(21, 22));
+}
+
+TEST(Loader, SkipsBadSamplesThatTwoThreadsFindAtOnceInOneBatch) {
+  constexpr std::int64_t samples = 20'000;  // more than one thread claims at a time
+  Told set(samples);
+  const Pass pass = epoch_of(samples, samples);
+  set.bad = {pass.samples.front(), pass.samples.back()};
+  std::latch both(2);
+  set.before = [&](std::int64_t index) {
+    if (set.bad.contains(index)) both.arrive_and_wait();
+  };
+  Loader::Options options{.on_bad_sample = OnBadSample::skip};
+  options.threads = 2;
+  Loader loader(set, pass, options);
+  EXPECT_EQ(loader.take().count, samples - 2);
 }
 
 TEST(Loader, AReplacementDependsOnSeedEpochAndIndexAlone) {
