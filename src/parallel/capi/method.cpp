@@ -72,6 +72,12 @@ const char* parajoule_method_refusal(const parajoule_setup* setup) {
   return failure_of([&] { check(Setup(*setup)); });
 }
 
+const char* parajoule_method_options(const parajoule_setup* setup) {
+  thread_local std::string options;
+  const char* const failure = failure_of([&] { options = Setup(*setup).options(); });
+  return failure ? failure : options.c_str();
+}
+
 void parajoule_method_traits(const parajoule_setup* setup, parajoule_traits* traits) {
   failure_of([&] { *traits = Setup(*setup).traits(); });
 }

@@ -125,6 +125,8 @@ typedef struct parajoule_traits {
   int32_t server;         /* the one that this rank runs, or -1 */
   int32_t fences;         /* weights that are not finite stay out of all averages */
   int32_t needs_rates;    /* it must have seen every learning rate since the start of training */
+  int32_t gradients_only; /* as in methods::Traits. It needs no PARAJOULE_EVALUATE */
+  int32_t scratch_gradients;
 } parajoule_traits;
 
 /* methods::Progress, of the step that begins. */
@@ -151,6 +153,10 @@ PARAJOULE_PUBLIC const char* parajoule_method_name(int32_t number);
  * that all ranks can know before any of them waits. Valid until the next call in this thread. */
 PARAJOULE_PUBLIC const char* parajoule_method_refusal(const parajoule_setup* setup);
 
+/* The options of a setup that is not refused, as `period=8, ...`: the method's own, and others
+ * that differ from their defaults. Valid until the next call in this thread. */
+PARAJOULE_PUBLIC const char* parajoule_method_options(const parajoule_setup* setup);
+
 /* Of a setup that is not refused. */
 PARAJOULE_PUBLIC void parajoule_method_traits(const parajoule_setup* setup,
                                               parajoule_traits* traits);
@@ -168,8 +174,7 @@ PARAJOULE_PUBLIC void parajoule_method_free(parajoule_method* method);
 enum {
   PARAJOULE_MAKE = 0,
   PARAJOULE_STEP,
-  PARAJOULE_EVALUATE, /* fills `weights` and `buffers` with copies to evaluate; all ranks together
-                       */
+  PARAJOULE_EVALUATE, /* fills a copy of the weights to evaluate; all ranks together */
   PARAJOULE_SAVE,     /* then parajoule_method_entry has the state */
   PARAJOULE_LOAD,     /* begins anew from what parajoule_method_put has given */
   PARAJOULE_FINISH,
@@ -202,8 +207,8 @@ PARAJOULE_PUBLIC void parajoule_method_lost(parajoule_method* method, int32_t pe
 /* When this rank and its server have finished or failed: lets the threads end. */
 PARAJOULE_PUBLIC void parajoule_method_close(parajoule_method* method);
 
-/* After PARAJOULE_MAKE: 0 the weights, 1 the gradients, 2 the buffers, 3 and 4 the copies of
- * weights and buffers that PARAJOULE_EVALUATE fills. */
+/* After PARAJOULE_MAKE: 0 the weights, 1 the gradients, 2 the buffers, 3 the copy of the weights
+ * that PARAJOULE_EVALUATE fills. */
 PARAJOULE_PUBLIC void* parajoule_method_vector(parajoule_method* method, int32_t which);
 
 /* Between two tasks: whether the ranks may have different weights. */

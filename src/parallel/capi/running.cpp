@@ -140,12 +140,6 @@ void Running::pause() {
   world.barrier();
 }
 
-/// Equal weights do not make equal statistics. Servers have none.
-void Running::average_buffers(base::Vector buffers) {
-  if (setup.serves()) buffers.fill(0);
-  world.all_reduce(buffers, 1.0 / setup.trainers);
-}
-
 void Running::evaluate() {
   pause();
   if (evaluated_weights_.empty()) {
@@ -153,13 +147,11 @@ void Running::evaluate() {
     evaluated_buffers_ = world.allocate(setup.model.element, setup.model.buffers);
   }
   driver->evaluation_weights(evaluated_weights_, evaluated_buffers_);
-  average_buffers(evaluated_buffers_);
 }
 
 void Running::finish() {
   pause();
   driver->finish();
-  average_buffers(worker->buffers());
   if (!shared) return;
   shared->leave(setup.place.rank);
   finished_ = true;
@@ -171,7 +163,7 @@ void Running::fail(const std::string& why) {
 
 base::Vector Running::vector(int which) {
   const base::Vector vectors[] = {worker->weights(), worker->gradients(), worker->buffers(),
-                                  evaluated_weights_, evaluated_buffers_};
+                                  evaluated_weights_};
   return vectors[which];
 }
 

@@ -45,7 +45,6 @@ struct Running {
   void meet();
   void make_driver();
   void pause();
-  void average_buffers(base::Vector buffers);
   void evaluate();
   void finish();
 

@@ -125,6 +125,18 @@ Setup Setup::of_server(int number) const {
   return setup;
 }
 
+std::string Setup::options() const {
+  std::string text;
+  for (const base::Option& option : method.options) {
+    const std::string value = base::written(settings.entries().find(option.name)->second.value);
+    const auto own = method.own_options();
+    if (value != option.fallback || std::ranges::count(own, option.name, &base::Option::name) > 0)
+      text +=
+          fmt::format("{}{}={}", text.empty() ? "" : ", ", base::public_name(option.name), value);
+  }
+  return text;
+}
+
 parajoule_traits Setup::traits() const {
   parajoule_traits traits{
       .answers = answers(),
@@ -135,7 +147,9 @@ parajoule_traits Setup::traits() const {
       .server = -1,
       .fences = stated.fences,
       .needs_rates =
-          std::ranges::count(stated.needs, methods::Need::Kind::rates, &methods::Need::kind) > 0};
+          std::ranges::count(stated.needs, methods::Need::Kind::rates, &methods::Need::kind) > 0,
+      .gradients_only = stated.gradients_only,
+      .scratch_gradients = stated.scratch_gradients};
   for (int server = 0; server < servers; ++server)
     if (process_of(trainers + server) == place.rank) traits.server = server;
   return traits;

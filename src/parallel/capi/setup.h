@@ -26,6 +26,8 @@ struct Setup {
     return rank < trainers ? rank : (rank - trainers) * trainers / servers;
   }
   parajoule_traits traits() const;
+  /// As parajoule_method_options returns them.
+  std::string options() const;
 
   const methods::Entry& method;
   base::Settings settings;

@@ -78,6 +78,11 @@ struct Traits {
   bool fences = false;        ///< Weights that are not finite stay out of all averages.
   bool elastic = false;  ///< Training can go on from each rank's weights if ranks leave or join.
   std::vector<Need> needs = {};
+  /// A step applies the exact mean of its gradients. The method reads no weights and keeps no
+  /// vector between steps.
+  bool gradients_only = false;
+  /// The gradient vector is overwritten before the worker is asked to fill it.
+  bool scratch_gradients = false;
 };
 
 /// A choice that several methods can offer. Experiments make it beside the method, as in

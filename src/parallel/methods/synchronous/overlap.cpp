@@ -175,6 +175,10 @@ void OverlappedSum::compute_gradients(Worker& worker, double factor) {
   }
   if (!ranges_) decide(worker);
   if (!ranges_) return compute_measured(worker, factor);
+  // Buckets from a stored state may end early: PyTorch programs of release 0.2 had a shorter
+  // vector.
+  if (cut_.kind == Cut::Kind::by_times && !ranges_->empty())
+    ranges_->front().end = worker.gradients().count();
   MergedSum sum(group_, worker.gradients(), *ranges_, factor);
   worker.compute_gradients(sum);
   sum.finish();

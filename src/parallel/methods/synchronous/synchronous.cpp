@@ -32,7 +32,12 @@ void Synchronous::step(Worker& worker) {
   worker.update();
 }
 
-Traits traits(const Settings&) { return {.pace = Pace::common, .drift = 1}; }
+Traits traits(const Settings& settings) {
+  return {.pace = Pace::common,
+          .drift = 1,
+          .gradients_only = true,
+          .scratch_gradients = Cut(settings).kind == Cut::Kind::by_times};
+}
 
 }  // namespace
 
