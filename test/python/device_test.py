@@ -13,10 +13,9 @@ from unittest import mock
 import answering
 import parajoule.torch.model
 import parajoule.torch.ranks
-import parajoule.torch.training
 import ranks
 import torch
-from parajoule.torch import Method, library
+from parajoule.torch import Method, fingerprints, library
 from parajoule.torch.__main__ import usual_setup
 from slow_group import SlowGroup
 from traces import CASES, RANKS, TOLERANCE, Case, Weights, traced, trained
@@ -42,7 +41,7 @@ def waits_for_the_device(rank: int, case: Case) -> str:
     """What reads a value on the host in a step. Tensors on `meta` have none to read."""
     with mock.patch.object(parajoule.torch.ranks, "dist", SlowGroup()), \
             mock.patch.object(parajoule.torch.model, "WITHOUT_VALUES", ()), \
-            mock.patch.object(parajoule.torch.training, "SameData"):
+            mock.patch.object(fingerprints, "read", lambda started: [0] * len(started)):
         try:
             trained(rank, case, True, "meta")
         except (RuntimeError, NotImplementedError) as error:

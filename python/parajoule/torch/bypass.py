@@ -6,6 +6,7 @@ import itertools
 import weakref
 from typing import Any
 
+from parajoule.torch import optimizers
 from parajoule.torch.model import Model
 from parajoule.torch.telling import warn
 from parajoule.torch.update import Updates
@@ -20,16 +21,21 @@ class Bypass:
     def __init__(self, model: Model, optimizer: Any, updates: Updates) -> None:
         self._model, self._optimizer = model, optimizer
         self._known = {id(p) for p in [*model.parameters, *model.frozen.values()]}
-        self._held = 0  # parameters of the optimizer
+        self._held = set(map(id, optimizers.parameters_of(optimizer)))
+        self._count = 0  # parameters of the optimizer
+        self._frozen = {name: p for name, p in model.frozen.items()
+                        if id(p) in self._held and id(p) not in model.ignored}
         self._note_layers()
         self.stop()  # an earlier method may not have finished
-        # From PyTorch 2 on, unless the optimizer's class skips Optimizer.__init__.
-        if hasattr(optimizer, "_optimizer_step_pre_hooks"):
-            setattr(optimizer, _HOOK, optimizer.register_step_pre_hook(_watcher(updates)))
+        for each in optimizers.members(optimizer):
+            # From PyTorch 2 on, unless the optimizer's class skips Optimizer.__init__.
+            if "_optimizer_step_pre_hooks" in vars(each):
+                setattr(each, _HOOK, each.register_step_pre_hook(_watcher(updates)))
 
     def stop(self) -> None:
-        if _HOOK in vars(self._optimizer):
-            vars(self._optimizer).pop(_HOOK).remove()
+        for each in optimizers.members(self._optimizer):
+            if _HOOK in vars(each):
+                vars(each).pop(_HOOK).remove()
 
     def look(self) -> None:
         """Before each step. Walking through the model is slow, so it waits for a sign of change."""
@@ -37,12 +43,16 @@ class Bypass:
             self._compare_model()
             self._note_layers()
         groups = self._optimizer.param_groups
-        held = sum(len(group["params"]) for group in groups)
-        if held != self._held:
-            if any(id(p) not in self._known for group in groups for p in group["params"]):
+        count = sum(len(group["params"]) for group in groups)
+        if count != self._count:
+            if any(id(p) not in self._held for group in groups for p in group["params"]):
                 raise RuntimeError("the optimizer has parameters that it did not have when the "
                                    f"method was made, and each rank would train its own; {_ADVICE}")
-            self._held = held
+            self._count = count
+        for name, p in self._frozen.items():
+            if p.requires_grad:
+                raise RuntimeError(f"{name} was frozen when the method was made, and trains now; "
+                                   "make a new Method when you unfreeze parameters")
 
     def _note_layers(self) -> None:
         self._views = [members.values() for layer in self._model.module.modules()

@@ -1,37 +1,157 @@
-"""Keeps DistributedDataParallel from communicating while a method trains its model."""
+"""DistributedDataParallel wrappers that a program keeps while a method trains its model."""
 
 from __future__ import annotations
 
-from typing import Any
+import contextlib
+import functools
+import gc
+import weakref
+from typing import Any, Iterator
 
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
-_BEFORE = "_parajoule_before"  # of a wrapper that is switched off: its hook, and its static_graph
+from parajoule.torch.telling import warn
+
+_HOOK = ("the communication hook of DistributedDataParallel is not called, because the method "
+         "does all communication; remove the hook, or train without a Method")
 
 
-def switch_off(model: torch.nn.Module) -> None:
-    """As in no_sync(): it neither sums gradients nor sends buffers."""
-    switch_on(model)  # an earlier method may not have finished
-    for wrapper in _wrappers(model):
-        # Before each pass, as programs that accumulate gradients set the flag themselves.
-        hook = wrapper.register_forward_pre_hook(_no_sync)
-        setattr(wrapper, _BEFORE, (hook, wrapper.static_graph))
-        wrapper.static_graph = False  # or it sums in its first pass all the same, and fails
-        _no_sync(wrapper)
+class Wrappers:
+    """Those in or around a model, and what the program has told them."""
+
+    def __init__(self, model: Any) -> None:
+        self._all: list[Any] = []
+        if isinstance(model, torch.nn.Module):  # anything else is refused later, on all ranks
+            self._all = [m for m in model.modules() if isinstance(m, DistributedDataParallel)]
+            self._all = self._all or _around(model)
+        self._synced = 0
+
+    @property
+    def ignored(self) -> set[int]:
+        """The ids of the parameters and buffers that belong to each rank alone."""
+        return {id(tensor) for wrapper in self._all
+                for name, tensor in [*wrapper.module.named_parameters(),
+                                     *wrapper.module.named_buffers()]
+                if name in wrapper.parameters_to_ignore}
+
+    @property
+    def groups(self) -> list[Any]:
+        """Their different process groups."""
+        return list({id(each.process_group): each.process_group for each in self._all}.values())
+
+    @property
+    def broadcast_buffers(self) -> bool:
+        return all(wrapper.broadcast_buffers for wrapper in self._all)
+
+    def switch_off(self, at_join: weakref.WeakMethod[Any]) -> None:
+        """Stops their communication. `at_join` is called at the end of `with ddp.join():`."""
+        for wrapper in self._all:
+            if not isinstance(wrapper.reducer, _Idle):
+                _switch_off(wrapper)
+            wrapper.reducer.users[self] = at_join
+        self.synced_passes()
+
+    def switch_on(self) -> None:
+        for wrapper in self._all:
+            if isinstance(wrapper.reducer, _Idle):
+                wrapper.reducer.users.pop(self, None)
+                if not wrapper.reducer.users:
+                    _switch_on(wrapper)
+
+    def synced_passes(self) -> int:
+        """The number of passes outside of no_sync() since the last call."""
+        before = self._synced
+        self._synced = max((each.reducer.passes for each in self._all), default=0)
+        return self._synced - before
 
 
-def switch_on(model: torch.nn.Module) -> None:
-    for wrapper in _wrappers(model):
-        if _BEFORE in vars(wrapper):
-            hook, wrapper.static_graph = vars(wrapper).pop(_BEFORE)
-            hook.remove()
-            wrapper.require_backward_grad_sync = wrapper.require_forward_param_sync = True
+def _around(model: torch.nn.Module) -> list[Any]:
+    """A module does not know its wrapper, so this searches all objects."""
+    own = set(map(id, model.parameters()))
+
+    def search() -> list[Any]:
+        return [each for each in gc.get_objects()
+                if issubclass(type(each), DistributedDataParallel) and "reducer" in vars(each)
+                and not own.isdisjoint(map(id, each.parameters()))]
+
+    if not search():
+        return []
+    gc.collect()  # a wrapper that the program has dropped does not count
+    wrappers = search()
+    whole = [each for each in wrappers if own.issuperset(map(id, each.parameters()))]
+    if len(whole) < len(wrappers):
+        warn("the model is part of a larger one in DistributedDataParallel, which goes on "
+             "all-reducing its gradients; give Method the wrapper, and an optimizer of this part")
+    return whole
 
 
-def _wrappers(model: torch.nn.Module) -> list[DistributedDataParallel]:
-    return [part for part in model.modules() if isinstance(part, DistributedDataParallel)]
+class _Idle:
+    """Replaces a wrapper's reducer and logger, which frees its buckets. It only counts passes."""
+
+    def __init__(self) -> None:
+        self.passes = 0
+        self.users: weakref.WeakKeyDictionary[Wrappers, weakref.WeakMethod[Any]] = (
+            weakref.WeakKeyDictionary())
+
+    def prepare_for_backward(self, *_: Any) -> None:
+        self.passes += 1
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("__"):
+            raise AttributeError(name)
+        return _nothing
 
 
-def _no_sync(wrapper: Any, *_: Any) -> None:
-    wrapper.require_backward_grad_sync = wrapper.require_forward_param_sync = False
+def _nothing(*_: Any, **__: Any) -> bool:
+    return False
+
+
+@contextlib.contextmanager
+def _join(idle: _Idle, *_: Any, **__: Any) -> Iterator[None]:
+    yield
+    for at_join in list(idle.users.values()):
+        (at_join() or _nothing)()
+
+
+def _join_hook(**_: Any) -> None:
+    raise RuntimeError("Join cannot stand in for a method's communication; on a rank without data, "
+                       "call method.step(samples=0) until all ranks are done")
+
+
+def _overrides(wrapper: Any, idle: _Idle) -> dict[str, Any]:
+    """Attributes that hide the methods of the class. A subclass would fail `type(m) is DDP`."""
+    return {"will_sync_module_buffers": _nothing, "join": functools.partial(_join, idle),
+            "join_hook": _join_hook, "register_comm_hook": lambda *_, **__: warn(_HOOK),
+            "__getstate__": functools.partial(_state, weakref.ref(wrapper))}
+
+
+def _state(reference: Any) -> dict[str, Any]:
+    """A copy or a pickle of the wrapper is an ordinary one."""
+    wrapper = reference()
+    ours = _overrides(wrapper, wrapper.reducer)
+    return {name: value for name, value in type(wrapper).__getstate__(wrapper).items()
+            if name not in ours}
+
+
+def _switch_off(wrapper: Any) -> None:
+    if wrapper._get_ddp_logging_data().get("comm_hook"):
+        warn(_HOOK)
+    wrapper.reducer = wrapper.logger = idle = _Idle()
+    vars(wrapper).update(_overrides(wrapper, idle))
+
+
+def _switch_on(wrapper: Any) -> None:
+    """Builds a new reducer, as DistributedDataParallel does when it is unpickled."""
+    for name in _overrides(wrapper, wrapper.reducer):
+        del vars(wrapper)[name]
+    parameters, sparse = wrapper._build_params_for_reducer()
+    names = wrapper._build_debug_param_to_name_mapping(parameters)
+    wrapper._ddp_init_helper(parameters, sparse, names, wrapper.static_graph)
+    wrapper.require_forward_param_sync = True
+    if wrapper.static_graph:
+        wrapper.num_iterations, wrapper._static_graph_delay_allreduce_enqueued = 0, False
+        wrapper.reducer._set_static_graph()
+    hooks, wrapper._comm_hooks = getattr(wrapper, "_comm_hooks", []), []
+    for hook, state in hooks:
+        wrapper.register_comm_hook(state, hook)

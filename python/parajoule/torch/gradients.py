@@ -1,18 +1,15 @@
-"""The gradients of a step, on their way from the parameters to the method."""
+"""Watches the backward passes of a step."""
 
 from __future__ import annotations
 
 import weakref
-from typing import Any, Callable, Sequence
+from typing import Any, Callable
 
 import torch
 
-from parajoule.torch.model import Model
-
-_UNSEEN = -1
-# Small gradients are handed on together, once they have this many elements: handing on takes
-# about as long as copying these.
-HANDED_ON = 1 << 15
+from parajoule.torch import fingerprints
+from parajoule.torch.gradient_vector import GradientCopies
+from parajoule.torch.memory import LARGE
 
 
 class Gradients:
@@ -22,20 +19,31 @@ class Gradients:
     only between `begin_pass` and `end_pass`. Otherwise the gradients wait where they are.
     """
 
-    def __init__(self, model: Model, passes: int, ready: Callable[[list[int]], None]) -> None:
-        self._model, self._passes = model, passes
+    def __init__(self, vector: GradientCopies, passes: int,
+                 ready: Callable[[list[int]], None]) -> None:
+        self.fingerprints: dict[int, torch.Tensor] | None = None  # taken while this is a dict
+        self._vector, self._parameters, self._passes = vector, vector.parameters, passes
         self._ready = weakref.WeakMethod(ready)
         self._seen: list[int] | None = None  # passes through each parameter, in begin_pass
-        self._sizes = [p.numel() for p in model.parameters]
+        self._sizes = [p.numel() for p in self._parameters]
         self._waiting: list[int] = []  # to be handed on
         self._elements = 0  # of these
-        self._versions = [_UNSEEN] * len(model.parameters)
-        self._hooks = [_watch(p, i, weakref.ref(self)) for i, p in enumerate(model.parameters)]
+        self._left: dict[int, tuple[int, int]] = {}  # id and version, as the last pass left them
+        self._hooks = [_watch(p, i, weakref.ref(self)) for i, p in enumerate(self._parameters)]
+
+    @property
+    def fresh(self) -> bool:
+        """Whether there was a backward pass since the last step."""
+        return bool(self._left)
 
     def notice(self, i: int) -> None:
-        gradient = self._model.parameters[i].grad
+        if self._sizes[i] >= LARGE:
+            self._vector.accumulated(i)
+        gradient = self._parameters[i].grad
         if gradient is not None:
-            self._versions[i] = gradient._version
+            self._left[i] = id(gradient), gradient._version
+            if self.fingerprints is not None:
+                self.fingerprints[i] = fingerprints.start(gradient)
         if self._seen is None:
             return
         self._seen[i] += 1
@@ -46,7 +54,7 @@ class Gradients:
         if self._seen[i] == self._passes:
             self._waiting.append(i)
             self._elements += self._sizes[i]
-            if self._elements >= HANDED_ON:
+            if self._elements >= LARGE:
                 ready = self._ready()
                 assert ready is not None, "a method lives during its step"
                 ready(self._taken())
@@ -56,7 +64,7 @@ class Gradients:
         return waiting
 
     def begin_pass(self) -> None:
-        self._seen = [0] * len(self._model.parameters)
+        self._seen = [0] * len(self._parameters)
 
     def end_pass(self) -> list[int]:
         """The parameters that have not been handed on."""
@@ -65,41 +73,28 @@ class Gradients:
         return self._taken() + [i for i, passes in enumerate(seen) if passes < self._passes]
 
     def changed(self) -> bool:
-        """Whether the program has changed one in place since the backward pass that added to it.
+        """Whether the program has changed or replaced one since the pass that added to it.
 
         Asked once a step: a pass that is older says nothing any more.
         """
-        changed = any(version != _UNSEEN and p.grad is not None and version != p.grad._version
-                      for p, version in zip(self._model.parameters, self._versions))
-        self._versions = [_UNSEEN] * len(self._versions)
-        return changed
+        left, self._left = self._left, {}
+        for i, (identity, version) in left.items():
+            gradient = self._parameters[i].grad
+            if gradient is not None and (id(gradient) != identity or gradient._version != version):
+                return True
+        return False
 
-    def copy(self, numbers: Sequence[int], parts: list[torch.Tensor]) -> bool:
-        """Copies these gradients; zeros for a parameter that took no part in the loss. Returns
-        whether any did."""
-        parameters, targets, sources = self._model.parameters, [], []
-        with torch.no_grad():
-            for i, part in zip(numbers, parts):
-                gradient = parameters[i].grad
-                if gradient is None:
-                    part.zero_()
-                else:
-                    targets.append(part)
-                    sources.append(gradient.to_dense() if gradient.is_sparse else gradient)
-            _copy_all(targets, sources)
-        return bool(sources)
+    def changed_values(self) -> bool:
+        """The same by fingerprints, which also show changes made through `grad.data`."""
+        pairs = [(before, fingerprints.start(gradient))
+                 for i, before in (self.fingerprints or {}).items()
+                 for gradient in [self._parameters[i].grad] if gradient is not None]
+        values = fingerprints.read([each for pair in pairs for each in pair])
+        return values[::2] != values[1::2]
 
     def stop(self) -> None:
         for hook in self._hooks:
             hook.remove()
-
-
-def _copy_all(targets: list[torch.Tensor], sources: list[torch.Tensor]) -> None:
-    if targets and hasattr(torch, "_foreach_copy_"):  # from PyTorch 2.1 on
-        torch._foreach_copy_(targets, sources)
-        return
-    for target, source in zip(targets, sources):
-        target.copy_(source)
 
 
 class _Watched:

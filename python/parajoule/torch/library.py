@@ -12,7 +12,7 @@ SEND, RECEIVE, BARRIER, DONE, WAIT, PAUSE, GROUP, OPERATE, SETTLE, RELAY = range
 (COPY, FILL, SCALE, ADD, LERP, MULTIPLY, DOT, TOTAL, TOTAL_MAGNITUDE, LARGEST_MAGNITUDE,
  FINITE) = range(11)
 MAKE, STEP, EVALUATE, SAVE, LOAD, FINISH, ENTER, SERVE = range(8)
-WEIGHTS, GRADIENT_VECTOR, BUFFERS, EVALUATED_WEIGHTS, EVALUATED_BUFFERS = range(5)
+WEIGHTS, GRADIENT_VECTOR, BUFFERS, EVALUATED_WEIGHTS = range(4)
 
 _Text, _Pointer, _Double = ctypes.c_char_p, ctypes.c_void_p, ctypes.c_double
 _Int, _Long, _Size = ctypes.c_int32, ctypes.c_int64, ctypes.c_uint64
@@ -39,7 +39,7 @@ class _Setup(ctypes.Structure):
 class Traits(ctypes.Structure):
     _fields_ = [("answers", _Int), ("own_pace", _Int), ("counts_samples", _Int), ("servers", _Int),
                 ("servers_update", _Int), ("server", _Int), ("fences", _Int),
-                ("needs_rates", _Int)]
+                ("needs_rates", _Int), ("gradients_only", _Int), ("scratch_gradients", _Int)]
 
 
 class Progress(ctypes.Structure):
@@ -100,6 +100,7 @@ def _declared(library: ctypes.CDLL) -> ctypes.CDLL:
     for name, result, arguments in (
             ("name", _Text, [_Int]),
             ("refusal", _Text, [ctypes.POINTER(_Setup)]),
+            ("options", _Text, [ctypes.POINTER(_Setup)]),
             ("new", _Pointer, [ctypes.POINTER(_Setup)]),
             ("traits", None, [ctypes.POINTER(_Setup), ctypes.POINTER(Traits)]),
             ("server", _Pointer, [_Pointer]),
@@ -140,6 +141,11 @@ def refusal(setup: Setup) -> str | None:
     """Why the method does not run so, the same on all ranks; None if it does."""
     why = _library.parajoule_method_refusal(ctypes.byref(setup.in_c()))
     return None if why is None else why.decode("utf-8", "replace")
+
+
+def options(setup: Setup) -> str:
+    """The method's own options and others that are not at their defaults, such as `period=8`."""
+    return str(_library.parajoule_method_options(ctypes.byref(setup.in_c())).decode())
 
 
 def traits(setup: Setup) -> Traits:

@@ -9,7 +9,8 @@ import torch
 from parajoule.torch.ranks import Gone, Ranks, new_group
 from parajoule.torch.store import asked
 
-_CALLS = ["averaged()", "finish()", "state_dict()"]
+_JOIN = "the end of DDP's join()"
+_CALLS = ["averaged()", "finish()", "state_dict()", _JOIN]
 _STEPS = 1 << 40  # more than anybody takes
 
 
@@ -51,9 +52,18 @@ class Meetings:
         for rank, (other, steps) in enumerate(told):
             if other != told[0][0] or (steps != told[0][1] and not self._own_pace):
                 raise RuntimeError(
-                    f"rank 0 calls method.{_CALLS[told[0][0]]} after {told[0][1]} steps, but rank "
-                    f"{rank} method.{_CALLS[other]} after {steps}; {self._advice}")
+                    f"rank 0 calls {_named(told[0][0])} after {told[0][1]} steps, but rank "
+                    f"{rank} {_named(other)} after {steps}; {self._advice}")
         return [steps for _, steps in told]
+
+    def join(self) -> None:
+        """The end of DDP's `join()`. It cannot stand in for steps, so all must have taken theirs."""
+        try:
+            if not self._own_pace:
+                self.meet(_JOIN)
+        except Gone as error:
+            raise Gone(f"rank {self._ranks.rank} came to {_JOIN} after {self.steps} steps, but the "
+                       f"others did not; {self._advice}") from error
 
     def _write(self, value: int) -> None:
         asked(lambda store: store.add(self._key(self._ranks.rank), value - self._written))
@@ -75,8 +85,12 @@ class Meetings:
         place, steps = divmod(asked(lambda store: store.add(self._key(rank), 0)), _STEPS)
         met, call = divmod(place, len(_CALLS))
         if met > self._met and steps <= self.steps:
-            raise Gone(f"rank {rank} waits in method.{_CALLS[call]} after {steps} steps, but rank "
+            raise Gone(f"rank {rank} waits in {_named(call)} after {steps} steps, but rank "
                        f"{own} takes step {self.steps + 1}; {self._advice}")
+
+
+def _named(call: int) -> str:
+    return _JOIN if _CALLS[call] == _JOIN else f"method.{_CALLS[call]}"
 
 
 _ADVICE: str = ("all ranks call it, after equally many steps: one without data for a step calls "

@@ -3,67 +3,35 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import itertools
-import sys
+import weakref
 from typing import Any, Callable, Iterator
 
 import torch
 
-from parajoule.torch import ddp, library, state
+from parajoule.torch import library, state
 from parajoule.torch.bypass import Bypass
+from parajoule.torch.checks import Checks
+from parajoule.torch.ddp import Wrappers
 from parajoule.torch.epochs import Epochs
 from parajoule.torch.meetings import Meetings
-from parajoule.torch.model import without_wrapper
+from parajoule.torch.rates import Rates
 from parajoule.torch.ranks import Ranks
+from parajoule.torch.result import Result
 from parajoule.torch.sampler import Sampler
 from parajoule.torch.samples import Samples
-from parajoule.torch.server_optimizer import highest_rate
-from parajoule.torch.start import Wanted, agreed, begin_alike
-from parajoule.torch.telling import warn
+from parajoule.torch.start import Wanted, agreed, announce, begin_alike
 from parajoule.torch.training import Training
 from parajoule.torch.unfinished import Unfinished
 
 _numbers = itertools.count()  # of the methods of this process, equal on all ranks
 
 
-@functools.lru_cache  # so each is told once
-def _tell(line: str) -> None:
-    print(f"parajoule: {line}", file=sys.stderr)
-
-
-def _tell_transport(setup: library.Setup, training: Training) -> None:
-    answers, servers = training.traits.answers, training.traits.servers
-    if servers == 1:
-        _tell("the server is a thread of rank 0 and shares its cores")
-    elif servers > 1:
-        hosts = ", ".join(str(each * len(setup.node) // servers) for each in range(servers))
-        _tell(f"the servers are threads of ranks {hosts} and share their cores")
-    together = set(setup.machine) == {0}
-    if setup.shared is None or len(setup.node) == 1:
-        return
-    if training.running.shares():
-        if together:
-            _tell("all ranks are on this machine and add up in shared memory")
-    elif answers or (together and not setup.on_device):
-        where = "all ranks are on this machine" if together else "some ranks share a machine"
-        _tell(f"{where}, but /dev/shm has too little room to add up there, so they use "
-              "torch.distributed, which is slower; enlarge it (docker run --shm-size)")
-
-
-def _tell_lost_decay(name: str, optimizer: Any) -> None:
-    """Warns before the first step of a method that knows only the rates that it has seen."""
-    group = optimizer.param_groups[0]
-    if getattr(optimizer, "state", None) and group["lr"] < group.get("initial_lr", 0):
-        warn(f"the optimizer is resumed without the method: {name} does not know of an "
-             "earlier decay of the learning rate, and is synchronous until the next; resume with "
-             "method.load_state_dict(), or give from_epoch=0 for local steps at once")
-
-
 class Method:
     """Trains a model on all ranks of torch.distributed by a method of Parajoule.
 
     All ranks make it together, with the same arguments, and begin with the weights of rank 0.
+    `optimizer` may be a list of optimizers, which step together.
     `options` are those of the method: `parajoule methods NAME` lists them. Besides:
 
     sampler          the parajoule.torch.Sampler of the training data: ranks are weighted by their
@@ -81,25 +49,25 @@ class Method:
                  epochs: int | None = None, shared_memory: bool = True,
                  ranks_per_node: int | None = None, **options: Any) -> None:
         self._epochs = Epochs(steps_per_epoch, epochs)
+        self._wrappers = Wrappers(model)
         self._ranks = Ranks()
         wanted = Wanted(name, options, self._epochs, sampler, scaler, passes, shared_memory,
-                        ranks_per_node)
+                        ranks_per_node, self._wrappers)
         start = agreed(self._ranks, wanted, model, optimizer)
         begin_alike(self._ranks, start.model)
-        self._model = model
-        ddp.switch_off(model)
-        optimizer = without_wrapper(optimizer)
+        self._wrappers.switch_off(weakref.WeakMethod(self._join))
+        optimizer = start.optimizer
         traits = library.traits(start.setup)
         self._samples = Samples(self._ranks, sampler, bool(traits.counts_samples))
         in_step = ("steps_per_epoch" if steps_per_epoch is not None
                    else "a Sampler" if sampler is not None else "")
         self._meetings = Meetings(self._ranks, next(_numbers), bool(traits.own_pace), in_step)
-        self._training = Training(self._ranks, start, optimizer, scaler, passes)
-        if self._ranks.rank == 0:
-            _tell_transport(start.setup, self._training)
-        self._optimizer = optimizer
+        self._training = Training(self._ranks, start, scaler, passes)
+        announce(start.setup, self._training.running)
+        self._checks = Checks(self._ranks, self._training, optimizer, self._wrappers)
+        self._result = Result(self._ranks, self._training, optimizer, self._checks)
+        self._rates = Rates(name, self._ranks, self._training, optimizer)
         self._bypass = Bypass(start.model, optimizer, self._training.updates)
-        self._name, self._needs_rates = name, bool(traits.needs_rates)
         others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler,
                   "server": self._training.background.server}
         self._parts = state.Parts(name, self._ranks, self._meetings, self._epochs, self._training,
@@ -119,16 +87,15 @@ class Method:
                             "or a count by name: method.step(loss=loss, samples=len(x))")
         self._training.settle()
         self._bypass.look()
-        if self._needs_rates and self._meetings.steps == 0 and self._ranks.rank == 0:
-            _tell_lost_decay(self._name, self._optimizer)
         if self._training.replica.model.device.type != "cpu":
             self._ranks.look()
-        rate = (highest_rate(self._optimizer) if self._training.traits.servers_update
-                else self._optimizer.param_groups[0]["lr"])
-        progress = library.Progress(step=self._meetings.steps, learning_rate=rate)
+        progress = library.Progress(step=self._meetings.steps,
+                                    learning_rate=self._rates.of_step(self._meetings.steps))
         self._samples.fill(progress, samples)
         self._epochs.fill(progress, self._ranks)
         found = self._training.step(progress, None if samples == 0 else closure)
+        self._rates.after_step(progress)
+        self._checks.after_step(progress.samples)
         loss = found if loss is None else loss
         self._epochs.add(loss, progress.samples)
         self._meetings.steps += 1
@@ -138,17 +105,22 @@ class Method:
 
     def take_over(self) -> None:
         """From now on `optimizer.step()` is this method's step, for frameworks that call it."""
-        self._training.updates.take_over(self.step)
+        training = self._training
+        training.updates.take_over.begin(self.step, lambda: training.gradients.fresh)
+
+    def _join(self) -> None:
+        """The end of `with ddp.join():`."""
+        self._meetings.join()
 
     def finish(self) -> None:
         """The end of training: the model then has the weights that the method has trained."""
         self._training.settle()
         self._training.enter()
         self._meetings.meet("finish()")
-        self._training.finish()
+        self._result.finish()
         self._unfinished.finish()
         self._bypass.stop()
-        ddp.switch_on(self._model)
+        self._wrappers.switch_on()
 
     @contextlib.contextmanager
     def averaged(self) -> Iterator[None]:
@@ -157,15 +129,14 @@ class Method:
         training.settle()
         training.enter()
         self._meetings.meet("averaged()")
-        training.run(library.EVALUATE)
-        training.barred = "the model has the weights to evaluate; leave averaged() to train"
-        self._unfinished.evaluates = True
-        try:
-            with training.replica.evaluated():
+        with self._result.shown():
+            training.barred = "the model has the weights to evaluate; leave averaged() to train"
+            self._unfinished.evaluates = True
+            try:
                 yield
-        finally:
-            training.barred = ""
-            self._unfinished.evaluates = False
+            finally:
+                training.barred = ""
+                self._unfinished.evaluates = False
 
     def clip(self, norm: float | None) -> None:
         """From now on what is applied is scaled down to this norm, as by clip_grad_norm_. None

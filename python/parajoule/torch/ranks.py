@@ -103,12 +103,11 @@ class Ranks:
             with _peers():
                 self._wait_for(dist.all_reduce(values, group=group, async_op=True), values)
 
-    def broadcast(self, values: torch.Tensor) -> None:
-        """From rank 0."""
+    def broadcast(self, values: torch.Tensor, source: int = 0) -> None:
         if self.count > 1:
             group = self._groups[0].over(values)
             with _peers():
-                self._wait_for(dist.broadcast(_bytes(values), 0, group=group, async_op=True),
+                self._wait_for(dist.broadcast(_bytes(values), source, group=group, async_op=True),
                                values)
 
     def gathered(self, values: torch.Tensor, group: Any = None) -> torch.Tensor:

@@ -3,59 +3,45 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Iterator, NamedTuple
+import itertools
+from typing import Callable, Iterator, Sequence
 
 import torch
 
 from parajoule.torch import library
-from parajoule.torch.memory import BYTES, ELEMENTS, Memory
+from parajoule.torch.memory import BYTES, ELEMENTS, LARGE, Memory, copy_all
 from parajoule.torch.model import Model
 
-
-class Update(NamedTuple):
-    """What the optimizer works on, as tensors like the parameters."""
-
-    weights: list[torch.Tensor] | None  # None: the model's own
-    gradients: list[torch.Tensor]
+_ALIGNMENT = 16  # bytes; compiled GPU kernels rely on it
 
 
-class Replica:
-    def __init__(self, model: Model, running: library.Running, device: torch.device) -> None:
-        """`device` is where the vectors lie."""
-        self.model, self.memory = model, Memory(running, device)
-        self._device = model.device
-        self._running = running
-        self.weights = 0  # address
-        self.ends = [0]  # of the parameters in a vector
-        for p in model.parameters:
-            self.ends.append(self.ends[-1] + p.numel())
+class Vectors:
+    """Shows the vectors of a method as tensors like the parameters."""
+
+    def __init__(self, model: Model, running: library.Running, device: torch.device,
+                 first: int = 0) -> None:
+        """`device` is where the vectors lie, and `first` where their first parameter begins."""
+        self.model, self.memory, self.running = model, Memory(running, device), running
+        self._shapes = [p.shape for p in model.parameters]
+        self.ends = list(itertools.accumulate(map(torch.Size.numel, self._shapes), initial=first))
         self._parts: dict[int, list[torch.Tensor]] = {}
-        self._buffers: list[torch.Tensor] = []
-        self._gradients: list[torch.Tensor] = []
-
-    def take_up(self) -> None:
-        """The model lies in the method's vectors from now on."""
-        self.weights = self._running.vector(library.WEIGHTS)
-        self._gradients = self.parts(self._running.vector(library.GRADIENT_VECTOR))
-        self._buffers = self._buffers_at(self._running.vector(library.BUFFERS))
-        self.settle()
 
     def vector(self, address: int) -> torch.Tensor:
-        """One like that of the weights."""
         return self.memory.tensor(address, self.ends[-1], self.model.dtype)
 
     def parts(self, address: int) -> list[torch.Tensor]:
-        """The same, as tensors like the parameters."""
+        """A tensor for each parameter."""
         if address not in self._parts:
-            shapes = [p.shape for p in self.model.parameters]
-            self._parts[address] = self._cut(address, shapes)
+            self._parts[address] = self.cut(address, self._shapes, self.ends[0])
         return self._parts[address]
 
-    def gradients(self, numbers: list[int]) -> list[torch.Tensor]:
-        """Where the method looks for those of these parameters."""
-        return [self._gradients[i] for i in numbers]
+    def cut(self, address: int, shapes: list[torch.Size], first: int = 0) -> list[torch.Tensor]:
+        size = BYTES[ELEMENTS.index(self.model.dtype)]
+        begins = itertools.accumulate(map(torch.Size.numel, shapes), initial=first)
+        return [self.memory.part(address + begin * size, shape, self.model.dtype)
+                for begin, shape in zip(begins, shapes)]
 
-    def ranges(self, numbers: list[int]) -> list[list[int]]:
+    def ranges(self, numbers: Sequence[int]) -> list[list[int]]:
         """Begin and end of these parameters in a vector, the last first, neighbours joined."""
         ranges: list[list[int]] = []
         for i in sorted(numbers, reverse=True):
@@ -65,77 +51,166 @@ class Replica:
                 ranges.append(self.ends[i:i + 2])
         return ranges
 
-    def _buffers_at(self, address: int) -> list[torch.Tensor]:
-        return self._cut(address, [buffer.now().shape for buffer in self.model.buffers])
 
-    def _cut(self, address: int, shapes: list[torch.Size]) -> list[torch.Tensor]:
-        size, parts = BYTES[ELEMENTS.index(self.model.dtype)], []
-        with torch.inference_mode(False):  # they outlast the evaluation that first needs them
-            for shape in shapes:
-                flat = self.memory.tensor(address, shape.numel(), self.model.dtype)
-                parts.append(flat.view(shape))
-                address += shape.numel() * size
-        return parts
+class Replica:
+    """The model of a method that reads no weights: it stays as the program has made it."""
+
+    def __init__(self, vectors: Vectors) -> None:
+        self.model, self.vectors = vectors.model, vectors
+        self._kinds = [(p.dtype, p.device, p.shape) for p in self.model.parameters]
+        self._addresses = _addresses(self.model.parameters)
 
     def settle(self) -> None:
-        """Takes back what the program has put elsewhere since the last step."""
-        for name, p, part in zip(self.model.names, self.model.parameters, self.parts(self.weights)):
-            self._settle(name, p, part)
-        for buffer, part in zip(self.model.buffers, self._buffers):
-            self._settle(buffer.path, buffer.now(), part)
-        for name, p in self.model.frozen.items():
-            if p.requires_grad:
-                raise RuntimeError(f"{name} was frozen when the method was made, and trains now; "
-                                   "make a new Method when you unfreeze parameters")
-
-    def _settle(self, name: str, tensor: torch.Tensor, part: torch.Tensor) -> None:
-        if tensor.data_ptr() == part.data_ptr() and tensor.dtype == part.dtype:
+        """Raises an error if a parameter no longer fits its part of the vectors."""
+        addresses = _addresses(self.model.parameters)
+        if addresses == self._addresses:
             return
-        self._check(name, tensor, part)
-        with torch.no_grad():
-            part.copy_(tensor)
-            tensor.data = part
+        for name, p, kind in zip(self.model.names, self.model.parameters, self._kinds):
+            if (p.dtype, p.device, p.shape) != kind:
+                raise RuntimeError(
+                    f"{name} was {_described(*kind)} when the method was made, and is "
+                    f"{_described(p.dtype, p.device, p.shape)} now; change the model first and "
+                    "make the Method then")
+        self._addresses = addresses
 
-    def _check(self, name: str, tensor: torch.Tensor, part: torch.Tensor) -> None:
-        if (tensor.device, tensor.dtype, tensor.shape) != (self._device, part.dtype, part.shape):
-            raise RuntimeError(
-                f"{name} was {part.dtype} on {self._device} when the method was made, and is "
-                f"{tensor.dtype} on {tensor.device} now; change the model first and make the "
-                "Method then")
+    def to_method(self, task: int) -> None:
+        """Called when the method is about to run."""
 
-    def before(self, task: int) -> None:
-        """Around each task: nothing is to be copied, as the model lies in the vectors."""
-
-    def after(self, task: int) -> None:
-        pass
+    def to_program(self, task: int | None) -> None:
+        """Called when the program is about to run, after this task or, for None, in a closure."""
 
     @contextlib.contextmanager
-    def updating(self, request: library.Request) -> Iterator[Update]:
-        elsewhere = request.values != self.weights
-        yield Update(self.parts(request.values) if elsewhere else None,
-                     self.parts(request.gradients))
+    def updating(self, address: int) -> Iterator[None]:
+        """Within it, the parameters are the weights at this address."""
+        yield
 
-    def _tensors(self) -> list[torch.Tensor]:
-        return [*self.model.parameters, *(buffer.now() for buffer in self.model.buffers)]
+    def evaluated(self) -> list[torch.Tensor]:
+        """The weights to show after the task EVALUATE."""
+        return [p.data for p in self.model.parameters]
 
-    def leave(self) -> None:
-        """On a device parameters share one storage, of which saving one would store all."""
-        if self.model.device.type != "cpu":
-            for tensor in self._tensors():
-                tensor.data = tensor.data.clone()
+
+class SharedReplica(Replica):
+    """The model of a method that moves weights.
+
+    A tensor lives in the method's vector if the program cannot tell the difference. Any other, and
+    any that the program moves away, is copied whenever control passes between the two. So are
+    small buffers, which a layer may resize in place. Running statistics stay outside: their mean at
+    the end is the same, and can leave out ranks without samples.
+    """
+
+    def __init__(self, vectors: Vectors, buffers: int) -> None:
+        """`buffers` is the number of their elements that the method has room for."""
+        super().__init__(vectors)
+        self._address = vectors.running.vector(library.WEIGHTS)
+        self._weights = vectors.parts(self._address)
+        self._inside = _addresses(self._weights)
+        self._staged = self._weights[0].device != self.model.device
+        shapes = [each.now().shape for each in self.model.buffers] if buffers else []
+        parts = vectors.cut(vectors.running.vector(library.BUFFERS), shapes)
+        self._buffers = [(each, part) for each, part in zip(self.model.buffers, parts)
+                         if not each.is_statistic and _can_hold(part, each.now())]
+        kept = _sharing_memory(self.model)
+        kept |= {id(each.now()) for each, part in self._buffers if part.numel() < LARGE}
+        for tensor, part in [*zip(self.model.parameters, self._weights),
+                             *((each.now(), part) for each, part in self._buffers)]:
+            part.copy_(tensor.data)
+            if id(tensor) not in kept and _fits(tensor, part):
+                tensor.data = part
+
+    def _outside(self) -> tuple[list[torch.Tensor], list[torch.Tensor]]:
+        """What has to be copied: the program's tensors, and their parts of the vectors."""
+        parameters = self.model.parameters
+        pairs = [(parameters[i].data, self._weights[i]) for i in self._away(self._inside)]
+        for buffer, part in self._buffers:
+            now = buffer.now() if buffer.exists else part
+            if now.data_ptr() != part.data_ptr() and now.shape == part.shape:
+                pairs.append((now.data, part))
+        return [own for own, _ in pairs], [part for _, part in pairs]
+
+    def _away(self, addresses: list[int]) -> list[int]:
+        """The numbers of the parameters that are not at these addresses."""
+        now = _addresses(self.model.parameters)
+        return [] if now == addresses else [i for i, at in enumerate(now) if at != addresses[i]]
+
+    def to_method(self, task: int) -> None:
+        if not (self._staged and task == library.STEP):  # in a step, the host has the true weights
+            own, parts = self._outside()
+            copy_all(parts, own)
+
+    def to_program(self, task: int | None) -> None:
+        if task in (library.STEP, library.FINISH) or (task is None and not self._staged):
+            copy_all(*self._outside())
 
     @contextlib.contextmanager
-    def evaluated(self) -> Iterator[None]:
-        """Shows the model the copies that the method has filled for an evaluation."""
-        tensors = self._tensors()
-        copies = [*self.parts(self._running.vector(library.EVALUATED_WEIGHTS)),
-                  *self._buffers_at(self._running.vector(library.EVALUATED_BUFFERS))]
-        own = [tensor.data for tensor in tensors]
-        with torch.inference_mode(False):  # or a parameter would not take the copy
-            for tensor, data in zip(tensors, copies):
-                tensor.data = data.to(self._device)
+    def updating(self, address: int) -> Iterator[None]:
+        parameters, parts = self.model.parameters, self.vectors.parts(address)
+        away = self._away(self._inside)
+        copy_all([parameters[i].data for i in away], [parts[i] for i in away])
+        pointed = [] if address == self._address else set(range(len(parts))).difference(away)
+        for i in pointed:
+            parameters[i].data = parts[i]
         try:
             yield
-        finally:
-            for tensor, data in zip(tensors, own):
-                tensor.data = data
+        finally:  # also an optimizer may move a parameter, by `p.data = ...`
+            away = self._away(_addresses(parts) if pointed else self._inside)
+            copy_all([parts[i] for i in away], [parameters[i].data for i in away])
+            for i in pointed:
+                parameters[i].data = self._weights[i]
+
+    def evaluated(self) -> list[torch.Tensor]:
+        parts = self.vectors.parts(self.vectors.running.vector(library.EVALUATED_WEIGHTS))
+        return like(self.model.parameters, parts, _fits)
+
+
+def like(parameters: Sequence[torch.Tensor], parts: Sequence[torch.Tensor],
+         fits: Callable[[torch.Tensor, torch.Tensor], bool]) -> list[torch.Tensor]:
+    """Each part, or a copy of it with the type, device and memory format of its parameter."""
+    found = [part if fits(p, part) else torch.empty_like(p, requires_grad=False)
+             for p, part in zip(parameters, parts)]
+    copied = [i for i, part in enumerate(parts) if found[i] is not part]
+    copy_all([found[i] for i in copied], [parts[i] for i in copied])
+    return found
+
+
+def _addresses(tensors: Sequence[torch.Tensor]) -> list[int]:
+    return list(map(torch.Tensor.data_ptr, tensors))
+
+
+def _described(dtype: torch.dtype, device: torch.device, shape: torch.Size) -> str:
+    return f"{dtype} on {device} with shape {list(shape)}"
+
+
+def is_like(p: torch.Tensor, part: torch.Tensor) -> bool:
+    return p.dtype == part.dtype and p.device == part.device and p.stride() == part.stride()
+
+
+def _fits(p: torch.Tensor, part: torch.Tensor) -> bool:
+    return is_like(p, part) and (part.device.type == "cpu" or part.data_ptr() % _ALIGNMENT == 0)
+
+
+def _can_hold(part: torch.Tensor, buffer: torch.Tensor) -> bool:
+    """Infinite values are constants such as masks, which arithmetic would turn into NaN."""
+    return (buffer.layout == torch.strided and buffer.device == part.device
+            and torch.promote_types(buffer.dtype, part.dtype) == part.dtype
+            and bool(buffer.isfinite().all()))
+
+
+def _sharing_memory(model: Model) -> set[int]:
+    """The ids of the model's tensors whose memory overlaps another's."""
+    tensors = [*model.module.parameters(), *model.module.buffers()]
+    spans = sorted((each.data_ptr(), _extent(each), id(each)) for each in tensors
+                   if each.layout == torch.strided and each.device == model.device and each.numel())
+    shared: set[int] = set()
+    end, owner = 0, 0
+    for begin, extent, identity in spans:
+        if begin < end:
+            shared |= {owner, identity}
+        if begin + extent > end:
+            end, owner = begin + extent, identity
+    return shared
+
+
+def _extent(tensor: torch.Tensor) -> int:
+    """Bytes from its first element to the end of its last."""
+    last = sum((size - 1) * stride for size, stride in zip(tensor.shape, tensor.stride()))
+    return (last + 1) * tensor.element_size()

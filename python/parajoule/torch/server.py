@@ -9,8 +9,9 @@ from typing import Any
 import torch
 
 from parajoule.torch import entries, library
-from parajoule.torch.replica import Replica
-from parajoule.torch.server_optimizer import ServerOptimizer
+from parajoule.torch.model import Model
+from parajoule.torch.replica import Vectors
+from parajoule.torch.server_optimizer import ParameterStates, ServerOptimizer
 from parajoule.torch.update import Updates
 
 
@@ -18,14 +19,15 @@ class Server:
     """Serves from `begin` on, and takes part in the tasks for which the ranks meet. Its weights
     lie on the host, wherever the model is."""
 
-    def __init__(self, running: library.Running, replica: Replica, optimizer: Any,
+    def __init__(self, running: library.Running, model: Model, optimizer: Any,
                  updates: Updates) -> None:
         self._running = running.server()
         self._run(library.MAKE)
-        self._model, self._original, self._updates = replica.model, optimizer, updates
-        self._vectors = Replica(replica.model, self._running, torch.device("cpu"))
+        self._model, self._original, self._updates = model, optimizer, updates
+        self._vectors = Vectors(model, self._running, torch.device("cpu"))
         self._weights = self._vectors.parts(self._running.vector(library.WEIGHTS))
         self._optimizer: ServerOptimizer | None = None  # from `begin` on, if it updates
+        self._trains = [True] * len(model.parameters)
         self._saved: dict[str, Any] = {}
         self._loaded: tuple[dict[str, Any], ServerOptimizer | None] | None = None
         self._tasks: queue.SimpleQueue[int] = queue.SimpleQueue()
@@ -38,6 +40,14 @@ class Server:
         if updates:
             self._optimizer = self._new_optimizer()
         self._thread.start()
+
+    def note_frozen(self) -> None:
+        """Called in each step of this rank; between steps a GAN freezes and thaws parameters."""
+        self._trains = [p.requires_grad for p in self._model.parameters]
+
+    def optimizer_state(self) -> ParameterStates:
+        """While the ranks meet."""
+        return self._optimizer.parameter_states() if self._optimizer else {}
 
     def announce(self, task: int) -> None:
         """Before this rank runs it."""
@@ -116,7 +126,7 @@ class Server:
     def _update(self, request: library.Request) -> None:
         assert self._optimizer is not None, "a server that updates has an optimizer"
         ends = self._vectors.ends
-        gradients = [gradient if request.begin <= begin and end <= request.end else None
-                     for gradient, begin, end
-                     in zip(self._vectors.parts(request.gradients), ends, ends[1:])]
+        gradients = [gradient if trains and request.begin <= begin and end <= request.end else None
+                     for gradient, trains, begin, end
+                     in zip(self._vectors.parts(request.gradients), self._trains, ends, ends[1:])]
         self._optimizer.step(gradients, request.number, self._updates.longest)

@@ -9,10 +9,14 @@ from typing import Any, Sequence
 
 import torch
 
+from parajoule.torch import optimizers
 from parajoule.torch.copies import copied
 
 _OF_PARAMETERS = ("params", "param_names")
 _OF_GPUS = ("fused", "capturable")
+
+# The state of each parameter, by its optimizer's number in optimizers.nested and by its own.
+ParameterStates = dict[tuple[int, int], dict[str, Any]]
 
 
 class ServerOptimizer:
@@ -27,20 +31,12 @@ class ServerOptimizer:
         self._ratios = (_ratios([group.get("initial_lr", 0) for group in original.param_groups])
                         or [1.0] * len(original.param_groups))
         twins: dict[int, Any] = dict(zip(map(id, parameters), self._parameters))
-        self._optimizer = own = object.__new__(type(original))
-        own.param_groups = [{"params": [twins[id(p)] for p in group["params"] if id(p) in twins]}
-                            for group in original.param_groups]
-        own.state = collections.defaultdict(dict, {
-            twins[id(p)]: copied(state, to_host=True)
-            for p, state in original.state.items() if id(p) in twins})
-        known = {**twins, id(original): own, id(original.param_groups): own.param_groups,
-                 id(original.state): own.state}
-        for name, value in vars(original).items():
-            if "hook" in name:  # the program's hooks expect its own thread and parameters
-                if isinstance(value, dict):
-                    setattr(own, name, collections.OrderedDict())
-            elif name != "step":  # which a scheduler has wrapped
-                setattr(own, name, copy.deepcopy(value, known))
+        known = dict(twins)
+        for each in reversed(list(optimizers.nested(original))):  # the wrapped ones first
+            _copy(each, twins, known)
+        self._optimizer = optimizers.as_one([known[id(each)]
+                                             for each in optimizers.members(original)])
+        self._sparse = optimizers.sparse_only(self._optimizer)
         self._follow()
 
     def _follow(self) -> None:
@@ -61,16 +57,43 @@ class ServerOptimizer:
         for group, ratio in zip(self._optimizer.param_groups, self._ratios):
             group["lr"] = rate * ratio
         for p, gradient in zip(self._parameters, gradients):
-            p.grad = gradient
+            sparse = id(p) in self._sparse
+            p.grad = gradient.to_sparse(1) if sparse and gradient is not None else gradient
         if longest is not None:
             torch.nn.utils.clip_grad_norm_(self._parameters, longest)
-        self._optimizer.step()
+        for each in optimizers.members(self._optimizer):
+            each.step()
+
+    def parameter_states(self) -> ParameterStates:
+        """Not copied. A parameter that another server updates has none here."""
+        return {(number, i): each.state[p]
+                for number, each in enumerate(optimizers.nested(self._optimizer))
+                for i, p in enumerate(self._parameters) if each.state.get(p)}
 
     def state_dict(self) -> Any:
         return copied(self._optimizer.state_dict(), to_host=True)
 
     def load_state_dict(self, state: Any) -> None:
         self._optimizer.load_state_dict(copied(state, to_host=True))
+
+
+def _copy(original: Any, twins: dict[int, Any], known: dict[int, Any]) -> None:
+    """Adds a copy of the optimizer to `known`, by its id, as copy.deepcopy does. A wrapper may
+    share groups and state with the optimizer inside, and so do the copies."""
+    known[id(original)] = own = object.__new__(type(original))
+    groups = [known.setdefault(id(group), {"params": [twins[id(p)] for p in group["params"]
+                                                      if id(p) in twins]})
+              for group in original.param_groups]
+    known.setdefault(id(original.param_groups), groups)
+    known.setdefault(id(original.state), collections.defaultdict(dict, {
+        twins[id(p)]: copied(state, to_host=True)
+        for p, state in original.state.items() if id(p) in twins}))
+    for name, value in vars(original).items():
+        if "hook" in name:  # the program's hooks expect its own thread and parameters
+            if isinstance(value, dict):
+                vars(own)[name] = collections.OrderedDict()
+        elif name != "step":  # which a scheduler has wrapped
+            vars(own)[name] = copy.deepcopy(value, known)
 
 
 def highest_rate(optimizer: Any) -> float:
@@ -86,11 +109,12 @@ def _ratios(rates: list[Any]) -> list[float] | None:
 
 def refusal(optimizer: Any) -> str | None:
     """Why it cannot be copied, in one line; None if it can."""
-    kind = type(optimizer).__name__
-    if not isinstance(optimizer, torch.optim.Optimizer):
-        return f"{kind} is not a torch.optim.Optimizer"
-    for name, value in vars(optimizer).items():
-        if name != "step" and inspect.isfunction(value) and any(
-                each is optimizer for each in inspect.getclosurevars(value).nonlocals.values()):
-            return f"{kind}.{name} is a function that refers to the original; make it a method"
+    for each in optimizers.nested(optimizer):
+        kind = type(each).__name__
+        if not isinstance(each, torch.optim.Optimizer):
+            return f"{kind} is not a torch.optim.Optimizer"
+        for name, value in vars(each).items():
+            if name != "step" and inspect.isfunction(value) and any(
+                    used is each for used in inspect.getclosurevars(value).nonlocals.values()):
+                return f"{kind}.{name} is a function that refers to the original; make it a method"
     return None

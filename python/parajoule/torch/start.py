@@ -6,15 +6,16 @@ import numbers
 import secrets
 from typing import Any, NamedTuple, Sequence
 
-import torch
-
-from parajoule.torch import library, server_optimizer
+from parajoule.torch import library, optimizers, server_optimizer
 from parajoule.torch import model as models
+from parajoule.torch.ddp import Wrappers
 from parajoule.torch.epochs import Epochs
+from parajoule.torch.gradient_vector import usage_flags
 from parajoule.torch.library import Setup
 from parajoule.torch.memory import ELEMENTS
 from parajoule.torch.ranks import Ranks, node_name, timeout
 from parajoule.torch.sampler import Sampler
+from parajoule.torch.telling import tell
 
 
 class Wanted(NamedTuple):
@@ -28,6 +29,7 @@ class Wanted(NamedTuple):
     passes: int
     shared_memory: bool
     ranks_per_node: int | None
+    wrappers: Wrappers
 
     def refusal(self) -> str | None:
         if not isinstance(self.method, str):
@@ -43,21 +45,28 @@ class Wanted(NamedTuple):
                     "give another one only to the DataLoader")
         if self.scaler is not None and not hasattr(self.scaler, "is_enabled"):
             return f"scaler is a {type(self.scaler).__name__}, not a torch.amp.GradScaler"
+        if len(self.wrappers.groups) > 1:
+            return ("parts of the model are in DistributedDataParallel with different process "
+                    "groups; make a Method for each part")
         return self.epochs.refusal()
 
 
 class Start(NamedTuple):
     model: models.Model
+    optimizer: Any
     setup: Setup
 
-    def refusal(self, wanted: Wanted, optimizer: Any) -> str | None:
+    def refusal(self, wanted: Wanted) -> str | None:
         why = library.refusal(self.setup)
         if why is not None or not library.traits(self.setup).servers_update:
             return why
+        if self.model.ignored & set(map(id, optimizers.parameters_of(self.optimizer))):
+            return (f"{wanted.method}: a server updates the weights, so nobody would update those "
+                    "that DistributedDataParallel ignores; give them an optimizer of their own")
         if wanted.scaler is not None and wanted.scaler.is_enabled():
             return (f"{wanted.method}: a server updates the weights, and cannot adjust the scale "
                     "of the loss; use bfloat16 in place of float16, which needs no scaler")
-        why = server_optimizer.refusal(optimizer)
+        why = server_optimizer.refusal(self.optimizer)
         return why and f"{wanted.method}: a server needs a copy of the optimizer, but {why}"
 
 
@@ -65,12 +74,14 @@ def agreed(ranks: Ranks, wanted: Wanted, module: Any, optimizer: Any) -> Start:
     """Throws ValueError on all ranks alike if one of them cannot train this, or another model."""
     machines = ranks.told((node_name(), secrets.token_hex(8)))
     start = None
-    why = wanted.refusal() or models.refusal(module, optimizer)
+    ignored = wanted.wrappers.ignored
+    why = wanted.refusal() or models.refusal(module, optimizer, ignored)
     if why is None:
-        model = models.model_of(models.unwrapped(module))
-        momentum = models.momentum_of(models.without_wrapper(optimizer))
-        start = Start(model, _setup(wanted, model, momentum, Place(ranks.rank, machines)))
-        why = start.refusal(wanted, models.without_wrapper(optimizer))
+        optimizer = optimizers.as_one(optimizer)
+        model = models.model_of(models.unwrapped(module), optimizer, ignored)
+        setup = _setup(wanted, model, optimizers.momentum_of(optimizer), Place(ranks.rank, machines))
+        start = Start(model, optimizer, setup)
+        why = start.refusal(wanted)
     alike = None if start is None else {**_common(start), **_more(wanted, start)}
     told = ranks.told((why, alike))
     throw_first([reason for reason, _ in told])
@@ -80,7 +91,18 @@ def agreed(ranks: Ranks, wanted: Wanted, module: Any, optimizer: Any) -> Start:
                 raise ValueError(f"rank {rank} has another {what} than rank 0; all ranks make "
                                  "the same Method for the same model")
     assert start is not None, "what is not refused has a start"
-    return start
+    return start._replace(setup=_fitted(start.setup, start.model))
+
+
+def _fitted(setup: Setup, model: models.Model) -> Setup:
+    """Lays out the vectors for what the method does with them."""
+    traits = library.traits(setup)
+    if traits.gradients_only:
+        first = usage_flags(model)
+        return setup._replace(names=["(used)", *setup.names], buffers=0,
+                              ends=[first + end for end in [0, *setup.ends]])
+    # These average buffers only for an evaluation, and would fence a rank for an infinite one.
+    return setup._replace(buffers=0) if traits.fences or traits.answers else setup
 
 
 def throw_first(reasons: Sequence[str | None]) -> None:
@@ -131,7 +153,7 @@ def _text(value: Any) -> str:
 
 def _common(start: Start) -> dict[str, Any]:
     setup = start.setup
-    shapes = [tuple(p.shape) for p in start.model.parameters]
+    shapes = [(tuple(p.shape), str(p.dtype)) for p in start.model.parameters]
     return {"method": setup.method, "set of options": setup.options,
             "optimizer": setup.momentum, "type of parameters": str(start.model.dtype),
             "kind of device": start.model.device.type,
@@ -140,17 +162,41 @@ def _common(start: Start) -> dict[str, Any]:
 
 def _more(wanted: Wanted, start: Start) -> dict[str, Any]:
     """Without which ranks would wait for each other in different places."""
-    frozen = [(name, tuple(p.shape)) for name, p in start.model.frozen.items()]
+    frozen = [(name, tuple(p.shape)) for name, p in start.model.frozen.items()
+              if id(p) not in start.model.ignored]
     return {"set of frozen parameters": frozen, **wanted.epochs.given,
             "shared_memory": wanted.shared_memory, "ranks_per_node": wanted.ranks_per_node}
 
 
 def begin_alike(ranks: Ranks, model: models.Model) -> None:
     """All ranks take the weights, frozen ones too, and the buffers of rank 0."""
-    others = [*model.frozen.values(), *(buffer.now() for buffer in model.own_buffers)]
-    there = [tensor for tensor in others if tensor.device.type != "meta"]  # loaded when needed
-    with torch.no_grad():
-        for tensor in [*model.parameters, *(buffer.now() for buffer in model.buffers), *there]:
+    tensors = [*model.module.parameters(), *model.module.buffers()]
+    for tensor in tensors:
+        if id(tensor) not in model.ignored and tensor.device.type != "meta":  # loaded when needed
             values = tensor.detach().contiguous()
             ranks.broadcast(values)
-            tensor.copy_(values)
+            if values.data_ptr() != tensor.data_ptr():
+                tensor.data.copy_(values)
+
+
+def announce(setup: Setup, running: library.Running) -> None:
+    """Rank 0 says what runs, and how the ranks communicate."""
+    if setup.rank != 0:
+        return
+    count, options, traits = len(setup.node), library.options(setup), library.traits(setup)
+    tell(f"{setup.method}{f' ({options})' if options else ''} on {count} rank{'s' * (count > 1)}")
+    if traits.servers == 1:
+        tell("the server is a thread of rank 0 and shares its cores")
+    elif traits.servers > 1:
+        hosts = ", ".join(str(each * count // traits.servers) for each in range(traits.servers))
+        tell(f"the servers are threads of ranks {hosts} and share their cores")
+    together = set(setup.machine) == {0}
+    if setup.shared is None or count == 1:
+        return
+    if running.shares():
+        if together:
+            tell("all ranks are on this machine and add up in shared memory")
+    elif traits.answers or (together and not setup.on_device):
+        where = "all ranks are on this machine" if together else "some ranks share a machine"
+        tell(f"{where}, but /dev/shm has too little room to add up there, so they use "
+             "torch.distributed, which is slower; enlarge it (docker run --shm-size)")

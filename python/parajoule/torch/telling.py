@@ -1,13 +1,19 @@
-"""Warnings that name the program's line, not one of this package."""
+"""Notes, and warnings that name the program's line and not one of this package."""
 
 from __future__ import annotations
 
+import functools
 import sys
 import warnings
 from typing import Any
 
-_NOT_THE_PROGRAM = ("parajoule.", "parajoule_phases.", "torch.")
+_NOT_THE_PROGRAM = ("parajoule.", "parajoule_phases.", "torch.", "contextlib")
 _told: dict[Any, Any] = {}  # so that a line in a loop tells it once, as Python's own warnings do
+
+
+@functools.lru_cache  # so each is told once
+def tell(line: str) -> None:
+    print(f"parajoule: {line}", file=sys.stderr)
 
 
 def place_of_caller() -> tuple[str, int]:

@@ -5,17 +5,19 @@ from __future__ import annotations
 import weakref
 from typing import Any, Callable
 
+import torch
+
 from parajoule.torch import library
 from parajoule.torch.background import Background
+from parajoule.torch.gradient_vector import GradientCopies, MeanGradients, usage_flags
 from parajoule.torch.gradients import Gradients
+from parajoule.torch.loaded import Loaded
 from parajoule.torch.memory import ELEMENTS
 from parajoule.torch.operations import operated
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.relay import Relay
-from parajoule.torch.replica import Replica
-from parajoule.torch.same_data import SameData
+from parajoule.torch.replica import Replica, SharedReplica, Vectors
 from parajoule.torch.server import Server
-from parajoule.torch.staged import StagedReplica
 from parajoule.torch.start import Start
 from parajoule.torch.telling import warn
 from parajoule.torch.update import Updates
@@ -27,29 +29,36 @@ _TOGETHER = (library.EVALUATE, library.SAVE, library.LOAD, library.FINISH)
 class Training:
     """Runs its tasks and does what it asks for meanwhile."""
 
-    def __init__(self, ranks: Ranks, start: Start, optimizer: Any, scaler: Any,
-                 passes: int) -> None:
+    def __init__(self, ranks: Ranks, start: Start, scaler: Any, passes: int) -> None:
         self.barred = ""  # why nothing more can be done
         self.running = library.Running(start.setup)
-        self.traits = library.traits(start.setup)
-        staged = self.traits.answers and start.model.device.type != "cpu"
-        self.replica = (StagedReplica(start.model, self.running) if staged
-                        else Replica(start.model, self.running, start.model.device))
-        self.updates = Updates(self.replica, optimizer, scaler)
-        self._ranks = ranks
+        self.traits = traits = library.traits(start.setup)
+        self._ranks, self._name = ranks, start.setup.method
         self._closure: Closure | None = None
         self._loss: Any = None
         self._samples = 0
         self._changed = False  # gradients, by the program, before they are summed
         self._entered = False
         self.background = Background(self.running)
-        self._close = weakref.finalize(self, self.background.close) if self.traits.answers else None
-        self.run(library.MAKE)
-        self.replica.take_up()
-        if self.traits.server >= 0:
-            self.background.server = Server(self.running, self.replica, optimizer, self.updates)
-        self._same_data = SameData(ranks)
-        self._gradients = Gradients(start.model, passes, self._ready)
+        self._close = weakref.finalize(self, self.background.close) if traits.answers else None
+        device = torch.device("cpu") if traits.answers else start.model.device
+        vectors = Vectors(start.model, self.running, device,
+                          usage_flags(start.model) if traits.gradients_only else 0)
+        self._memory = vectors.memory
+        self._serve(library.MAKE)
+        self._vector: GradientCopies
+        if traits.gradients_only:
+            self.replica = Replica(vectors)
+            self._vector = MeanGradients(vectors, early=not traits.scratch_gradients)
+        else:
+            self.replica = SharedReplica(vectors, start.setup.buffers)
+            self._vector = GradientCopies(vectors)
+        self.updates = Updates(self.replica, self._vector, start.optimizer, scaler)
+        self.loaded = Loaded(ranks, start.model)
+        if traits.server >= 0:
+            self.background.server = Server(self.running, start.model, start.optimizer,
+                                            self.updates)
+        self.gradients = Gradients(self._vector, passes, self._ready)
 
     def settle(self) -> None:
         """Before each task. The model must not show what is being evaluated, which would be taken
@@ -64,19 +73,27 @@ class Training:
             return
         if self.background.server is not None and not self._entered:
             self.background.server.begin(updates=bool(self.traits.servers_update))
+        if not self._entered:
+            self.loaded.forget()
         self._entered = True
         self.run(library.ENTER)
 
     def step(self, progress: library.Progress, closure: Closure | None) -> Any:
         """Returns the loss of the closure."""
         self._closure, self._loss, self._samples = closure, None, progress.samples
-        self._changed = self._gradients.changed()
+        changed = self.gradients.changed()  # before a closure, the program has only zeroed them
+        self._changed = closure is None and (changed or self.gradients.changed_values())
         if not self._entered:
             self.enter()
+        elif self.loaded.own():
+            warn(f"the program changed {self.replica.model.names[self.loaded.own()[0]]} between two "
+                 f"steps, but {self._name} overwrites such changes; load weights before the first "
+                 "step, or use a method without servers or services")
+        if self.background.server is not None:
+            self.background.server.note_frozen()
+        self.updates.begin_step()
         self.run(library.STEP, progress)
-        if self.traits.servers_update:
-            self.updates.count_step()
-        self._same_data.compare()
+        self.updates.end_step()
         loss, self._loss, self._closure = self._loss, None, None  # which hold on to the batch
         return loss
 
@@ -84,9 +101,8 @@ class Training:
         self.run(library.FINISH)
         if self._close is not None:
             self._close()
-        self.replica.leave()
-        self.updates.give_back()
-        self._gradients.stop()
+        self.updates.take_over.end()
+        self.gradients.stop()
         self.barred = "the method has finished; make a new Method to train on"
 
     def run(self, task: int, progress: library.Progress | None = None) -> None:
@@ -94,23 +110,26 @@ class Training:
             raise RuntimeError(self.barred)
         self.barred = ("this rank was interrupted within a step, and the others may have gone on; "
                        "make a new Method on all ranks")
-        self.updates.begin()
-        if self.traits.fences and task in (library.EVALUATE, library.FINISH):
-            self._tell_fence()
-        self.replica.before(task)
+        self.replica.to_method(task)
         server = self.background.server if task in _TOGETHER else None
         if server is not None:
             server.announce(task)
-        request = self.running.begin(task, progress)
-        while request.kind != library.OVER:
-            request = self._served(request)
-        self._tell_changes(request)
+        self._tell_changes(self._serve(task, progress))
         if server is not None:
             server.wait()
-        self.replica.after(task)
+        self.replica.to_program(task)
+        if task in (library.STEP, library.LOAD) and not self.traits.gradients_only:
+            self.loaded.forget()
         if self.traits.answers and task in _TOGETHER:
             self._ranks.told(None)  # a rank that ends now would fail those that are still at it
         self.barred = ""
+
+    def _serve(self, task: int, progress: library.Progress | None = None) -> library.Request:
+        """Returns the last request, which says that the task is done."""
+        request = self.running.begin(task, progress)
+        while request.kind != library.OVER:
+            request = self._served(request)
+        return request
 
     def _served(self, request: library.Request) -> library.Request:
         """The next request."""
@@ -120,9 +139,9 @@ class Training:
 
     def _answer(self, request: library.Request) -> int:
         if request.kind == library.ALLOCATE:
-            return self.replica.memory.allocate(request.element, request.count)
+            return self._memory.allocate(request.element, request.count)
         if request.kind == library.OPERATE:
-            return operated(request, self.replica.memory)
+            return operated(request, self._memory)
         if request.kind == library.DONE:
             return int(self._ranks.done(request.transfer))
         if request.kind == library.GROUP:
@@ -135,7 +154,7 @@ class Training:
         elif request.kind == library.WAIT:
             self._ranks.wait(request.transfer)
         elif request.kind == library.SETTLE:
-            self.replica.memory.settle()
+            self._memory.settle()
         elif request.kind == library.RELAY:
             self.background.relay = Relay(self.running, request.ranks[:request.count])
         elif request.kind == library.PAUSE:
@@ -143,14 +162,6 @@ class Training:
         else:
             return self._start(request)
         return 0
-
-    def _tell_fence(self) -> None:
-        """The mean of the others would hide it."""
-        weights = self.replica.model.parameters
-        if self._ranks.count > 1 and not all(p.detach().cpu().isfinite().all() for p in weights):
-            warn(f"the weights of rank {self._ranks.rank} are not finite, so they are left out of "
-                 "every average, and its samples are not trained on; look for a loss that is not "
-                 "a number, or lower the learning rate")
 
     def _tell_changes(self, request: library.Request) -> None:
         """Clipped gradients that are summed first would not be what the program means."""
@@ -161,7 +172,7 @@ class Training:
         self._changed = False
 
     def _start(self, request: library.Request) -> int:
-        values = self.replica.memory.tensor(request.values, request.count,
+        values = self._memory.tensor(request.values, request.count,
                                             ELEMENTS[request.element])
         return self._ranks.start(request, values)
 
@@ -171,35 +182,36 @@ class Training:
         parameters = range(len(self.replica.model.parameters))
         left = list(parameters)
         if self._closure is not None:
-            self._gradients.begin_pass()
+            self.replica.to_program(None)
+            self.gradients.begin_pass()
             try:
                 self._loss = self._closure()
             finally:  # or this method would watch the passes of the next
-                left = self._gradients.end_pass()
-            if self._gradients.changed():
+                left = self.gradients.end_pass()
+            if self.gradients.changed():
                 raise RuntimeError("the closure changed gradients after backward(), when they may "
                                    "be summed already; use method.clip() or "
                                    "method.before_update()")
-        found = self._copy(left)
+            self.replica.settle()
+            self.replica.to_method(library.STEP)
+        found = self._put(left)
         if len(left) == len(parameters) and not found:
             raise RuntimeError("no parameter has a gradient; call loss.backward() before "
                                "method.step(), or within its closure")
+        self._vector.complete(self._samples > 0)
 
-    def _copy(self, numbers: list[int]) -> bool:
-        gradients = self.replica.gradients(numbers)
+    def _put(self, numbers: list[int]) -> bool:
         if self._samples == 0:  # at most one that another rank has too
-            for gradient in gradients:
-                gradient.zero_()
+            self._vector.put_zeros(numbers)
             return True
-        found = self._gradients.copy(numbers, gradients)
-        self._same_data.see(numbers, gradients)
-        self.updates.unscale(gradients)
+        found = self._vector.put(numbers)
+        self.updates.unscale(numbers)
         return found
 
     def _ready(self, numbers: list[int]) -> None:
         """Within the closure's backward pass: the method may begin to sum these."""
-        self._copy(numbers)
-        for begin, end in self.replica.ranges(numbers):
+        self._put(numbers)
+        for begin, end in self.replica.vectors.ranges(numbers):
             request = self.running.ready(begin, end)
             while request.kind != library.GRADIENTS:
                 request = self._served(request)

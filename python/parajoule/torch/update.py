@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import contextlib
-import functools
-import types
-from typing import Any, Callable, Iterator, NamedTuple
+from typing import Any, Callable, NamedTuple
 
 import torch
 
-from parajoule.torch import library
+from parajoule.torch import library, optimizers
+from parajoule.torch.gradient_vector import GradientCopies
 from parajoule.torch.replica import Replica
-
-_OWN = "parajoule_own_step"  # of an optimizer: where a step that was taken over keeps it
+from parajoule.torch.take_over import TakeOver
 
 
 class _Cut(NamedTuple):
@@ -36,165 +33,134 @@ class _Still:
 class Updates:
     """Points the parameters to these vectors while the optimizer looks at them."""
 
-    def __init__(self, replica: Replica, optimizer: Any, scaler: Any) -> None:
+    def __init__(self, replica: Replica, vector: GradientCopies, optimizer: Any,
+                 scaler: Any) -> None:
         self.before: list[Callable[[], Any]] = []
         self.longest: float | None = None  # norm of what is applied
         self.applies = False  # the optimizer is stepped by the method
-        self._replica, self._model, self._optimizer = replica, replica.model, optimizer
+        self.take_over = TakeOver(optimizers.members(optimizer))
+        self._replica, self._vector, self._optimizer = replica, vector, optimizer
+        self._model = replica.model
+        held = set(map(id, optimizers.parameters_of(optimizer)))
+        self._clipped = [p for p in self._model.module.parameters() if id(p) in held]
         self._scaler = scaler if scaler is not None and scaler.is_enabled() else None
-        self._own_step: Callable[..., Any] | None = None  # of the optimizer, if it is taken over
-        self._scale: float | None = None  # of the loss, in this step
-        self._clipped = 0  # the vector of which parts have been applied, in this step
+        self._inverse: torch.Tensor | None = None  # of the scale of the loss, in this step
+        self._prepared = 0  # the vector of which parts have been applied, in this step
         self._moves = True  # whether they are: no scale of the loss made them overflow
-        self._state: Any = None  # of the optimizer, which makes a new one when it loads
-        if hasattr(optimizer.step, _OWN):  # a method that was interrupted has not given it back
-            optimizer.step = getattr(optimizer.step, _OWN)
+        self._stepped = False  # the optimizer, in this step
+        self._states: list[Any] = []  # of the optimizers, which make new ones when they load
         if self._scaler is not None:  # has no scale before, and this rank may begin without a batch
-            self._scaler.scale(torch.zeros((), device=replica.model.device))
+            self._scale()
 
-    def take_over(self, step: Callable[..., Any]) -> None:
-        """`step` is called in place of the optimizer's own, which `apply` still uses."""
-        if self._own_step is not None:
-            return
-        own = self._optimizer.step
+    def _scale(self) -> torch.Tensor:
+        """Unlike get_scale(), this does not wait for a GPU."""
+        assert self._scaler is not None, "there is a scale only with a scaler"
+        one = torch.ones((), dtype=torch.float32, device=self._model.device)
+        scale: torch.Tensor = self._scaler.scale(one)
+        return scale.reshape(())
 
-        @functools.wraps(own)  # schedulers leave marks there
-        def instead(_: Any, closure: Any = None) -> Any:
-            return step(closure)
+    def begin_step(self) -> None:
+        self._prepared, self._inverse, self._stepped = 0, None, False
+        used = getattr(self._scaler, "_per_optimizer_states", None)
+        if used and any(id(each) in used for each in optimizers.members(self._optimizer)):
+            raise RuntimeError("scaler.unscale_() or scaler.step() was called on this rank's own "
+                               "gradients; method.step() does both, and method.clip() clips")
 
-        setattr(instead, _OWN, own)
-        self._own_step = own
-        self._optimizer.step = types.MethodType(instead, self._optimizer)
+    def end_step(self) -> None:
+        if not self._stepped:
+            optimizers.count_step(self._optimizer)
 
-    def give_back(self) -> None:
-        if self._own_step is not None:
-            self._optimizer.step, self._own_step = self._own_step, None
-
-    @contextlib.contextmanager
-    def _free(self) -> Iterator[None]:
-        """In it the optimizer has its own step."""
-        taken = self._optimizer.step
-        if self._own_step is not None:
-            self._optimizer.step = self._own_step
-        self.applies = True
-        try:
-            yield
-        finally:
-            self.applies = False
-            if self._own_step is not None:
-                self._optimizer.step = taken
-
-    def unscale(self, gradients: list[torch.Tensor]) -> None:
+    def unscale(self, numbers: list[int]) -> None:
         """Takes out the scale of the loss before the method sees a gradient: it may apply it when
         the scale is another. What has overflowed stays infinite, through all sums."""
-        if self._scaler is not None:
-            if self._scale is None:
-                self._scale = self._scaler.get_scale()  # for which the host waits for a GPU
-            for gradient in gradients:
-                gradient.mul_(1 / self._scale)
-
-    def count_step(self) -> None:
-        """Where a server has made it: schedulers warn of an optimizer that has made none."""
-        self._optimizer._opt_called = True
-        if hasattr(self._optimizer, "_step_count"):  # before PyTorch 2.4
-            self._optimizer._step_count += 1
-
-    def begin(self) -> None:
-        self._clipped, self._scale = 0, None
+        if self._scaler is None or not self._vector.may_be_late:
+            return
+        vector = self._vector.whole
+        if self._inverse is None:
+            self._inverse = self._scale().reciprocal().to(vector.device)
+        for begin, end in self._replica.vectors.ranges(numbers):
+            vector[begin:end].mul_(self._inverse)
 
     def _align_state(self) -> None:
-        """Parameters are contiguous in a method's vector. A state from before may be channels_last,
-        and fused optimizers would pair the wrong elements."""
-        state = getattr(self._optimizer, "state", None)
-        if state is None or state is self._state:
+        """A loaded state may have another memory format than its parameter, and fused optimizers
+        would pair the wrong elements."""
+        states = [getattr(each, "state", {}) for each in optimizers.members(self._optimizer)]
+        if list(map(id, states)) == list(map(id, self._states)):
             return
-        self._state = state
-        for p in self._model.parameters:
-            for name, value in state.get(p, {}).items():
-                if _is_like(value, p) and not value.is_sparse:
-                    state[p][name] = value.contiguous()
+        self._states = states
+        for state in states:
+            for p in self._model.parameters:
+                for name, value in state.get(p, {}).items():
+                    if _is_like(value, p) and not value.is_sparse and value.stride() != p.stride():
+                        state[p][name] = torch.empty_like(
+                            p.data, dtype=value.dtype, device=value.device).copy_(value)
 
     def apply(self, request: library.Request) -> None:
         self._align_state()
-        with self._replica.updating(request) as (weights, gradients):
-            self._apply(request, weights, gradients)
-
-    def _apply(self, request: library.Request, weights: list[torch.Tensor] | None,
-               gradients: list[torch.Tensor]) -> None:
-        parameters, ends = self._model.parameters, self._replica.ends
-        own_weights = [p.data for p in parameters] if weights else []
-        own_gradients = [p.grad for p in parameters]
-        begin, end = request.begin, request.end
+        whole = (request.begin, request.end) == (0, self._replica.vectors.ends[-1])
+        self.applies = self._stepped = True
         try:
-            for i, p in enumerate(parameters):
-                if weights:
-                    p.data = weights[i]
-                inside = ends[i] < end and begin < ends[i + 1]
-                p.grad = gradients[i] if inside and p.requires_grad else None
-            with self._free():
-                if (begin, end) == (0, ends[-1]):
-                    self._move()
+            with self._replica.updating(request.values), self.take_over.paused():
+                if whole:
+                    with self._vector.applying(request.gradients, request.begin, request.end):
+                        self._move(optimizers.members(self._optimizer))
                 else:
                     self._move_part(request)
         finally:
-            for p, data in zip(parameters, own_weights):
-                p.data = data
-            for p, gradient in zip(parameters, own_gradients):
-                p.grad = gradient
+            self.applies = False
 
-    def _move(self) -> None:
-        if self._scaler is not None:
-            scale = self._scaler.get_scale()
+    def _move(self, members: list[Any]) -> None:
+        scaler = self._scaler
+        if scaler is not None and self._vector.may_be_late:
+            scale = self._scale()
             for p in self._model.parameters:
                 if p.grad is not None:
                     p.grad.mul_(scale)
-            self._scaler.unscale_(self._optimizer)
+        if scaler is not None and (self._vector.may_be_late or self.before or self.longest):
+            for each in members:
+                scaler.unscale_(each)
         for function in self.before:
             function()
         if self.longest is not None:
-            torch.nn.utils.clip_grad_norm_(self._model.parameters, self.longest)
-        if self._scaler is None:
-            self._optimizer.step()
-        else:
-            self._scaler.step(self._optimizer)
-            self._scaler.update()
+            torch.nn.utils.clip_grad_norm_(self._clipped, self.longest)
+        for each in members:
+            if scaler is None:
+                each.step()
+            elif any(p.grad is not None for p in optimizers.parameters_of(each)):
+                scaler.step(each)
+        if scaler is not None and any(p.grad is not None for p in self._clipped):
+            scaler.update()
 
     def _move_part(self, request: library.Request) -> None:
         """The optimizer moves whole parameters: what it must not move is put back."""
-        if self._clipped != request.gradients:
-            self._moves = self._prepare(self._replica.parts(request.gradients))
-            self._clipped = request.gradients
+        if self._prepared != request.gradients:
+            self._moves, self._prepared = self._prepare(request.gradients), request.gradients
         if not self._moves:
             return
-        kept = [_Kept(self._optimizer, cut) for cut in self._cuts(request)]
-        self._optimizer.step()
-        for each in kept:
-            each.put_back()
+        members = optimizers.members(self._optimizer)
+        kept = [_Kept(members, cut) for cut in self._cuts(request)]
+        with self._vector.applying(request.gradients, request.begin, request.end):
+            for each in members:
+                each.step()
+        for cut in kept:
+            cut.put_back()
 
-    def _prepare(self, gradients: list[torch.Tensor]) -> bool:
+    def _prepare(self, address: int) -> bool:
         """Does once, for all parts, what an update does besides moving: the method has left zeros
         where it applies nothing. Returns whether the parts are to be moved."""
-        parameters, optimizer = self._model.parameters, self._optimizer
-        of_part = [p.grad for p in parameters]
-        for p, gradient in zip(parameters, gradients):
-            p.grad = gradient if p.requires_grad else None
-        self._optimizer = still = _Still(optimizer)
-        try:
-            self._move()
-            for p, gradient in zip(parameters, gradients):
+        still, vectors = _Still(self._optimizer), self._replica.vectors
+        with self._vector.applying(address, 0, vectors.ends[-1]):
+            self._move([still])
+            for p, gradient in zip(self._model.parameters, vectors.parts(address)):
                 if p.grad is None:
                     gradient.zero_()
-                elif p.grad is not gradient:  # the program made a new one
+                elif p.grad is not gradient:
                     gradient.copy_(p.grad)
-        finally:
-            self._optimizer = optimizer
-            for p, gradient in zip(parameters, of_part):
-                p.grad = gradient
         return still.would_move
 
     def _cuts(self, request: library.Request) -> list[_Cut]:
         cuts = []
-        ends = self._replica.ends
+        ends = self._replica.vectors.ends
         for p, begin, end in zip(self._model.parameters, ends, ends[1:]):
             first, last = max(begin, request.begin), min(end, request.end)
             if first < last and (first, last) != (begin, end):
@@ -205,22 +171,25 @@ class Updates:
 class _Kept:
     """A parameter and the optimizer's state for it, before the update."""
 
-    def __init__(self, optimizer: Any, cut: _Cut) -> None:
-        self._cut, self._state = cut, optimizer.state[cut.parameter]
+    def __init__(self, members: list[Any], cut: _Cut) -> None:
+        self._cut, self._members = cut, members
         self._weights = cut.parameter.detach().clone()
-        self._tensors = {name: value.clone() for name, value in self._state.items()
-                         if _is_like(value, cut.parameter)}
+        self._tensors = {key: value.clone() for key, value in self._state().items()}
+
+    def _state(self) -> dict[tuple[int, str], torch.Tensor]:
+        p = self._cut.parameter
+        return {(number, name): value for number, each in enumerate(self._members)
+                for name, value in each.state.get(p, {}).items() if _is_like(value, p)}
 
     def put_back(self) -> None:
         self._put_back(self._cut.parameter.data, self._weights)
-        for name, value in self._state.items():
-            if _is_like(value, self._cut.parameter):
-                self._put_back(value, self._tensors.get(name, torch.zeros_like(value)))
+        for key, value in self._state().items():
+            self._put_back(value, self._tensors.get(key, torch.zeros_like(value)))
 
     def _put_back(self, now: torch.Tensor, before: torch.Tensor) -> None:
-        now, before = now.view(-1), before.view(-1)
-        now[:self._cut.begin] = before[:self._cut.begin]
-        now[self._cut.end:] = before[self._cut.end:]
+        flat, moved = before.reshape(-1), slice(self._cut.begin, self._cut.end)
+        flat[moved] = now.reshape(-1)[moved]
+        now.copy_(flat.view(now.shape))
 
 
 def _is_like(value: Any, parameter: torch.nn.Parameter) -> bool:

@@ -1,0 +1,105 @@
+"""Compares, while training runs, what must be equal on all ranks."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+import torch
+
+from parajoule.torch import fingerprints
+from parajoule.torch.buffers import SharedBuffers
+from parajoule.torch.consensus import Consensus
+from parajoule.torch.ddp import Wrappers
+from parajoule.torch.ranks import Ranks
+from parajoule.torch.rates import SAME_RATES
+from parajoule.torch.telling import warn
+from parajoule.torch.training import Training
+
+_HOST = torch.device("cpu")
+_CHECKED = (1, 2, *(16 ** power for power in range(1, 8)))  # after these steps; each waits for a GPU
+
+
+class _Seen(NamedTuple):
+    """What one rank tells the others."""
+
+    steps: int
+    history: int  # a hash of all learning rates so far
+    gradients: int | None  # a hash of those of the first step
+    weights: dict[str, fingerprints.Fingerprint]
+    buffers: dict[str, fingerprints.Fingerprint]
+
+
+class Checks:
+    """Each finding is a warning on all ranks, because DDP would train on as well."""
+
+    def __init__(self, ranks: Ranks, training: Training, optimizer: Any,
+                 wrappers: Wrappers) -> None:
+        model, traits = training.replica.model, training.traits
+        like_ddp = bool(traits.gradients_only)
+        self.consensus = Consensus(ranks, model, like_ddp)
+        self._buffers = SharedBuffers(ranks, model, like_ddp and wrappers.broadcast_buffers)
+        self._ranks, self._optimizer, self._wrappers = ranks, optimizer, wrappers
+        self._gradients = training.gradients
+        self._steps, self._history, self._warned = 0, 0, False
+        # Ranks that need not wait for each other meet only after the first step.
+        free = traits.own_pace or traits.answers
+        self._checked = () if ranks.count == 1 else _CHECKED[:1] if free else _CHECKED
+        self._prepare()
+
+    def _prepare(self) -> None:
+        self._gradients.fingerprints = {} if self._steps + 1 in self._checked else None
+
+    def _rates(self) -> list[float]:
+        """Reading a rate that lies on a GPU would wait for it."""
+        return [float(rate) for group in self._optimizer.param_groups for rate in [group["lr"]]
+                if rate is not None and getattr(rate, "device", _HOST) == _HOST]
+
+    def after_step(self, samples: int) -> None:
+        self._steps += 1
+        self._history = hash((self._history, *self._rates()))
+        self.consensus.has_samples |= samples > 0
+        if self._steps in self._checked:
+            self.compare()
+        self._buffers.after_step(self._wrappers.synced_passes())
+        self._prepare()
+
+    def compare(self) -> None:
+        """All ranks call it together."""
+        if self._ranks.count == 1:
+            return
+        first = self._gradients.fingerprints if self._steps == 1 else None
+        sums = fingerprints.read([value for _, value in sorted((first or {}).items())])
+        told = self._ranks.told(_Seen(
+            self._steps, self._history, hash(tuple(sums)) if any(sums) else None,
+            fingerprints.of(self.consensus.always_equal()),
+            fingerprints.of(self._buffers.unshared())))
+        self._compare_data([each.gradients for each in told])
+        if not self._warned:  # ranks that are apart stay so
+            self._warned = self._compare_rates(told) or self._compare_weights(told)
+        self._buffers.compare([each.buffers for each in told], self._steps)
+
+    def _compare_rates(self, told: list[_Seen]) -> bool:
+        """Returns whether they differ."""
+        for rank, other in enumerate(told):
+            if other.steps == told[0].steps and other.history != told[0].history:
+                warn(f"ranks 0 and {rank} have trained with different learning rates, which moves "
+                     f"their weights apart; {SAME_RATES}")
+                return True
+        return False
+
+    def _compare_weights(self, told: list[_Seen]) -> bool:
+        names = fingerprints.differing([each.weights for each in told])
+        if names:
+            warn(f"{names[0]} differs between the ranks, so the program changes it on each rank by "
+                 "itself: by an optimizer that no Method steps, by noise, or by loading on one "
+                 "rank; method.finish() makes it equal")
+        return bool(names)
+
+    def _compare_data(self, hashes: list[int | None]) -> None:
+        """From equal weights, only equal samples give equal gradients."""
+        alike = [rank for rank, each in enumerate(hashes)
+                 if each is not None and hashes.count(each) > 1]
+        if alike:
+            warn(f"ranks {', '.join(map(str, alike))} have equal gradients in the first step, so "
+                 "they train on the same data (parajoule.torch.Sampler gives each rank its own), or "
+                 "the model was put into DistributedDataParallel after the Method was made")

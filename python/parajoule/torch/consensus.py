@@ -1,0 +1,107 @@
+"""Makes the ranks' models equal in all that a method does not move."""
+
+from __future__ import annotations
+
+import contextlib
+import weakref
+from typing import Iterator
+
+import torch
+
+from parajoule.torch import fingerprints
+from parajoule.torch.memory import batches, packed, unpacked
+from parajoule.torch.model import Model, buffers_of
+from parajoule.torch.ranks import Ranks
+
+Values = list[tuple[torch.Tensor, torch.Tensor]]  # tensors of the model, and what they should hold
+_training: weakref.WeakSet[Consensus] = weakref.WeakSet()  # a GAN has two methods on one model
+
+
+class Consensus:
+    """What differs becomes the mean, or that of rank 0 where a mean makes no sense or DDP has it so.
+    A rank that has had no samples does not count."""
+
+    def __init__(self, ranks: Ranks, model: Model, like_ddp: bool) -> None:
+        self.has_samples = False
+        self._ranks, self._model, self._like_ddp = ranks, model, like_ddp
+        _training.add(self)
+
+    def leave(self) -> None:
+        _training.discard(self)
+
+    def _parameters(self) -> dict[str, torch.Tensor]:
+        """Those that no other method trains."""
+        others = {id(p) for each in _training for p in each._model.parameters}
+        others = others - set(map(id, self._model.parameters)) | self._model.ignored
+        return {name: p for name, p in self._model.module.named_parameters() if id(p) not in others}
+
+    def always_equal(self) -> dict[str, torch.Tensor]:
+        """The parameters that must be equal after every step, unless they are frozen."""
+        moved = set() if self._like_ddp else set(map(id, self._model.parameters))
+        return {name: p for name, p in self._parameters().items()
+                if p.requires_grad and id(p) not in moved}
+
+    def values(self, finite: bool) -> Values:
+        """For the tensors that differ. All ranks call it together, with the method's final or
+        evaluated weights in the model. A rank whose own weights were not `finite` does not count."""
+        if self._ranks.count == 1:
+            return []
+        buffers = [each for each in buffers_of(self._model.module)
+                   if each.is_saved and id(each.now()) not in self._model.ignored]
+        statistics = {each.path for each in buffers if each.is_statistic}
+        tensors = {**self._parameters(), **{each.path: each.now() for each in buffers}}
+        told = self._ranks.told((finite, self.has_samples, fingerprints.of(tensors)))
+        best = max(each[:2] for each in told)
+        counted = [rank for rank, each in enumerate(told) if each[:2] == best]
+        prints = [each[2] for each in told]
+        names = fingerprints.differing(prints)
+        means = [name for name in names
+                 if tensors[name].is_floating_point() and fingerprints.same_shape(prints, name)
+                 and (name in statistics or not self._like_ddp)]
+        found = self._means([tensors[name] for name in means], counted)
+        for name in sorted(set(names) - set(means)):
+            found.append(self._copied(tensors[name], prints[counted[0]][name][0], counted[0]))
+        return found
+
+    def _means(self, tensors: list[torch.Tensor], counted: list[int]) -> Values:
+        found: Values = []
+        for batch in batches(tensors):
+            own = tensors[batch]
+            flat = packed([each.data.to(self._model.device) for each in own])
+            flat = flat.to(torch.promote_types(flat.dtype, torch.float32))
+            if self._ranks.rank not in counted:
+                flat.zero_()
+            self._ranks.sum(flat.div_(len(counted)))
+            found += [(each, torch.empty_like(each.data).copy_(mean))
+                      for each, mean in zip(own, unpacked(flat, own))]
+        return found
+
+    def _copied(self, tensor: torch.Tensor, shape: tuple[int, ...],
+                source: int) -> tuple[torch.Tensor, torch.Tensor]:
+        values = tensor.data.new_empty(shape)
+        if self._ranks.rank == source:
+            values.copy_(tensor.data)
+        self._ranks.broadcast(values, source)
+        return tensor, values
+
+
+def assign(values: Values) -> None:
+    for tensor, value in values:
+        if tensor.shape == value.shape:
+            tensor.data.copy_(value)
+        else:
+            tensor.data = value
+
+
+@contextlib.contextmanager
+def shown(values: Values) -> Iterator[None]:
+    """Within it the tensors have these values, in other memory."""
+    own = [tensor.data for tensor, _ in values]
+    with torch.inference_mode(False):  # or a parameter would not take the value
+        for tensor, value in values:
+            tensor.data = value
+    try:
+        yield
+    finally:
+        for (tensor, _), data in zip(values, own):
+            tensor.data = data

@@ -1,0 +1,57 @@
+"""One number for each tensor, to compare ranks without sending their weights."""
+
+from __future__ import annotations
+
+import collections
+from typing import Sequence
+
+import torch
+
+_INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
+
+
+def has_values(tensor: torch.Tensor) -> bool:
+    """Whether it is a plain dense tensor, which can be compared and sent."""
+    return (tensor.layout == torch.strided and not tensor.is_quantized
+            and tensor.device.type != "meta" and type(tensor.data) is torch.Tensor)
+
+
+def start(tensor: torch.Tensor) -> torch.Tensor:
+    """The sum of its bits as integers: exact in any order, without a copy or a wait for a GPU."""
+    values = tensor.detach()
+    if values.is_sparse:
+        values = values._values()
+    if values.is_complex():
+        values = torch.view_as_real(values)
+    integers = _INTEGERS[values.element_size()]
+    return values.view(integers).sum(dtype=integers).long()
+
+
+def read(started: Sequence[torch.Tensor]) -> list[int]:
+    """Waits once for each device."""
+    by_device = collections.defaultdict(list)
+    for each in started:
+        by_device[each.device].append(each)
+    values = {device: iter(torch.stack(own).cpu().tolist()) for device, own in by_device.items()}
+    return [next(values[each.device]) for each in started]
+
+
+Fingerprint = tuple[tuple[int, ...], int]
+
+
+def of(tensors: dict[str, torch.Tensor]) -> dict[str, Fingerprint]:
+    """Their shapes and sums. Tensors without plain values are left out."""
+    plain = {name: tensor for name, tensor in tensors.items() if has_values(tensor)}
+    sums = read([start(tensor) for tensor in plain.values()])
+    return {name: (tuple(tensor.shape), sum_) for (name, tensor), sum_ in zip(plain.items(), sums)}
+
+
+def differing(of_ranks: Sequence[dict[str, Fingerprint]]) -> list[str]:
+    """The names that all ranks have, with values that are not all equal."""
+    return [name for name, first in of_ranks[0].items()
+            if all(name in each for each in of_ranks)
+            and any(each[name] != first for each in of_ranks)]
+
+
+def same_shape(of_ranks: Sequence[dict[str, Fingerprint]], name: str) -> bool:
+    return len({each[name][0] for each in of_ranks}) == 1

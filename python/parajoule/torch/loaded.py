@@ -1,0 +1,58 @@
+"""Weights that the program writes between two steps, such as those of its best model."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Iterator
+
+from parajoule.torch import fingerprints
+from parajoule.torch.model import Model
+from parajoule.torch.ranks import Ranks
+from parajoule.torch.telling import warn
+
+_WRITTEN = -1
+
+
+class Loaded:
+    """Goes by the version that PyTorch counts for each write in place."""
+
+    def __init__(self, ranks: Ranks, model: Model) -> None:
+        self._ranks, self._model = ranks, model
+        self._versions = self._now()
+
+    def _now(self) -> list[int]:
+        return [p._version for p in self._model.parameters]
+
+    def forget(self) -> None:
+        """Called when the method has the weights as they are."""
+        self._versions = self._now()
+
+    def own(self) -> list[int]:
+        """The numbers of the parameters that were written on this rank."""
+        now = self._now()
+        return [] if now == self._versions else [
+            i for i, version in enumerate(now) if version != self._versions[i]]
+
+    def on_all_ranks(self) -> list[int]:
+        """Those to which all ranks have written the same values. All call it together."""
+        names, parameters = self._model.names, self._model.parameters
+        told = self._ranks.told(fingerprints.of({names[i]: parameters[i] for i in self.own()}))
+        for rank, each in enumerate(told):
+            if each and not all(told):
+                warn(f"rank {rank} has changed {next(iter(each))} since its last step, but rank "
+                     f"{told.index({})} has not, so the change is averaged or lost; load weights "
+                     "on all ranks, or after method.finish()")
+                break
+        return [i for i, name in enumerate(names)
+                if name in told[0] and all(each.get(name) == told[0][name] for each in told)]
+
+    @contextlib.contextmanager
+    def ignored(self) -> Iterator[None]:
+        """Within it the program writes to copies."""
+        before = self.own()
+        try:
+            yield
+        finally:
+            self.forget()
+            for i in before:
+                self._versions[i] = _WRITTEN

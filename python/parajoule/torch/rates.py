@@ -1,0 +1,60 @@
+"""The learning rate, for the few methods that read it."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import torch
+
+from parajoule.torch.library import Progress
+from parajoule.torch.ranks import Ranks
+from parajoule.torch.server_optimizer import highest_rate
+from parajoule.torch.telling import tell, warn
+from parajoule.torch.training import Training
+
+SAME_RATES = ("step the scheduler alike on all ranks, and give ReduceLROnPlateau a value that is "
+              "averaged over them")
+
+
+class Rates:
+    """Servers update with it, and some methods are synchronous until it decays."""
+
+    def __init__(self, name: str, ranks: Ranks, training: Training, optimizer: Any) -> None:
+        self._name, self._ranks, self._training, self._optimizer = name, ranks, training, optimizer
+        self._decides = bool(training.traits.needs_rates)  # when local steps begin
+
+    def of_step(self, step: int) -> float:
+        """0 for any other method: reading a rate that lies on a GPU would wait for it."""
+        if self._training.traits.servers_update:
+            return highest_rate(self._optimizer)
+        if not self._training.traits.needs_rates:
+            return 0
+        rate = float(self._optimizer.param_groups[0]["lr"])
+        if step == 0 and self._ranks.rank == 0:
+            self._warn_of_lost_decay(rate)
+        if self._decides and self._ranks.count > 1:
+            self._compare(rate)
+        return rate
+
+    def _warn_of_lost_decay(self, rate: float) -> None:
+        first = self._optimizer.param_groups[0].get("initial_lr", 0)
+        if getattr(self._optimizer, "state", None) and rate < first:
+            warn(f"the optimizer is resumed without the method: {self._name} does not know of an "
+                 "earlier decay of the learning rate, and is synchronous until the next; resume "
+                 "with method.load_state_dict(), or give from_epoch=0 for local steps at once")
+
+    def _compare(self, rate: float) -> None:
+        """A rank that began its local steps alone would mix weights into the others' gradients."""
+        own = torch.tensor([rate], dtype=torch.float64, device="cpu")
+        rates = self._ranks.gathered(own).flatten().tolist()
+        for rank, other in enumerate(rates):
+            if other != rates[0]:
+                raise RuntimeError(f"{self._name} goes by the learning rate, which is {rates[0]:g} "
+                                   f"on rank 0 and {other:g} on rank {rank}; {SAME_RATES}")
+
+    def after_step(self, progress: Progress) -> None:
+        if self._decides and self._training.running.apart():
+            self._decides = False
+            if self._ranks.rank == 0:
+                tell(f"{self._name} takes local steps from step {progress.step + 1} on, at a "
+                     f"learning rate of {progress.learning_rate:g}")

@@ -1,0 +1,125 @@
+"""The trained model, equal on all ranks: for a while in `averaged()`, for good after `finish()`."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import Any, Iterator, NamedTuple
+
+import torch
+
+from parajoule.torch import consensus, library, optimizers
+from parajoule.torch.checks import Checks
+from parajoule.torch.ranks import Ranks
+from parajoule.torch.server_optimizer import ParameterStates
+from parajoule.torch.telling import warn
+from parajoule.torch.training import Training
+
+
+class Result:
+    """Joins the method's weights, those that the program has loaded, and the rest of the model.
+    All ranks call it together."""
+
+    def __init__(self, ranks: Ranks, training: Training, optimizer: Any, checks: Checks) -> None:
+        self._ranks, self._training, self._optimizer = ranks, training, optimizer
+        self._checks, self._parameters = checks, training.replica.model.parameters
+        self._moves = not training.traits.gradients_only
+
+    @contextlib.contextmanager
+    def shown(self) -> Iterator[None]:
+        training, weights = self._training, []
+        finite, loaded = self._prepare()
+        if self._moves:
+            training.run(library.EVALUATE)
+            weights = [(p, p.data.clone() if i in loaded else value) for i, (p, value)
+                       in enumerate(zip(self._parameters, training.replica.evaluated()))]
+        with training.loaded.ignored(), consensus.shown(weights), \
+                consensus.shown(self._checks.consensus.values(finite)):
+            own = _swap_states(self._optimizer, self._parameters, self._server_states())
+            try:
+                yield
+            finally:
+                _swap_states(self._optimizer, self._parameters, own)
+
+    def finish(self) -> None:
+        finite, loaded = self._prepare()
+        kept = [(self._parameters[i], self._parameters[i].data.clone()) for i in loaded]
+        self._training.finish()
+        consensus.assign(kept)
+        consensus.assign(self._checks.consensus.values(finite))
+        self._checks.consensus.leave()
+        _swap_states(self._optimizer, self._parameters, self._server_states())
+
+    def _prepare(self) -> tuple[bool, set[int]]:
+        """Whether this rank's weights are finite, and which of them the program has loaded."""
+        self._checks.compare()
+        return self._finite(), set(self._training.loaded.on_all_ranks() if self._moves else [])
+
+    def _finite(self) -> bool:
+        """Only a method with fences goes on without such a rank, and its mean would hide that."""
+        if not self._training.traits.fences or self._ranks.count == 1:
+            return True
+        if bool(torch.stack([p.data.isfinite().all() for p in self._parameters]).all()):
+            return True
+        warn(f"the weights of rank {self._ranks.rank} are not finite, so they are left out of "
+             "every average, and its samples are not trained on; look for a loss that is not "
+             "a number, or lower the learning rate")
+        return False
+
+    def _server_states(self) -> ParameterStates:
+        """Copies of what the servers' optimizers have, on the host."""
+        if not self._training.traits.servers_update:
+            return {}
+        server = self._training.background.server
+        own = server.optimizer_state() if server is not None else {}
+        outlines = self._ranks.told({key: {name: _outline(value) for name, value in state.items()}
+                                     for key, state in own.items()})
+        states: ParameterStates = {}
+        for rank, outline in enumerate(outlines):
+            for key, state in outline.items():
+                states[key] = {name: self._received(value, rank, own.get(key, {}).get(name))
+                               for name, value in state.items()}
+        self._ranks.told(None)  # a rank that steps now would change what a server still sends
+        return states
+
+    def _received(self, outline: Any, source: int, own: Any) -> Any:
+        if not isinstance(outline, _Dense):
+            return outline
+        values = torch.empty(outline.shape, dtype=outline.dtype, device="cpu")
+        if self._ranks.rank == source:
+            values.copy_(own)
+        self._ranks.broadcast(values, source)
+        return values
+
+
+class _Dense(NamedTuple):
+    """Stands for a tensor that is too large to pickle for every rank."""
+
+    shape: tuple[int, ...]
+    dtype: torch.dtype
+
+
+def _outline(value: Any) -> Any:
+    dense = isinstance(value, torch.Tensor) and value.layout == torch.strided
+    return _Dense(tuple(value.shape), value.dtype) if dense else value
+
+
+def _swap_states(optimizer: Any, parameters: list[torch.nn.Parameter],
+                 states: ParameterStates) -> ParameterStates:
+    """Gives the program's optimizer these, and returns those that they replace."""
+    nested, before = list(optimizers.nested(optimizer)), {}
+    for (number, i), state in states.items():
+        each, p = nested[number], parameters[i]
+        before[number, i] = each.state.pop(p, {})
+        counts_there = any(group.get("fused") or group.get("capturable")
+                           for group in each.param_groups)
+        if state:
+            each.state[p] = {name: _beside(p, value) if name != "step" or counts_there else value
+                             for name, value in state.items()}
+    return dict(reversed(before.items()))  # a wrapper may share its state with the one inside
+
+
+def _beside(p: torch.Tensor, value: Any) -> Any:
+    if not isinstance(value, torch.Tensor):
+        return value
+    like = value.is_floating_point() and value.dim() > 0
+    return value.to(p.device, p.dtype if like else value.dtype)
