@@ -29,7 +29,8 @@ class Scaler:
     def unscale_(self, optimizer: torch.optim.Optimizer) -> None:
         assert self._used, "no loss has been scaled"
         assert not self._unscaled, "once between two updates"
-        gradients = [p.grad for group in optimizer.param_groups for p in group["params"]]
+        gradients = [p.grad for group in optimizer.param_groups for p in group["params"]
+                     if p.grad is not None]
         for gradient in gradients:
             gradient.mul_(1 / self._scale)
         self._finite = all(bool(gradient.isfinite().all()) for gradient in gradients)
@@ -49,6 +50,12 @@ class Scaler:
         elif self._good == STEPS:
             self._scale, self._good = 2 * self._scale, 0
         self._unscaled = False
+
+    def state_dict(self) -> dict[str, Any]:
+        return {"scale": self._scale, "good": self._good}
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        self._scale, self._good = state["scale"], state["good"]
 
 
 def scaler(first: float = FIRST) -> Any:

@@ -1,0 +1,1 @@
+"""Random training programs for differential_test.py."""

@@ -1,0 +1,380 @@
+"""Ordinary programs that do more with their model, optimizer or DDP wrapper than call them."""
+
+from __future__ import annotations
+
+import contextlib
+import copy
+import io
+import unittest
+import warnings
+from collections.abc import Callable
+from typing import Any
+
+import torch
+import torch.distributed as dist
+from differential import pool
+from differential.optimizers import Lookahead
+from parajoule.torch import Method
+from torch import nn, optim
+from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import allreduce_hook
+from torch.nn.parallel import DistributedDataParallel as DDP
+
+GOSSIP = ("gossip_pull", "gossip_push", "dpsgd", "adpsgd", "hierarchical_adpsgd", "sgp", "prague")
+
+
+def network(seed: int = 0) -> nn.Sequential:
+    torch.default_generator.manual_seed(seed)
+    return nn.Sequential(nn.Linear(4, 4), nn.Tanh(), nn.Linear(4, 4), nn.Tanh(), nn.Linear(4, 1))
+
+
+def sgd(model: nn.Module, **options: Any) -> optim.SGD:
+    return optim.SGD(model.parameters(), 0.1, **options)
+
+
+def backward(model: nn.Module, step: int) -> None:
+    x = torch.randn(8, 4, generator=torch.Generator().manual_seed(1000 * dist.get_rank() + step))
+    model.zero_grad(set_to_none=True)
+    (model(x) - x.sum(1, keepdim=True).sin()).square().mean().backward()
+
+
+def weights(model: nn.Module) -> list[float]:
+    return torch.cat([p.detach().flatten() for p in model.parameters()]).tolist()
+
+
+def train(name: str, model: nn.Module, optimizer: Any, steps: int = 6,
+          after: Callable[[int], Any] = lambda step: None) -> list[float]:
+    """The weights after a training with the method `name`, or with none if that is "DDP"."""
+    method = None if name == "DDP" else Method(name, model, optimizer)
+    steppers = [method] if method else optimizer if isinstance(optimizer, list) else [optimizer]
+    for step in range(steps):
+        backward(model, step)
+        for stepper in steppers:
+            stepper.step()
+        after(step)
+    if method:
+        method.finish()
+    return weights(model)
+
+
+def printed(act: Callable[[], Any]) -> list[str]:
+    with contextlib.redirect_stderr(io.StringIO()) as stream:
+        act()
+    return stream.getvalue().splitlines()
+
+
+def run(program: Callable[[str], Any], name: str, ranks: int = 2) -> list[pool.Result]:
+    return pool.results(ranks, program, [(name,)])[0]
+
+
+class Case(unittest.TestCase):
+    def quietly(self, program: Callable[[str], Any], *names: str, ranks: int = 2) -> list[Any]:
+        """For each method, what the program returns on each rank, with no error or warning."""
+        found = pool.results(ranks, program, [(name,) for name in names])
+        for name, results in zip(names, found):
+            self.assertEqual([(each.error, each.warnings) for each in results],
+                             [("", [])] * ranks, name)
+        return [[each.value for each in results] for results in found]
+
+    def assert_like_ddp(self, program: Callable[[str], Any], ranks: int = 2) -> None:
+        ddp, ours = self.quietly(program, "DDP", "synchronous", ranks=ranks)
+        self.assertEqual(ours, ddp)
+
+    def assert_ranks_equal(self, program: Callable[[str], Any], *names: str) -> None:
+        for name, (first, second) in zip(names, self.quietly(program, *names)):
+            self.assertEqual(first, second, name)
+
+    def assert_line(self, lines: list[str], words: str) -> None:
+        """There is one message, of one line, and it has these words."""
+        self.assertEqual(len(lines), 1, lines)
+        self.assertIn(words, lines[0])
+        self.assertNotIn("\n", lines[0])
+
+
+class Parameters(Case):
+    def test_weights_that_share_memory_stay_tied(self) -> None:
+        def program(name: str) -> list[float]:
+            model = network()
+            model[2].weight.data = model[0].weight.data
+            found = train(name, DDP(model), sgd(model))
+            assert torch.equal(model[0].weight, model[2].weight), "the weights are untied"
+            return found
+
+        self.assert_like_ddp(program)
+        self.assert_ranks_equal(program, "local_sgd", "bsp")
+
+    def test_a_server_does_not_move_a_layer_that_was_frozen(self) -> None:
+        def program(name: str) -> list[float]:
+            model = network()
+            train(name, DDP(model, find_unused_parameters=True),
+                  sgd(model, momentum=0.9, weight_decay=0.01), steps=12,
+                  after=lambda step: model[0].requires_grad_(step < 3))
+            return weights(model[0])
+
+        ddp, ours = self.quietly(program, "DDP", "bsp")
+        torch.testing.assert_close(ours, ddp, rtol=0, atol=1e-6)  # float32
+
+    def test_a_moving_average_of_the_weights_is_equal_after_finish(self) -> None:
+        def program(name: str) -> list[float]:
+            model = network()
+            teacher = copy.deepcopy(model[0]).requires_grad_(False)
+            model[1].teacher = teacher  # in the model, but not in its forward pass
+            return train(name, DDP(model), sgd(model),
+                         after=lambda _: teacher.weight.lerp_(model[0].weight.detach(), 0.1))
+
+        self.assert_like_ddp(program)
+        self.assert_ranks_equal(program, "local_sgd", "dpsgd")
+
+    def test_fsdp2_is_refused_by_name(self) -> None:
+        def program(name: str) -> None:
+            model = sharded(network())
+            Method(name, model, sgd(model))
+
+        for result in run(program, "synchronous"):
+            self.assertRegex(result.error, r"^ValueError: .*\bFSDP2?\b.*$")
+            self.assertNotIn("give the model itself", result.error)  # FSDP2 has no wrapper
+
+
+def sharded(model: nn.Module) -> nn.Module:
+    """Before PyTorch 2.6 only the class changes, in the way that fully_shard changes it."""
+    if torch.__version__ >= "2.6":
+        from torch.distributed.device_mesh import init_device_mesh
+        from torch.distributed.fsdp import fully_shard
+        return fully_shard(model, mesh=init_device_mesh("cpu", (2,)))
+    model.__class__ = type("FSDPSequential", (type("FSDPModule", (), {}), nn.Sequential), {})
+    return model
+
+
+class Buffers(Case):
+    def test_an_infinite_buffer_leaves_no_rank_out_of_the_average(self) -> None:
+        def program(name: str) -> list[float]:
+            model, mask = network(), torch.full((8, 8), -torch.inf).triu(1)
+            model.register_buffer("mask", mask.clone())
+            found = train(name, model, sgd(model))
+            assert torch.equal(model.mask, mask), model.mask
+            return found
+
+        self.assert_ranks_equal(program, *GOSSIP)
+
+    def test_quantisation_may_resize_its_buffers(self) -> None:
+        def program(name: str) -> list[float]:
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")  # PyTorch's deprecations
+                from torch.ao import quantization
+                model = nn.Sequential(quantization.QuantStub(), *network())
+                model.qconfig = quantization.get_default_qat_qconfig("fbgemm")
+                quantization.prepare_qat(model, inplace=True)
+            return train(name, DDP(model), sgd(model))
+
+        self.assert_like_ddp(program)
+        self.assert_ranks_equal(program, "local_sgd")
+
+    def running_means(self, samples: tuple[int, int]) -> list[list[float]]:
+        """The mean of the data is 11 on rank 0 and 21 on rank 1."""
+        def program(name: str) -> float:
+            rank, model = dist.get_rank(), nn.BatchNorm1d(1, momentum=1.0)
+            method = Method(name, model, sgd(model))
+            for _ in range(3):
+                model.zero_grad()
+                if samples[rank]:
+                    model(torch.tensor([[10.0], [12.0]]) + 10 * rank)[rank].sum().backward()
+                method.step(samples=samples[rank])
+            method.finish()
+            return model.running_mean.item()
+
+        return self.quietly(program, "synchronous", "local_sgd")
+
+    def test_batchnorm_ends_with_the_mean_of_the_ranks(self) -> None:
+        self.assertEqual(self.running_means((2, 2)), [[16, 16]] * 2)
+
+    def test_batchnorm_does_not_count_a_rank_without_samples(self) -> None:
+        self.assertEqual(self.running_means((2, 0)), [[11, 11]] * 2)
+
+
+class Rows(nn.Embedding):
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
+        return super().forward((x[:, 0].abs() * 997).long() % self.num_embeddings)
+
+
+class Optimizers(Case):
+    def test_a_wrapper_steps(self) -> None:
+        def program(name: str) -> list[float]:
+            model = network()
+            return train(name, DDP(model), Lookahead(sgd(model)))
+
+        self.assert_like_ddp(program)
+
+    def test_sparse_adam_trains(self) -> None:
+        def program(name: str) -> list[float]:
+            torch.default_generator.manual_seed(0)
+            model = Rows(40, 4, sparse=True, dtype=torch.float64)
+            return train(name, DDP(model), optim.SparseAdam(list(model.parameters()), 0.1))
+
+        ddp, ours = self.quietly(program, "DDP", "synchronous")
+        torch.testing.assert_close(ours, ddp, rtol=0, atol=1e-12)  # rows add up in another order
+
+    def test_muon_and_adamw_train_one_model(self) -> None:
+        def program(name: str) -> list[float]:
+            model = network()
+            muon = getattr(optim, "Muon", optim.RMSprop)  # from PyTorch 2.9 on
+            return train(name, DDP(model), [
+                muon([p for p in model.parameters() if p.dim() == 2], 0.02),
+                optim.AdamW([p for p in model.parameters() if p.dim() < 2], 0.01)])
+
+        self.assert_like_ddp(program)
+        self.assert_ranks_equal(program, "local_sgd", "bsp")
+
+    def test_the_optimizer_has_the_state_of_the_server(self) -> None:
+        def program(name: str) -> list[Any]:
+            model = network()
+            optimizer = optim.Adam(model.parameters(), 0.01)
+            method = Method(name, model, optimizer)
+            for step in range(4):
+                backward(model, step)
+                method.step()
+            with method.averaged():
+                within = copy.deepcopy(optimizer.state_dict()["state"])
+            method.finish()
+            return [within, optimizer.state_dict()["state"]]
+
+        own, of_server = self.quietly(program, "synchronous", "bsp")
+        self.assertEqual([len(state) for states in of_server for state in states], [6] * 4)
+        torch.testing.assert_close(of_server, own)
+
+
+def on_own_plateau(name: str) -> list[float]:
+    """ReduceLROnPlateau gets each rank's own validation loss, so rank 1 lowers its rate first."""
+    model = network()
+    optimizer = sgd(model)
+    plateau = optim.lr_scheduler.ReduceLROnPlateau(optimizer, patience=0)
+    losses = [[1, 0.9, 0.8, 0.9, 0.9], [1, 1.1, 0.8, 0.7, 0.6]][dist.get_rank()]
+    return train(name, model, optimizer, steps=25,
+                 after=lambda step: step % 5 == 4 and plateau.step(losses[step // 5]))
+
+
+class LearningRates(Case):
+    def test_rates_that_differ_are_a_warning(self) -> None:
+        for name in ("synchronous", "local_sgd"):
+            first, second = run(on_own_plateau, name)
+            for result in first, second:
+                self.assertEqual(result.error, "")
+                self.assert_line(result.warnings, "learning rate")
+            self.assertEqual(first.value, second.value, name)
+
+    def test_rates_that_differ_are_an_error_where_the_method_depends_on_them(self) -> None:
+        for result in run(on_own_plateau, "post_local_sgd"):
+            self.assert_line([result.error], "learning rate")
+
+    def test_a_scheduler_does_not_warn_if_the_first_update_comes_late(self) -> None:
+        def program(name: str) -> list[float]:
+            model = network()
+            optimizer = sgd(model)
+            schedule = optim.lr_scheduler.StepLR(optimizer, 2)
+            return train(name, model, optimizer, after=lambda _: schedule.step())
+
+        self.assert_ranks_equal(program, "pipe_sgd")
+
+
+def joined(name: str, steps: int, joins: bool = True) -> list[float]:
+    model = DDP(network())
+    method = Method(name, model, sgd(model))
+    with model.join() if joins else contextlib.nullcontext():
+        for step in range(steps):
+            backward(model, step)
+            method.step()
+    method.finish()
+    return weights(model)
+
+
+class Wrappers(Case):
+    def test_ignored_parameters_are_each_ranks_own(self) -> None:
+        def program(name: str) -> list[float]:
+            model = network(seed=dist.get_rank())
+            DDP._set_params_and_buffers_to_ignore_for_model(model, ["4.weight"])
+            return train(name, DDP(model), sgd(model))
+
+        self.assert_like_ddp(program)
+        (first, second), = self.quietly(program, "local_sgd")
+        self.assertEqual([one != other for one, other in zip(first, second)],
+                         [False] * 40 + [True] * 4 + [False])
+
+    def test_a_process_group_trains_by_itself(self) -> None:
+        def program(name: str) -> list[float]:
+            groups = [dist.new_group(members) for members in ([0, 2], [1, 3])]
+            model = network(seed=dist.get_rank())
+            return train(name, DDP(model, process_group=groups[dist.get_rank() % 2]), sgd(model))
+
+        ddp, ours, local = self.quietly(program, "DDP", "synchronous", "local_sgd", ranks=4)
+        self.assertEqual(ours, ddp)
+        self.assertEqual(local[:2], local[2:])
+        self.assertNotEqual(local[0], local[1])
+
+    def test_the_inner_module_trains_as_the_wrapper_would(self) -> None:
+        def program(given: str) -> list[float]:
+            wrapper = DDP(network())
+            model = wrapper if given == "wrapper" else wrapper.module
+            method = Method("local_sgd", model, sgd(model), period=4)
+            for step in range(6):
+                backward(wrapper, step)
+                method.step()
+            method.finish()
+            return weights(model)
+
+        outer, inner = self.quietly(program, "wrapper", "inner module")
+        self.assertEqual(inner, outer)
+
+    def test_join_with_equal_inputs_changes_nothing(self) -> None:
+        for with_join, without in self.quietly(
+                lambda name: (joined(name, 5), joined(name, 5, joins=False)), "local_sgd")[0]:
+            self.assertEqual(with_join, without)
+
+    def test_join_with_uneven_inputs_is_an_error(self) -> None:
+        longer, shorter = run(lambda name: joined(name, 5 - 2 * dist.get_rank()), "synchronous")
+        self.assert_line([shorter.error], "join")
+        self.assertNotIn(longer.error, ("", pool.LOST.error))
+
+    def test_a_communication_hook_is_a_warning(self) -> None:
+        def program(name: str) -> list[float]:
+            model = DDP(network())
+            model.register_comm_hook(None, allreduce_hook)
+            return train(name, model, sgd(model))
+
+        for result in run(program, "synchronous"):
+            self.assertEqual(result.error, "")
+            self.assert_line(result.warnings, "communication hook")
+
+
+class Output(Case):
+    def test_rank_0_says_which_method_and_options_run(self) -> None:
+        def program(name: str) -> list[str]:
+            model = network()
+            return printed(lambda: Method(name, model, sgd(model), period=37).finish())
+
+        (first, second), = self.quietly(program, "local_sgd")
+        self.assert_line([line for line in first if "local_sgd" in line], "37")
+        self.assert_line([line for line in first if "local_sgd" in line], "period")
+        self.assertEqual(second, [])
+
+    def test_rank_0_says_when_post_local_sgd_begins_its_local_steps(self) -> None:
+        def program(name: str) -> list[tuple[list[str], list[float]]]:
+            model = network()
+            optimizer = sgd(model)
+            schedule = optim.lr_scheduler.LinearLR(optimizer, 1.0, 0.0, 20)
+            method, steps = Method(name, model, optimizer), []
+            for step in range(20):
+                backward(model, step)
+                steps.append((printed(method.step), weights(model)))
+                schedule.step()
+            method.finish()
+            return steps
+
+        (first, second), = self.quietly(program, "post_local_sgd")
+        switch = next(step for step in range(20) if first[step][1] != second[step][1])
+        self.assertIn(switch, (10, 11))  # at half the highest rate
+        self.assertEqual([step for step in range(20) if first[step][0]], [switch])
+        self.assert_line(first[switch][0], "local steps")
+        self.assertFalse([lines for lines, _ in second if lines])
+
+
+if __name__ == "__main__":
+    torch.set_num_threads(1)  # a thread pool would not survive the fork
+    unittest.main()
