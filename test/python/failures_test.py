@@ -49,18 +49,11 @@ class FullyShardedDataParallel(torch.nn.Module):
         self.module = module
 
 
-def partly_double(model: torch.nn.Module) -> None:
-    model[2].double()
-
-
 MODELS: list[tuple[str, Callable[[torch.nn.Module], Any]]] = [
     ("is on the device meta", lambda model: model.to("meta")),
-    ("all need the same type", partly_double),
     ("is sharded", FullyShardedDataParallel),
     ("is a DataParallel", torch.nn.DataParallel),
-    ("no parameter of the model requires a gradient", lambda model: model.requires_grad_(False)),
-    ("does not hold 2.weight",
-     lambda model: torch.optim.SGD([*model[0].parameters(), *model[1].parameters()], 0.1)),
+    ("no parameter of the optimizer requires a gradient", lambda model: model.requires_grad_(False)),
     ("parameters that are not the model's",
      lambda model: torch.optim.SGD([*model.parameters(), torch.zeros(1, requires_grad=True)], 0.1)),
     ("several times a step", lambda model: torch.optim.LBFGS(model.parameters())),

@@ -60,7 +60,11 @@ class Checks:
         self.consensus.has_samples |= samples > 0
         if self._steps in self._checked:
             self.compare()
-        self._buffers.after_step(self._wrappers.synced_passes())
+        synced = self._wrappers.synced_passes()
+        if self._gradients.perturbed and (synced > 1 or not self._wrappers.groups):
+            warn("the program moves the weights between two backward passes and back, as SAM does; "
+                 "it goes by this rank's own gradient, as in DDP's no_sync(), and not by the mean")
+        self._buffers.after_step(synced)
         self._prepare()
 
     def compare(self) -> None:
@@ -99,7 +103,7 @@ class Checks:
         """From equal weights, only equal samples give equal gradients."""
         alike = [rank for rank, each in enumerate(hashes)
                  if each is not None and hashes.count(each) > 1]
-        if alike:
+        if alike and self._ranks.rank == 0:
             warn(f"ranks {', '.join(map(str, alike))} have equal gradients in the first step, so "
                  "they train on the same data (parajoule.torch.Sampler gives each rank its own), or "
                  "the model was put into DistributedDataParallel after the Method was made")

@@ -111,6 +111,14 @@ class MeanGradients(GradientCopies):
             lent.part.copy_(gradient)
             p.grad = lent.lend()
 
+    def _drop(self, i: int) -> torch.Tensor | None:
+        """Takes the gradient from a parameter that the program has frozen."""
+        if self.parameters[i].grad is not None:
+            warn("a frozen parameter still had a gradient; it stays as it is, where DDP would go on "
+                 "moving it by momentum and weight decay (use zero_grad(set_to_none=True))")
+            self.parameters[i].grad = None
+        return None
+
     def _make_room(self, i: int) -> None:
         if not self._lent[i].take_back():
             warn(f"the program still holds an earlier gradient of {self._lent.pop(i).name}, which "
@@ -119,7 +127,8 @@ class MeanGradients(GradientCopies):
     def put(self, numbers: Sequence[int]) -> bool:
         targets, sources, absent = [], [], len(self._absent)
         for i in numbers:
-            gradient, part = self.parameters[i].grad, self._parts[i]
+            p, part = self.parameters[i], self._parts[i]
+            gradient = p.grad if p.requires_grad else self._drop(i)
             if i in self._lent:
                 if gradient is not None and gradient is self._lent[i].view:
                     continue

@@ -29,6 +29,8 @@ class Gradients:
         self._waiting: list[int] = []  # to be handed on
         self._elements = 0  # of these
         self._left: dict[int, tuple[int, int]] = {}  # id and version, as the last pass left them
+        self._weights: dict[int, list[int]] = {}  # their versions in each pass, with fingerprints
+        self.perturbed = False  # they have changed between two passes, and again before the step
         self._hooks = [_watch(p, i, weakref.ref(self)) for i, p in enumerate(self._parameters)]
 
     @property
@@ -44,6 +46,7 @@ class Gradients:
             self._left[i] = id(gradient), gradient._version
             if self.fingerprints is not None:
                 self.fingerprints[i] = fingerprints.start(gradient)
+                self._weights.setdefault(i, []).append(self._parameters[i]._version)
         if self._seen is None:
             return
         self._seen[i] += 1
@@ -78,6 +81,9 @@ class Gradients:
         Asked once a step: a pass that is older says nothing any more.
         """
         left, self._left = self._left, {}
+        weights, self._weights = self._weights, {}
+        self.perturbed |= any(seen[0] != seen[-1] != self._parameters[i]._version
+                              for i, seen in weights.items())
         for i, (identity, version) in left.items():
             gradient = self._parameters[i].grad
             if gradient is not None and (id(gradient) != identity or gradient._version != version):

@@ -117,6 +117,9 @@ def _kind_refusal(module: torch.nn.Module) -> str | None:
                     "on each rank; do not apply FSDP, fully_shard, DeepSpeed or tensor parallelism")
         if isinstance(part, torch.nn.parameter.UninitializedTensorMixin):
             return "a lazy layer has no parameters yet; pass one batch through the model first"
+    for name, p in module.named_parameters():
+        if p.requires_grad and p.device.type in WITHOUT_VALUES:
+            return f"{name} is on the device meta, where it has no value; load the weights first"
     if isinstance(module, torch.nn.DataParallel):
         return "the model is a DataParallel; give the model itself, and start a rank for each part"
     return None
@@ -127,8 +130,6 @@ def _tensor_refusal(training: dict[str, torch.nn.Parameter]) -> str | None:
         return "no parameter of the optimizer requires a gradient"
     first, device = next((name, p.device) for name, p in training.items())
     for name, p in training.items():
-        if p.device.type in WITHOUT_VALUES:
-            return f"{name} is on the device meta, where it has no value; load the weights first"
         if p.device != device:
             return (f"{name} is on {p.device}, but {first} on {device}: a rank trains on one "
                     "device; start a rank for each")
