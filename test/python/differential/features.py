@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Set
+from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
 import torch
@@ -96,7 +96,7 @@ def available() -> list[str]:
     return [feature for feature in ALL if feature != "fused" or has_fused]
 
 
-def methods(features: Set[str] = frozenset()) -> list[str]:
+def methods(features: AbstractSet[str] = frozenset()) -> list[str]:
     """The methods besides `synchronous` that docs/pytorch.md promises for such a program."""
     refused = {"synchronous", "lsgd"}
     refused.update(name for name, more in _SGD_ONLY.items() if features & {*_NOT_SGD, *more})
