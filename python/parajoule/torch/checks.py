@@ -60,8 +60,9 @@ class Checks:
         self.consensus.has_samples |= samples > 0
         if self._steps in self._checked:
             self.compare()
-        synced = self._wrappers.synced_passes()
-        if self._gradients.perturbed and (synced > 1 or not self._wrappers.groups):
+        # Without a wrapper, nothing tells which passes would be in no_sync().
+        synced = self._wrappers.synced_passes() if self._wrappers.groups else self._gradients.passes
+        if self._gradients.perturbed and synced > 1:
             warn("the program moves the weights between two backward passes and back, as SAM does; "
                  "it goes by this rank's own gradient, as in DDP's no_sync(), and not by the mean")
         self._buffers.after_step(synced)

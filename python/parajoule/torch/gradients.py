@@ -30,6 +30,7 @@ class Gradients:
         self._elements = 0  # of these
         self._left: dict[int, tuple[int, int]] = {}  # id and version, as the last pass left them
         self._weights: dict[int, list[int]] = {}  # their versions in each pass, with fingerprints
+        self.passes = 1  # of the last step with fingerprints
         self.perturbed = False  # they have changed between two passes, and again before the step
         self._hooks = [_watch(p, i, weakref.ref(self)) for i, p in enumerate(self._parameters)]
 
@@ -82,6 +83,7 @@ class Gradients:
         """
         left, self._left = self._left, {}
         weights, self._weights = self._weights, {}
+        self.passes = max(map(len, weights.values()), default=self.passes)
         self.perturbed |= any(seen[0] != seen[-1] != self._parameters[i]._version
                               for i, seen in weights.items())
         for i, (identity, version) in left.items():

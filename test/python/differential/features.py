@@ -32,7 +32,8 @@ ALL = (*MODEL, *OPTIMIZER, *WRAPPER, *LOOP, "gloo", "three_ranks")
 # A program with one of these may get an error or a warning with these words instead of DDP's
 # weights. Every other feature must train as under DDP, without a message.
 MAY_BE_TOLD = {"rates_differ": "learning rate", "communication_hook": "communication hook",
-               "clip_by_hand": "method.clip()", "data_buffer": "buffer"}
+               "clip_by_hand": "method.clip()", "data_buffer": "buffer",
+               "frozen_later": "still had a gradient"}
 # The other methods may also say that a server or a service cannot follow these.
 MAY_BE_TOLD_BY_OTHERS = {"loaded": "between two steps", "clamped": "between two steps",
                          "ignored_parameters": "a server updates the weights"}
