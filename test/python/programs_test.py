@@ -343,6 +343,168 @@ class Wrappers(Case):
             self.assert_line(result.warnings, "communication hook")
 
 
+def gan(name: str) -> list[float]:
+    """Each optimizer has a method of its own, on one model."""
+    model = nn.ModuleList([network(1), nn.Sequential(nn.Linear(1, 4), nn.Tanh(), nn.Linear(4, 1))])
+    generator, critic = model if name != "DDP" else map(DDP, model)
+    steppers: list[Any] = [sgd(part, momentum=0.9) for part in model]
+    if name != "DDP":
+        steppers = [Method(name, model, optimizer) for optimizer in steppers]
+    for step in range(5):
+        x = torch.randn(8, 4, generator=torch.Generator().manual_seed(100 * dist.get_rank() + step))
+        for sign, stepper in zip((1, -1), steppers):
+            model.zero_grad(set_to_none=True)
+            (sign * critic(generator(x)).mean()).backward()
+            stepper.step()
+    for stepper in steppers if name != "DDP" else []:
+        stepper.finish()
+    return weights(model)
+
+
+def wide() -> nn.Module:
+    """Its second weight is large enough for its gradient to lie in the method's vector."""
+    torch.default_generator.manual_seed(0)
+    return nn.Sequential(nn.Linear(4, 256), nn.Linear(256, 128), nn.Linear(128, 1))
+
+
+class Loops(Case):
+    def assert_warned(self, program: Callable[[str], Any], name: str, words: str) -> None:
+        """On both ranks, which end with equal values."""
+        first, second = run(program, name)
+        for result in (first, second):
+            self.assertEqual(result.error, "")
+            self.assert_line(list(set(result.warnings)), words)
+        self.assertEqual(first.value, second.value)
+
+    def assert_refused(self, program: Callable[[str], Any], words: str) -> None:
+        for result in run(program, "synchronous"):
+            self.assert_line([result.error], words)
+
+    def test_a_gan_has_a_method_for_each_optimizer(self) -> None:
+        self.assert_like_ddp(gan)
+        self.assert_ranks_equal(gan, "local_sgd", "asp")
+
+    def taken_over(self, name: str, in_turns: bool) -> list[float]:
+        model = network()
+        wrapper, both = DDP(model), [sgd(model[:2]), sgd(model[2:])]
+        if name != "DDP":
+            Method(name, wrapper, both).take_over()
+        for step in range(4):
+            backward(wrapper, step)
+            both[0].step()
+            if in_turns:
+                backward(wrapper, -step)
+            both[1].step()
+        return weights(model)
+
+    def test_several_optimizers_that_are_taken_over_step_once(self) -> None:
+        self.assert_like_ddp(lambda name: self.taken_over(name, in_turns=False))
+
+    def test_they_cannot_take_turns(self) -> None:
+        self.assert_refused(lambda name: self.taken_over(name, in_turns=True), "in turns")
+
+    def test_an_optimizer_that_no_method_steps_is_a_warning(self) -> None:
+        def program(name: str) -> list[float]:
+            model = network()
+            forgotten = sgd(model[4])
+            return train(name, model, sgd(model[:4]), after=lambda step: forgotten.step())
+
+        for name in ("synchronous", "local_sgd"):
+            self.assert_warned(program, name, "4.weight differs between the ranks")
+
+    def test_weights_loaded_on_one_rank_are_a_warning(self) -> None:
+        def program(name: str) -> list[float]:
+            model = network()
+
+            def load(step: int) -> None:
+                if step == 5 and dist.get_rank() == 0:
+                    model.load_state_dict(network(1).state_dict())
+
+            return train(name, model, sgd(model), after=load)
+
+        self.assert_warned(program, "synchronous", "loading on one rank")
+        self.assert_warned(program, "bsp", "load weights on all ranks")
+
+    def between(self, name: str, model: nn.Module, act: Callable[[int], Any]) -> list[float]:
+        """A training that acts between each backward pass and its step."""
+        optimizer = sgd(model)
+        method = None if name == "DDP" else Method(name, model, optimizer)
+        for step in range(3):
+            backward(model, step)
+            act(step)
+            (method or optimizer).step()
+        return weights(model)
+
+    def test_clipping_through_data_is_a_warning(self) -> None:
+        def program(name: str) -> list[float]:
+            model = network()
+            return self.between(name, model, lambda _: model[4].bias.grad.data.clamp_(-1e-3, 1e-3))
+
+        self.assert_warned(program, "synchronous", "method.clip()")
+
+    def test_sharpness_aware_minimisation_is_a_warning(self) -> None:
+        def program(name: str) -> list[float]:
+            model = DDP(network())
+
+            def second_pass(step: int) -> None:
+                state = copy.deepcopy(model.state_dict())
+                with torch.no_grad():
+                    for p in model.parameters():
+                        p.add_(p.grad, alpha=0.05)
+                backward(model, step)
+                model.load_state_dict(state)
+
+            return self.between(name, model, second_pass)
+
+        self.assert_warned(program, "synchronous", "SAM")
+
+    def keeps_a_gradient(self, name: str, keep: Callable[[Any], Any]) -> list[float]:
+        """Each step also applies the gradient of the step before."""
+        model, kept = DDP(wide()), []
+
+        def apply_again(step: int) -> None:
+            weight = model.module[1].weight
+            if kept:
+                weight.data.sub_(kept.pop(), alpha=0.01)
+            kept.append(keep(weight.grad))
+
+        return train(name, model, sgd(model), steps=3, after=apply_again)
+
+    def test_a_gradient_that_the_program_keeps_is_not_overwritten(self) -> None:
+        self.assert_like_ddp(lambda name: self.keeps_a_gradient(name, lambda gradient: gradient))
+
+    if torch.__version__ >= "2.1":
+        def test_or_there_is_a_warning(self) -> None:
+            self.assert_warned(lambda name: self.keeps_a_gradient(name, torch.Tensor.detach),
+                               "synchronous", "keep a clone()")
+
+    if torch.__version__ >= "2.3":
+        def scaled(self, name: str, call: str) -> None:
+            model, scaler = network(), torch.amp.GradScaler("cpu")
+            optimizer = sgd(model)
+            method = Method(name, model, optimizer, scaler=scaler if call == "unscale_" else None)
+            method.take_over()
+            scaler.scale(model(torch.ones(4))).backward()
+            getattr(scaler, call)(optimizer)
+            method.step()
+
+        def test_a_scaler_may_not_act_on_one_ranks_gradients(self) -> None:
+            self.assert_refused(lambda name: self.scaled(name, "step"), "scaler=scaler")
+            self.assert_refused(lambda name: self.scaled(name, "unscale_"), "method.clip()")
+
+    def test_a_copy_of_the_wrapper_is_an_ordinary_one(self) -> None:
+        def program(name: str) -> list[float]:
+            model = DDP(network())
+            method = None if name == "DDP" else Method(name, model, sgd(model))
+            copied = copy.deepcopy(model)
+            found = train("DDP", copied, sgd(copied))
+            if method:
+                method.finish()
+            return found + train("DDP", model, sgd(model))
+
+        self.assert_like_ddp(program)
+
+
 class Output(Case):
     def test_rank_0_says_which_method_and_options_run(self) -> None:
         def program(name: str) -> list[str]:

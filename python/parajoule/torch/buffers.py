@@ -31,7 +31,7 @@ class SharedBuffers:
         return {name: each.now() for name, each in self._unshared.items() if each.exists}
 
     def compare(self, of_ranks: Sequence[dict[str, fingerprints.Fingerprint]], steps: int) -> None:
-        """Takes the fingerprints of `unshared`. A cache whose shape differs stays each rank's own."""
+        """Takes the fingerprints of `unshared`. A cache of another shape is not shared."""
         names = [name for name in fingerprints.differing(of_ranks)
                  if fingerprints.same_shape(of_ranks, name)]
         if names and steps > self._compared + 1:
@@ -46,8 +46,8 @@ class SharedBuffers:
     def after_step(self, synced_passes: int) -> None:
         self._broadcast(self._shared)
         if self._shared and synced_passes > 1:
-            warn(f"the ranks take the buffer {self._shared[0].path} from rank 0 once a step, but DDP "
-                 "does in each pass outside of no_sync(), so the weights may differ from its")
+            warn(f"the ranks take the buffer {self._shared[0].path} from rank 0 once a step, but "
+                 "under DDP in each pass outside of no_sync(), so the weights may differ")
         for layer, path in self._norms.items():
             if layer.training:
                 self._apart.add(layer)

@@ -16,7 +16,8 @@ from parajoule.torch.telling import warn
 from parajoule.torch.training import Training
 
 _HOST = torch.device("cpu")
-_CHECKED = (1, 2, *(16 ** power for power in range(1, 8)))  # after these steps; each waits for a GPU
+# Ranks compare after these steps. Each comparison waits for a GPU.
+_CHECKED = (1, 2, *(16 ** power for power in range(1, 8)))
 
 
 class _Seen(NamedTuple):
@@ -106,5 +107,5 @@ class Checks:
                  if each is not None and hashes.count(each) > 1]
         if alike and self._ranks.rank == 0:
             warn(f"ranks {', '.join(map(str, alike))} have equal gradients in the first step, so "
-                 "they train on the same data (parajoule.torch.Sampler gives each rank its own), or "
-                 "the model was put into DistributedDataParallel after the Method was made")
+                 "they train on the same data (parajoule.torch.Sampler gives each rank its own), "
+                 "or the model was put into DistributedDataParallel after the Method was made")

@@ -18,8 +18,8 @@ _training: weakref.WeakSet[Consensus] = weakref.WeakSet()  # a GAN has two metho
 
 
 class Consensus:
-    """What differs becomes the mean, or that of rank 0 where a mean makes no sense or DDP has it so.
-    A rank that has had no samples does not count."""
+    """A tensor that differs becomes the mean of the ranks. It becomes that of rank 0 if it has no
+    mean, or if the method trains like DDP. A rank that has had no samples does not count."""
 
     def __init__(self, ranks: Ranks, model: Model, like_ddp: bool) -> None:
         self.has_samples = False
@@ -42,8 +42,8 @@ class Consensus:
                 if p.requires_grad and id(p) not in moved}
 
     def values(self, finite: bool) -> Values:
-        """For the tensors that differ. All ranks call it together, with the method's final or
-        evaluated weights in the model. A rank whose own weights were not `finite` does not count."""
+        """New values for the tensors that differ. All ranks call it together, with the method's
+        result in the model. A rank whose own weights were not `finite` does not count."""
         if self._ranks.count == 1:
             return []
         buffers = [each for each in buffers_of(self._model.module)

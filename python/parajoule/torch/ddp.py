@@ -130,8 +130,8 @@ def _state(reference: Any) -> dict[str, Any]:
     """A copy or a pickle of the wrapper is an ordinary one."""
     wrapper = reference()
     ours = _overrides(wrapper, wrapper.reducer)
-    return {name: value for name, value in type(wrapper).__getstate__(wrapper).items()
-            if name not in ours}
+    kind: Any = type(wrapper)
+    return {name: value for name, value in kind.__getstate__(wrapper).items() if name not in ours}
 
 
 def _switch_off(wrapper: Any) -> None:

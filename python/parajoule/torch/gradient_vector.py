@@ -14,6 +14,9 @@ from parajoule.torch.model import Model
 from parajoule.torch.replica import Vectors, is_like, like
 from parajoule.torch.telling import warn
 
+# Newer versions of PyTorch warn unless this is said.
+_UNCHECKED = {"check_invariants": False} if torch.__version__ >= "2" else {}
+
 
 class GradientCopies:
     """The program keeps its gradients. The optimizer sees the method's only during an update."""
@@ -52,7 +55,7 @@ class GradientCopies:
 
     @contextlib.contextmanager
     def applying(self, address: int, begin: int, end: int) -> Iterator[None]:
-        """Within it, `grad` is the vector at `address`, for parameters that reach into the range."""
+        """Within it, `grad` is the vector at `address`, for the parameters in the range."""
         parameters, ends, parts = self.parameters, self._vectors.ends, self._vectors.parts(address)
         inside = [i for i, p in enumerate(parameters)
                   if ends[i] < end and begin < ends[i + 1] and p.requires_grad]
@@ -121,8 +124,8 @@ class MeanGradients(GradientCopies):
 
     def _make_room(self, i: int) -> None:
         if not self._lent[i].take_back():
-            warn(f"the program still holds an earlier gradient of {self._lent.pop(i).name}, which "
-                 "this step overwrites; if it is needed, keep a clone() of it")
+            warn(f"the program still holds an earlier gradient of {self._lent.pop(i).name}, "
+                 "which this step overwrites; if it is needed, keep a clone() of it")
 
     def put(self, numbers: Sequence[int]) -> bool:
         targets, sources, absent = [], [], len(self._absent)
@@ -181,7 +184,8 @@ class MeanGradients(GradientCopies):
         p, part = self.parameters[i], self._parts[i]
         if i in self._rows:
             rows = self._rows[i].nonzero().flatten()
-            return torch.sparse_coo_tensor(rows[None], part[rows].to(p.dtype), p.shape)
+            values = part[rows].to(p.dtype)
+            return torch.sparse_coo_tensor(rows[None], values, p.shape, **_UNCHECKED)
         if i in self._lent and is_like(p, part):
             return self._lent[i].lend()
         return torch.empty_like(p.data).copy_(part)

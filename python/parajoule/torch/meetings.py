@@ -57,7 +57,7 @@ class Meetings:
         return [steps for _, steps in told]
 
     def join(self) -> None:
-        """The end of DDP's `join()`. It cannot stand in for steps, so all must have taken theirs."""
+        """The end of DDP's `join()`. All ranks must have taken equally many steps."""
         try:
             if not self._own_pace:
                 self.meet(_JOIN)

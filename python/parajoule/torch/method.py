@@ -15,8 +15,8 @@ from parajoule.torch.checks import Checks
 from parajoule.torch.ddp import Wrappers
 from parajoule.torch.epochs import Epochs
 from parajoule.torch.meetings import Meetings
-from parajoule.torch.rates import Rates
 from parajoule.torch.ranks import Ranks
+from parajoule.torch.rates import Rates
 from parajoule.torch.result import Result
 from parajoule.torch.sampler import Sampler
 from parajoule.torch.samples import Samples

@@ -181,7 +181,7 @@ def _described(dtype: torch.dtype, device: torch.device, shape: torch.Size) -> s
 
 
 def is_like(p: torch.Tensor, part: torch.Tensor) -> bool:
-    return p.dtype == part.dtype and p.device == part.device and p.stride() == part.stride()
+    return (p.dtype, p.device, p.stride()) == (part.dtype, part.device, part.stride())
 
 
 def _fits(p: torch.Tensor, part: torch.Tensor) -> bool:
@@ -213,4 +213,4 @@ def _sharing_memory(model: Model) -> set[int]:
 def _extent(tensor: torch.Tensor) -> int:
     """Bytes from its first element to the end of its last."""
     last = sum((size - 1) * stride for size, stride in zip(tensor.shape, tensor.stride()))
-    return (last + 1) * tensor.element_size()
+    return int((last + 1) * tensor.element_size())

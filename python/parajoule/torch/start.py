@@ -79,8 +79,8 @@ def agreed(ranks: Ranks, wanted: Wanted, module: Any, optimizer: Any) -> Start:
     if why is None:
         optimizer = optimizers.as_one(optimizer)
         model = models.model_of(models.unwrapped(module), optimizer, ignored)
-        setup = _setup(wanted, model, optimizers.momentum_of(optimizer), Place(ranks.rank, machines))
-        start = Start(model, optimizer, setup)
+        momentum, place = optimizers.momentum_of(optimizer), Place(ranks.rank, machines)
+        start = Start(model, optimizer, _setup(wanted, model, momentum, place))
         why = start.refusal(wanted)
     alike = None if start is None else {**_common(start), **_more(wanted, start)}
     told = ranks.told((why, alike))

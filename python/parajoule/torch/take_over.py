@@ -33,7 +33,8 @@ class TakeOver:
 
             @functools.wraps(own)  # schedulers leave marks there
             def instead(_: Any, closure: Any = None, *, number: int = number, **__: Any) -> Any:
-                return step(closure) if self._is_due(number, closure is not None or fresh()) else None
+                due = self._is_due(number, closure is not None or fresh())
+                return step(closure) if due else None
 
             setattr(instead, _OWN, own)
             optimizer.step = types.MethodType(instead, optimizer)
@@ -72,8 +73,9 @@ def _refuse_scaler() -> None:
     for _ in range(_CALLERS):
         if frame is None:
             return
-        if frame.f_code.co_filename.endswith("grad_scaler.py") and frame.f_locals["self"].is_enabled():
+        in_scaler = frame.f_code.co_filename.endswith("grad_scaler.py")
+        if in_scaler and frame.f_locals["self"].is_enabled():
             raise RuntimeError("a GradScaler steps the optimizer, and would skip steps on single "
-                               "ranks; give it to Method(..., scaler=scaler) and call method.step(), "
-                               "or use the callback for your framework")
+                               "ranks; give it to Method(..., scaler=scaler) and call "
+                               "method.step(), or use the callback for your framework")
         frame = frame.f_back

@@ -86,9 +86,9 @@ class Training:
         if not self._entered:
             self.enter()
         elif self.loaded.own():
-            warn(f"the program changed {self.replica.model.names[self.loaded.own()[0]]} between two "
-                 f"steps, but {self._name} overwrites such changes; load weights before the first "
-                 "step, or use a method without servers or services")
+            warn(f"the program changed {self.replica.model.names[self.loaded.own()[0]]} between "
+                 f"two steps, but {self._name} overwrites such changes; load weights before the "
+                 "first step, or use a method without servers or services")
         if self.background.server is not None:
             self.background.server.note_frozen()
         self.updates.begin_step()

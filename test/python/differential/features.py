@@ -52,6 +52,7 @@ _EXCLUDES = {
     # PyTorch rejects these.
     "static_graph": ("unused_in_some_steps", "frozen_later", "no_sync"),
     "checkpointed_reentrant": ("find_unused_parameters",),
+    "sparse_embedding": ("clip", "clip_by_hand"),  # 1.13 leaves a sparse gradient unclipped
     # These make no sense together, or leave DDP's own ranks with unequal models.
     "no_wrapper": ("inner_module", "no_broadcast_buffers", "ignored_parameters", "join",
                    "communication_hook"),
