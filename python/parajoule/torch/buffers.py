@@ -43,11 +43,12 @@ class SharedBuffers:
         self._broadcast(found)
         self._shared += found
 
-    def after_step(self, synced_passes: int) -> None:
+    def after_step(self, synced_passes: int, joined: bool) -> None:
         self._broadcast(self._shared)
-        if self._shared and synced_passes > 1:
+        if self._shared and (synced_passes > 1 or joined):
+            ddp = "from the last rank in join()" if joined else "in each pass outside of no_sync()"
             warn(f"the ranks take the buffer {self._shared[0].path} from rank 0 once a step, but "
-                 "under DDP in each pass outside of no_sync(), so the weights may differ")
+                 f"under DDP {ddp}, so the weights may differ")
         for layer, path in self._norms.items():
             if layer.training:
                 self._apart.add(layer)

@@ -66,7 +66,7 @@ class Checks:
         if self._gradients.perturbed and synced > 1:
             warn("the program moves the weights between two backward passes and back, as SAM does; "
                  "it goes by this rank's own gradient, as in DDP's no_sync(), and not by the mean")
-        self._buffers.after_step(synced)
+        self._buffers.after_step(synced, self._wrappers.joined)
         self._prepare()
 
     def compare(self) -> None:

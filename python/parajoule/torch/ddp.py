@@ -44,6 +44,11 @@ class Wrappers:
     def broadcast_buffers(self) -> bool:
         return all(wrapper.broadcast_buffers for wrapper in self._all)
 
+    @property
+    def joined(self) -> bool:
+        """Whether the program has entered `with ddp.join():` since they were switched off."""
+        return any(wrapper.reducer.joined for wrapper in self._all)
+
     def switch_off(self, at_join: weakref.WeakMethod[Any]) -> None:
         """Stops their communication. `at_join` is called at the end of `with ddp.join():`."""
         for wrapper in self._all:
@@ -90,7 +95,7 @@ class _Idle:
     """Replaces a wrapper's reducer and logger, which frees its buckets. It only counts passes."""
 
     def __init__(self) -> None:
-        self.passes = 0
+        self.passes, self.joined = 0, False
         self.users: weakref.WeakKeyDictionary[Wrappers, weakref.WeakMethod[Any]] = (
             weakref.WeakKeyDictionary())
 
@@ -109,6 +114,7 @@ def _nothing(*_: Any, **__: Any) -> bool:
 
 @contextlib.contextmanager
 def _join(idle: _Idle, *_: Any, **__: Any) -> Iterator[None]:
+    idle.joined = True
     yield
     for at_join in list(idle.users.values()):
         (at_join() or _nothing)()
