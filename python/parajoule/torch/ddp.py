@@ -72,11 +72,14 @@ class Wrappers:
 
 
 def _around(model: torch.nn.Module) -> list[Any]:
-    """A module does not know its wrapper, so this searches all objects."""
+    """A module does not know its wrapper, so this searches the instances of DDP."""
     own = set(map(id, model.parameters()))
+    kinds = [DistributedDataParallel]
+    for kind in kinds:
+        kinds += kind.__subclasses__()
 
     def search() -> list[Any]:
-        return [each for each in gc.get_objects()
+        return [each for each in gc.get_referrers(*kinds)
                 if issubclass(type(each), DistributedDataParallel) and "reducer" in vars(each)
                 and not own.isdisjoint(map(id, each.parameters()))]
 
