@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import itertools
+import os
 import random
 import unittest
 import warnings
@@ -78,6 +80,45 @@ class Order(unittest.TestCase):
         steps = taken(samplers(3, None, shuffle=False), None)
         self.assertEqual([sample for step in steps for sample in step], list(range(SAMPLES)))
 
+    def test_drop_last_leaves_out_the_global_batch_that_is_not_full(self) -> None:
+        each, whole = samplers(3, None, drop_last=True), samplers(3, None)
+        for _ in range(2):
+            self.assertEqual(taken(each, None), taken(whole, None)[:-1])
+        self.assertEqual((len(each[0]), each[0].epoch), (SAMPLES // (3 * BATCH), 2))
+
+    def test_drop_last_after_a_resume_on_more_ranks(self) -> None:
+        first = samplers(1, None, drop_last=True)
+        taken(first, 75)  # 28 samples are left
+        for count, sizes in ((5, [25]), (6, [])):
+            each = samplers(count, first[0].state_dict(), drop_last=True)
+            self.assertEqual(([len(step) for step in taken(each, None)], each[0].epoch), (sizes, 1))
+
+    def test_speeds_divide_the_same_global_batches(self) -> None:
+        for speeds, sizes in (([1, 1, 3], [3, 3, 9]), ([0.2, 0.1, 0.2], [6, 3, 6]),
+                              (torch.tensor([1, 1.01, 0.99]), [5, 5, 5])):
+            each = samplers(3, None, speeds=speeds)
+            self.assertEqual(taken(each, None), taken(samplers(3, None), None))
+            self.assertEqual([len(next(iter(sampler))) for sampler in each], sizes)
+
+    def test_zip_of_two_takes_as_many_steps_after_a_resume(self) -> None:
+        def run(states: list[Any], epochs: int) -> tuple[int, list[Any]]:
+            both = [Sampler(numbers(32), 4), Sampler(numbers(64), 8)]
+            for sampler, state in zip(both, states, strict=False):
+                sampler.load_state_dict(state)
+            steps = sum(1 for _ in range(both[0].epoch, epochs)
+                        for _ in zip(*(sampler.loader() for sampler in both), strict=False))
+            return steps, [sampler.state_dict() for sampler in both]
+        first, states = run([], 2)
+        self.assertEqual((first, run(states, 4)[0]), (16, 16))
+
+    def test_wrong_speeds_are_told(self) -> None:
+        for speeds in ([1], [1, 0], [1, -1], [1, float("nan")], [1, float("inf")], 2, "12",
+                       [1, None], {1: 1, 2: 1}):
+            with self.subTest(speeds), self.assertRaisesRegex(ValueError, "2 numbers above 0"):
+                samplers(2, None, speeds=speeds)
+        with self.assertRaisesRegex(ValueError, "rank 1 gets none"):
+            samplers(2, None, speeds=[100, 1])
+
     def test_wrong_use_is_told(self) -> None:
         sampler = Sampler(numbers(), BATCH)
         list(DataLoader(numbers(), batch_sampler=sampler))
@@ -85,6 +126,9 @@ class Order(unittest.TestCase):
                           ("sampler.loader()", sampler.samples_of_step),
                           (f"a data set of {SAMPLES} samples", lambda: Sampler(
                               numbers(9), 1).load_state_dict(Sampler(numbers(), 1).state_dict())),
+                          ("would drop all 9", lambda: Sampler(numbers(9), 10, drop_last=True)),
+                          ("drop_last to the Sampler", lambda: sampler.loader(drop_last=True)),
+                          ("in_order is False", lambda: sampler.loader(in_order=False)),
                           ("batch_size is 0", lambda: Sampler(numbers(), 0)),
                           ("no samples", lambda: Sampler(numbers(0), 1))):
             with self.subTest(told), self.assertRaisesRegex((RuntimeError, ValueError), told):
@@ -103,9 +147,10 @@ def model_and_optimizer() -> tuple[torch.nn.Module, torch.optim.Optimizer]:
     return model, torch.optim.SGD(model.parameters(), 0.1)
 
 
-def with_a_sampler(rank: int, accumulate: int, closure: bool = False) -> list[float]:
+def with_a_sampler(rank: int, accumulate: int, closure: bool = False,
+                   speeds: list[float] | None = None) -> list[float]:
     model, optimizer = model_and_optimizer()
-    sampler = Sampler(TensorDataset(X.double()), 4, seed=3)
+    sampler = Sampler(TensorDataset(X.double()), 4, seed=3, speeds=speeds)
     method = Method("synchronous", model, optimizer, sampler=sampler)
     for _ in range(EPOCHS):
         for number, (x,) in enumerate(sampler.loader()):
@@ -139,6 +184,81 @@ def alone(count: int) -> list[float]:
     return torch.nn.utils.parameters_to_vector(model.parameters()).tolist()
 
 
+def with_a_filler(rank: int) -> list[float]:
+    """The weight of each sample in a step of two batches, the second of which has one sample."""
+    sampler, model = Sampler(range(5), 2, shuffle=False), torch.nn.Embedding(5, 1)
+    torch.nn.init.zeros_(model.weight)
+    method = Method("synchronous", model, torch.optim.SGD(model.parameters(), 1), sampler=sampler)
+    for batch in sampler.loader():
+        (-model(batch).sum()).backward()
+    method.step()
+    method.finish()
+    return model.weight.flatten().tolist()
+
+
+def skipping(rank: int, gives: bool) -> tuple[list[float], list[int]]:
+    """Rank 1 leaves out the first step of two batches, behind a prefetcher."""
+    sampler, model = Sampler(range(16), 2, shuffle=False), torch.nn.Embedding(16, 1)
+    torch.nn.init.zeros_(model.weight)
+    optimizer = torch.optim.SGD(model.parameters(), 1)
+    method, positions = Method("synchronous", model, optimizer, sampler=sampler), []
+    batches = (batch for batch, _ in itertools.pairwise(itertools.chain(sampler.loader(), [None])))
+    for step, pair in enumerate(zip(batches, batches, strict=True)):
+        optimizer.zero_grad()
+        if (rank, step) == (1, 0):
+            method.step(samples=0)
+        else:
+            for batch in pair:
+                (-model(batch).mean() / 2).backward()
+            method.step(samples=4 if gives else None)
+        positions.append(16 * sampler.epoch + sampler.state_dict()["taken"])
+    method.finish()
+    return (8 * model.weight).flatten().tolist(), positions
+
+
+def with_batch_norm(rank: int) -> int:
+    sampler = Sampler(torch.randn(35, 4), 8, drop_last=True)
+    model = torch.nn.BatchNorm1d(4)
+    method = Method("synchronous", model, torch.optim.SGD(model.parameters(), 1), sampler=sampler)
+    for x in sampler.loader():
+        model(x).square().mean().backward()
+        method.step()
+    method.finish()
+    return int(model.num_batches_tracked)
+
+
+def restarted(rank: int) -> None:
+    """Each attempt meets the keys of the one before, from another position."""
+    for attempt in range(2):
+        os.environ["TORCHELASTIC_RESTART_COUNT"] = str(attempt)
+        sampler = Sampler(numbers(), BATCH)
+        sampler._number, sampler.epoch = 0, attempt
+        next(iter(sampler.loader()))
+        torch.distributed.barrier()
+
+
+def after_a_peek_on_one_rank(rank: int) -> list[int]:
+    model, optimizer = model_and_optimizer()
+    sampler = Sampler(X.double(), 4)
+    rank or next(iter(sampler.loader()))
+    method = Method("synchronous", model, optimizer, sampler=sampler)
+    for _ in range(2):
+        rank or next(iter(sampler.loader()))
+        for x in sampler.loader():
+            model(x).mean().backward()
+            method.step()
+    method.finish()
+    return [sampler.epoch, sampler.state_dict()["taken"]]
+
+
+def with_other_speeds(rank: int) -> None:
+    model, optimizer = model_and_optimizer()
+    sampler = Sampler(X.double(), 4, speeds=[1, 1 + rank])
+    method = Method("synchronous", model, optimizer, sampler=sampler)
+    model(next(iter(sampler.loader()))).mean().backward()
+    method.step()
+
+
 def with_another_seed(rank: int) -> None:
     try:
         next(iter(Sampler(numbers(), BATCH, seed=rank).loader()))
@@ -165,6 +285,33 @@ class Training(unittest.TestCase):
             for found in ranks.values(count, with_a_sampler, 1, closure):
                 for ours, theirs in zip(found, wanted, strict=True):
                     self.assertAlmostEqual(ours, theirs, 12)
+
+    def test_unequal_speeds_equal_one_process(self) -> None:
+        for found in ranks.values(3, with_a_sampler, 1, False, [1, 4, 2]):
+            for ours, theirs in zip(found, alone(3), strict=True):
+                self.assertAlmostEqual(ours, theirs, 12)
+
+    def test_a_filler_has_no_weight_among_accumulated_batches(self) -> None:
+        self.assertEqual(ranks.values(2, with_a_filler), 2 * [5 * [0.5]])
+
+    def test_one_rank_skips_a_step(self) -> None:
+        """The others keep their weight, unless all give their samples in every step."""
+        for gives, weight in ((False, 1), (True, 2)):
+            wanted = 2 * [weight, weight, 0, 0] + 8 * [1], [8, 16]
+            self.assertEqual(ranks.values(2, skipping, gives), 2 * [wanted])
+
+    def test_drop_last_spares_batch_norm_a_batch_of_one(self) -> None:
+        self.assertEqual(ranks.values(2, with_batch_norm), [2, 2])
+
+    def test_keys_from_before_a_restart_are_not_compared(self) -> None:
+        ranks.values(2, restarted)
+
+    def test_one_rank_alone_may_peek(self) -> None:
+        self.assertEqual(ranks.values(2, after_a_peek_on_one_rank), [[2, 0], [2, 0]])
+
+    def test_ranks_with_other_speeds_are_told(self) -> None:
+        errors = [outcome.error for outcome in ranks.run(2, with_other_speeds)]
+        self.assertEqual(sum("would train on samples of other ranks" in e for e in errors), 1)
 
     def test_accumulated_batches_count_together(self) -> None:
         first, second = ranks.values(2, with_a_sampler, 2)

@@ -67,6 +67,7 @@ class Method:
         self._checks = Checks(self._ranks, self._training, optimizer, self._wrappers)
         self._result = Result(self._ranks, self._training, optimizer, self._checks)
         self._rates = Rates(name, self._ranks, self._training, optimizer)
+        self._samples.watch(start.model.parameters, optimizer, passes)
         self._bypass = Bypass(start.model, optimizer, self._training.updates)
         others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler,
                   "server": self._training.background.server}
@@ -91,7 +92,7 @@ class Method:
             self._ranks.look()
         progress = library.Progress(step=self._meetings.steps,
                                     learning_rate=self._rates.of_step(self._meetings.steps))
-        self._samples.fill(progress, samples)
+        closure = self._samples.fill(progress, samples, closure)
         self._epochs.fill(progress, self._ranks)
         found = self._training.step(progress, None if samples == 0 else closure)
         self._rates.after_step(progress)
@@ -120,6 +121,7 @@ class Method:
         self._result.finish()
         self._unfinished.finish()
         self._bypass.stop()
+        self._samples.stop()
         self._wrappers.switch_on()
 
     @contextlib.contextmanager

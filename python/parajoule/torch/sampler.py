@@ -2,24 +2,31 @@
 
 from __future__ import annotations
 
+import collections
 import itertools
-import math
+import os
 import random
-from typing import Any, Iterator
+import sys
+import threading
+from typing import Any, Iterator, Sequence
 
 import torch
 from torch.utils.data import DataLoader
 
+from parajoule.torch.passes import Passes
 from parajoule.torch.ranks import place
+from parajoule.torch.shares import Position, Shares
 from parajoule.torch.store import asked
+from parajoule.torch.tracker import NO_BATCH, Tracker
 
 _VERSION = 1
 _FIELDS = ("samples", "seed", "shuffle", "epoch", "taken", "order")
 _numbers = itertools.count()  # of the samplers of this process, equal on all ranks
+_asking = threading.local()  # `start`: of the iteration that a loader of ours is beginning
 
 
 class Sampler(torch.utils.data.Sampler):
-    """Batches in which all ranks together see each sample of an epoch exactly once.
+    """Batches in which all ranks together train on each sample of an epoch exactly once.
 
         sampler = Sampler(dataset, batch_size=32, seed=1)
         loader = sampler.loader(num_workers=4)          # a DataLoader with these options
@@ -27,13 +34,17 @@ class Sampler(torch.utils.data.Sampler):
         for epoch in range(sampler.epoch, 10):
             for x, y in loader:
 
-    `state_dict` says how far the loop over the loader has come, whatever its processes have loaded
-    ahead; `load_state_dict` goes on from there, also on another number of ranks. Near the end of an
-    epoch batches are smaller. A rank for which no sample is left is given one that another rank
-    has; the method gives it no weight.
+    A batch counts when a step of the method has used it. `load_state_dict` goes on from the
+    position in `state_dict`, also on another number of ranks. An epoch's last batch may be smaller.
+    A rank for which no sample is left gets a filler, to which the method gives no weight.
+
+    drop_last  leaves out an epoch's last global batch if it is not full
+    speeds     one number for each rank; the global batch, batch_size times the ranks, is divided in
+               proportion to them
     """
 
     def __init__(self, data: Any, batch_size: int, *, seed: int = 0, shuffle: bool = True,
+                 drop_last: bool = False, speeds: Sequence[float] | None = None,
                  rank: int | None = None, ranks: int | None = None) -> None:
         if not hasattr(batch_size, "__index__") or batch_size < 1:
             raise ValueError(f"batch_size is {batch_size!r}; it must be a whole number from 1 on")
@@ -41,83 +52,90 @@ class Sampler(torch.utils.data.Sampler):
             raise ValueError("the data set has no samples")
         if (rank is None) != (ranks is None):
             raise ValueError("give both rank and ranks, or neither")
-        self.epoch = 0  # from 0: the one under way, or the next if none is
-        self._data, self._count, self._batch = data, len(data), batch_size
-        self._seed, self._shuffle = seed, shuffle
         self._finds_out = rank is None
-        self._rank, self._ranks = place() if rank is None or ranks is None else (rank, ranks)
-        if not 0 <= self._rank < self._ranks:
-            raise ValueError(f"rank is {self._rank}; it must be from 0 to {self._ranks - 1}")
-        self._taken = 0  # samples of this epoch, by all ranks
-        self._loaded = False  # a state, from which no batch has been taken yet
-        self._step = [0, 0]  # samples since the last step: of this rank, and of all
-        self._number, self._iterations = next(_numbers), 0
+        rank, ranks = place() if rank is None or ranks is None else (rank, ranks)
+        if not 0 <= rank < ranks:
+            raise ValueError(f"rank is {rank}; it must be from 0 to {ranks - 1}")
+        self._data, self._count, self._seed, self._shuffle = data, len(data), seed, shuffle
+        self._shares = Shares(self._count, int(batch_size), (rank, ranks), speeds=speeds,
+                              drop_last=bool(drop_last))
+        self._tracker = Tracker(self._shares)
+        self._passes = Passes(self._tracker)
+        self._foreign = False  # a DataLoader of the program's own has iterated
+        self._number = next(_numbers)
+        self._compared: collections.Counter[str] = collections.Counter()  # by occasion
+
+    @property
+    def epoch(self) -> int:
+        """From 0: the one under way, or the next if none is."""
+        return self._tracker.position.epoch
+
+    @epoch.setter
+    def epoch(self, epoch: int) -> None:
+        if epoch != self.epoch:
+            self._tracker.seek(Position(epoch, self._tracker.position.taken), loaded=False)
 
     def __len__(self) -> int:
         """Batches of a whole epoch, the same on all ranks."""
-        return math.ceil(self._count / (self._batch * self._ranks))
+        return len(self._shares)
 
     def __iter__(self) -> Iterator[list[int]]:
         """Those that are left of this epoch."""
-        if self._taken == self._count and not self._loaded:
-            self.epoch, self._taken = self.epoch + 1, 0
-        self._compare()
-        return self._batches(self._order(), self._taken)
+        start = getattr(_asking, "start", None)
+        if start is None:
+            start, self._foreign = self._tracker.begin_foreign(), True
+            self._compare_loop(start)
+        return self._indices(start, self._order(start.epoch))
 
-    def _batches(self, order: torch.Tensor, taken: int) -> Iterator[list[int]]:
-        while taken < self._count:
-            of_all = self._of_all(taken)
-            begin, end = self._share(of_all)
-            batch = order[taken + begin:taken + end] if end > begin else order[taken:taken + 1]
-            yield batch.tolist()
-            taken += of_all
+    def _indices(self, start: Position, order: torch.Tensor) -> Iterator[list[int]]:
+        for batch in self._shares.batches(start):
+            first = batch.start.taken + (batch.offset if batch.own else 0)
+            yield order[first:first + max(batch.own, 1)].tolist()
 
-    def _of_all(self, taken: int) -> int:
-        """Samples of the next batches of all ranks."""
-        return min(self._batch * self._ranks, self._count - taken)
-
-    def _share(self, of_all: int) -> tuple[int, int]:
-        return of_all * self._rank // self._ranks, of_all * (self._rank + 1) // self._ranks
-
-    def _order(self) -> torch.Tensor:
+    def _order(self, epoch: int) -> torch.Tensor:
         if not self._shuffle:
             return torch.arange(self._count)
         chance = torch.Generator()
-        chance.manual_seed(random.Random(f"{self._seed} {self.epoch}").getrandbits(63))
+        chance.manual_seed(random.Random(f"{self._seed} {epoch}").getrandbits(63))
         return torch.randperm(self._count, generator=chance)
 
     def loader(self, **options: Any) -> DataLoader[Any]:
-        """A DataLoader of these batches. A batch counts as taken when the loop is given it."""
+        """A DataLoader of these batches."""
+        if not options.get("in_order", True):
+            raise ValueError("in_order is False, but the sampler counts batches in their order")
+        if options.get("drop_last"):
+            raise ValueError("give drop_last to the Sampler, not to its loader")
         return _Loader(self._data, batch_sampler=self, **options)
 
     def advance(self) -> None:
-        """The loop is given the next batch. Only for loaders that `loader` has not made."""
-        of_all = self._of_all(self._taken)
-        begin, end = self._share(of_all)
-        self._step = [self._step[0] + end - begin, self._step[1] + of_all]
-        self._taken += of_all
-        self._loaded = False
+        """The training loop has received its next batch.
+
+        A DataLoader that `loader` has not made needs this call for each batch. With one that it
+        has made, the calls replace the sampler's own counting.
+        """
+        self._tracker.advance()
 
     def end_epoch(self) -> None:
-        """The loop has come to the end of the loader. Only needed where `advance` is."""
-        self.epoch, self._taken, self._loaded = self.epoch + 1, 0, False
+        """The loop has come to the end of a DataLoader that `loader` has not made."""
+        self._tracker.end_epoch()
 
     def samples_of_step(self) -> tuple[int, int]:
-        """Of this rank and of all, in the batches since the last call."""
-        (own, of_all), self._step = self._step, [0, 0]
+        """Of this rank and of all, in the batches since the last call; with a Method, in those of
+        its last step."""
+        own, of_all = self._tracker.samples_of_step()
         if of_all == 0:
-            raise RuntimeError("the sampler has given no batch since the last step; loop over "
-                               "sampler.loader(), or call sampler.advance() for each batch")
+            raise RuntimeError(NO_BATCH)
         return own, of_all
 
     def state_dict(self) -> dict[str, Any]:
         """Equal on all ranks."""
-        if self._iterations and not (self._taken or self.epoch or self._loaded):
+        if self._foreign and not self._tracker.moved:
             raise RuntimeError("nobody has told the sampler which batches were taken; loop over "
                                "sampler.loader(), or call sampler.advance() for each batch")
+        epoch, taken = self._tracker.position
         return {"version": _VERSION, "samples": self._count, "seed": self._seed,
-                "shuffle": self._shuffle, "epoch": self.epoch, "taken": self._taken,
-                "order": _mark(self._order())}
+                "shuffle": self._shuffle, "epoch": epoch, "taken": taken,
+                "order": _mark(self._order(epoch))}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
         if not isinstance(state, dict) or not any(name in state for name in _FIELDS):
@@ -134,38 +152,83 @@ class Sampler(torch.utils.data.Sampler):
         if state["taken"] not in range(self._count + 1):
             raise ValueError(f"the state is damaged: {state['taken']!r} of {self._count} samples "
                              "are taken")
+        position = Position(state["epoch"], state["taken"])
+        same = (state["seed"], state["shuffle"], position) == (
+            self._seed, self._shuffle, self._tracker.position)
         self._seed, self._shuffle = state["seed"], state["shuffle"]
-        self.epoch, self._taken, self._loaded = state["epoch"], state["taken"], True
-        self._step = [0, 0]
-        if _mark(self._order()) != state["order"]:
+        if not same or self._shares.ends_at(position):  # else a loop under way may go on
+            self._tracker.seek(position, loaded=True)
+        if _mark(self._order(position.epoch)) != state["order"]:
             raise ValueError("this version of PyTorch shuffles in another order than the one that "
                              "saved the state; go on with that one until the epoch ends")
 
-    def _compare(self) -> None:
+    def _compare_loop(self, start: Position) -> None:
+        """With a Method, steps are compared instead, so one rank alone may look at the data."""
+        if not self._tracker.stepping:
+            self._compare("loop", start)
+
+    def _compare(self, occasion: str, position: Position) -> None:
         """Throws unless this rank divides the same samples in the same order as the first to come.
 
-        The ranks write it down in the store of torch.distributed, so none waits for another.
+        The ranks write it down in the store of torch.distributed, so none waits for another. That
+        store outlives a restart by torchrun, so the key names the attempt.
         """
-        self._iterations += 1
-        if not self._finds_out or self._ranks == 1:
+        shares = self._shares
+        if not self._finds_out or shares.ranks == 1:
             return
-        own = (f"seed {self._seed}, epoch {self.epoch}, {self._taken} of {self._count} samples "
-               f"taken, {self._batch} a batch, shuffle {self._shuffle}")
-        key = f"parajoule/sampler/{self._number}/{self._iterations}"
+        self._compared[occasion] += 1
+        own = (f"seed {self._seed}, epoch {position.epoch}, {position.taken} of {self._count} "
+               f"samples taken, global batch {shares.size}, shuffle {self._shuffle}, drop_last "
+               f"{shares.drop_last}, speeds {shares.speeds}")
+        attempt = os.environ.get("TORCHELASTIC_RESTART_COUNT", "0")
+        key = (f"parajoule/sampler/{attempt}/{shares.ranks}/{self._number}/{occasion}/"
+               f"{self._compared[occasion]}")
         first = asked(lambda store: store.compare_set(key, "", own))
         if first.decode() != own:
-            raise RuntimeError(f"rank {self._rank} would train on samples of other ranks: its "
+            raise RuntimeError(f"rank {shares.rank} would train on samples of other ranks: its "
                                f"sampler has {own}; another rank's has {first.decode()}")
 
 
 class _Loader(DataLoader):
+    """Tells the sampler's tracker who reads which batch."""
+
+    _loops = 0  # under way
+
     def __iter__(self) -> Any:
         sampler = self.batch_sampler
         assert isinstance(sampler, Sampler), "it has been made so"
-        for batch in super().__iter__():
-            sampler.advance()
-            yield batch
-        sampler.end_epoch()
+        tracker, shares = sampler._tracker, sampler._shares
+        reader = tracker.open(sys._getframe(1))
+        if reader is None:
+            start = Position(sampler.epoch, 0)
+        else:
+            start = reader.start
+            sampler._compare_loop(start)
+        batches, left = shares.batches(start), not shares.ends_at(start)
+        self._loops += 1
+        try:
+            for data in self._begin(start):
+                if reader is not None:
+                    batch = next(batches)
+                    left = not shares.ends_at(batch.end)
+                    tracker.serve(reader, batch, sys._getframe(1))
+                yield data
+            if reader is not None:
+                tracker.end(reader, sys._getframe(1))
+                reader = None
+        finally:
+            self._loops -= 1
+            if reader is not None:
+                tracker.leave(reader, at_end=not left)
+
+    def _begin(self, start: Position) -> Any:
+        if self._loops > 1:
+            self._iterator = None  # persistent workers serve one loop; DataLoader would reset it
+        _asking.start = start
+        try:
+            return super().__iter__()
+        finally:
+            _asking.start = None
 
 
 def _mark(order: torch.Tensor) -> int:

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import itertools
 import operator
-from typing import Any
+from typing import Any, Callable, Sequence
 
 import torch
 
 from parajoule.torch.library import Progress
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.sampler import Sampler
+
+Closure = Callable[[], Any]
+_numbers = itertools.count()  # tell apart the Methods that share a Sampler
 
 
 class Samples:
@@ -20,35 +24,86 @@ class Samples:
         """`counted`: the method needs the sum, for which the ranks have to wait for each other."""
         self._ranks, self._sampler, self._counted = ranks, sampler, counted
         self._given: bool | None = None  # in each step
+        self._number, self._passes = next(_numbers), 1
+        self._epoch: int | None = None  # of the last step
 
-    def fill(self, progress: Progress, samples: int | None) -> None:
+    def watch(self, parameters: Sequence[torch.Tensor], optimizer: Any, passes: int) -> None:
+        """From now on the sampler counts steps. A closure has `passes` backward passes."""
+        self._passes = passes
         if self._sampler is not None:
-            if samples is not None:
-                raise ValueError("the sampler counts the samples; call method.step without them")
-            progress.samples, progress.samples_of_all = self._sampler.samples_of_step()
-            progress.batch = progress.samples
-            return
+            trained = getattr(optimizer, "state", None) or any(
+                p.grad is not None for p in parameters)
+            self._sampler._tracker.attach(trained=bool(trained))
+            self._sampler._passes.watch(self._number, parameters)
+
+    def stop(self) -> None:
+        if self._sampler is not None:
+            self._sampler._passes.stop(self._number)
+
+    def fill(self, progress: Progress, samples: int | None,
+             closure: Closure | None = None) -> Closure | None:
+        """Counts a step. Returns the closure to call in place of the program's."""
+        samples = None if samples is None else _count(samples)
+        self._agree(samples)
+        own, of_all = 1, self._ranks.count
+        if self._sampler is not None:
+            own, of_all, closure = self._consume(self._sampler, samples, closure)
+        if samples is not None:
+            own = samples if own else 0
+        if self._given:
+            of_all = self._sum(own)
+        progress.samples, progress.samples_of_all, progress.batch = own, of_all, own
+        return closure
+
+    def _agree(self, samples: int | None) -> None:
+        """All ranks give their samples in every step, or none does. With a sampler, any rank may
+        give 0 in any step."""
+        gives = None if samples == 0 and self._sampler is not None else samples is not None
         if self._given is None:
-            given = self._ranks.told(samples is not None)
-            if len(set(given)) > 1:
+            given = self._ranks.told(gives)
+            if True in given and False in given:
                 raise ValueError(f"rank {given.index(True)} gives samples to method.step and rank "
                                  f"{given.index(False)} does not; all do or none")
-            self._given = given[0]
-        if self._given != (samples is not None):
+            self._given = next((each for each in given if each is not None), None)
+        if gives not in (None, self._given):
             before = "with" if self._given else "without"
             raise ValueError(f"method.step was called {before} samples before; give it in every "
                              "step or in none")
-        if samples is None:
-            progress.samples, progress.samples_of_all = 1, self._ranks.count
-        elif not self._counted:
-            progress.samples = _count(samples)
-            progress.samples_of_all = progress.samples * self._ranks.count
-        else:
-            samples = _count(samples)
-            of_all = torch.tensor([samples])
-            self._ranks.sum(of_all)
-            progress.samples, progress.samples_of_all = samples, int(of_all)
-        progress.batch = progress.samples
+
+    def _sum(self, own: int) -> int:
+        if not self._counted:
+            return own * self._ranks.count
+        of_all = torch.tensor([own])
+        self._ranks.sum(of_all)
+        return int(of_all)
+
+    def _consume(self, sampler: Sampler, samples: int | None,
+                 closure: Closure | None) -> tuple[int, int, Closure | None]:
+        tracker, passes = sampler._tracker, sampler._passes
+        passes.only_fillers = bool(self._given)
+        planned = [tracker.backward() for _ in range(self._passes if closure else 0)]
+        if self._epoch is None:  # a rank that skips its first step cannot know how long one is
+            for _ in range(max(self._ranks.told(tracker.passes)) - tracker.passes):
+                if samples == 0:
+                    tracker.backward()
+        step = tracker.step(self._number, skipped=samples == 0)
+        start = step.batches[0].start
+        if self._epoch != start.epoch:
+            self._epoch = start.epoch
+            sampler._compare("step", start)
+        own, of_all = step.samples
+        if step.accumulated:  # their gradients are scaled to those of full batches
+            own, of_all = (len(step.batches) * each
+                           for each in (tracker.shares.own, tracker.shares.size))
+        if closure is None or samples == 0:
+            passes.begin_step()
+            return own, of_all, closure
+
+        def counted() -> Any:
+            with passes.planned(planned):
+                return closure()
+
+        return own, of_all, counted
 
 
 def _count(samples: Any) -> int:
