@@ -187,6 +187,17 @@ class OtherReaders(Silent):
                         self.assertEqual(torch.cat(list(loader)).tolist(), ALL)
         self.assertEqual((run.seen, position(run.sampler)), (2 * ALL, (2, 0)))
 
+    def test_a_generator_that_trains_and_evaluates(self):
+        def epochs(run, loader):
+            while True:
+                for batch in loader:
+                    run.train([batch])
+                for _ in loader:
+                    pass
+                yield position(run.sampler)
+
+        self.assertEqual(list(itertools.islice(epochs(*started()), 3)), [(1, 0), (2, 0), (3, 0)])
+
     def test_after_finish_only_loops_with_gradients_count(self):
         run, loader = started()
         run.train(loader)
@@ -258,7 +269,8 @@ class Loops(Silent):
     def test_two_backward_passes_on_each_batch(self):
         for through, exact_from in ((plain, 0), (ahead, 1)):
             run, loader = started()
-            self.assertEqual(run.train(through(loader), passes=2)[exact_from:4], WITHIN[exact_from:])
+            positions = run.train(through(loader), passes=2)
+            self.assertEqual(positions[exact_from:4], WITHIN[exact_from:])
             self.assertEqual(run.train(through(loader), passes=2)[:4], [(1, n) for _, n in WITHIN])
 
     def test_two_steps_on_each_batch(self):

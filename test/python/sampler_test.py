@@ -105,8 +105,10 @@ class Order(unittest.TestCase):
             both = [Sampler(numbers(32), 4), Sampler(numbers(64), 8)]
             for sampler, state in zip(both, states, strict=False):
                 sampler.load_state_dict(state)
-            steps = sum(1 for _ in range(both[0].epoch, epochs)
-                        for _ in zip(*(sampler.loader() for sampler in both), strict=False))
+            steps = 0
+            for _ in range(both[0].epoch, epochs):
+                pairs = zip(*(sampler.loader() for sampler in both), strict=False)
+                steps += sum(1 for _ in pairs)
             return steps, [sampler.state_dict() for sampler in both]
         first, states = run([], 2)
         self.assertEqual((first, run(states, 4)[0]), (16, 16))

@@ -8,11 +8,12 @@ import itertools
 import threading
 from collections import deque
 from types import CodeType, FrameType
-from typing import Any, ClassVar
+from typing import Any
 
 from parajoule.torch.shares import Batch, Position
 
 _FOR_ITER = dis.opmap["FOR_ITER"]
+_SAW_END = "_parajoule_saw_end"  # among a frame's variables: the readers whose end it has seen
 _clock = itertools.count(1)  # orders the events of all readers in this process
 
 
@@ -21,8 +22,6 @@ class Reader:
 
     It may be the training loop, a prefetcher, an evaluation or a peek. Only steps show which.
     """
-
-    _latest: ClassVar[tuple[int, int]] = (0, 0)  # when the last reader to end began, and ended
 
     def __init__(self, start: Position) -> None:
         self.start = start  # of its latest iteration
@@ -34,10 +33,9 @@ class Reader:
         self._began = self._served = self._claimed = next(_clock)
         self.code: CodeType | None = None  # of the function that reads
         self._in_for = False  # it does so by a `for` statement
-        self._caller: FrameType | None = None  # which saw the end, and may begin again
 
     def __getstate__(self) -> dict[str, Any]:
-        return {**vars(self), "code": None, "_caller": None, "open": False}
+        return {**vars(self), "code": None, "open": False}
 
     def serve(self, batch: Batch, caller: FrameType) -> None:
         self.held.append(batch)
@@ -45,24 +43,25 @@ class Reader:
         self.code = caller.f_code
         self._in_for = self.code.co_code[caller.f_lasti] == _FOR_ITER
 
-    def end(self, caller: FrameType | None, trainer: int) -> None:
-        """`trainer` is the thread that takes the steps."""
-        self.open, self.ended = False, True
-        Reader._latest = (self._began, next(_clock))
-        if caller and (caller.f_code.co_flags & inspect.CO_GENERATOR or self.thread != trainer):
-            self._caller = caller
+    def may_go_on(self, caller: FrameType, trainer: int) -> None:
+        """`caller` has seen the end. A generator or a thread other than `trainer` may be endless.
+
+        The note is left in the frame, as a reference to the frame would keep its iterators alive.
+        """
+        if caller.f_code.co_flags & inspect.CO_GENERATOR or self.thread != trainer:
+            caller.f_locals[_SAW_END] = {self._began, *caller.f_locals.get(_SAW_END, ())}
 
     def goes_on(self, caller: FrameType) -> bool:
         """Whether `caller` saw this reader's end; if so, the reader goes on in the next epoch."""
-        same, self._caller = self._caller is caller, None
+        same = (self.ended and not self.stale and caller.f_code is self.code
+                and self._began in caller.f_locals.get(_SAW_END, ()))
         if same:
             self.start, self.open, self.ended = Position(self.start.epoch + 1, 0), True, False
         return same
 
-    def is_zipped(self) -> bool:
-        """Whether a reader beside this one has just ended. zip() then asks no other for its end."""
-        began, ended = Reader._latest
-        return began < self._served < ended
+    def is_beside(self, other: Reader) -> bool:
+        """Whether this reader was served while `other`, which ends now, was reading."""
+        return self.thread == other.thread and self._served > other._began
 
     def is_training_loop(self) -> bool:
         """Whether the current call comes from the function whose `for` reads the loader.

@@ -197,29 +197,26 @@ class _Loader(DataLoader):
     def __iter__(self) -> Any:
         sampler = self.batch_sampler
         assert isinstance(sampler, Sampler), "it has been made so"
-        tracker, shares = sampler._tracker, sampler._shares
+        tracker = sampler._tracker
         reader = tracker.open(sys._getframe(1))
         if reader is None:
             start = Position(sampler.epoch, 0)
         else:
             start = reader.start
             sampler._compare_loop(start)
-        batches, left = shares.batches(start), not shares.ends_at(start)
+        batches = sampler._shares.batches(start)
         self._loops += 1
         try:
             for data in self._begin(start):
                 if reader is not None:
-                    batch = next(batches)
-                    left = not shares.ends_at(batch.end)
-                    tracker.serve(reader, batch, sys._getframe(1))
+                    tracker.serve(reader, next(batches), sys._getframe(1))
                 yield data
             if reader is not None:
                 tracker.end(reader, sys._getframe(1))
-                reader = None
         finally:
             self._loops -= 1
             if reader is not None:
-                tracker.leave(reader, at_end=not left)
+                tracker.leave(reader)
 
     def _begin(self, start: Position) -> Any:
         if self._loops > 1:

@@ -13,8 +13,8 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from types import FrameType
-from typing import NamedTuple
+from types import CodeType, FrameType
+from typing import Any, NamedTuple
 
 import torch
 
@@ -28,6 +28,7 @@ _ADVICE = "call sampler.advance() in the training loop for each batch"
 _WHICH = f"the sampler cannot tell which of the prefetched batches this step has used; {_ADVICE}"
 _READERS = 16  # kept at most; a program may peek any number of times
 _lock = threading.RLock()  # a prefetcher may read in a thread of its own
+_at_end: dict[Reader, Tracker] = {}  # open readers that have been served their epoch's last batch
 
 
 class Step(NamedTuple):
@@ -65,6 +66,7 @@ class Tracker:
         self._thread = threading.get_ident()  # which takes the steps
         self._readers: list[Reader] = []
         self._current: Reader | None = None  # the training loop's
+        self._loop: CodeType | None = None  # of the training loop, if that reads the loader itself
         self._advanced: deque[Batch] | None = None  # by advance(), if the program calls it
         self._claimed: list[Batch] = []
         self._lookahead: int | None = None
@@ -73,6 +75,9 @@ class Tracker:
         self._taken = 0  # batches, by the last step
         self._users: set[int] = set()  # the Methods that have stepped on those
         self._replayed: Position | None = None  # in a copy of the current reader's batches
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "_loop": None}
 
     @property
     def position(self) -> Position:
@@ -142,15 +147,13 @@ class Tracker:
     def open(self, caller: FrameType) -> Reader | None:
         """None for what is certainly an evaluation."""
         with _lock:
-            joined = [reader for reader in self._readers if reader.goes_on(caller)]
-            if joined and self.counts_steps:
-                return joined[0]
+            for reader in reversed(self._readers) if self.counts_steps else ():
+                if reader.goes_on(caller):
+                    return reader
             training = self._current is not None and self._current.open
             if not torch.is_grad_enabled() and (
                     training if self.counts_steps else self._stepped):
                 return None
-            if joined:
-                joined[0].open = False
             reader = Reader(self._start())
             self._enlist(reader)
             return reader
@@ -167,27 +170,36 @@ class Tracker:
                 return
             reader.serve(batch, caller)
             self.served |= here
+            if self.shares.ends_at(batch.end):
+                _at_end[reader] = self
             if reader not in self._readers:
                 self._enlist(reader)
             if not self.counts_steps:
                 self._count(batch)
 
-    def end(self, reader: Reader, caller: FrameType | None) -> None:
+    def end(self, reader: Reader, caller: FrameType) -> None:
+        """The reader has asked for a batch behind the last. zip() then asks none of the others."""
         with _lock:
-            reader.end(caller, self._thread)
-            following = Position(reader.start.epoch + 1, 0)
-            if reader.stale:
-                return
-            if not self.counts_steps or self.shares.ends_at(reader.start):
-                self._trained = max(self._trained, following)
-                if torch.is_grad_enabled():
-                    self._whole = following
+            self._end(reader)
+            if torch.is_grad_enabled() and caller.f_code is not self._loop:
+                reader.may_go_on(caller, self._thread)
+            for other, tracker in list(_at_end.items()):
+                if other.is_beside(reader):
+                    tracker._end(other)
 
-    def leave(self, reader: Reader, *, at_end: bool) -> None:
-        """The reader is dropped without having asked for the end. `at_end`: no batch was left."""
+    def leave(self, reader: Reader) -> None:
+        """The iteration is over, or has been dropped."""
         reader.open = False
-        if at_end and reader.is_zipped():
-            self.end(reader, None)
+        _at_end.pop(reader, None)
+
+    def _end(self, reader: Reader) -> None:
+        self.leave(reader)
+        reader.ended = True
+        if not reader.stale and (not self.counts_steps or self.shares.ends_at(reader.start)):
+            following = Position(reader.start.epoch + 1, 0)
+            self._trained = max(self._trained, following)
+            if torch.is_grad_enabled():
+                self._whole = following
 
     def _enlist(self, reader: Reader) -> None:
         others = [each for each in self._readers if each.open or each.held or each is self._current]
@@ -230,7 +242,7 @@ class Tracker:
     # What a Method reports.
 
     def backward(self) -> list[Batch]:
-        """A backward pass begins. Returns the step's batches so far; the last is that of the pass."""
+        """A backward pass begins. Returns the step's batches so far, up to that of the pass."""
         with _lock:
             self.passes += 1
             self.served = False
@@ -293,7 +305,8 @@ class Tracker:
                 self._lookahead = None
             return []
         if self._lookahead is None:
-            self._lookahead = 0 if reader.is_training_loop() else len(reader.held)
+            self._loop = reader.code if reader.is_training_loop() else None
+            self._lookahead = 0 if self._loop else len(reader.held)
             self._first = _First(self.passes, len(self._claimed))
         elif first is not None and first.passes == self.passes > 0:
             self._calibrate(reader, first)
@@ -305,7 +318,7 @@ class Tracker:
         took as many, whatever its backward passes suggested."""
         held_then = first.claimed + (self._lookahead or 0)
         arrived = len(self._claimed) + len(reader.held) - (self._lookahead or 0)
-        if not 0 < arrived <= held_then or reader.is_training_loop():
+        if not 0 < arrived <= held_then or self._loop:
             return
         if self.shares.ends_at((reader.held or self._claimed)[-1].end):  # fewer may have arrived
             return
