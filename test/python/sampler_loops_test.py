@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import collections
 import copy
+import gc
 import itertools
 import pickle
 import queue
@@ -19,6 +20,10 @@ import warnings
 import torch
 from parajoule.torch import Method, Sampler
 from torch.utils.data import DataLoader
+
+# Each Method searches the objects of the process, and these tests make hundreds.
+torch.optim.SGD([torch.zeros(1)], 0.1).step()  # PyTorch 2 imports its compiler here
+gc.freeze()
 
 
 def plain(batches, depth=0):
