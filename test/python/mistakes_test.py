@@ -52,7 +52,7 @@ def with_entry(state: Any, **fields: Any) -> Any:
 STATES: list[tuple[str, Callable[[Any], Any]]] = [
     ("rank 1: the state is a str, not the dict", lambda _: "state.pt"),
     ("rank 1: the state is not from method.state_dict()", lambda _: nn.Linear(1, 1).state_dict()),
-    ("rank 1: a state of version 2", lambda state: {**state, "version": 2}),
+    ("rank 1: a state of version 3", lambda state: {**state, "version": 3}),
     ("rank 1: the state is damaged: 'entries'", lambda state: {**state, "entries": None}),
     ("rank 1: the state is damaged: 'tensors'", lambda state: {**state, "tensors": [1]}),
     ("rank 1: the state is damaged: 'in_pipe'", lambda state: with_entry(state, element=77)),

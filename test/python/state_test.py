@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import copy
 import io
 import pathlib
+import pickle
 import tempfile
 import unittest
 from typing import Any
@@ -132,6 +134,259 @@ def outlives(rank: int) -> float:
     del run
     junk = [torch.full((30,), float("nan")) for _ in range(1000)]
     return float((model[0].weight - before).abs().max()) + 0 * len(junk)
+
+
+def stored(value: Any) -> bytes:
+    file = io.BytesIO()
+    torch.save(value, file)
+    return file.getvalue()
+
+
+def read(data: bytes) -> Any:
+    """PyTorch 1.13 reads no float with weights_only."""
+    return torch.load(io.BytesIO(data), weights_only=not torch.__version__.startswith("1."))
+
+
+def error_of(act: Any, *arguments: Any) -> str:
+    try:
+        act(*arguments)
+    except (RuntimeError, ValueError) as error:
+        return str(error)
+    return ""
+
+
+def listed(model: torch.nn.Module) -> list[Any]:
+    return [tensor.tolist() for tensor in model.state_dict().values()]
+
+
+REPEATING = [*METHODS, ("bsp", {}, 0.9), ("bsp", {"servers": 2}, 0.9), ("sgp", {"late": 2}, 0.9),
+             ("noloco", {"period": 3}, 0.9)]
+ALL = [*REPEATING, ("asp", {"staleness": "compensated"}, 0.9), ("easgd", {"period": 3}, 0.9),
+       ("adpsgd", {}, 0.9)]
+
+
+def checkpointed(rank: int) -> list[dict[str, Any]]:
+    """Of each method: a checkpoint after 4 steps, the averaged model then, and the run's end."""
+    found = []
+    for name, options, momentum in ALL:
+        run = Run(name, options, momentum)
+        run.train(rank, 0, 4)
+        file = stored(run.method.checkpoint())
+        with run.method.averaged():
+            averaged = listed(run.model)
+        run.train(rank, 4, 7)
+        found.append({"file": file, "averaged": averaged, "end": run.end()})
+    return found
+
+
+def from_checkpoints(rank: int, saved: list[dict[str, Any]]) -> list[Any]:
+    """The runs' ends. Rank 1 reads every other file, and gets the rest from rank 0."""
+    ends = []
+    for number, ((name, options, momentum), then) in enumerate(zip(REPEATING, saved)):
+        run = Run(name, options, momentum)
+        run.method.load_state_dict(read(then["file"]) if rank == 0 or number % 2 else None)
+        run.train(rank, 4, 7)
+        ends.append(run.end())
+    return ends
+
+
+def on_other_ranks(rank: int, saved: list[dict[str, Any]], count: int) -> list[Any]:
+    """Of each method: the model and the state after loading, and the run's end."""
+    found: list[Any] = []
+    for (name, options, momentum), then in zip(ALL, saved):
+        if options.get("servers", 0) > count or (name, count) == ("adpsgd", 3):  # it needs pairs
+            found.append(None)
+            continue
+        run = Run(name, options, momentum)
+        run.method.load_state_dict(read(then["file"]) if rank < 2 else None)
+        with run.method.averaged():
+            averaged = torch.cat([each.flatten() for each in run.model.state_dict().values()])
+        state = run.method.state_dict()
+        run.train(rank, 4, 7)
+        found.append((averaged, state, run.end()))
+    return found
+
+
+def momenta(state: dict[str, Any]) -> list[Any]:
+    """Those of the optimizer that updates."""
+    own = state["others"].get("server", {}).get("optimizer") or state["others"]["optimizer"]
+    return [value.tolist() for each in own["state"].values() for value in each.values()
+            if value is not None]
+
+
+def sizes(rank: int) -> list[int]:
+    """Bytes of a checkpoint with AdamW, in sizes of the model."""
+    found = []
+    for name in ("synchronous", "bsp", "local_sgd"):
+        model = torch.nn.Linear(300, 300)
+        method = Method(name, model, torch.optim.AdamW(model.parameters()))
+        for step in range(2):
+            model(torch.arange(300.0).add(10 * rank + step).sin()).square().sum().backward()
+            method.step()
+        found.append(round(len(stored(method.checkpoint())) / (4 * 300 * 301)))
+        method.finish()
+    return found
+
+
+def epoch_and_a_half(rank: int, count: int, file: bytes | None) -> tuple[bytes, list[int], int]:
+    """Trains for 6 steps, or from `file` to the end of the epoch. Returns a checkpoint, the samples
+    of the second epoch, and the number of steps by then."""
+    sampler, model, seen = Sampler(range(16), 2), torch.nn.Linear(1, 1), []
+    method = Method("local_sgd", model, torch.optim.SGD(model.parameters(), 0.001),
+                    sampler=sampler, steps_per_epoch=16 // (2 * count), epochs=2)
+    if file:
+        method.load_state_dict(read(file))
+    for epoch in range(sampler.epoch, 2):
+        for step, batch in enumerate(sampler.loader()):
+            loss = model(batch[:, None].float()).mean()
+            loss.backward()
+            method.step(loss=loss)
+            seen += batch.tolist() * epoch
+            if not file and (epoch, step) == (1, 1):
+                break
+    return stored(method.checkpoint()), seen, method.state_dict()["steps"]
+
+
+def refusals(rank: int, of_two: bytes) -> list[str]:
+    """On one rank, with a checkpoint of local_sgd on two."""
+    run = Run("cocod_sgd", {"period": 3}, 0.9)
+    run.train(rank, 0, 4)
+    state, whole = run.method.state_dict(), run.method.checkpoint()
+    assert whole is not None
+    other = Run("cocod_sgd", {"period": 2}, 0.9).method.load_state_dict
+    used = Run("local_sgd", {"period": 4}, 0.9)
+    used.train(rank, 0, 1)
+    load = run.method.load_state_dict
+    vectors_lost = {**state, "entries": {"steps": state["entries"]["steps"]}}
+    return [error_of(other, state), error_of(other, whole),
+            error_of(load, {**state, "entries": {}}), error_of(load, vectors_lost),
+            error_of(load, {**whole, "states": []}),
+            error_of(load, {**whole, "averaged": {}}), error_of(load, read(of_two)),
+            error_of(used.method.load_state_dict, read(of_two)),
+            error_of(used.method.load_state_dict, read(of_two)["states"][0]), error_of(load, whole)]
+
+
+def only_rank_1_has_it(rank: int, file: bytes) -> str:
+    method = Run("synchronous", {}, 0.9).method
+    return error_of(method.load_state_dict, read(file) if rank else None)
+
+
+class Odd(torch.nn.Module):
+    """Has buffers that change: a cache that grows, and statistics that their layer resizes."""
+
+    def __init__(self, queue: int = 2) -> None:
+        super().__init__()
+        torch.manual_seed(1)
+        self.net = torch.nn.Conv2d(2, 3, 2).to(memory_format=torch.channels_last)
+        self.observer = torch.ao.quantization.PerChannelMinMaxObserver(ch_axis=1)
+        self.register_buffer("table", torch.arange(4.0).sin(), persistent=False)
+        self.register_buffer("queue", torch.zeros(queue, dtype=torch.int64))
+
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
+        if len(x) > len(self.table):
+            self.table = torch.arange(float(len(x))).sin()
+        return self.observer(self.net(x + self.table[:len(x), None, None, None]))
+
+
+def with_odd_buffers(rank: int) -> tuple[list[Any], list[Any], str]:
+    """The end of a run and of a resumed one, and what a model with another queue is told."""
+    def trained(steps: range, saved: Any = None, queue: int = 2) -> tuple[list[Any], Any]:
+        model = Odd(queue)
+        method = Method("local_sgd", model, torch.optim.AdamW(model.parameters()), period=3)
+        if steps[0] > 0:
+            method.load_state_dict(saved)
+        for step in steps:
+            model.zero_grad()
+            x = torch.arange(8.0 * (3 + step + rank)).sin().view(-1, 2, 2, 2)
+            model(x).square().mean().backward()
+            method.step()
+        saved = method.checkpoint()
+        method.finish()
+        return listed(model), saved
+
+    saved = trained(range(4))[1]
+    return trained(range(8))[0], trained(range(4, 8), saved)[0], error_of(
+        trained, range(4, 8), saved, 3)
+
+
+def pickled(rank: int) -> tuple[bool, list[str]]:
+    """Whether the model's pickle is as without a method, and whose hooks run afterwards."""
+    model, called = torch.nn.Linear(2, 1), []
+    before = len(pickle.dumps(model))
+    method = Method("local_sgd", model, torch.optim.SGD(model.parameters(), 0.1))
+    same = len(pickle.dumps(model)) == before
+    method.finish()
+    handle = model._register_state_dict_hook(lambda *_: called.append("kept"))
+    method = Method("local_sgd", model, torch.optim.SGD(model.parameters(), 0.1))
+    copy.deepcopy(model).state_dict()
+    handle.remove()
+    model.state_dict()
+    return same, called
+
+
+class Checkpoint(unittest.TestCase):
+    saved: list[dict[str, Any]]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.saved, second = ranks.values(2, checkpointed)
+        assert all(read(each["file"]) is None for each in second), "rank 0 alone has it"
+
+    def test_resumes_bit_for_bit(self) -> None:
+        for ends in ranks.values(2, from_checkpoints, self.saved):
+            for (name, *_), then, end in zip(REPEATING, self.saved, ends):
+                self.assertEqual(end, then["end"], name)
+
+    def test_resumes_on_another_number_of_ranks(self) -> None:
+        for count in (1, 3):
+            found = ranks.values(count, on_other_ranks, self.saved, count)
+            for (name, *_), then, *of_ranks in zip(ALL, self.saved, *found):
+                with self.subTest(name, ranks=count):
+                    for each in filter(None, of_ranks):
+                        self.check_restart(then, *each)
+                        self.assertEqual(each[2], of_ranks[0][2])
+
+    def check_restart(self, then: Any, averaged: Any, state: Any, end: Any) -> None:
+        wanted = torch.cat([torch.tensor(each).flatten() for each in then["averaged"]])
+        torch.testing.assert_close(averaged, wanted)
+        self.assertEqual(state["steps"], 4)
+        before = read(then["file"])["states"]
+        server = state["rank"] if "servers=2" in state["options"] else 0
+        if "server" in state["others"] or "server" not in before[0]["others"]:
+            self.assertEqual(momenta(state), momenta(before[server]))
+        self.assertTrue(all(torch.tensor(each).isfinite().all() for each in end[1]))
+        if state["method"] == "post_local_sgd":  # its rate has decayed in step 4
+            self.assertTrue(state["entries"]["local"]["bytes"].any())
+
+    def test_the_sampler_and_the_epoch_go_on_with_other_ranks(self) -> None:
+        (file, first, _), (_, second, _) = ranks.values(2, epoch_and_a_half, 2, None)
+        ((_, rest, steps),) = ranks.values(1, epoch_and_a_half, 1, file)
+        self.assertEqual((sorted(first + second + rest), steps), (list(range(16)), 16))
+
+    def test_what_is_equal_is_stored_once(self) -> None:
+        """Weights and two moments: once, once, and for each rank beside the averaged weights."""
+        self.assertEqual(ranks.values(2, sizes)[0], [3, 3, 7])
+
+    def test_what_does_not_fit_is_refused(self) -> None:
+        (told,) = ranks.values(1, refusals, self.saved[1]["file"])
+        for error, wanted in zip(told, (
+                "the options (period=3), but this run has (period=2)",
+                "the options (period=3), but this run has (period=2)",
+                "is missing or malformed", "'mean' is missing", "'states' is empty",
+                "'averaged' is missing", "the state has method = local_sgd",
+                "load it right after Method(...)", "save method.checkpoint() to resume")):
+            self.assertIn(wanted, error)
+        self.assertEqual(told[-1], "")
+        for error in ranks.values(2, only_rank_1_has_it, self.saved[0]["file"]):
+            self.assertIn("rank 1: a checkpoint is given here, but not on rank 0", error)
+
+    def test_buffers_load_as_in_a_state_dict(self) -> None:
+        for whole, again, error in ranks.values(2, with_odd_buffers):
+            self.assertEqual(again, whole)
+            self.assertIn("queue has the shape [2], but is [3] in the model", error)
+
+    def test_a_pickled_model_has_nothing_of_the_method(self) -> None:
+        self.assertEqual(ranks.values(1, pickled), [(True, ["kept"])])
 
 
 class State(unittest.TestCase):

@@ -3,19 +3,33 @@
 from __future__ import annotations
 
 import copy
-from typing import Any
+from typing import Any, Callable
 
 import torch
 
 
 def copied(state: Any, to_host: bool = False) -> Any:
     """Tensors stay on their device; with `to_host` they become contiguous tensors on the CPU."""
+    if to_host:
+        return _mapped(state, lambda tensor: tensor.to(
+            "cpu", memory_format=torch.contiguous_format, copy=True))
+    return _mapped(state, lambda tensor: tensor.clone())
+
+
+def on_host(state: Any) -> Any:
+    """A copy on the CPU, made tensor by tensor. Memory formats are kept, as a fused optimizer needs
+    its state in the format of the parameters."""
+    return _mapped(state, lambda tensor: tensor.to("meta" if tensor.is_meta else "cpu", copy=True))
+
+
+def _mapped(state: Any, change: Callable[[torch.Tensor], torch.Tensor]) -> Any:
     if isinstance(state, torch.Tensor):
-        if to_host:
-            return state.detach().to("cpu", memory_format=torch.contiguous_format, copy=True)
-        return state.detach().clone()
-    if type(state) is dict:
-        return {name: copied(value, to_host) for name, value in state.items()}
+        return change(state.detach())
+    if isinstance(state, dict):
+        made = copy.copy(state)
+        for name, value in state.items():
+            made[name] = _mapped(value, change)
+        return made
     if type(state) in (list, tuple):
-        return type(state)(copied(value, to_host) for value in state)
+        return type(state)(_mapped(value, change) for value in state)
     return copy.deepcopy(state)

@@ -25,8 +25,19 @@ def put(running: Running, entries: dict[str, Any]) -> None:
                  for name, entry in entries.items()})
 
 
-def damaged(entries: dict[str, Any]) -> list[str]:
-    return [name for name, entry in entries.items() if not _is_whole(entry)]
+def sizes(entries: dict[str, Any]) -> dict[str, int]:
+    """In bytes. A state lists them, because a method would take a lost vector for one that it
+    had not made yet."""
+    return {name: len(entry["bytes"]) for name, entry in entries.items()}
+
+
+def damaged(entries: dict[str, Any], listed: dict[str, int] | None = None) -> list[str]:
+    """The names of those that are malformed, or do not have the `listed` sizes."""
+    wrong = [name for name, entry in entries.items() if not _is_whole(entry)]
+    if wrong or listed is None:
+        return wrong
+    found = sizes(entries)
+    return [name for name, size in listed.items() if found.get(name) != size]
 
 
 def _is_whole(entry: Any) -> bool:

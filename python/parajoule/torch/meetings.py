@@ -10,7 +10,7 @@ from parajoule.torch.ranks import Gone, Ranks, new_group
 from parajoule.torch.store import asked
 
 _JOIN = "the end of DDP's join()"
-_CALLS = ["averaged()", "finish()", "state_dict()", _JOIN]
+_CALLS = ["averaged()", "finish()", "state_dict()", "checkpoint()", _JOIN]
 _STEPS = 1 << 40  # more than anybody takes
 
 

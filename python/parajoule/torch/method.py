@@ -9,7 +9,7 @@ from typing import Any, Callable, Iterator
 
 import torch
 
-from parajoule.torch import library, state
+from parajoule.torch import checkpoint, library, state
 from parajoule.torch.bypass import Bypass
 from parajoule.torch.checks import Checks
 from parajoule.torch.ddp import Wrappers
@@ -72,7 +72,8 @@ class Method:
         others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler,
                   "server": self._training.background.server}
         self._parts = state.Parts(name, self._ranks, self._meetings, self._epochs, self._training,
-                                  {what: each for what, each in others.items() if each is not None})
+                                  {what: each for what, each in others.items() if each is not None},
+                                  library.options(start.setup))
         self._unfinished = Unfinished(self, name, start.model.module, self._training.running,
                                       self._ranks)
 
@@ -166,6 +167,13 @@ class Method:
         self._unfinished.kept = self._unfinished.steps
         return state.saved(self._parts)
 
-    def load_state_dict(self, saved: dict[str, Any]) -> None:
-        """Goes on from there. All ranks call it, each with the state that it has saved."""
-        state.load(self._parts, saved)
+    def load_state_dict(self, saved: dict[str, Any] | None) -> None:
+        """Resumes. All ranks call it: each with its own `state_dict()`, or with a `checkpoint()`,
+        which ranks other than 0 may leave None."""
+        checkpoint.load(self._parts, saved)
+
+    def checkpoint(self) -> dict[str, Any] | None:
+        """The training of all ranks, for rank 0 to save; it resumes on any number of ranks. All
+        ranks call it, and the others get None."""
+        self._unfinished.kept = self._unfinished.steps
+        return checkpoint.gathered(self._parts, self.averaged)

@@ -1,22 +1,23 @@
-"""What a rank saves, to go on from there as if it had not stopped."""
+"""The state of one rank, from which it resumes as if it had not stopped."""
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+import functools
+from typing import Any, Callable, NamedTuple
 
-import torch
-
-from parajoule.torch import entries, library
-from parajoule.torch.copies import copied
+from parajoule.torch import entries, library, weights
+from parajoule.torch.copies import copied, on_host
 from parajoule.torch.epochs import Epochs
 from parajoule.torch.meetings import Meetings
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.start import throw_first
 from parajoule.torch.training import Training
 
-_VERSION = 1
-_FIELDS = {"method": str, "rank": int, "ranks": int, "steps": int, "epochs": dict, "entries": dict,
-           "tensors": list, "others": dict}
+VERSION = 2
+_FIELDS_1 = {"method": str, "rank": int, "ranks": int, "steps": int, "epochs": dict,
+             "entries": dict, "tensors": list, "others": dict}
+_FIELDS = {1: _FIELDS_1,
+           2: {**_FIELDS_1, "options": str, "entry_sizes": dict, "frozen": list, "buffers": dict}}
 
 
 class Parts(NamedTuple):
@@ -28,10 +29,12 @@ class Parts(NamedTuple):
     epochs: Epochs
     training: Training
     others: dict[str, Any]  # with a state_dict of their own: optimizer, scaler, sampler, server
+    options: str  # as library.options lists them
 
 
-def saved(parts: Parts) -> dict[str, Any]:
-    """Copies, which torch.save stores and torch.load reads with weights_only=True."""
+def saved(parts: Parts, frozen: bool = True) -> dict[str, Any]:
+    """Copies on the CPU, which torch.load reads with weights_only=True. `frozen`: also of the
+    parameters that the method does not train."""
     training = parts.training
     training.settle()
     steps = None
@@ -39,87 +42,100 @@ def saved(parts: Parts) -> dict[str, Any]:
         training.enter()
         steps = parts.meetings.meet("state_dict()")
     training.run(library.SAVE)
-    return {"version": _VERSION, "method": parts.name, "rank": parts.ranks.rank,
-            "ranks": parts.ranks.count, "steps": parts.meetings.steps, "all_steps": steps,
-            "optimizer": type(parts.others["optimizer"]).__name__,
-            "epochs": parts.epochs.state(), "entries": entries.saved(training.running),
-            "tensors": [tensor.detach().clone() for tensor in _tensors(training)],
-            "others": {name: copied(other.state_dict())
-                       for name, other in parts.others.items()}}
+    own = entries.saved(training.running)
+    return {"version": VERSION, "method": parts.name, "options": parts.options,
+            "rank": parts.ranks.rank, "ranks": parts.ranks.count, "steps": parts.meetings.steps,
+            "all_steps": steps, "steps_per_epoch": parts.epochs.given["steps_per_epoch"],
+            "optimizer": type(parts.others["optimizer"]).__name__, "epochs": parts.epochs.state(),
+            "entries": own, "entry_sizes": entries.sizes(own),
+            **weights.saved(training.replica.model, frozen),
+            "others": {name: on_host(other.state_dict()) for name, other in parts.others.items()}}
 
 
-def load(parts: Parts, state: dict[str, Any]) -> None:
+def load(parts: Parts, state: Any) -> None:
     """All ranks call it together."""
     training = parts.training
     training.settle()
     training.enter()
-    throw_first(parts.ranks.told(_damage(state) or _refusal(parts, state)))
+    throw_first(parts.ranks.told(damage(state) or _refusal(parts, state)))
     # Where ranks may take different numbers of steps, each state has those of all.
     told = parts.ranks.told((state["steps"], state.get("all_steps") or state["steps"]))
     for rank, (steps, of_all) in enumerate(told):
         if of_all != told[0][1]:
             raise ValueError(f"rank 0 loads a state of step {told[0][0]}, but rank {rank} one of "
                              f"step {steps}; load states that the ranks have saved together")
-    training.barred = "a state was loaded only in part; make a new Method on all ranks"
-    throw_first(parts.ranks.told(_load_others(parts, state)))
-    with torch.no_grad():
-        for tensor, value in zip(_tensors(training), state["tensors"]):
-            tensor.copy_(value)
+    loads = {name: functools.partial(_load_copy, other.load_state_dict, state["others"][name])
+             for name, other in parts.others.items()}
+    load_each(parts, {
+        **loads, "epochs": lambda: _load_copy(parts.epochs.load, state["epochs"]),
+        "model": lambda: weights.load(training.replica.model, state)})
     parts.meetings.steps = state["steps"]
     entries.put(training.running, state["entries"])
-    training.barred = ""
     training.run(library.LOAD)
 
 
-def _load_others(parts: Parts, state: dict[str, Any]) -> str | None:
-    """Why one of them does not take its state, in one line; None if all do."""
-    loads = [(name, other.load_state_dict, state["others"][name])
-             for name, other in parts.others.items()]
-    for name, take, value in [*loads, ("epochs", parts.epochs.load, state["epochs"])]:
+def _load_copy(take: Callable[[Any], Any], value: Any) -> None:
+    take(copied(value))
+
+
+def load_each(parts: Parts, loads: dict[str, Callable[[], Any]]) -> None:
+    """Calls them in turn. If one fails on any rank, all ranks raise and cannot train on."""
+    parts.training.barred = "a state was loaded only in part; make a new Method on all ranks"
+    throw_first(parts.ranks.told(_failure(loads)))
+    parts.training.barred = ""
+    parts.training.settle()  # buffers may have other shapes now
+
+
+def _failure(loads: dict[str, Callable[[], Any]]) -> str | None:
+    for name, call in loads.items():
         try:
-            take(copied(value))
+            call()
         except (AttributeError, LookupError, RuntimeError, TypeError, ValueError) as error:
             why = f"{error} is missing" if isinstance(error, KeyError) else str(error)
             return f"the state of the {name} cannot be loaded: {' '.join(why.split())}"
     return None
 
 
-def _damage(state: Any) -> str | None:
+def damage(state: Any) -> str | None:
     """Why this is not what `saved` returns, in one line; None if it is."""
     if not isinstance(state, dict):
         return f"the state is a {type(state).__name__}, not the dict from method.state_dict()"
     if "version" not in state:
         return ("the state is not from method.state_dict(); load that of a model or an optimizer "
                 "with their own load_state_dict")
-    if state["version"] != _VERSION:
-        return f"a state of version {state['version']}; this release reads version {_VERSION}"
-    wrong = [name for name, kind in _FIELDS.items() if not isinstance(state.get(name), kind)]
+    if state["version"] not in list(_FIELDS):
+        return f"a state of version {state['version']}; this release reads up to version {VERSION}"
+    wrong = [name for name, kind in _FIELDS[state["version"]].items()
+             if not isinstance(state.get(name), kind)]
     if not wrong:
-        wrong = entries.damaged(state["entries"])
-        wrong += ["tensors" for each in state["tensors"] if not isinstance(each, torch.Tensor)]
+        wrong = entries.damaged(state["entries"], state.get("entry_sizes")) + weights.damaged(state)
     return f"the state is damaged: {wrong[0]!r} is missing or malformed" if wrong else None
 
 
-def _refusal(parts: Parts, state: dict[str, Any]) -> str | None:
-    """Why this rank cannot go on from there, in one line; None if it can."""
-    for what, value in (("method", parts.name), ("ranks", parts.ranks.count),
+def mismatch(parts: Parts, state: dict[str, Any]) -> str | None:
+    """Why this is the state of another method, optimizer or model; None if it is not."""
+    for what, value in (("method", parts.name),
                         ("optimizer", type(parts.others["optimizer"]).__name__)):
         if state.get(what, value) != value:  # early states do not name their optimizer
             return f"the state has {what} = {state.get(what)}, but this run has {value}"
+    return weights.mismatch(parts.training.replica.model, state)
+
+
+def _refusal(parts: Parts, state: dict[str, Any]) -> str | None:
+    """Why this rank cannot resume from there, in one line; None if it can."""
+    why = mismatch(parts, state)
+    if why is not None:
+        return why
+    if state["ranks"] != parts.ranks.count:
+        return (f"the state has ranks = {state['ranks']}, but this run has {parts.ranks.count}; "
+                "save method.checkpoint() to resume on another number of ranks")
     if state["rank"] != parts.ranks.rank:
         return (f"the state of rank {state['rank']} on rank {parts.ranks.rank}; each rank saves "
-                "and loads a state of its own, with its rank in the file's name")
+                "and loads a state of its own, or rank 0 saves method.checkpoint() for all")
+    if state.get("options", parts.options) != parts.options:  # version 1 has none
+        return (f"the state has the options ({state['options']}), but this run has "
+                f"({parts.options}); give Method those that it was saved with")
     for name in sorted(set(state["others"]) ^ set(parts.others)):
         has, lacks = ("state", "Method") if name in state["others"] else ("Method", "state")
         return f"the {has} has a {name}, but the {lacks} has none"
-    shapes = [list(tensor.shape) for tensor in state["tensors"]]
-    if shapes != [list(tensor.shape) for tensor in _tensors(parts.training)]:
-        return "a state of another model: its parameters have other shapes"
     return None
-
-
-def _tensors(training: Training) -> list[torch.Tensor]:
-    """All that is the model's."""
-    model = training.replica.model
-    return [*model.parameters, *model.frozen.values(),
-            *(buffer.now() for buffer in [*model.buffers, *model.own_buffers])]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
+import collections
 import os
 import sys
 import weakref
@@ -31,6 +31,7 @@ class Unfinished:
         self._place = place_of_caller()
         # Through the class: a TorchScript module hides this method, but runs the hook.
         self._hook = torch.nn.Module._register_state_dict_hook(module, _Hook(self))
+        _hide_hooks(module._state_dict_hooks)
         self._end = weakref.finalize(method, _at_the_end, self)
 
     def finish(self) -> None:
@@ -48,7 +49,7 @@ class Unfinished:
             self._told = True
             warn("between two averages of the ranks the model has weights of this rank alone; "
                   "call state_dict() within `with method.averaged():` or after method.finish(), "
-                  "or save method.state_dict() on each rank to go on from here")
+                  "or save method.checkpoint() to resume from here")
 
     def ends(self) -> None:
         """The method goes, or the program."""
@@ -65,8 +66,7 @@ def _at_the_end(unfinished: Unfinished) -> None:
 
 
 class _Hook:
-    """Called after a state_dict. Copies of the model, also stored ones, have one without effect,
-    and need none of this package."""
+    """Called after a state_dict."""
 
     def __init__(self, unfinished: Unfinished) -> None:
         self._unfinished = weakref.ref(unfinished)
@@ -76,5 +76,12 @@ class _Hook:
         if unfinished is not None:
             unfinished.saves()
 
-    def __reduce__(self) -> Any:
-        return getattr, (contextlib.nullcontext(), "__exit__")
+
+def _hide_hooks(hooks: Any) -> None:
+    """Copies of the model, also pickled ones, get only the program's own hooks. The dictionary
+    stays the same object, because the handles of those hooks refer to it."""
+    def reduced(_protocol: int) -> Any:
+        own = [(key, hook) for key, hook in hooks.items() if not isinstance(hook, _Hook)]
+        return collections.OrderedDict, (), None, None, iter(own)
+
+    hooks.__reduce_ex__ = reduced

@@ -1,0 +1,94 @@
+"""The parameters and buffers of a model, as members of a saved state."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import torch
+
+from parajoule.torch.copies import on_host
+from parajoule.torch.model import Model
+
+
+def saved(model: Model, frozen: bool) -> dict[str, Any]:
+    """Copies on the CPU. Like a state_dict, they leave out buffers that are not persistent."""
+    buffers = {path: layer._buffers[name] for path, (layer, name) in _places(model).items()}
+    return {"tensors": on_host(list(model.parameters)),
+            "frozen": on_host(list(model.frozen.values())) if frozen else [],
+            "buffers": on_host({path: each for path, each in buffers.items() if each is not None})}
+
+
+def damaged(state: dict[str, Any]) -> list[str]:
+    members = {"tensors": state["tensors"], "frozen": state.get("frozen", []),
+               "buffers": state.get("buffers", {}).values()}
+    return [name for name, values in members.items()
+            if not all(isinstance(each, torch.Tensor) for each in values)]
+
+
+def mismatch(model: Model, state: dict[str, Any]) -> str | None:
+    """Why these are the weights of another model, in one line; None if they are not."""
+    values, buffers = _members(model, state)
+    if [each.shape for each in values] != [each.shape for each in _parameters(model, state)]:
+        return "a state of another model: its parameters have other shapes"
+    if state["version"] > 1 and len(state["tensors"]) != len(model.parameters):
+        return "a state of another model: other parameters were frozen"
+    places = _places(model)
+    for path in sorted(set(buffers) - set(places)):
+        return f"a state of another model: it has a buffer {path}"
+    for path, (layer, name) in places.items():
+        if path not in buffers and layer._buffers[name] is not None:
+            return f"a state of another model: it has no buffer {path}"
+    return None
+
+
+def load(model: Model, state: dict[str, Any]) -> None:
+    values, buffers = _members(model, state)
+    places = _places(model)
+    with torch.no_grad():
+        for path, value in buffers.items():
+            _fitted(*places[path], path, value).copy_(value)
+        for parameter, value in zip(_parameters(model, state), values):
+            if not value.is_meta:
+                parameter.copy_(value)
+
+
+def _fitted(layer: torch.nn.Module, name: str, path: str, value: torch.Tensor) -> torch.Tensor:
+    """The buffer, in the shape of `value`. As in load_state_dict, only its layer may resize it."""
+    now = layer._buffers[name]
+    if now is None or now.shape != value.shape:
+        layer._load_from_state_dict({name: value.clone()}, "", {"version": layer._version}, False,
+                                    [], [], [])
+        now = layer._buffers[name]
+    if now is None or now.shape != value.shape:
+        has = "None" if now is None else list(now.shape)
+        raise ValueError(f"{path} has the shape {list(value.shape)}, but is {has} in the model")
+    return now
+
+
+def _places(model: Model) -> dict[str, tuple[torch.nn.Module, str]]:
+    """The layer and name of each persistent buffer, by its path without torch.compile."""
+    return {_plain(f"{path}.{name}"): (layer, name)
+            for path, layer in model.module.named_modules() for name, _ in layer._buffers.items()
+            if name not in layer._non_persistent_buffers_set}
+
+
+def _plain(path: str) -> str:
+    return path.lstrip(".").replace("_orig_mod.", "")
+
+
+def _parameters(model: Model, state: dict[str, Any]) -> list[torch.nn.Parameter]:
+    has_frozen = state["version"] == 1 or state["frozen"]
+    return [*model.parameters, *(model.frozen.values() if has_frozen else [])]
+
+
+def _members(model: Model, state: dict[str, Any]) -> tuple[list[torch.Tensor], dict[str, Any]]:
+    """The values of `_parameters`, and those of the buffers by their paths."""
+    if state["version"] > 1:
+        return [*state["tensors"], *state["frozen"]], state["buffers"]
+    # Version 1 has one list. It ends with all buffers, of which those that are tied come once.
+    buffers = [*model.buffers, *model.own_buffers]
+    begin = max(0, len(state["tensors"]) - len(buffers))
+    values = {id(buffer.now()): value for buffer, value in zip(buffers, state["tensors"][begin:])}
+    now = {path: id(layer._buffers[name]) for path, (layer, name) in _places(model).items()}
+    return state["tensors"][:begin], {path: values[key] for path, key in now.items()
+                                      if key in values}
