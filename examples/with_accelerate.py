@@ -7,7 +7,7 @@
 
 import torch
 from accelerate import Accelerator
-from parajoule.torch import Method
+from parajoule.torch.accelerate import attach
 from torch.utils.data import DataLoader, TensorDataset
 
 
@@ -25,8 +25,7 @@ def main() -> None:
     loader = DataLoader(samples(4000, seed=1), batch_size=10, shuffle=True)
     model, optimizer, loader = accelerator.prepare(model, optimizer, loader)
 
-    method = Method("local_sgd", model, optimizer, period=8)
-    method.take_over()  # optimizer.step() below is the method's
+    method = attach(accelerator, "local_sgd", period=8)  # optimizer.step() is now the method's
     for epoch in range(3):
         for x, y in loader:
             with accelerator.accumulate(model):

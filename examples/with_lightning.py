@@ -5,38 +5,10 @@
     torchrun --nproc-per-node 2 examples/with_lightning.py
 """
 
-import contextlib
-from typing import Any
-
 import torch
-from lightning import Callback, LightningModule, Trainer, seed_everything
-from parajoule.torch import Method
+from lightning import LightningModule, Trainer, seed_everything
+from parajoule.torch.lightning import MethodCallback
 from torch.utils.data import DataLoader, TensorDataset
-
-
-class ByMethod(Callback):
-    """Give it to any Trainer. What is validated and saved are the weights that the method
-    evaluates."""
-
-    def __init__(self, name: str, **options: Any) -> None:
-        self.name, self.options = name, options
-        self.averaged = contextlib.ExitStack()
-
-    def on_train_start(self, trainer: Trainer, module: LightningModule) -> None:
-        self.method = Method(self.name, trainer.strategy.model, trainer.optimizers[0],
-                             **self.options)
-        self.method.take_over()
-
-    def on_validation_start(self, trainer: Trainer, module: LightningModule) -> None:
-        if trainer.state.fn == "fit" and not trainer.sanity_checking:
-            self.averaged.enter_context(self.method.averaged())
-
-    def on_train_batch_start(self, trainer: Trainer, *_: object) -> None:
-        self.averaged.close()
-
-    def on_train_end(self, trainer: Trainer, module: LightningModule) -> None:
-        self.averaged.close()
-        self.method.finish()
 
 
 class Points(LightningModule):
@@ -67,7 +39,7 @@ def samples(count: int, seed: int) -> TensorDataset:
 def main() -> None:
     seed_everything(1)
     trainer = Trainer(accelerator="cpu", devices=2, strategy="ddp", max_epochs=3,
-                      callbacks=[ByMethod("local_sgd", period=8)], logger=False,
+                      callbacks=[MethodCallback("local_sgd", period=8)], logger=False,
                       enable_progress_bar=False, enable_model_summary=False)
     trainer.fit(Points(), DataLoader(samples(4000, seed=1), batch_size=20, shuffle=True),
                 DataLoader(samples(1000, seed=2), batch_size=500))

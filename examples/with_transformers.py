@@ -5,34 +5,11 @@
     torchrun --nproc-per-node 2 examples/with_transformers.py
 """
 
-from typing import Any
-
 import torch
-from parajoule.torch import Method
-from transformers import (
-    GPT2Config,
-    GPT2LMHeadModel,
-    Trainer,
-    TrainerCallback,
-    TrainingArguments,
-)
+from parajoule.torch.transformers import attach
+from transformers import GPT2Config, GPT2LMHeadModel, Trainer, TrainingArguments
 
 LENGTH, WORDS = 12, 16
-
-
-class ByMethod(TrainerCallback):
-    """Add it to any Trainer."""
-
-    def __init__(self, trainer: Trainer, name: str, **options: Any) -> None:
-        self.trainer, self.name, self.options = trainer, name, options
-
-    def on_train_begin(self, *_: object, **others: object) -> None:
-        self.method = Method(self.name, self.trainer.model_wrapped, self.trainer.optimizer,
-                             **self.options)
-        self.method.take_over()
-
-    def on_train_end(self, *_: object, **others: object) -> None:
-        self.method.finish()
 
 
 def sentences(count: int, seed: int) -> list[dict[str, torch.Tensor]]:
@@ -52,7 +29,7 @@ def main() -> None:
         logging_strategy="no")
     trainer = Trainer(model, arguments, train_dataset=sentences(2000, seed=1),
                       eval_dataset=sentences(64, seed=2))
-    trainer.add_callback(ByMethod(trainer, "local_sgd", period=8))
+    attach(trainer, "local_sgd", period=8)
     trainer.train()
     loss = trainer.evaluate()["eval_loss"]
     if trainer.is_world_process_zero():

@@ -1,0 +1,169 @@
+"""A method for a loop with Accelerate.
+
+    model, optimizer, loader = accelerator.prepare(model, optimizer, loader)
+    method = attach(accelerator, name, **options)
+"""
+
+from __future__ import annotations
+
+import functools
+from typing import Any, Callable
+
+import torch
+
+from parajoule.torch import folder
+from parajoule.torch.managed import ManagedMethod, Methods
+
+__all__ = ["attach"]
+
+_UNSUPPORTED = ("DEEPSPEED", "FSDP", "MEGATRON_LM", "XLA")
+
+
+def attach(accelerator: Any, name: str, **options: Any) -> Methods:
+    """Trains what `accelerator` has prepared by the method `name`; `options` are those of
+    parajoule.torch.Method. All ranks call it.
+
+    Evaluate within the result's `averaged()`, and call its `finish()` after the last step.
+    `save_state` and `save_model` save the averaged weights, and `load_state` resumes the method.
+    """
+    methods = take_over(accelerator, accelerator._models, name, options)
+
+    def save_state(save: Callable[..., str], *values: Any, **named: Any) -> str:
+        saved = methods.checkpoint()
+        with methods.averaged():
+            path = save(*values, **named)
+        folder.write(saved, path)
+        return path
+
+    def load_state(load: Callable[..., None], *values: Any, **named: Any) -> None:
+        paths = []  # Accelerate may choose the folder itself
+        with methods.own_weights():
+            with accelerator.register_load_state_pre_hook(lambda _, path: paths.append(path)):
+                load(*values, **named)
+            methods.load_folder(paths[0])
+
+    methods.patch(accelerator, "save_state", save_state)
+    methods.patch(accelerator, "load_state", load_state)
+    methods.patch(accelerator, "save_model", methods.call_averaged)
+    methods.patch(accelerator, "end_training", methods.call_finished)
+    return methods
+
+
+def check(accelerator: Any, name: str) -> None:
+    """Raises ValueError unless each rank has the whole model and its own gradients."""
+    kind = accelerator.distributed_type.value
+    if kind in _UNSUPPORTED:
+        raise ValueError(f"{kind} is not supported: {name} needs the whole model and its own "
+                         "gradients on each rank; use Accelerate's default, DDP")
+    if getattr(accelerator, "has_lomo_optimizer", False):
+        raise ValueError("LOMO updates the weights within the backward pass, by this rank's "
+                         "gradient alone; use another optimizer")
+
+
+def take_over(accelerator: Any, models: list[torch.nn.Module], name: str,
+              options: dict[str, Any]) -> Methods:
+    """The steps, the clipping and the loss scale of `accelerator`."""
+    check(accelerator, name)
+    if not accelerator._optimizers or not models:
+        raise ValueError("the accelerator has no model or no optimizer; call accelerator.prepare() "
+                         "with both first")
+    wrappers = [_wrappers(optimizer) for optimizer in accelerator._optimizers]
+    scaler, optimizers = accelerator.scaler, [each[-1].optimizer for each in wrappers]
+    methods = Methods(name, [(_model_of(models, each), each) for each in optimizers],
+                      {"scaler": scaler, **options})
+    if scaler is not None:
+        for method, each in zip(methods.each, wrappers):
+            _take_scaler(methods, method, each)
+        methods.patch(accelerator, "unscale_gradients", _refuse_unscaling)
+
+    def backward(original: Callable[..., None], loss: torch.Tensor, **named: Any) -> None:
+        methods.add_loss(loss)
+        original(loss, **named)
+
+    methods.patch(accelerator, "backward", backward)
+    for function, clip in (("clip_grad_norm_", _clip_norm), ("clip_grad_value_", _clip_value)):
+        methods.patch(accelerator, function, functools.partial(clip, methods, accelerator))
+    return methods
+
+
+def _wrappers(optimizer: Any) -> list[Any]:
+    """Accelerate's, from the outside in. An optimizer that is prepared twice has two."""
+    found = []
+    while type(optimizer).__name__ == "AcceleratedOptimizer":
+        found.append(optimizer)
+        optimizer = optimizer.optimizer
+    return found
+
+
+def _model_of(prepared: list[torch.nn.Module], optimizer: Any) -> torch.nn.Module:
+    held = {id(p) for group in optimizer.param_groups for p in group["params"]}
+    models = [model for model in prepared if not held.isdisjoint(map(id, model.parameters()))]
+    if not models:
+        raise ValueError(f"the {type(optimizer).__name__} holds no parameter of a prepared model; "
+                         "give its model to accelerator.prepare() too")
+    return models[0] if len(models) == 1 else torch.nn.ModuleList(models)
+
+
+def _take_scaler(methods: Methods, method: ManagedMethod, wrappers: list[Any]) -> None:
+    """A wrapper with a scaler would skip the method's step where its own rank has overflowed."""
+    for wrapper in wrappers:
+        methods.undo.callback(setattr, wrapper, "scaler", wrapper.scaler)
+        wrapper.scaler = None
+    if not method.like_ddp:  # schedulers step on all ranks, or their rates would differ
+        return
+    stepped: list[bool] = []
+    hook = method.optimizer.register_step_post_hook(lambda *_: stepped.append(True))
+    methods.undo.callback(hook.remove)
+
+    def note() -> None:
+        wrappers[0]._is_overflow = not stepped  # by which Accelerate holds the schedulers back
+        stepped.clear()
+
+    method.after_step = note
+
+
+def _refuse_unscaling(*_: Any, **__: Any) -> None:
+    raise RuntimeError("the method unscales the gradients within optimizer.step(); clip them with "
+                       "accelerator.clip_grad_norm_() where accelerator.sync_gradients is true")
+
+
+def _listed(parameters: Any) -> list[torch.Tensor]:
+    return [parameters] if isinstance(parameters, torch.Tensor) else list(parameters)
+
+
+def _clip_norm(methods: Methods, accelerator: Any, clip: Callable[..., Any], parameters: Any,
+               max_norm: float, norm_type: float = 2) -> Any:
+    """Returns the norm of this rank's gradient, in a tensor that the step overwrites with the norm
+    of the gradient that it applies."""
+    if not accelerator.sync_gradients:  # DDP has not averaged these either
+        return clip(parameters, max_norm, norm_type)
+    parameters = _listed(parameters)
+    owners = [method for method in methods.each if method.own(parameters)]
+    if len(owners) > 1:
+        raise ValueError("the parameters to clip belong to several optimizers, whose gradients are "
+                         "averaged in different steps; clip those of each optimizer separately")
+    norm = _norm([p.grad for p in parameters if p.grad is not None], float(norm_type))
+    if accelerator.scaler is not None:
+        norm = norm / accelerator.scaler.scale(torch.ones_like(norm, dtype=torch.float32))
+    for method in owners:
+        method.clip_norm(parameters, max_norm, norm_type, lambda: norm.copy_(
+            torch.nn.utils.clip_grad_norm_(parameters, max_norm, norm_type)))
+    return norm
+
+
+def _norm(gradients: list[torch.Tensor], order: float) -> Any:
+    if not gradients:
+        return torch.zeros(())
+    return torch.linalg.vector_norm(torch.stack(torch._foreach_norm(gradients, order)), order)
+
+
+def _clip_value(methods: Methods, accelerator: Any, clip: Callable[..., None], parameters: Any,
+                clip_value: float) -> None:
+    if not accelerator.sync_gradients:
+        clip(parameters, clip_value)
+        return
+    parameters = _listed(parameters)
+    for method in methods.each:
+        own = method.own(parameters)
+        if own:
+            method.defer(functools.partial(torch.nn.utils.clip_grad_value_, own, clip_value))

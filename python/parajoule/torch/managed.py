@@ -1,0 +1,236 @@
+"""Methods in a training loop that a framework runs: what the integrations have in common."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import math
+from typing import Any, Callable, Iterator, Sequence
+
+import torch
+
+from parajoule.torch import checkpoint, folder
+from parajoule.torch.method import Method
+from parajoule.torch.start import throw_first
+from parajoule.torch.telling import warn
+
+
+class ManagedMethod(Method):
+    """A Method whose step the framework calls through `optimizer.step()`.
+
+    Frameworks clip before the step, where DDP has averaged the gradients and a method has not. So
+    such calls are deferred until the method applies a gradient.
+    """
+
+    def __init__(self, name: str, model: torch.nn.Module, optimizer: Any, **options: Any) -> None:
+        super().__init__(name, model, optimizer, **options)
+        self.optimizer = optimizer
+        self.on_server = bool(self._training.traits.servers_update)
+        self.like_ddp = bool(self._training.traits.gradients_only)  # all ranks update alike
+        self.losses: list[torch.Tensor] = []  # since the last step; shared by a model's methods
+        self.after_step: Callable[[], None] = lambda: None
+        self._deferred: list[Callable[[], Any]] = []
+        self._norm: float | None = None  # to which a server clips
+        self._stepped = False  # since these two were asked for
+        self._updating = False
+        if callable(getattr(optimizer, "eval", None)) and not self.like_ddp:
+            self.finish()
+            raise ValueError(f"{type(optimizer).__name__}.eval() changes the weights, but {name} "
+                             "evaluates a copy of them; use another optimizer")
+        self.take_over()
+        if not self.on_server:
+            self.before_update(self._run_deferred)
+
+    def step(self, closure: Callable[[], Any] | None = None, *, samples: int | None = None,
+             loss: Any = None) -> Any:
+        self._begin_step()
+        if self.on_server:
+            self.clip(self._norm)
+        if loss is None and closure is None and self.losses:
+            loss = torch.stack(self.losses).sum()
+        loss = super().step(closure, samples=samples, loss=loss)
+        self.losses.clear()
+        self._stepped = True
+        self.after_step()
+        return loss
+
+    def _begin_step(self) -> None:
+        """The calls of the last step are kept until now, for updates that finish() makes."""
+        if self._stepped:
+            self._deferred, self._norm, self._stepped = [], None, False
+
+    def defer(self, call: Callable[[], Any]) -> None:
+        """Calls it in the next step, when `grad` is the gradient to be applied."""
+        if self._updating:
+            call()
+            return
+        if self.on_server:
+            raise ValueError(f"{self._parts.name}: a server updates the weights, and can only clip "
+                             "the 2-norm of all gradients; clip by that norm, or choose a method "
+                             "without a server")
+        self._begin_step()
+        self._deferred.append(call)
+
+    def _run_deferred(self) -> None:
+        self._updating = True
+        try:
+            for call in self._deferred:
+                call()
+        finally:
+            self._updating = False
+
+    def clip_norm(self, parameters: Sequence[torch.Tensor], norm: float, order: float,
+                  clip: Callable[[], Any]) -> None:
+        """Defers `clip`, which limits their `order`-norm to `norm`; a server clips by itself."""
+        trained = {id(p) for p in self._training.replica.model.parameters if p.requires_grad}
+        if self.on_server and order == 2 and trained <= set(map(id, parameters)):
+            self._begin_step()
+            self._norm = None if math.isinf(norm) else norm
+        else:
+            self.defer(clip)
+
+    def own(self, parameters: Sequence[torch.Tensor]) -> list[torch.Tensor]:
+        """Those of them that this method trains."""
+        trained = set(map(id, self._training.replica.model.parameters))
+        return [p for p in parameters if id(p) in trained]
+
+    def release(self) -> None:
+        """Gives the optimizer its step back and DDP its reducer, without waiting for anybody."""
+        self._training.updates.take_over.end()
+        self._bypass.stop()
+        self._wrappers.switch_on()
+
+    def checkpoint(self) -> dict[str, Any] | None:
+        """Without frozen parameters, which are the framework's to save."""
+        self._unfinished.kept = self._unfinished.steps
+        return checkpoint.gathered(self._parts, self.averaged, frozen=False)
+
+
+class Methods:
+    """One method for each optimizer of a framework. All ranks make each call together."""
+
+    def __init__(self, name: str, pairs: Sequence[tuple[torch.nn.Module, Any]],
+                 options: dict[str, Any]) -> None:
+        """`pairs`: each optimizer after its model."""
+        self.each = [ManagedMethod(name, model, optimizer, **options) for model, optimizer in pairs]
+        self.finished = False
+        self._ranks = self.each[0]._ranks
+        self._needs_loss = options.get("steps_per_epoch") is not None
+        self._losses: list[torch.Tensor] = []
+        for method in self.each:
+            method.losses = self._losses
+        self._averaged: contextlib.ExitStack | None = None
+        self.undo = contextlib.ExitStack()  # what was changed in the framework
+
+    def patch(self, owner: Any, name: str, function: Callable[..., Any]) -> None:
+        """As the function `patch`, until the methods finish."""
+        if name in vars(owner):
+            self.undo.callback(setattr, owner, name, vars(owner)[name])
+        else:
+            self.undo.callback(delattr, owner, name)
+        patch(owner, name, function)
+
+    def call_averaged(self, function: Callable[..., Any], *values: Any, **named: Any) -> Any:
+        with self.averaged():
+            return function(*values, **named)
+
+    def call_finished(self, function: Callable[..., Any], *values: Any, **named: Any) -> Any:
+        self.finish()
+        return function(*values, **named)
+
+    def add_loss(self, loss: torch.Tensor) -> None:
+        """Of a backward pass, before it is scaled."""
+        if self._needs_loss:
+            self._losses.append(loss.detach().float().mean())
+
+    @contextlib.contextmanager
+    def averaged(self) -> Iterator[None]:
+        """As Method.averaged, but it may be nested, and does nothing after `finish`."""
+        if self._averaged is not None or self.finished:
+            yield
+            return
+        self._enter()
+        try:
+            yield
+        finally:
+            self._leave()
+
+    def _enter(self) -> None:
+        with contextlib.ExitStack() as stack:
+            for method in self.each:
+                stack.enter_context(method.averaged())
+            self._averaged = stack.pop_all()
+
+    def _leave(self) -> None:
+        stack, self._averaged = self._averaged, None
+        if stack is not None:
+            stack.close()
+
+    @contextlib.contextmanager
+    def own_weights(self) -> Iterator[None]:
+        """Suspends `averaged`: programs save within it, right after an evaluation."""
+        was_averaged = self._averaged is not None
+        self._leave()
+        with torch.inference_mode(False):
+            yield
+        if was_averaged:
+            self._enter()
+
+    def checkpoint(self) -> list[Any] | None:
+        """Those of all methods on rank 0, None elsewhere."""
+        with self.own_weights():
+            found = [method.checkpoint() for method in self.each]
+        return found if self._ranks.rank == 0 else None
+
+    def load(self, saved: list[Any] | None) -> None:
+        """Resumes from what rank 0 gives. None: the framework's checkpoint has nothing of ours."""
+        count = self._ranks.told(None if saved is None else len(saved))[0]
+        if count is None:
+            if self._ranks.rank == 0:
+                warn("the checkpoint has no state of the method, which starts anew from its "
+                     "weights")
+            return
+        if count != len(self.each):
+            raise ValueError(f"the checkpoint is of {count} optimizers, but this run has "
+                             f"{len(self.each)}")
+        with self.own_weights():
+            for number, method in enumerate(self.each):
+                method.load_state_dict(saved[number] if saved and self._ranks.rank == 0 else None)
+
+    def load_folder(self, path: str) -> None:
+        """Resumes from a checkpoint that is a folder. Only rank 0 reads it."""
+        saved, why = None, None
+        try:
+            saved = folder.read(path) if self._ranks.rank == 0 else None
+        except ValueError as error:
+            why = str(error)
+        throw_first([self._ranks.told(why)[0]])
+        self.load(saved)
+
+    def finish(self) -> None:
+        """Ends the training with equal weights on all ranks, unless it has ended."""
+        if not self.finished:
+            self._leave()
+            for method in self.each:
+                method.finish()
+            self.release()
+
+    def release(self) -> None:
+        """Gives the framework its functions back. It waits for nobody, so it suits a failure."""
+        self._leave()
+        self.undo.close()
+        for method in self.each:
+            method.release()
+        self.finished = True
+
+
+def patch(owner: Any, name: str, function: Callable[..., Any]) -> None:
+    """Replaces a method of this one object, where a framework has no hook. `function` is called
+    instead, with the original before the arguments."""
+    original = getattr(owner, name)
+
+    @functools.wraps(original)
+    def instead(*values: Any, **named: Any) -> Any:
+        return function(original, *values, **named)
+
+    setattr(owner, name, instead)
