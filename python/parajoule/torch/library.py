@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import re
 from typing import Any, Iterator, NamedTuple, Sequence
 
 import parajoule
@@ -146,6 +147,13 @@ def refusal(setup: Setup) -> str | None:
 def options(setup: Setup) -> str:
     """The method's own options and others that are not at their defaults, such as `period=8`."""
     return str(_library.parajoule_method_options(ctypes.byref(setup.in_c())).decode())
+
+
+def changed_options(setup: Setup) -> str:
+    """Only those that are not at their defaults, so a new option leaves the text as it is."""
+    given, usual = (re.split(r", (?=\w+=)", options(each))
+                    for each in (setup, setup._replace(options={})))
+    return ", ".join(each for each in given if each and each not in usual)
 
 
 def traits(setup: Setup) -> Traits:

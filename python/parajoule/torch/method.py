@@ -73,7 +73,7 @@ class Method:
                   "server": self._training.background.server}
         self._parts = state.Parts(name, self._ranks, self._meetings, self._epochs, self._training,
                                   {what: each for what, each in others.items() if each is not None},
-                                  library.options(start.setup))
+                                  library.changed_options(start.setup))
         self._unfinished = Unfinished(self, name, start.model.module, self._training.running,
                                       self._ranks)
 

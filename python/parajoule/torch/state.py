@@ -29,7 +29,7 @@ class Parts(NamedTuple):
     epochs: Epochs
     training: Training
     others: dict[str, Any]  # with a state_dict of their own: optimizer, scaler, sampler, server
-    options: str  # as library.options lists them
+    options: str  # as library.changed_options lists them
 
 
 def saved(parts: Parts, frozen: bool = True) -> dict[str, Any]:
@@ -133,8 +133,8 @@ def _refusal(parts: Parts, state: dict[str, Any]) -> str | None:
         return (f"the state of rank {state['rank']} on rank {parts.ranks.rank}; each rank saves "
                 "and loads a state of its own, or rank 0 saves method.checkpoint() for all")
     if state.get("options", parts.options) != parts.options:  # version 1 has none
-        return (f"the state has the options ({state['options']}), but this run has "
-                f"({parts.options}); give Method those that it was saved with")
+        return (f"the state has the options ({state['options'] or 'defaults'}), but this run has "
+                f"({parts.options or 'defaults'}); give Method those that it was saved with")
     for name in sorted(set(state["others"]) ^ set(parts.others)):
         has, lacks = ("state", "Method") if name in state["others"] else ("Method", "state")
         return f"the {has} has a {name}, but the {lacks} has none"
