@@ -54,6 +54,23 @@ class SlowGroup:
         return self._begin(values, group,
                            lambda own: dist.all_reduce(own, group=group, async_op=True))
 
+    def all_to_all_single(self, received: torch.Tensor, sent: torch.Tensor, group: Any = None,
+                          async_op: bool = False) -> Any:
+        return self._begin(received, group, lambda own: dist.all_to_all_single(
+            own, sent.cpu(), group=group, async_op=True))
+
+    def all_gather(self, rows: list[torch.Tensor], values: torch.Tensor, group: Any = None,
+                   async_op: bool = False) -> Any:
+        if values.device.type == "cpu":
+            return dist.all_gather(rows, values, group=group, async_op=True)
+        work = self._added(Work(self, group, None, values, None))
+        if not values.is_meta:
+            found = [torch.empty_like(row, device="cpu") for row in rows]
+            dist.all_gather(found, values.cpu(), group=group)
+            for row, each in zip(rows, found, strict=True):
+                row.copy_(each)
+        return work
+
     def broadcast(self, values: torch.Tensor, source: int, group: Any = None,
                   async_op: bool = False) -> Any:
         return self._begin(values, group,

@@ -15,7 +15,9 @@ class Epochs:
 
     def __init__(self, steps_per_epoch: int | None, epochs: int | None) -> None:
         self._steps, self._epochs = steps_per_epoch, epochs
-        self._losses = [0.0, 0.0]  # of this epoch on this rank: their sum, and samples
+        # The sum of this epoch's losses on this rank stays on their device until the epoch ends.
+        self._sum: Any = 0.0
+        self._samples = 0.0
         self._last_loss = 0.0
 
     @property
@@ -35,10 +37,10 @@ class Epochs:
         return self._steps is not None and self._epochs is not None
 
     def state(self) -> Any:
-        return {"losses": list(self._losses), "last_loss": self._last_loss}
+        return {"losses": [float(self._sum), self._samples], "last_loss": self._last_loss}
 
     def load(self, state: Any) -> None:
-        self._losses, self._last_loss = list(state["losses"]), state["last_loss"]
+        (self._sum, self._samples), self._last_loss = state["losses"], state["last_loss"]
 
     def fill(self, progress: library.Progress, ranks: Ranks) -> None:
         """Of the step `progress.step`. All ranks call it together where an epoch begins."""
@@ -46,10 +48,11 @@ class Epochs:
             return
         progress.epoch, place = divmod(progress.step, self._steps)
         if place == 0 and progress.step > 0:
-            mean = torch.tensor(self._losses, dtype=torch.float64)
+            mean = torch.tensor([float(self._sum), self._samples], dtype=torch.float64,
+                                device="cpu")
             ranks.sum(mean)
             self._last_loss = float(mean[0] / mean[1]) if mean[1] else 0.0
-            self._losses = [0.0, 0.0]
+            self._sum, self._samples = 0.0, 0.0
         progress.epochs = self._epochs or 0
         progress.last_of_epoch = place == self._steps - 1
         progress.loss = self._last_loss
@@ -62,5 +65,7 @@ class Epochs:
             raise ValueError("steps_per_epoch is given, so the method may go by the loss of an "
                              "epoch: call method.step(loss=loss), or return it from the closure")
         value = loss.detach() if isinstance(loss, torch.Tensor) else loss  # else PyTorch warns
-        self._losses[0] += float(value) * samples
-        self._losses[1] += samples
+        on_device = isinstance(value, torch.Tensor) and value.device.type != "cpu"
+        value = value.reshape(()).double() if on_device else float(value)
+        self._sum = self._sum + value * samples
+        self._samples += samples

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
+import time
+import weakref
 from typing import Any
 
 import torch
 
-from parajoule.torch.ranks import Gone, Ranks, new_group
+from parajoule.torch.ranks import Gone, Ranks
 from parajoule.torch.store import asked
 
 _JOIN = "the end of DDP's join()"
@@ -22,7 +25,7 @@ class Meetings:
     that.
     """
 
-    def __init__(self, ranks: Ranks, number: int, own_pace: bool, unless: str) -> None:
+    def __init__(self, ranks: Ranks, own_pace: bool, unless: str) -> None:
         """`own_pace`: the method lets ranks take different numbers of steps, after the first;
         `unless` names an argument of the program's that does not, if there is one."""
         self.steps = 0  # that this rank has taken
@@ -33,12 +36,14 @@ class Meetings:
             self._advice = "all ranks must call it, after at least one step"
         elif own_pace:
             self._advice = f"ranks may take different numbers of steps only without {unless}"
-        self._ranks, self._number, self._met, self._written = ranks, number, 0, 0
+        self._ranks, self._met, self._written = ranks, 0, 0
         self._looks = 0
         self._group: Any = None
+        self._probes: list[Any] = []
         if ranks.count > 1:
-            self._group = new_group(backend="gloo")
-            ranks.overdue = self._look
+            # The ranks keep it, so that it goes when they are closed.
+            self._group = weakref.ref(ranks.private_group())
+            ranks.overdue, ranks.ended = self._look, self._ended
 
     def meet(self, call: str) -> list[int]:
         """Waits for all ranks, and returns their steps. Throws on each of them if they do not meet
@@ -48,7 +53,8 @@ class Meetings:
         self._met += 1
         place = _CALLS.index(call)
         self._write((self._met * len(_CALLS) + place) * _STEPS + self.steps)
-        told = self._ranks.gathered(torch.tensor([place, self.steps]), self._group).tolist()
+        own = torch.tensor([place, self.steps], device="cpu")
+        told = self._ranks.gathered(own, self._group()).tolist()
         for rank, (other, steps) in enumerate(told):
             if other != told[0][0] or (steps != told[0][1] and not self._own_pace):
                 raise RuntimeError(
@@ -70,7 +76,7 @@ class Meetings:
         self._written = value
 
     def _key(self, rank: int) -> str:
-        return f"parajoule/{self._number}/{rank}"
+        return f"{self._ranks.key}/{rank}"
 
     def _look(self) -> None:
         """Throws if another rank waits in a call that this one comes to only after more steps.
@@ -87,6 +93,34 @@ class Meetings:
         if met > self._met and steps <= self.steps:
             raise Gone(f"rank {rank} waits in {_named(call)} after {steps} steps, but rank "
                        f"{own} takes step {self.steps + 1}; {self._advice}")
+
+    def _ended(self) -> list[int]:
+        """The ranks whose connections are closed, except those that only gave up on another."""
+        others = [rank for rank in range(self._ranks.count) if rank != self._ranks.rank]
+        for _ in range(10):  # a process that ends closes its sockets one after the other
+            closed = [rank for rank in others if self._closed(rank)]
+            if closed:
+                break
+            time.sleep(0.05)
+        else:
+            return []
+
+        def gave_up(store: Any) -> list[int]:
+            store.add(f"{self._key(self._ranks.rank)}/gave up", 1)
+            return [rank for rank in closed if store.add(f"{self._key(rank)}/gave up", 0)]
+
+        with contextlib.suppress(Gone):  # the store has ended with rank 0
+            followed = asked(gave_up)
+            return [rank for rank in closed if rank not in followed] or closed
+        return closed
+
+    def _closed(self, rank: int) -> bool:
+        """Gloo refuses at once to receive over a closed connection. Nothing is ever sent."""
+        try:
+            self._probes.append(self._group().recv([torch.zeros(1, device="cpu")], rank, 0))
+        except RuntimeError:
+            return True
+        return False
 
 
 def _named(call: int) -> str:

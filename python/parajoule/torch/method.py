@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import itertools
 import weakref
 from typing import Any, Callable, Iterator
 
@@ -23,8 +22,6 @@ from parajoule.torch.samples import Samples
 from parajoule.torch.start import Wanted, agreed, announce, begin_alike
 from parajoule.torch.training import Training
 from parajoule.torch.unfinished import Unfinished
-
-_numbers = itertools.count()  # of the methods of this process, equal on all ranks
 
 
 class Method:
@@ -50,7 +47,7 @@ class Method:
                  ranks_per_node: int | None = None, **options: Any) -> None:
         self._epochs = Epochs(steps_per_epoch, epochs)
         self._wrappers = Wrappers(model)
-        self._ranks = Ranks()
+        self._ranks = Ranks(*self._wrappers.groups[:1])  # several are refused below
         wanted = Wanted(name, options, self._epochs, sampler, scaler, passes, shared_memory,
                         ranks_per_node, self._wrappers)
         start = agreed(self._ranks, wanted, model, optimizer)
@@ -61,7 +58,7 @@ class Method:
         self._samples = Samples(self._ranks, sampler, bool(traits.counts_samples))
         in_step = ("steps_per_epoch" if steps_per_epoch is not None
                    else "a Sampler" if sampler is not None else "")
-        self._meetings = Meetings(self._ranks, next(_numbers), bool(traits.own_pace), in_step)
+        self._meetings = Meetings(self._ranks, bool(traits.own_pace), in_step)
         self._training = Training(self._ranks, start, scaler, passes)
         announce(start.setup, self._training.running)
         self._checks = Checks(self._ranks, self._training, optimizer, self._wrappers)
@@ -124,6 +121,7 @@ class Method:
         self._bypass.stop()
         self._samples.stop()
         self._wrappers.switch_on()
+        self._ranks.close()
 
     @contextlib.contextmanager
     def averaged(self) -> Iterator[None]:

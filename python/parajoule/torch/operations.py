@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import struct
 from typing import Callable
 
@@ -18,13 +19,31 @@ _IN_PLACE: dict[int, Callable[[torch.Tensor, torch.Tensor, float], torch.Tensor]
     library.LERP: lambda y, x, a: y.lerp_(x, a),
     library.MULTIPLY: lambda y, x, _: y.mul_(x)}
 
+_PIECE = 1 << 20  # elements that are converted to float64 at a time
+
+_Reduction = Callable[[torch.Tensor, torch.Tensor], torch.Tensor]
+
+
+def _in_float64(reduction: _Reduction) -> _Reduction:
+    """The sum of its results for pieces: a converted copy of a whole vector might not fit."""
+    def total(y: torch.Tensor, x: torch.Tensor) -> torch.Tensor:
+        pairs = zip(y.split(_PIECE), x.split(_PIECE))
+        return functools.reduce(torch.add, (reduction(a.double(), b) for a, b in pairs))
+    return total
+
+
+def _largest_magnitude(y: torch.Tensor, _: torch.Tensor) -> torch.Tensor:
+    """NaN if one element is. Unlike abs() and isfinite(), this makes no vector."""
+    return torch.maximum(y.max().abs(), y.min().abs())
+
+
 # The host waits for each of these.
-_RESULTS: dict[int, Callable[[torch.Tensor, torch.Tensor], torch.Tensor]] = {
-    library.DOT: lambda y, x: torch.dot(y.double(), x.double()),
-    library.TOTAL: lambda y, _: y.sum(dtype=torch.float64),
-    library.TOTAL_MAGNITUDE: lambda y, _: y.abs().sum(dtype=torch.float64),
-    library.LARGEST_MAGNITUDE: lambda y, _: y.abs().max(),
-    library.FINITE: lambda y, _: torch.isfinite(y).all()}
+_RESULTS: dict[int, _Reduction] = {
+    library.DOT: _in_float64(lambda y, x: torch.dot(y, x.double())),
+    library.TOTAL: _in_float64(lambda y, _: y.sum()),
+    library.TOTAL_MAGNITUDE: _in_float64(lambda y, _: y.abs().sum()),
+    library.LARGEST_MAGNITUDE: _largest_magnitude,
+    library.FINITE: lambda y, x: _largest_magnitude(y, x).isfinite()}
 
 
 def operated(request: library.Request, memory: Memory) -> int:

@@ -11,7 +11,7 @@ from typing import Any, Callable, Sequence
 import torch
 
 from parajoule.torch.library import Running
-from parajoule.torch.ranks import new_group
+from parajoule.torch.ranks import Ranks
 
 # A connection may be idle for any time. The method itself gives up on a rank that does not answer.
 _NO_LIMIT = datetime.timedelta(days=3650)
@@ -22,10 +22,9 @@ class Relay:
     """Two threads for each peer, because gloo cannot be asked whether a message has come, and a
     slow peer must not hold up the others. All ranks make it together."""
 
-    def __init__(self, running: Running, peers: Sequence[int]) -> None:
+    def __init__(self, running: Running, peers: Sequence[int], ranks: Ranks) -> None:
         self._running = running
-        # The group's own functions still work after destroy_process_group(), for the goodbye.
-        group = new_group(backend="gloo")
+        group = ranks.private_group()  # works after destroy_process_group(), for the goodbye
         ways = ((running.outgoing, group.send), (running.incoming, group.recv))
         self._threads = [
             threading.Thread(target=self._carry, args=(piece, move, peer), daemon=True,

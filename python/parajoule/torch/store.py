@@ -2,15 +2,26 @@
 
 from __future__ import annotations
 
+import os
 import threading
 from concurrent import futures
 from typing import Any, Callable
 
 import torch.distributed as dist
 
-from parajoule.torch.ranks import Gone, timeout
+from parajoule.torch.groups import timeout
+from parajoule.torch.ranks import Gone
 
 _HOST = "rank 0 or torchrun, which keeps the store of torch.distributed,"
+
+
+def key(*parts: object) -> str:
+    """A key for ranks that cannot wait for each other to agree on one, as `Ranks.key` does.
+
+    torchrun keeps its store when it restarts the ranks, after a failure or with other nodes.
+    """
+    attempt = (os.environ.get(name, "0") for name in ("TORCHELASTIC_RESTART_COUNT", "WORLD_SIZE"))
+    return "/".join(["parajoule", *attempt, *map(str, parts)])
 
 
 def asked(question: Callable[[Any], Any]) -> Any:

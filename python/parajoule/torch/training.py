@@ -156,7 +156,7 @@ class Training:
         elif request.kind == library.SETTLE:
             self._memory.settle()
         elif request.kind == library.RELAY:
-            self.background.relay = Relay(self.running, request.ranks[:request.count])
+            self.background.relay = Relay(self.running, request.ranks[:request.count], self._ranks)
         elif request.kind == library.PAUSE:
             self._ranks.overdue()
         else:

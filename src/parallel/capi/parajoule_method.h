@@ -33,7 +33,9 @@ enum {
                             What is final may be told by parajoule_method_ready */
   PARAJOULE_UPDATE,      /* the optimizer's step: moves the elements begin ... end - 1 of the vector
                             `values` by those of `gradients`, with the learning rate `number` */
-  PARAJOULE_SUM,         /* start a collective on `values`, in place. Answer: its number */
+  PARAJOULE_SUM,         /* start a collective on `values`, in place. Answer: its number.
+                            If `operation` is PARAJOULE_ADD, they are 16-bit floats that count
+                            `number` times, are added in float32 and rounded once */
   PARAJOULE_MINIMUM,
   PARAJOULE_MAXIMUM,
   PARAJOULE_BROADCAST, /* from the rank `peer` */

@@ -19,7 +19,9 @@ Worker::Worker(Requests& requests, World& world, Model model)
       model_(std::move(model)),
       weights_(world.allocate(model_.element, model_.layout.parameter_count())),
       gradients_(spare()),
-      buffers_(world.allocate(model_.element, model_.buffers)) {}
+      buffers_(world.allocate(model_.element, model_.buffers)) {
+  world.mark_gradients(gradients_);
+}
 
 void Worker::compute_gradients(methods::PassHooks& watch) {
   parajoule_request asked{};

@@ -1,6 +1,7 @@
 #include "parallel/capi/world.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <utility>
 
 #include "base/error.h"
@@ -55,37 +56,6 @@ class Transfer : public comm::Request::Transfer {
   bool over_ = false;
 };
 
-/// A sum of short floats, added up in float32 and rounded once.
-class WideSum final : public comm::Request::Transfer {
- public:
-  /// `wide` is one of `free` again when the sum is over.
-  WideSum(base::Vector values, base::Vector wide, std::vector<base::Vector>& free)
-      : values_(values), wide_(wide), free_(free) {
-    this->wide().cast(values);
-  }
-  base::Vector wide() const { return wide_[{0, values_.count()}]; }
-  void begin(comm::Request sum) { sum_ = std::move(sum); }
-  bool done() override {
-    if (!rounded_ && sum_.done()) wait();
-    return rounded_;
-  }
-  void wait() override {
-    if (std::exchange(rounded_, true)) return;
-    sum_.wait();
-    values_.cast(wide());
-    free_.push_back(wide_);
-  }
-  void wait_or(const std::function<bool()>& enough) override {
-    if (!enough()) wait();
-  }
-
- private:
-  base::Vector values_, wide_;
-  std::vector<base::Vector>& free_;
-  comm::Request sum_;
-  bool rounded_ = false;
-};
-
 int kind_of(const Collective& call) {
   switch (call.kind) {
     case Collective::Kind::sum:
@@ -129,8 +99,7 @@ base::Vector World::allocate(base::Element element, std::size_t count) {
   return {place, count, element};
 }
 
-comm::Request World::start(int kind, base::Vector values, int peer, int tag) {
-  parajoule_request asked = request(kind, values);
+comm::Request World::start(parajoule_request asked, int peer, int tag) {
   asked.group = place_.group;
   asked.peer = place_.ranks[std::size_t(peer)];
   asked.tag = tag;
@@ -145,39 +114,29 @@ comm::Request World::start(const Collective& call) {
   const bool sum = call.kind == Collective::Kind::sum;
   const base::Element element = call.values.element();
   const bool narrow = element == base::Element::float16 || element == base::Element::bfloat16;
-  if (sum && narrow && size() > 1) return start_wide(call);
-  if (sum && call.factor != 1) call.values.scale(call.factor);
+  const bool wide = sum && narrow && size() > 1 && !is_gradient(call.values);
+  if (sum && !wide && call.factor != 1) call.values.scale(call.factor);
+  parajoule_request asked = request(kind, call.values);
+  if (wide) asked.operation = PARAJOULE_ADD;
+  asked.number = wide ? call.factor : 1;
   const bool nothing = call.values.empty() && call.kind != Collective::Kind::barrier;
-  return size() == 1 || nothing ? comm::Request() : start(kind, call.values, call.root, 0);
+  return size() == 1 || nothing ? comm::Request() : start(asked, call.root, 0);
 }
 
-comm::Request World::start_wide(const Collective& call) {
-  auto sum = std::make_unique<WideSum>(call.values, wide(call.values.count()), wide_);
-  Collective wide = call;
-  wide.values = sum->wide();
-  sum->begin(start(wide));  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the sum owns it
-  return comm::Request(std::move(sum));
-}
-
-/// A vector of at least `count` elements. What is allocated stays, so it is used again.
-base::Vector World::wide(std::size_t count) {
-  const auto found =
-      std::ranges::find_if(wide_, [&](base::Vector each) { return each.count() >= count; });
-  if (found == wide_.end()) return allocate(base::Element::float32, count);
-  const base::Vector wide = *found;
-  wide_.erase(found);
-  return wide;
+bool World::is_gradient(base::Vector values) const {
+  const auto offset = std::uintptr_t(values.data()) - std::uintptr_t(gradients_.data());
+  return offset < gradients_.count() * base::bytes_of(gradients_.element());
 }
 
 comm::Request World::start_send(base::Vector values, int to, int tag) {
   if (shared_) return interruptible(requests_, shared_->start_send(values, to, tag));
-  return start(PARAJOULE_SEND, values, to, tag);
+  return start(request(PARAJOULE_SEND, values), to, tag);
 }
 
 comm::Request World::start_receive(base::Vector values, int from, int tag) {
   if (shared_) return interruptible(requests_, shared_->start_receive(values, from, tag));
   if (from == anyone) not_offered("a message from any rank");
-  return start(PARAJOULE_RECEIVE, values, from, tag);
+  return start(request(PARAJOULE_RECEIVE, values), from, tag);
 }
 
 std::optional<comm::Communicator::Arrived> World::arrived(int from, int tag) {
@@ -211,6 +170,7 @@ std::unique_ptr<comm::Communicator> World::group(std::span<const int> ranks) {
   place.group = int(requests_.ask(asked));
   auto group = std::make_unique<World>(requests_, std::move(place));
   group->device_ = device_;
+  group->gradients_ = gradients_;
   return group;
 }
 

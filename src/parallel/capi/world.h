@@ -30,6 +30,10 @@ class World final : public comm::Communicator {
   void use(const Device& device) { device_ = &device; }
   /// From now on the ranks talk to each other through `shared`, which has the same ones.
   void use(comm::Communicator& shared) { shared_ = &shared; }
+  /// Sums within this vector are the transport's own all-reduce, as under DDP, also if that adds
+  /// 16-bit floats in 16 bits. Other sums of such floats are rounded once: otherwise the mean of
+  /// equal weights would differ from them.
+  void mark_gradients(base::Vector gradients) { gradients_ = gradients; }
 
   int rank() const override;
   int size() const override { return int(place_.ranks.size()); }
@@ -46,14 +50,13 @@ class World final : public comm::Communicator {
   Traffic traffic() const override { return {}; }
 
  private:
-  comm::Request start(int kind, base::Vector values, int peer, int tag);
-  comm::Request start_wide(const comm::Collective& call);
-  base::Vector wide(std::size_t count);
+  comm::Request start(parajoule_request asked, int peer, int tag);
+  bool is_gradient(base::Vector values) const;
 
   Requests& requests_;
   Place place_;
   const Device* device_ = nullptr;
-  std::vector<base::Vector> wide_;  ///< for sums of short floats; those that are not in use
+  base::Vector gradients_;
   comm::Communicator* shared_ = nullptr;
   std::unique_ptr<comm::Communicator> own_;  ///< what `shared_` is, of a group made from another
 };
