@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
-# What only real GPUs can tell, in less than ten minutes and without a network.
+# What only real GPUs can tell, in a few minutes and without a network.
 #
 #   bench/gpu.sh pack FILE.tar.gz     where parajoule is built: all that the next command needs
-#   bench/gpu.sh python [PYTHON]      on a machine with NVIDIA GPUs and PyTorch, in the unpacked
-#                                     archive or in a checkout: PyTorch programs on GPUs
+#   bench/gpu.sh python [PYTHON [METHOD...]]
+#                                     on a machine with NVIDIA GPUs and PyTorch, in the unpacked
+#                                     archive or in a checkout: PyTorch programs on all its GPUs
 #
-# PYTHON has PyTorch (default: python3). GPU_TEST=cpu does the same on processors, to try the script.
+# PYTHON has PyTorch (default: python3). To try the script, GPU_TEST=small times a tiny model, and
+# GPU_TEST=cpu does that on CPUs. PARAJOULE_BUILD names another folder than build/release.
 set -euo pipefail
 
 refuse() {
@@ -14,18 +16,16 @@ refuse() {
 }
 
 top=$(cd "$(dirname "$0")/.." && pwd)
-libraries=$top/lib
-[ -e "$libraries" ] || libraries=$top/build/release/lib
+build=$top
+[ -e "$build/lib" ] || build=${PARAJOULE_BUILD:-$top/build/release}
+libraries=$build/lib
 
 pack() {
-  local work
-  [ -e "$libraries/libparajoule_method.so.1" ] || refuse "$libraries has no libraries; build first"
-  work=$(mktemp -d)
-  trap 'rm -rf "$work"' EXIT
-  mkdir -p "$work"/parajoule-gpu/{bench,lib,python,test/python}
+  mkdir -p "$work"/parajoule-gpu/{bench,bin,lib,python,test/python}
   cp "$top"/bench/gpu.{sh,py} "$work/parajoule-gpu/bench"
   cp "$top/test/python/traces.py" "$work/parajoule-gpu/test/python"
   cp -r "$top/python/parajoule" "$work/parajoule-gpu/python"
+  cp "$build/bin/parajoule" "$work/parajoule-gpu/bin"
   for library in meter method; do
     cp -L "$libraries/libparajoule_$library.so.1" "$work/parajoule-gpu/lib"
   done
@@ -33,19 +33,16 @@ pack() {
   echo "$1: unpack it on a machine with GPUs and run parajoule-gpu/bench/gpu.sh python"
 }
 
-# ranks COUNT PART: starts so many processes of gpu.py, which know each other by these variables.
-ranks() {
-  local count=$1 part=$2 port rank started=() failed=0
-  port=$("$python" -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0))
-print(s.getsockname()[1])')
-  for ((rank = 0; rank < count; rank++)); do
-    RANK=$rank WORLD_SIZE=$count MASTER_ADDR=127.0.0.1 MASTER_PORT=$port \
-      timeout 270 "$python" "$top/bench/gpu.py" "$part" &
-    started+=($!)
-  done
-  for process in "${started[@]}"; do wait "$process" || failed=1; done
-  return $failed
+# part NAME COMMAND...: one that fails or hangs does not keep the next from running.
+part() {
+  timeout 600 "${@:2}" || failed+=("$1")
 }
+
+for file in bin/parajoule lib/libparajoule_{meter,method}.so.1; do
+  [ -e "$build/$file" ] || refuse "$build has no $file; build first"
+done
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
 
 case ${1:-} in
   pack)
@@ -61,10 +58,17 @@ case ${1:-} in
       refuse "$python has no PyTorch; name one that has: bench/gpu.sh python /path/to/python3"
     [ "${GPU_TEST:-}" = cpu ] && gpus=2
     [ "$gpus" -gt 0 ] || refuse "PyTorch finds no NVIDIA GPU here (nvidia-smi shows them)"
-    status=0
-    ranks $((gpus > 1 ? gpus : 2)) correct || status=1
-    ranks "$gpus" fast || status=1
-    exit $status
+    failed=()
+    for name in correct programs fast; do
+      part "$name" "$python" "$top/bench/gpu.py" "$name" "$gpus" "${@:3}"
+    done
+    printf '\nparajoule measure --torch, of 24 steps on the last GPU:\n'
+    part measure "$build/bin/parajoule" measure --torch --records "$work" --json "$work/told.json" \
+      -- "$python" "$top/bench/gpu.py" plain "$gpus"
+    part phases "$python" -c 'import json, sys
+sys.exit((json.load(open(sys.argv[1]))["training"] or {}).get("steps") != 24)' "$work/told.json"
+    [ ${#failed[@]} -eq 0 ] || refuse "FAILED: ${failed[*]}" 1
+    echo "gpu.sh: passed"
     ;;
-  *) refuse "pack FILE.tar.gz, or python [PYTHON]" 2 ;;
+  *) refuse "pack FILE.tar.gz, or python [PYTHON [METHOD...]]" 2 ;;
 esac

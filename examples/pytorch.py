@@ -7,6 +7,8 @@ or on ranks that are started by hand, each with the variables that torchrun sets
 
     export MASTER_ADDR=127.0.0.1 MASTER_PORT=29500 WORLD_SIZE=2
     RANK=1 python3 examples/pytorch.py & RANK=0 python3 examples/pytorch.py
+
+With a GPU for each rank it trains there, over NCCL; otherwise on CPUs, over gloo.
 """
 
 import os
@@ -25,13 +27,18 @@ def samples(count: int, seed: int) -> TensorDataset:
 
 
 def main() -> None:
-    if int(os.environ.get("WORLD_SIZE", "1")) > 1:
-        dist.init_process_group("gloo")
     rank = int(os.environ.get("RANK", "0"))
     ranks = int(os.environ.get("WORLD_SIZE", "1"))
+    device = torch.device("cpu")
+    if torch.cuda.device_count() >= int(os.environ.get("LOCAL_WORLD_SIZE", ranks)):
+        device = torch.device("cuda", int(os.environ.get("LOCAL_RANK", rank)))
+        torch.cuda.set_device(device)
+    if ranks > 1:
+        dist.init_process_group("nccl" if device.type == "cuda" else "gloo")
     torch.manual_seed(1)
 
     model = torch.nn.Sequential(torch.nn.Linear(2, 32), torch.nn.ReLU(), torch.nn.Linear(32, 2))
+    model.to(device)
     optimizer = torch.optim.SGD(model.parameters(), lr=0.1, momentum=0.9)
     loss_fn = torch.nn.CrossEntropyLoss()
     training, validation = samples(4000, seed=1), samples(1000, seed=2)
@@ -43,10 +50,10 @@ def main() -> None:
         sampler.set_epoch(epoch)
         for x, y in loader:
             optimizer.zero_grad()
-            loss_fn(model(x), y).backward()
+            loss_fn(model(x.to(device)), y.to(device)).backward()
             method.step()
         with method.averaged(), torch.no_grad():
-            x, y = validation.tensors
+            x, y = (each.to(device) for each in validation.tensors)
             error = (model(x).argmax(dim=1) != y).float().mean()
         if rank == 0:
             print(f"epoch {epoch + 1}: error {100 * error:.1f} %", flush=True)

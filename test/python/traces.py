@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import torch
 from parajoule.torch import Method, gradients, library
 from parajoule.torch.__main__ import refusal, usual_setup
+from parajoule.torch.ranks import place
 
 RANKS, STEPS, STEPS_PER_EPOCH = 4, 13, 4
 LOSSES = [3.0, 2.0, 2.0, 1.0]  # of each epoch
@@ -66,15 +67,15 @@ def rates() -> list[float]:
     return [0.05] * 5 + [0.02] * (STEPS - 5)
 
 
-def problem(case: Case) -> dict[str, Any]:
+def problem(case: Case, ranks: int = RANKS) -> dict[str, Any]:
     """A network of three linear layers, which have 20, 15 and 6 weights."""
     torch.manual_seed(3)
     layers = [[5, 4], [3, 5], [2, 3]]
     start = torch.randn(sum(a * b for a, b in layers), dtype=torch.float64) / 2
     found = {"version": 1, "kind": "linear_network", "layers": layers, "start": [start.tolist()],
              "learning_rate": rates(), "momentum": case.momentum,
-             "inputs": torch.randn(RANKS, 6, 4, dtype=torch.float64).tolist(),
-             "outputs": torch.randn(RANKS, 6, 2, dtype=torch.float64).tolist()}
+             "inputs": torch.randn(ranks, 6, 4, dtype=torch.float64).tolist(),
+             "outputs": torch.randn(ranks, 6, 2, dtype=torch.float64).tolist()}
     if case.epochs:
         found.update(steps_per_epoch=STEPS_PER_EPOCH, loss=LOSSES)
     return found
@@ -99,7 +100,7 @@ def traced(program: str, case: Case) -> dict[tuple[int | None, int], list[float]
 def trained(rank: int, case: Case, closure: bool,
             device: str = "cpu") -> tuple[Weights, list[int]]:
     """The same on this rank, from Python; with a closure in shared memory, else over gloo."""
-    given = problem(case)
+    given = problem(case, max(RANKS, place()[1]))
     model = torch.nn.Sequential(*(torch.nn.Linear(i, o, bias=False) for o, i in given["layers"]))
     model.double()
     torch.nn.utils.vector_to_parameters(torch.tensor(given["start"][0], dtype=torch.float64),

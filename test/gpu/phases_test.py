@@ -1,0 +1,81 @@
+"""`parajoule measure --torch` on programs with GPUs, which know nothing of it."""
+
+from __future__ import annotations
+
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+from typing import Any
+
+# Trains on GPU 2, of which nothing tells but the tensors, and saves in the background.
+LOADER = """
+import ctypes, io, sys, threading, torch
+from torch.utils.data import DataLoader, TensorDataset
+if sys.argv[1] == "set_device": torch.cuda.set_device(2)
+model = torch.nn.Linear(4, 4).to("cuda:2")
+optimizer = torch.optim.SGD(model.parameters(), 0.1)
+for epoch in range(2):
+    for x, in DataLoader(TensorDataset(torch.ones(8, 4)), 2, num_workers=1):
+        optimizer.zero_grad()
+        model(x.to("cuda:2")).sum().backward()
+        optimizer.step()
+    thread = threading.Thread(target=torch.save, args=({"epoch": epoch}, io.BytesIO()))
+    thread.start()
+    thread.join()
+print("contexts", bin(ctypes.CDLL(None).standin_count(4)))
+"""
+
+ALL_REDUCE = """
+import multiprocessing, os, torch, torch._dynamo, torch.distributed as dist
+def train(rank):
+    os.environ["RANK"] = str(rank)
+    torch.cuda.set_device(rank)
+    dist.init_process_group("nccl", f"file://{os.environ['STANDIN']}/store", rank=rank, world_size=2)
+    model = torch.nn.Linear(4, 4, bias=False).cuda()
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    for _ in range(10):
+        optimizer.zero_grad()
+        model(torch.ones(2, 4).cuda()).sum().backward()
+        dist.all_reduce(model.weight.grad)
+        optimizer.step()
+    dist.destroy_process_group()
+ranks = [multiprocessing.get_context("fork").Process(target=train, args=(r,)) for r in range(2)]
+for rank in ranks: rank.start()
+for rank in ranks: rank.join()
+assert [rank.exitcode for rank in ranks] == [0, 0]
+"""
+
+# Runs the program, and then prints the line in which each rank's marks name its GPU.
+SHELL = '"$@" && head -qn1 "$PARAJOULE_REGIONS"/*torch*'
+
+
+class Phases(unittest.TestCase):
+    def measured(self, text: str, *words: str, **variables: str) -> tuple[str, dict[str, Any]]:
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        file = pathlib.Path(folder, "measured.json")
+        done = subprocess.run(
+            ["parajoule", "measure", "--torch", "--quiet", "--json", file, "--records", folder,
+             "--", "sh", "-c", SHELL, "sh", sys.executable, "-c", text, *words],
+            env={**os.environ, "STANDIN": folder, **variables}, capture_output=True, text=True,
+            check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout, json.loads(file.read_text())["training"]
+
+    def test_loader_processes_live_and_only_the_model_s_gpu_is_used(self) -> None:
+        for how in ("set_device", "only tensors"):
+            with self.subTest(how):
+                output, training = self.measured(LOADER, how)
+                self.assertEqual((training["steps"], training["samples"]), (8, 16))
+                self.assertIn("contexts 0b100\n", output)
+                self.assertIn(" 33333333-3333", output)
+
+    def test_a_plain_all_reduce_is_communication(self) -> None:
+        """The stand-in sleeps in each, so they cannot have taken less."""
+        _, training = self.measured(ALL_REDUCE, STANDIN_SUM_SECONDS="0.1")
+        self.assertEqual(len(training["ranks"]), 2)
+        for rank in training["ranks"]:
+            self.assertGreater(rank["phase_seconds"].get("exposed_communication", 0), 0.8)
