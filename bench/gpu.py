@@ -114,7 +114,8 @@ def program(rank: Rank, feature: str, name: str | None) -> torch.Tensor:
         model = torch.compile(model)
         model(torch.ones(8, 16, device=rank.device)).sum().backward()  # compiles before the Method
     optimizer = torch.optim.SGD(net.parameters(), 0.1)
-    scaler = torch.cuda.amp.GradScaler(256.0, enabled=feature == "float16 and a scaler")
+    scaling = getattr(torch.amp, "GradScaler", torch.cuda.amp.GradScaler)  # moved in PyTorch 2.3
+    scaler = scaling(init_scale=256.0, enabled=feature == "float16 and a scaler")
     options = {"period": 1} if name == "local_sgd" else {}
     method = Method(name, model, optimizer, scaler=scaler, **options) if name else None
     short = {"bfloat16": torch.bfloat16, "float16 and a scaler": torch.float16}.get(feature)
@@ -263,7 +264,7 @@ def fast(rank: Rank) -> bool:
 
 
 def be_rank(number: int, count: int, part: str, gpus: int, methods: list[str]) -> None:
-    os.environ.update(RANK=str(number), WORLD_SIZE=str(count))
+    os.environ.update(RANK=str(number), LOCAL_RANK=str(number % gpus), WORLD_SIZE=str(count))
     device = f"cuda:{number % gpus}" if ON_GPU else "cpu"
     nccl = ON_GPU and gpus >= count  # it refuses two ranks on one GPU
     if ON_GPU:

@@ -73,8 +73,8 @@ class Bench(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             subprocess.run([ROOT / "bench/gpu.sh", "pack", f"{folder}/gpu.tar.gz"], check=True)
             subprocess.run(["tar", "-xzf", "gpu.tar.gz"], cwd=folder, check=True)
-            done = script(pathlib.Path(folder, "parajoule-gpu"), STANDIN_GPUS="1", GPU_TEST="small",
-                          PARAJOULE_BUILD=folder)
+            done = script(pathlib.Path(folder, "parajoule-gpu"), *METHODS, "adpsgd",
+                          STANDIN_GPUS="1", GPU_TEST="small", PARAJOULE_BUILD=folder)
         self.assertNotIn("Traceback", done.stderr)
         self.assertRegex(done.stderr, r"gpu.sh: FAILED: correct( programs)?( fast)?\n$")
         self.assertEqual(done.returncode, 1)

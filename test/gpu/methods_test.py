@@ -201,7 +201,7 @@ def open_files() -> list[str]:
 
 
 def resources(rank: int) -> list[tuple[int, ...]]:
-    """Open files, threads and communicators after each round of methods."""
+    """Sockets, threads and communicators after each round of methods."""
     os.environ["PARAJOULE_NODE"] = str(rank // 2)
     standin.init()
     found, kept = [], []
@@ -212,7 +212,6 @@ def resources(rank: int) -> list[tuple[int, ...]]:
             method.load_state_dict(method.state_dict())
             method.finish()
             kept.append(method)
-        if rank == 0: print(sorted(open_files()), flush=True)
         found.append((sum("socket" in name for name in open_files()), len(os.listdir("/proc/self/task")),
                       standin.count("communicators")))
     return found
