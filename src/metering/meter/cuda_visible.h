@@ -10,7 +10,7 @@
 
 namespace parajoule::meter {
 
-/// A GPU as NVML names it, in NVML's order (that of the PCI bus).
+/// A GPU as NVML names it, in the order of the PCI bus.
 struct GpuNames {
   std::string uuid;                ///< `GPU-8932f937-d72c-4106-c12f-20bd9faed9f6`
   std::vector<std::string> parts;  ///< UUIDs of its MIG instances, `MIG-...`

@@ -29,6 +29,9 @@ NvmlAnswer<Gpu> gpu_at(const NvmlLibrary& library, unsigned index) {
     gpu.limit = limit;
     gpu.most = limit * 3;
   }
+  gpu.enforced = library.enforced_power_limit(gpu.device);
+  if (!gpu.enforced) gpu.enforced = gpu.limit;
+  gpu.pci_address = library.pci_address(gpu.device);
   const auto module = library.power(gpu.device, NvmlPower::instant, NvmlScope::module);
   const auto* power = std::get_if<Watts>(&module);
   gpu.module_power = power && *power > Watts{0};

@@ -2,6 +2,7 @@
 
 // The NVIDIA GPUs of a node, and what is known of their sensors.
 
+#include <array>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -23,9 +24,11 @@ struct Gpu {
   GpuNames names = {};
   std::optional<NvmlArchitecture> architecture = {};
   base::Watts most{6000};  ///< three times what it may draw; a reading above it is wrong
-  std::optional<base::Watts> limit = {};  ///< it may draw
-  bool module_power = false;              ///< tells the power of a module it is part of
-  bool hidden = false;  ///< from this process, by its control group: CUDA does not count it
+  std::optional<base::Watts> limit = {};     ///< that is set through NVML
+  std::optional<base::Watts> enforced = {};  ///< what it may draw, by all limits together
+  std::optional<std::array<unsigned, 3>> pci_address = {};
+  bool module_power = false;  ///< tells the power of a module it is part of
+  bool hidden = false;        ///< from this process, by its control group: CUDA does not count it
 
   std::string title() const { return "GPU " + std::to_string(index); }
 };

@@ -55,7 +55,7 @@ std::function<Answer()> asking(Question question) {
 }
 
 energy::Description described(const Gpu& gpu, std::string_view scope, std::string_view interface) {
-  const auto limit = gpu.limit ? std::optional(gpu.limit->value) : std::nullopt;
+  const auto limit = gpu.enforced ? std::optional(gpu.enforced->value) : std::nullopt;
   return {.device = gpu.title(),
           .device_kind = "gpu",
           .quantity = energy::Quantity::energy,
@@ -285,12 +285,20 @@ std::optional<std::vector<std::string>> visible_texts(const Options& options) {
   return texts.empty() ? std::nullopt : std::optional(texts);
 }
 
+/// CUDA numbers GPUs by their PCI addresses; NVML promises no order (nvml.h, at
+/// nvmlDeviceGetHandleByIndex). Its order is used only if a GPU does not tell its address.
+std::vector<Gpu> as_cuda_counts(std::vector<Gpu> gpus) {
+  std::erase_if(gpus, [](const Gpu& gpu) { return gpu.hidden; });
+  if (std::ranges::all_of(gpus, [](const Gpu& gpu) { return gpu.pci_address.has_value(); }))
+    std::ranges::stable_sort(gpus, {}, &Gpu::pci_address);
+  return gpus;
+}
+
 std::set<std::size_t> visible(const std::vector<std::string>& texts, const std::vector<Gpu>& gpus,
                               Opened& opened) {
   std::vector<GpuNames> names;
   std::vector<std::size_t> indices;  // in NVML's count, which has also what CUDA may not see
-  for (const Gpu& gpu : gpus) {
-    if (gpu.hidden) continue;
+  for (const Gpu& gpu : as_cuda_counts(gpus)) {
     names.push_back(gpu.names);
     indices.push_back(gpu.index);
   }
@@ -305,8 +313,8 @@ std::set<std::size_t> visible(const std::vector<std::string>& texts, const std::
   return seen;
 }
 
-/// CUDA counts the fastest GPU first unless told to go by the bus, as NVML does. With equal GPUs
-/// that is the same; with unequal ones a number may mean another GPU.
+/// CUDA counts the fastest GPU first unless told to go by the bus. With equal GPUs
+/// that is taken to be the same; with unequal ones a number may mean another GPU.
 void doubt_numbers(const Options& options, const std::vector<Gpu>& gpus, Opened& opened) {
   const auto texts = visible_texts(options).value_or(std::vector<std::string>());
   const bool numbers = std::ranges::any_of(texts, [](const std::string& text) {

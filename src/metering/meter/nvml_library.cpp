@@ -102,9 +102,26 @@ std::optional<NvmlArchitecture> NvmlLibrary::architecture(NvmlDevice device) con
   return NvmlArchitecture(architecture);
 }
 
+std::optional<std::array<unsigned, 3>> NvmlLibrary::pci_address(NvmlDevice device) const {
+  struct {  // nvmlPciInfo_t
+    char old_text[16];
+    std::array<unsigned, 3> address;
+    unsigned ids[2];
+    char text[32];
+  } pci{};
+  if (call("nvmlDeviceGetPciInfo_v3", device, static_cast<void*>(&pci))) return {};
+  return pci.address;
+}
+
 std::optional<Watts> NvmlLibrary::power_limit(NvmlDevice device) const {
   unsigned milliwatts = 0;
   if (call("nvmlDeviceGetPowerManagementLimit", device, &milliwatts)) return {};
+  return from_milliwatts(milliwatts);
+}
+
+std::optional<Watts> NvmlLibrary::enforced_power_limit(NvmlDevice device) const {
+  unsigned milliwatts = 0;
+  if (call("nvmlDeviceGetEnforcedPowerLimit", device, &milliwatts) || milliwatts == 0) return {};
   return from_milliwatts(milliwatts);
 }
 

@@ -3,6 +3,7 @@
 // NVIDIA's management library, loaded when the program runs: what we use of it, under its own
 // names.
 
+#include <array>
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -62,7 +63,11 @@ class NvmlLibrary {
   NvmlAnswer<std::string> uuid(NvmlDevice device) const;   ///< of a GPU or a MIG instance
   std::vector<NvmlDevice> parts(NvmlDevice device) const;  ///< its MIG instances
   std::optional<NvmlArchitecture> architecture(NvmlDevice device) const;
+  /// Its domain, bus and device on the PCI bus.
+  std::optional<std::array<unsigned, 3>> pci_address(NvmlDevice device) const;
   std::optional<base::Watts> power_limit(NvmlDevice device) const;
+  /// The limit that holds, which others may have lowered, such as the node's controller.
+  std::optional<base::Watts> enforced_power_limit(NvmlDevice device) const;
   std::optional<base::Watts> lowest_power_limit(NvmlDevice device) const;
   std::optional<NvmlFailure> set_power_limit(NvmlDevice device, base::Watts limit) const;
 

@@ -163,6 +163,20 @@ TEST_F(Nvml, DoubtsNumbersWhereCudaMayCountInAnotherOrder) {
   EXPECT_THAT(open_nvml(two).unavailable, IsEmpty());
 }
 
+TEST_F(Nvml, NumbersGpusByTheirPciAddresses) {
+  stub->count = 3;
+  stub->gpus[0].pci_bus = 0xc1;
+  stub->gpus[1].pci_bus = 0x07;
+  stub->gpus[2].pci_bus = 0x41;
+  EXPECT_THAT(devices(open_nvml(options({"0"}))), ElementsAre("GPU 1"));
+  EXPECT_THAT(devices(open_nvml(options({"1,2"}))), ElementsAre("GPU 0", "GPU 2"));
+}
+
+TEST_F(Nvml, TellsTheLimitThatIsEnforced) {
+  gpu().outside_limit_milliwatts = 300'000;
+  EXPECT_EQ(open_nvml(options({})).sources[0]->description().limit, 300);
+}
+
 TEST_F(Nvml, MetersAGpuInPartsOnceAndSaysThatItIsShared) {
   stub->count = 2;
   stub->gpus[1].parts = 3;

@@ -1,5 +1,6 @@
 #include "metering/meter/power_cap.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cmath>
 #include <cstring>
@@ -129,6 +130,12 @@ std::vector<Gpu> gpus_to_cap(const NvmlLibrary& library, const Options& options)
       throw cannot_cap(fmt::format("{}: {}; {}", doubt.what, doubt.reason, doubt.remedy));
   std::erase_if(gpus, [&](const Gpu& gpu) { return !used.contains(gpu.index); });
   if (gpus.empty()) throw cannot_cap("the run has no NVIDIA GPU; `nvidia-smi -L` lists them");
+  for (const Gpu& gpu : gpus)
+    if (!gpu.names.parts.empty())
+      throw cannot_cap(
+          fmt::format("{} is divided by MIG, and a cap would also slow the instances of other "
+                      "jobs; to cap them all, run nvidia-smi -i {} -pl",
+                      gpu.title(), gpu.index));
   return gpus;
 }
 
@@ -138,13 +145,13 @@ Watts require_supported(const NvmlLibrary& library, const Gpu& gpu, Watts cap) {
   if (!lowest || !gpu.limit)
     throw cannot_cap(fmt::format("{} does not report its power limits; see nvidia-smi -q -d POWER",
                                  gpu.title()));
-  const Watts limit = *gpu.limit;
+  const Watts limit = std::min(*gpu.limit, gpu.enforced.value_or(*gpu.limit));
   if ((cap < *lowest && !same(cap, *lowest)) || (cap > limit && !same(cap, limit)))
     throw cannot_cap(fmt::format("{} takes a cap from {:g} W to its present limit of {:g} W, not "
                                  "{:g} W",
                                  gpu.title(), lowest->value, limit.value, cap.value),
                      base::Fault::usage);
-  return limit;
+  return *gpu.limit;
 }
 
 constexpr std::string_view needs_root =
@@ -177,9 +184,13 @@ class PowerCap::Capped {
   }
 
   std::string change() const {
-    for (const auto& [gpu, change] : changes_)
-      if (const auto now = library_.power_limit(gpu.device); now && !has(gpu, change.cap))
+    for (const auto& [gpu, change] : changes_) {
+      auto now = library_.power_limit(gpu.device);
+      const auto enforced = library_.enforced_power_limit(gpu.device);
+      if (now && enforced) now = std::min(*now, *enforced);
+      if (now && !power_cap::same(*now, change.cap))
         return fmt::format("{} has a limit of {:g} W now", gpu.title(), now->value);
+    }
     return {};
   }
 

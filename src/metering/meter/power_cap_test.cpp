@@ -110,6 +110,25 @@ TEST_F(Caps, AreNotSetOnGpusThatMayBeAnothers) {
   EXPECT_THAT(refusal(200, unordered), HasSubstr("CUDA_DEVICE_ORDER=PCI_BUS_ID"));
 }
 
+TEST_F(Caps, AreNotSetOnAGpuThatIsDividedByMig) {
+  stub->gpus[1].parts = 2;
+  EXPECT_THAT(refusal(250, options({"MIG-011111"})), HasSubstr("GPU 1 is divided by MIG"));
+  EXPECT_THAT(refusal(250, options({})), HasSubstr("GPU 1 is divided by MIG"));
+  EXPECT_EQ(refusal(250, options({"0,2"})), "");
+}
+
+TEST_F(Caps, GoByTheLimitThatIsEnforced) {
+  gpu().outside_limit_milliwatts = 300'000;
+  EXPECT_THAT(refusal(320, options({"0"})), HasSubstr("its present limit of 300 W, not 320 W"));
+  {
+    const PowerCap cap(Watts{250}, options({"0"}), folder);
+    EXPECT_EQ(cap.change(), "");
+    gpu().outside_limit_milliwatts = 200'000;
+    EXPECT_EQ(cap.change(), "GPU 0 has a limit of 200 W now");
+  }
+  EXPECT_EQ(gpu().limit_milliwatts, 400'000);
+}
+
 TEST_F(Caps, OfAKilledRunAreLiftedLater) {
   abandon(250'000);
   EXPECT_THAT(restore_power_limits(options({}), folder),

@@ -110,6 +110,19 @@ int nvmlDeviceGetPowerManagementLimit(void* device, unsigned* milliwatts) {
   return 0;
 }
 
+int nvmlDeviceGetEnforcedPowerLimit(void* device, unsigned* milliwatts) {
+  nvmlDeviceGetPowerManagementLimit(device, milliwatts);
+  const unsigned outside = gpu_of(device).outside_limit_milliwatts;
+  if (outside != 0 && outside < *milliwatts) *milliwatts = outside;
+  return 0;
+}
+
+int nvmlDeviceGetPciInfo_v3(void* device, void* pci) {
+  const unsigned words[17] = {0, 0, 0, 0, 0, gpu_of(device).pci_bus};  // text, domain, bus
+  std::memcpy(pci, words, sizeof words);
+  return gpu_of(device).pci_bus == 0 ? 3 : 0;
+}
+
 int nvmlDeviceGetPowerManagementLimitConstraints(void*, unsigned* lowest, unsigned* highest) {
   *lowest = lowest_limit;
   *highest = highest_limit;

@@ -17,6 +17,8 @@ struct NvmlStub {
     char uuid[80] = "";
     unsigned architecture = 7;
     unsigned limit_milliwatts = 400'000;
+    unsigned outside_limit_milliwatts = 0;  ///< of the node's controller; 0: none
+    unsigned pci_bus = 0;                   ///< 0: not supported
     unsigned long long millijoules = 5'000'000;
     unsigned milliwatts = 250'000;
     unsigned instant_milliwatts = 260'000;
