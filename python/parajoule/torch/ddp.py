@@ -132,6 +132,7 @@ def _overrides(wrapper: Any, idle: _Idle) -> dict[str, Any]:
     """Attributes that hide the methods of the class. A subclass would fail `type(m) is DDP`."""
     return {"will_sync_module_buffers": _nothing, "join": functools.partial(_join, idle),
             "join_hook": _join_hook, "register_comm_hook": lambda *_, **__: warn(_HOOK),
+            "_get_ddp_logging_data": dict,  # Lightning asks for it after an error
             "__getstate__": functools.partial(_state, weakref.ref(wrapper))}
 
 
