@@ -95,7 +95,7 @@ class Memory(unittest.TestCase):
         for name in ("local_sgd", "dpsgd"):
             with self.subTest(name):
                 found = self.peaks(name)
-                self.assertLessEqual(found["state_dict()"], found["step"] + 1)
+                self.assertLessEqual(found["state_dict()"], found["step after it"] + 1)
 
     def test_a_mean_of_bfloat16_weights_needs_no_float32_copy(self) -> None:
         short, usual = self.peaks("local_sgd", dtype=torch.bfloat16), self.peaks("local_sgd")
