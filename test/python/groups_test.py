@@ -15,6 +15,7 @@ import ranks
 import torch
 import torch.distributed as dist
 from parajoule.torch import Method, library, operations, store
+from parajoule.torch.groups import gloo_adds_bfloat16
 from parajoule.torch.meetings import Meetings
 from parajoule.torch.ranks import Ranks
 from torch.nn.parallel import DistributedDataParallel
@@ -54,11 +55,12 @@ def downcast(rank: int) -> tuple[float, bool]:
 
 def in_16_bits(rank: int, dtype: torch.dtype) -> bool:
     """Whether synchronous gives the weights of DDP, or where gloo has no sum of this type (bfloat16
-    before PyTorch 2.1) those of DDP's arithmetic."""
+    in PyTorch 1.13 and 2.1) those of DDP's arithmetic."""
     model, optimizer = linear(dtype)
     method = Method("synchronous", model, optimizer, shared_memory=False)
     other, plain = linear(dtype)
-    by_hand = torch.__version__ < (2, 1)
+    by_hand = not gloo_adds_bfloat16()
+    assert not by_hand or torch.__version__ < (2, 9), "this gloo has that sum"
     ddp = other if by_hand else DistributedDataParallel(other)
     for step in range(3):
         backward(model, 2 * step + rank)
@@ -184,6 +186,7 @@ def restarted(rank: int) -> list[str]:
         os.environ["TORCHELASTIC_RESTART_COUNT"] = attempt
         own = Ranks()
         found += [Meetings(own, False, "")._key(0), store.key("sampler", 0)]
+        own.close()
     return found
 
 

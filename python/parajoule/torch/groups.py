@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import ctypes
 import datetime
+import functools
 from typing import Any, Iterable
 
+import torch
 import torch.distributed as dist
 
 # Private groups until they are closed. The destructor of a gloo group joins its threads, so it must
@@ -32,6 +34,17 @@ def backends(group: Any) -> dict[str, str]:
         return {device: backend for device, _, backend in pairs}
     backend = str(dist.get_backend(group))
     return {"cuda": backend} if backend == "nccl" else {"cpu": backend, "cuda": backend}
+
+
+@functools.lru_cache(maxsize=None)
+def gloo_adds_bfloat16() -> bool:
+    """That of PyTorch 2.1 does not yet. A group of this process alone tries it."""
+    alone = dist.ProcessGroupGloo(dist.HashStore(), 0, 1, datetime.timedelta(minutes=1))
+    try:
+        alone.allreduce([torch.zeros(1, dtype=torch.bfloat16, device="cpu")]).wait()
+    except RuntimeError:
+        return False
+    return True
 
 
 def members(group: Any) -> tuple[int, ...]:

@@ -242,7 +242,7 @@ class Ranks:
         """Whether the back end has an all-reduce for this type."""
         backend = self._backends.get(values.device.type)
         if backend == "gloo" and values.dtype == torch.bfloat16:
-            return bool(torch.__version__ >= (2, 1))
+            return groups.gloo_adds_bfloat16()
         return backend != "mpi" or values.dtype not in (torch.float16, torch.bfloat16)
 
     def _sum_in_float32(self, values: torch.Tensor, factor: float, group: _Group) -> None:
@@ -373,9 +373,9 @@ def _connecting() -> Iterator[None]:
     try:
         yield
     except RuntimeError as error:
-        raise Gone(f"the ranks cannot connect over gloo, which a Method needs also beside NCCL "
-                   f"({_first_line(error)}); if none of them has ended, set GLOO_SOCKET_IFNAME to "
-                   "the network interface between their machines") from error
+        raise Gone(f"the ranks cannot connect over gloo ({_first_line(error)}); if none of them has "
+                   "ended, set GLOO_SOCKET_IFNAME to the network interface between their machines, "
+                   "even if you use NCCL") from error
 
 
 def _first_line(error: Exception) -> str:
