@@ -48,7 +48,8 @@ def peaks(_: int, name: str | None, wrapped: bool, dtype: torch.dtype) -> dict[s
         steps()  # in which DDP builds its buckets anew
         return {"step": peak(steps)}
     return {"step": peak(steps), "averaged()": peak(evaluate), "step after it": peak(steps),
-            "state_dict()": peak(method.state_dict), "finish()": peak(method.finish)}
+            "saving": max(peak(method.state_dict), peak(method.checkpoint)),
+            "finish()": peak(method.finish)}
 
 
 def temporaries(_: int) -> dict[int, float]:
@@ -77,7 +78,7 @@ class Memory(unittest.TestCase):
     def near_ddp(self, found: dict[str, float]) -> None:
         for when in ("step", "step after it"):
             self.assertLessEqual(found[when], 4.3, when)
-        self.assertLessEqual(found["state_dict()"], found["step"] + 1)
+        self.assertLessEqual(found["saving"], found["step"] + 1)
 
     def test_ddp_needs_four_models(self) -> None:
         self.assertAlmostEqual(self.peaks(None, wrapped=True)["step"], 4, delta=0.1)
@@ -95,7 +96,7 @@ class Memory(unittest.TestCase):
         for name in ("local_sgd", "dpsgd"):
             with self.subTest(name):
                 found = self.peaks(name)
-                self.assertLessEqual(found["state_dict()"], found["step after it"] + 1)
+                self.assertLessEqual(found["saving"], found["step after it"] + 1)
 
     def test_a_mean_of_bfloat16_weights_needs_no_float32_copy(self) -> None:
         short, usual = self.peaks("local_sgd", dtype=torch.bfloat16), self.peaks("local_sgd")

@@ -42,6 +42,8 @@ def train(case: Case, closure: bool) -> None:
         return loss
 
     for step in range(7):
+        if step == 6:
+            method.load_state_dict(method.checkpoint())
         if step == 5:
             with method.averaged():
                 pass
