@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import collections
 import itertools
-import os
 import random
 import sys
 import threading
@@ -16,7 +15,7 @@ from torch.utils.data import DataLoader
 from parajoule.torch.passes import Passes
 from parajoule.torch.ranks import place
 from parajoule.torch.shares import Position, Shares
-from parajoule.torch.store import asked
+from parajoule.torch.store import asked, key
 from parajoule.torch.tracker import NO_BATCH, Tracker
 
 _VERSION = 1
@@ -180,10 +179,8 @@ class Sampler(torch.utils.data.Sampler):
         own = (f"seed {self._seed}, epoch {position.epoch}, {position.taken} of {self._count} "
                f"samples taken, global batch {shares.size}, shuffle {self._shuffle}, drop_last "
                f"{shares.drop_last}, speeds {shares.speeds}")
-        attempt = os.environ.get("TORCHELASTIC_RESTART_COUNT", "0")
-        key = (f"parajoule/sampler/{attempt}/{shares.ranks}/{self._number}/{occasion}/"
-               f"{self._compared[occasion]}")
-        first = asked(lambda store: store.compare_set(key, "", own))
+        name = key("sampler", shares.ranks, self._number, occasion, self._compared[occasion])
+        first = asked(lambda store: store.compare_set(name, "", own))
         if first.decode() != own:
             raise RuntimeError(f"rank {shares.rank} would train on samples of other ranks: its "
                                f"sampler has {own}; another rank's has {first.decode()}")
