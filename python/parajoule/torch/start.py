@@ -13,7 +13,7 @@ from parajoule.torch.epochs import Epochs
 from parajoule.torch.gradient_vector import usage_flags
 from parajoule.torch.library import Setup
 from parajoule.torch.memory import ELEMENTS
-from parajoule.torch.ranks import Ranks, node_name, timeout
+from parajoule.torch.ranks import Ranks, node_name
 from parajoule.torch.sampler import Sampler
 from parajoule.torch.telling import tell
 
@@ -79,8 +79,9 @@ def agreed(ranks: Ranks, wanted: Wanted, module: Any, optimizer: Any) -> Start:
     if why is None:
         optimizer = optimizers.as_one(optimizer)
         model = models.model_of(models.unwrapped(module), optimizer, ignored)
-        momentum, place = optimizers.momentum_of(optimizer), Place(ranks.rank, machines)
-        start = Start(model, optimizer, _setup(wanted, model, momentum, place))
+        place = Place(ranks.rank, machines, ranks.timeout.total_seconds())
+        start = Start(model, optimizer,
+                      _setup(wanted, model, optimizers.momentum_of(optimizer), place))
         why = start.refusal(wanted)
     alike = None if start is None else {**_common(start), **_more(wanted, start)}
     told = ranks.told((why, alike))
@@ -118,6 +119,7 @@ class Place(NamedTuple):
 
     rank: int
     machines: list[tuple[str, str]]
+    timeout: float  # seconds for which it waits for the others
 
     def nodes(self, ranks_per_node: int | None) -> list[int]:
         if ranks_per_node is not None:
@@ -143,7 +145,7 @@ def _setup(wanted: Wanted, model: models.Model, momentum: float | None, place: P
         knows_epochs=wanted.epochs.known, momentum=momentum,
         element=ELEMENTS.index(model.dtype), names=model.names, ends=ends,
         buffers=sum(buffer.now().numel() for buffer in model.buffers),
-        timeout=timeout().total_seconds())
+        timeout=place.timeout)
 
 
 def _text(value: Any) -> str:

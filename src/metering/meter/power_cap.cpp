@@ -19,6 +19,7 @@
 #include "base/error.h"
 #include "base/plain_file.h"
 #include "metering/meter/gpu.h"
+#include "metering/meter/gpu_variables.h"
 #include "metering/meter/nvml.h"
 
 namespace parajoule::meter {
@@ -130,8 +131,12 @@ std::vector<Gpu> gpus_to_cap(const NvmlLibrary& library, const Options& options)
       throw cannot_cap(fmt::format("{}: {}; {}", doubt.what, doubt.reason, doubt.remedy));
   std::erase_if(gpus, [&](const Gpu& gpu) { return !used.contains(gpu.index); });
   if (gpus.empty()) throw cannot_cap("the run has no NVIDIA GPU; `nvidia-smi -L` lists them");
+  // CUDA_VISIBLE_DEVICES gives a process one MIG instance. Without it, the run has the whole node.
+  const bool confined =
+      std::ranges::any_of(options.gpu_variables.value_or(std::vector{own_gpu_variables()}),
+                          [](const GpuVariables& rank) { return rank.cuda.has_value(); });
   for (const Gpu& gpu : gpus)
-    if (!gpu.names.parts.empty())
+    if (confined && !gpu.names.parts.empty())
       throw cannot_cap(
           fmt::format("{} is divided by MIG, and a cap would also slow the instances of other "
                       "jobs; to cap them all, run nvidia-smi -i {} -pl",

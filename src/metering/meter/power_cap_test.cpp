@@ -113,7 +113,8 @@ TEST_F(Caps, AreNotSetOnGpusThatMayBeAnothers) {
 TEST_F(Caps, AreNotSetOnAGpuThatIsDividedByMig) {
   stub->gpus[1].parts = 2;
   EXPECT_THAT(refusal(250, options({"MIG-011111"})), HasSubstr("GPU 1 is divided by MIG"));
-  EXPECT_THAT(refusal(250, options({})), HasSubstr("GPU 1 is divided by MIG"));
+  EXPECT_THAT(refusal(250, options({"1"})), HasSubstr("GPU 1 is divided by MIG"));
+  EXPECT_EQ(refusal(250, options({})), "");
   EXPECT_EQ(refusal(250, options({"0,2"})), "");
 }
 
