@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import pathlib
-import tempfile
-import threading
-import types
 import unittest
-import unittest.mock
 from typing import Any
 
-from parajoule.phases import device, recorder
-from parajoule.phases.course import Course, Pass
+from parajoule.phases import course, steps
+from parajoule.phases.course import Course
+from parajoule.phases.steps import Input, Pass
 
 WAIT, FORWARD, BACKWARD, UPDATE, SPARE = 0.3, 0.1, 0.2, 0.06, 0.01  # seconds
 STEP = WAIT + FORWARD + BACKWARD + UPDATE + SPARE
@@ -48,6 +44,14 @@ class Loop:
         self.passes(FORWARD)
         self.lasting(Course.backward, Course.passed, BACKWARD)
 
+    def call(self, rows: int = 64, tokens: int = 0) -> None:
+        self.mark(Course.call, Input(1, rows, tokens))
+
+    def step(self, rows: int = 64, tokens: int = 0) -> None:
+        self.call(rows, tokens)
+        self.compute()
+        self.update()
+
     def update(self, optimizer: int = 1) -> None:
         self.lasting(Course.update, Course.updated, UPDATE, optimizer)
         self.passes(SPARE)
@@ -80,9 +84,15 @@ class Loop:
                 times[phase[0]] = times.get(phase[0], 0) + last - float(begin)
         return times
 
-    def samples(self) -> list[int]:
-        """Of each step."""
-        return [int(line.split()[2]) for line in self.text.splitlines() if line[0] == "S"]
+    def column(self, number: int) -> list[str]:
+        """Of the lines of the steps."""
+        return [line.split()[number] for line in self.text.splitlines() if line[0] == "S"]
+
+    def samples(self) -> list[int | None]:
+        return [None if word == "?" else int(word) for word in self.column(2)]
+
+    def said(self) -> list[str]:
+        return [line[2:] for line in self.text.splitlines() if line[0] in "UW"]
 
 
 class CourseTest(unittest.TestCase):
@@ -208,7 +218,8 @@ class CourseTest(unittest.TestCase):
             self.loop.update()
         found = self.loop.told()
         self.assertAlmostEqual(found["forward"], 3 * (SPARE + FORWARD), 4)  # the first: start-up
-        self.assertEqual(self.loop.samples(), [0] * 4)
+        self.assertEqual(self.loop.samples(), [None] * 4)
+        self.assertCountEqual(self.loop.said(), [course.NO_MODEL, steps.NO_INPUT])
 
     def test_a_closure_has_its_passes_within_the_step(self) -> None:
         way = Pass()
@@ -242,8 +253,7 @@ class CourseTest(unittest.TestCase):
             self.loop.mark(Course.passed)
             self.loop.update()
         self.check_training(3, exposed_communication=1.5)
-        waited = [line.split()[3] for line in self.loop.text.splitlines() if line[0] == "S"]
-        self.assertEqual(waited, ["0.500000"] * 3)
+        self.assertEqual(self.loop.column(3), ["0.500000"] * 3)
 
     def test_a_checkpoint_ends_an_evaluation(self) -> None:
         self.loop.train(2)
@@ -262,173 +272,125 @@ class CourseTest(unittest.TestCase):
         self.check_training(7)
         self.assertEqual(self.loop.samples(), [64] * 7)
 
+    def check_computing(self, steps: int, **more: float) -> None:
+        self.check(forward=FORWARD * steps, backward=BACKWARD * steps, update=UPDATE * steps,
+                   **more)
+
+    def test_loading_without_a_loader_is_no_forward_pass(self) -> None:
+        for _ in range(4):
+            self.loop.passes(WAIT)
+            self.loop.step(16, 128)
+        self.check_computing(4)
+        self.assertEqual((self.loop.samples(), self.loop.column(4)), ([16] * 4, ["128"] * 4))
+        self.assertEqual(self.loop.said(), [])
+
+    def test_accumulation_without_a_loader(self) -> None:
+        for _ in range(3):
+            self.loop.call(16, 32)
+            self.loop.compute()
+            self.loop.passes(WAIT)
+            self.loop.step(8, 16)
+        self.check(forward=6 * FORWARD, backward=6 * BACKWARD, update=3 * UPDATE)
+        self.assertEqual((self.loop.samples(), self.loop.column(4)), ([24] * 3, ["48"] * 3))
+
+    def test_a_long_loop_without_an_optimizer_is_written_as_it_goes(self) -> None:
+        for _ in range(course.ACCUMULATED + 100):
+            self.loop.passes(0.02)
+            self.loop.call()
+            self.loop.passes(0.001)
+            self.loop.lasting(Course.backward, Course.passed, 0.001)
+        self.assertGreater(len(self.loop.samples()), course.ACCUMULATED)
+        self.loop.told()
+        last = [line for line in self.loop.text.splitlines() if line[0] == "P"][-1]
+        self.assertAlmostEqual(float(last.split()[2]), self.loop.now, 4)
+
+    def test_a_trial_call_trains_nothing(self) -> None:
+        for _ in range(2):
+            self.loop.call(1, 5)
+            self.loop.step(16, 80)
+            self.loop.step(16, 80)
+        self.loop.told()
+        self.assertEqual((self.loop.samples(), self.loop.column(4)), ([16] * 4, ["80"] * 4))
+
+    def test_the_tokens_of_repeated_calls_add_up(self) -> None:
+        for _ in range(3):
+            self.loop.call(16, 80)
+            self.loop.step(16, 80)
+        self.loop.told()
+        self.assertEqual(sum(map(int, self.loop.column(4))), 6 * 80)
+
+    def test_batches_that_are_skipped_or_taken_far_ahead(self) -> None:
+        way = Pass()
+        for taken in (4, 1, 2, 0, 0):
+            for _ in range(taken):
+                self.loop.take(way)
+            self.loop.step()
+        self.loop.told()
+        self.assertEqual((self.loop.samples(), self.loop.said()), ([64] * 5, []))
+
+    def test_cached_batches_whose_rows_are_no_samples(self) -> None:
+        way = Pass()
+        for cached in (False, False, True):
+            if not cached:
+                self.loop.take(way)
+            self.loop.step(1000)
+        self.loop.told()
+        self.assertEqual(self.loop.samples(), [64, 64, None])
+        self.assertEqual(self.loop.said(), [steps.OTHER_ROWS, steps.NO_FIT])
+
+    def test_the_loop_waits_for_a_loader_in_another_thread(self) -> None:
+        self.loop.step()
+        for _ in range(3):
+            self.loop.lasting(Course.loading, Course.loaded, WAIT, 64)
+            self.loop.step()
+        self.check_computing(4, data_wait=3 * WAIT)
+
+    def test_it_does_not_if_the_batch_is_early(self) -> None:
+        self.loop.step()
+        for _ in range(3):
+            self.loop.lasting(Course.loading, Course.loaded, WAIT, 64)
+            self.loop.passes(WAIT)  # logging
+            self.loop.step()
+        self.check_computing(4)
+
+    def test_waits_within_a_forward_pass(self) -> None:
+        for _ in range(3):
+            self.loop.call()
+            self.loop.passes(FORWARD)
+            self.loop.lasting(Course.enter, Course.leave, 0.5, course.WAITING)
+            self.loop.lasting(Course.backward, Course.passed, BACKWARD)
+            self.loop.update()
+        self.check_computing(3, exposed_communication=1.5)
+        self.assertEqual(self.loop.column(3), ["0.500000"] * 3)
+
+    def test_microbatches_of_a_pipeline_are_no_update(self) -> None:
+        for _ in range(2):
+            for _ in range(3):
+                self.loop.mark(Course.microbatch, (0, Input(1, 8, 0)))
+                self.loop.passes(FORWARD)
+                self.loop.mark(Course.leave, "forward")
+                self.loop.lasting(Course.backward, Course.passed, BACKWARD)
+            self.loop.update()
+        self.check(forward=6 * FORWARD, backward=6 * BACKWARD, update=2 * UPDATE)
+        self.assertEqual(self.loop.samples(), [24] * 2)
+
+    def test_a_short_checkpoint_stays_between_its_steps(self) -> None:
+        self.loop.step()
+        begin = self.loop.now
+        self.loop.lasting(Course.enter, Course.leave, 0.002, "checkpoint")
+        self.loop.step()
+        self.loop.told()
+        self.assertIn(f"P {begin:.6f} {begin + 0.002:.6f} checkpoint", self.loop.text)
+
+    def test_replayed_graphs_are_mentioned(self) -> None:
+        self.loop.step()
+        self.loop.mark(Course.replay)
+        self.assertEqual(self.loop.said(), [course.REPLAYED])
+
     def test_who_trains_nothing_writes_nothing(self) -> None:
         self.loop.evaluate(1000)
         self.assertEqual(self.loop.told(), {})
         self.assertEqual(self.loop.text, "")
-
-
-UUID = "ffc79498-8ff3-c2dc-3b0d-fafd804516ae"
-
-
-class Gpu:
-    """Stands for torch.cuda: does what it is given in order, and knows nothing of waiting."""
-
-    def __init__(self, loop: Loop) -> None:
-        self.loop = loop
-        self.free = 0.0  # when it will have done everything
-        self.capturing = False
-        self.events = 0
-
-    def launch(self, seconds: float) -> None:
-        self.free = max(self.free, self.loop.now) + seconds
-
-    def is_initialized(self) -> bool:
-        return True
-
-    def current_device(self) -> int:
-        return 0
-
-    def get_device_properties(self, _: int) -> types.SimpleNamespace:
-        return types.SimpleNamespace(uuid=UUID)
-
-    def is_current_stream_capturing(self) -> bool:
-        return self.capturing
-
-    def Event(self, enable_timing: bool) -> Event:
-        assert enable_timing
-        self.events += 1
-        return Event(self)
-
-
-class Event:
-    def __init__(self, gpu: Gpu) -> None:
-        self.gpu = gpu
-        self.at = 0.0
-
-    def record(self) -> None:
-        assert not self.gpu.capturing, "it would become a part of the graph"
-        self.at = max(self.gpu.free, self.gpu.loop.now)
-
-    def query(self) -> bool:
-        assert not self.gpu.capturing, "CUDA refuses that"
-        return self.at <= self.gpu.loop.now
-
-    def elapsed_time(self, end: Event) -> float:
-        assert self.query(), "CUDA refuses that"
-        assert end.query(), "CUDA refuses that"
-        return 1000 * (end.at - self.at)
-
-
-class DeviceTest(unittest.TestCase):
-    """The program is far ahead of the GPU: it launches a step in 5 ms, which takes 360 ms."""
-
-    def setUp(self) -> None:
-        self.loop = Loop()
-        self.gpu = Gpu(self.loop)
-        self.device = device.Device(self.gpu)
-        self.marks: list[Any] = []
-        self.enterContext(unittest.mock.patch.object(device, "monotonic", lambda: self.loop.now))
-
-    def mark(self, call: Any, about: Any = None) -> None:
-        self.marks.append((self.loop.now, 0, call, about, self.device.event()))
-        self.loop.passes(0.001)
-
-    def hand_on(self, last: bool) -> None:
-        passed, self.marks = self.device.moments(self.marks, last)
-        for at, _, call, about in passed:
-            call(self.loop.course, at, about)
-
-    def step(self, way: Pass, wait: float) -> None:
-        self.mark(Course.take, way)
-        self.loop.passes(wait)
-        self.mark(Course.taken, 64)
-        self.gpu.launch(FORWARD)
-        self.mark(Course.backward)
-        self.gpu.launch(BACKWARD)
-        self.mark(Course.passed)
-        self.mark(Course.update, 1)
-        self.gpu.launch(UPDATE)
-        self.mark(Course.updated, 1)
-        self.hand_on(last=False)
-
-    def test_phases_are_those_of_the_gpu(self) -> None:
-        way = Pass()
-        for _ in range(50):
-            self.step(way, 0)
-        self.loop.passes(100)  # the program waits for a result, as it did before
-        self.hand_on(last=True)
-        found = self.loop.told()
-        self.assertAlmostEqual(found["forward"], 50 * FORWARD, 1)
-        self.assertAlmostEqual(found["backward"], 50 * BACKWARD, 1)
-        self.assertAlmostEqual(found["update"], 50 * UPDATE, 1)
-        self.assertLess(found.get("data_wait", 0), 0.02)  # it never waited for data
-        self.assertLess(self.gpu.events, 50 * 6)
-
-    def test_only_what_keeps_the_gpu_idle_is_a_wait_for_data(self) -> None:
-        way = Pass()
-        step = FORWARD + BACKWARD + UPDATE
-        for _ in range(50):
-            self.step(way, step + 0.2)
-        self.loop.passes(100)
-        self.hand_on(last=True)
-        # At first the GPU has nothing to do; then it is idle for 0.2 s, and for the 6 ms of the marks.
-        self.assertAlmostEqual(self.loop.told()["data_wait"], step + 0.2 + 49 * 0.206, 1)
-
-    def test_no_events_while_a_graph_is_captured(self) -> None:
-        way = Pass()
-        self.step(way, 0)
-        self.gpu.capturing = True
-        self.step(way, 0)
-        self.gpu.capturing = False
-        self.step(way, 0)
-        self.loop.passes(100)
-        self.hand_on(last=True)
-        self.loop.told()
-        self.assertEqual(self.loop.samples(), [64] * 3)
-
-
-class RecorderTest(unittest.TestCase):
-    """With a stand-in for a PyTorch that has CUDA."""
-
-    def setUp(self) -> None:
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.loop = Loop()
-        self.gpu = Gpu(self.loop)
-        for module in (device, recorder):
-            self.enterContext(unittest.mock.patch.object(module, "monotonic",
-                                                         lambda: self.loop.now))
-        torch = types.SimpleNamespace(
-            version=types.SimpleNamespace(cuda="13.0", hip=None), cuda=self.gpu,
-            distributed=types.SimpleNamespace(is_available=lambda: False))
-        self.recorder = recorder.Recorder(torch, str(self.folder))
-
-    def step(self, thread: int) -> None:
-        for call, about in ((Course.take, self.way), (Course.taken, 8), (Course.backward, None),
-                            (Course.passed, None), (Course.update, 1), (Course.updated, 1)):
-            self.recorder.add((self.loop.now, thread, call, about))
-            self.loop.passes(0.05)
-
-    def test_a_file_for_a_rank(self) -> None:
-        self.way = Pass()
-        here = threading.get_ident()
-        for _ in range(4):
-            self.step(here)
-            self.recorder.add((self.loop.now, here + 1, Course.take, Pass()))  # loads ahead
-            self.recorder.hand_on()
-        self.recorder.finish()
-        lines = next(self.folder.iterdir()).read_text().splitlines()
-        self.assertEqual(lines[0], f"R 0 {UUID} 1")
-        self.assertEqual([line.split()[2] for line in lines if line[0] == "S"], ["8"] * 4)
-        self.assertEqual({line.split()[3] for line in lines if line[0] == "P"},
-                         {"data_wait", "forward", "backward", "update"})
-
-    def test_trains_in_another_thread(self) -> None:
-        self.way = Pass()
-        for _ in range(4):
-            self.step(threading.get_ident() + 1)
-        self.recorder.finish()
-        self.assertEqual(next(self.folder.iterdir()).read_text().count("S"), 4)
 
 
 if __name__ == "__main__":

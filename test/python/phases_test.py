@@ -11,7 +11,12 @@ import tempfile
 import unittest
 from typing import Any
 
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "test"))
+from schema import check
+
 PROGRAM = sys.argv.pop(1)
+SCHEMA = json.loads((ROOT / "docs/measure.schema.json").read_text())
 
 BEGIN = """
 import importlib.util
@@ -80,10 +85,14 @@ def body(rank):
     def collate(batch):
         if rank == 1: time.sleep(0.05)
         return torch.utils.data.default_collate(batch)
-    for x, y in DataLoader(data, 32, collate_fn=collate):
+    for step, (x, y) in enumerate(DataLoader(data, 32, collate_fn=collate)):
         optimizer.zero_grad()
         torch.nn.functional.cross_entropy(model(x), y).backward()
         optimizer.step()
+        if rank == 0 and step == 9:
+            model.eval()
+            time.sleep(0.5)
+            model.train()
 torch.multiprocessing.start_processes(body, nprocs=2, start_method="fork")
 """
 
@@ -96,6 +105,20 @@ method.before_update(functools.partial(parajoule.torch.telling.warn, "within a s
 model(data[0][0]).sum().backward()
 with warnings.catch_warnings(record=True) as told: method.step()
 print(told[0].filename)
+"""
+
+# Writes what a recorder would of 40 steps of 5 ms, most of which are a wait for data.
+MADE_UP = """
+import os, sys, time
+begin = time.monotonic()
+with open(os.environ["PARAJOULE_REGIONS"] + "/rank", "w") as file:
+    print("R 0 - 1", file=file)
+    if sys.argv[1] == "?": print("U samples are unknown: for a reason", file=file)
+    for at in (begin + step * 0.005 for step in range(40)):
+        print(f"P {at:.6f} {at + 0.003:.6f} data_wait", file=file)
+        print(f"P {at + 0.003:.6f} {at + 0.005:.6f} backward", file=file)
+        print(f"S {at + 0.005:.6f} {sys.argv[1]} 0", file=file)
+time.sleep(0.2)
 """
 
 
@@ -113,8 +136,11 @@ class PhasesTest(unittest.TestCase):
             [PROGRAM, "measure", "--quiet", "--json", file, *options, "--", sys.executable, "-c",
              text, *map(str, words)],
             env=environment, capture_output=True, text=True, check=False)
-        self.assertEqual((done.returncode, done.stderr), (0, ""))
-        return done.stdout, json.loads(file.read_text())
+        said = done.stderr.replace("parajoule: synchronous on 1 rank\n", "")
+        self.assertEqual((done.returncode, said), (0, ""))
+        told = json.loads(file.read_text())
+        check(told, SCHEMA, SCHEMA, "measured.json")
+        return done.stdout, told
 
     def test_a_loop(self) -> None:
         own = self.folder / "own"
@@ -130,16 +156,17 @@ class PhasesTest(unittest.TestCase):
         self.assertEqual((training["steps"], training["samples"]), (20, 1280))
         times = {phase["phase"]: phase["seconds"] for phase in training["phases"]}
         self.assertEqual(set(times), {"data_wait", "forward", "backward", "update", "evaluation",
-                                      "checkpoint", "other"})
+                                      "checkpoint", "other", "start", "end"})
         self.assert_nearly(times["data_wait"], knows["load"])
         self.assert_nearly(times["forward"] + times["backward"], knows["compute"])
-        self.assertLess(times["other"], 0.02 * sum(times.values()))
+        loop = sum(times.values()) - times["start"] - times["end"]
+        self.assertLess(times["other"], 0.02 * loop)
         self.assert_nearly(times["checkpoint"], knows["save"])
         energies = [phase["measured_joules"] or phase["modelled_joules"]
                     for phase in training["phases"]]
         self.assertNotIn(None, energies)
         totals = told["totals"]["measured"] or told["totals"]["modelled"]
-        self.assertLess(sum(energies), totals["energy_joules"])
+        self.assertAlmostEqual(sum(energies) / totals["energy_joules"], 1, 2)
 
     def assert_nearly(self, found: float, known: float) -> None:
         self.assertGreater(found, 0.9 * known)
@@ -153,8 +180,9 @@ class PhasesTest(unittest.TestCase):
         self.assertEqual(training["slowest_rank"], 1)
         times = [rank["phase_seconds"] for rank in training["ranks"]]
         self.assertGreater(times[1]["data_wait"], 20 * 0.05)
-        self.assertGreater(times[0]["exposed_communication"],
-                           times[1]["exposed_communication"])
+        waits = [rank["waiting_seconds"] for rank in training["ranks"]]
+        self.assertGreater(waits[0]["slow_rank"], waits[1].get("slow_rank", 0))
+        self.assertEqual(["evaluation" in each for each in waits], [False, True])
         self.assert_is_a_pilot_run()
 
     def assert_is_a_pilot_run(self) -> None:
@@ -163,6 +191,50 @@ class PhasesTest(unittest.TestCase):
         run, = json.loads(done.stdout)["choices"]
         self.assertEqual((run["nodes"], run["ranks"], run["local_batch_size"]), (1, 2, 32))
         self.assertGreater(run["seconds"]["value"], 640000 / 64 * 0.04)  # sleeps 50 ms a step
+
+    def parajoule(self, *words: object, status: int = 0) -> str:
+        done = subprocess.run([PROGRAM, *map(str, words)], cwd=self.folder, text=True, check=False,
+                              env={**os.environ, "PARAJOULE_RECORDS": "records"},
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.assertEqual(done.returncode, status, done.stdout)
+        return done.stdout
+
+    def made_up(self, samples: str, *options: object) -> str:
+        return self.parajoule("measure", "--torch", "--name", "made_up", *options, "--",
+                              sys.executable, "-S", "-c", MADE_UP, samples)
+
+    def test_the_ending(self) -> None:
+        ending = self.made_up("?", "--samples-per-step", 8, "--tokens-per-step", 80)
+        for row in ("training     40 steps on 1 rank, 320 samples, 3200 tokens\n",
+                    "speed        1600 samples/s, 16000 tokens/s, 5 ms per step\n", "per token ",
+                    "waste        data wait: 60 % of the loop's 0.2 s\n", "num_workers"):
+            self.assertIn(row, ending)
+        self.assertNotIn("unknown", ending)
+        self.assertLessEqual(len(ending.splitlines()), 15)
+        self.assertLessEqual(max(map(len, ending.splitlines())), 80)
+
+    def test_steps_of_unknown_size_are_planned_and_validated(self) -> None:
+        self.assertIn("for a reason; --samples-per-step sets them", self.made_up("?"))
+        self.assertIn("plan with --steps", self.parajoule("plan", "--samples", 1000, status=7))
+        run, = json.loads(self.parajoule("plan", "--steps", 4000, "--json"))["choices"]
+        self.assertEqual((run["steps"], run["local_batch_size"]), (4000, 0))
+        self.assertGreater(run["seconds"]["value"], 19.99)
+        for steps in (40, 80):
+            self.parajoule("plan", "--steps", steps, "--write", 1)
+            self.made_up("?", "--prediction", "plans/run-1.prediction")
+        validated = json.loads(self.parajoule("validate", "--json"))
+        self.assertEqual(len(validated["runs"]), 1)
+        self.assertRegex(validated["left_out"][0], "took 40 steps, its prediction 80")
+        (self.folder / "wrong").write_text("seconds 1 2 3\n")
+        self.assertIn("is not a prediction", self.parajoule(
+            "measure", "--torch", "--prediction", "wrong", "--", "true", status=2))
+
+    def test_steps_need_a_size_among_several(self) -> None:
+        self.made_up("8")
+        self.made_up("16")
+        self.assertIn("8, 16; say with --batches", self.parajoule("plan", "--steps", 50, status=2))
+        planned = json.loads(self.parajoule("plan", "--steps", 50, "--batches", 16, "--json"))
+        self.assertEqual(planned["samples"], 800)
 
     def test_warnings_of_a_method_name_the_line_of_the_program(self) -> None:
         self.assertEqual(self.run_program(WARNED, path=os.environ["PYTHONPATH"])[0], "<string>\n")

@@ -64,7 +64,7 @@ class Frameworks(unittest.TestCase):
                 self.assertEqual((training["steps"], training["samples"]), (20, 640))
                 self.assertEqual({phase["phase"] for phase in training["phases"]},
                                  {"data_wait", "forward", "backward", "exposed_communication",
-                                  "update", "evaluation", "checkpoint", "other"})
+                                  "update", "evaluation", "checkpoint", "other", "start", "end"})
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 """The phases of a PyTorch training that knows nothing of it, for `parajoule measure --torch`.
 
-`sitecustomize.py` brings this package, as `parajoule_phases`, into the program that is measured. Once
-that has imported PyTorch, the phases of its training are told.
+`sitecustomize.py` brings this package, as `parajoule_phases`, into the program that is measured.
+Once that has imported PyTorch, the phases of its training are told.
 """
 
 from __future__ import annotations
@@ -11,6 +11,8 @@ from types import ModuleType
 from typing import Any
 
 _awaited = {"torch", "torch._dynamo.trace_rules", "torch._dynamo.skipfiles", "safetensors.torch",
+            "torch._dynamo.eval_frame", "torch.distributed.checkpoint.state_dict_saver",
+            "torch.distributed.pipelining.stage", "torch.distributed.tensor.parallel.api",
             "parajoule.torch.method"}
 
 

@@ -1,54 +1,29 @@
 """What each moment of a training was for, as far as marks at its turning points tell.
 
-There is no mark where a forward pass begins, as hooks on modules would cost microseconds a layer and
-be seen by torch.compile. So the time between two marks is named by what stands around it: what leads
-to a backward pass was its forward pass.
+The time between two marks is named by what stands around it: what leads from a batch or a call of
+the model to a backward pass was its forward pass, and batches that lead to none were an evaluation.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict, deque
+from collections import defaultdict
 from typing import Any, Callable, Iterator
+
+from .steps import Input, Pass, Step, Steps
 
 SHORT = 0.05  # seconds; half of the time between two readings of the meters
 TOGETHER = 0.25  # seconds of short spans that become one span of each phase
+PAUSE = 0.001  # seconds from which an evaluation or a checkpoint keeps its place between the steps
+HANDOVER = 0.005  # seconds that a batch may take from one thread to another: Python's time slice
+ACCUMULATED = 1000  # backward passes after which no optimizer is expected any more
 OTHER = "other"  # is not written
-AFTER = {"batch": "forward", "pass": "update"}  # the phase that follows a turning point of the loop
+WAITING = "exposed_communication"
+# The phase that follows a turning point of the loop.
+AFTER = {"batch": "forward", "call": "forward", "pass": "update"}
 
-
-class Pass:
-    """One way through a data loader. Whether it trains shows with its first backward pass."""
-
-    __slots__ = ("ahead", "backward", "batches", "early", "gradients", "over", "trains")
-
-    def __init__(self, gradients: bool = True) -> None:
-        self.gradients = gradients  # were enabled where it began
-        self.early = 0  # batches before the first backward pass, until the first step
-        self.backward = 0  # passes of the first step
-        self.trains = False
-        self.over = False
-        self.ahead = 0  # batches that are taken before they are needed
-        self.batches: deque[int] = deque()  # their samples, until a step has used them
-
-    def train(self) -> None:
-        if not self.trains:
-            self.trains = True
-            self.ahead = min(len(self.batches) - 1, 1)
-            self.early = len(self.batches)
-
-    def used(self) -> int:
-        """Samples of the step that ends now."""
-        if self.early:
-            # Transformers takes all batches of a step first. Those for which no pass has come
-            # were skipped by a training that is resumed.
-            for _ in range(min(self.early - 2, len(self.batches) - self.backward - 1)):
-                self.batches.popleft()
-            self.early = 0
-        left = 0 if self.over else self.ahead
-        samples = 0
-        while len(self.batches) > left:
-            samples += self.batches.popleft()
-        return samples
+NO_OPTIMIZER = "no optimizer step was seen, so each backward pass counts as a step"
+NO_MODEL = "neither a model call nor a DataLoader was seen, so forward includes loading the data"
+REPLAYED = "the program replays CUDA graphs; the steps and phases within them are not seen"
 
 
 class Spans:
@@ -61,9 +36,12 @@ class Spans:
         self.times: defaultdict[str, float] = defaultdict(float)
 
     def __iter__(self) -> Iterator[tuple[str, float]]:
-        """Each phase and its end."""
-        end = self.begin
-        for phase, time in self.times.items():
+        """Each phase and its end. What is not written lies between the others, or it would be taken
+        for the time after the training."""
+        end, times = self.begin, [*self.times.items()]
+        if len(times) > 2 and times[-1][0] == OTHER:
+            times.insert(1, times.pop())
+        for phase, time in times:
             end += time
             yield phase, end
 
@@ -72,45 +50,56 @@ class Course:
     """Takes the marks in the order of time and writes lines that `parajoule measure` reads:
 
         P <begin> <end> <phase>
-        S <end> <samples> <waited>          a step; samples 0: not known
+        W <text>                    where the marks do not fit the program
 
-    Each mark has the moment, in seconds of CLOCK_MONOTONIC, and what it is about. Nothing is written
-    before the first backward pass: most processes that import PyTorch train nothing.
+    and those of `Steps`.
+
+    Each mark has the moment, in seconds of CLOCK_MONOTONIC, and what it is about. Nothing is
+    written before the first backward pass: most processes that import PyTorch train nothing.
     """
 
     def __init__(self, begin: float, write: Callable[[str], Any]) -> None:
         self._write = write
         self._last = self._written = begin
         self._lines: list[str] = []
+        self.steps = Steps(self._lines)
+        self._warned: set[str] = set()
         self._short = Spans(begin)  # up to the last mark, or to what is held
         self._open: list[str] = []  # phases within each other
-        self._after = ""  # the last turning point of the loop: "", batch, pass or update
+        self._after = ""  # the last turning point of the loop: "", batch, call, pass or update
         self.trained = False  # there was a backward pass
         # What may turn out to be an evaluation, with the ways through loaders that it has taken.
         self._held: Spans | None = None
         self._undecided: list[Pass] = []
         self._evaluates = False  # the model is in its mode for evaluation
+        self._inferred = 0  # calls of a model without gradients in what is held
         self._way = Pass()  # the last one
         self._passes: list[Pass] = []  # that train
         self._computed = 0.0  # when the backward pass had nothing more to compute
         self._updating: dict[int, int] = {}  # optimizers within their steps: phases around them
         self._updated: set[int] = set()  # optimizers, in this step
         self._batches = 0  # since the last step
-        # The last step, which another update may extend: its end, samples and time waited.
-        self._step: tuple[float, int, float] | None = None
+        self._loading = begin  # when another thread asked a loader for a batch
+        self._loaded = (begin, begin)  # the same of the last batch that came, and when it did
+        self._calls: list[Input] = []  # of the first model since the last backward pass
+        self._called = begin  # when the first of them began
+        self._inputs: list[list[Input]] = []  # such calls, for each backward pass of this step
+        self._model = 0  # the last one that led to gradients
+        self._differentiated = False  # by autograd.grad, in this step
+        self._searches = False  # in this step
+        self._step: Step | None = None  # the last one, which another update may extend
         self._waited = 0.0  # for other ranks, since the last step
-        # Passes with no update between them. They are steps if none ever comes, as in a program that
-        # changes the weights without an optimizer; None: one came.
-        self._alone: list[tuple[float, int, float]] | None = []
+        # Passes with no update between them. They are steps if none ever comes, as in a program
+        # that changes the weights without an optimizer; None: one came.
+        self._alone: list[Step] | None = []
 
     # ---- marks ----
 
     def take(self, at: float, way: Pass) -> None:
         """A loader is asked for its next batch, or for a way through it."""
-        self._until(at, self._open[-1] if self._open else self._gap())
-        if self._after == "pass" and self._alone is not None:
-            self._alone.append((at, self._used(), self._waited))
-            self._waited = 0.0
+        self._until(at, self._phase())
+        if self._after == "pass" and self._alone is not None and self._inputs:
+            self._add_alone(self._ended(at, self._used()))
         self._hold(at, way)
         self._open.append("data_wait")
         self._way = way
@@ -125,6 +114,7 @@ class Course:
         self._leave(at, "data_wait")
         if samples is not None:
             way.batches.append(samples)
+            self.steps.sizes.add(samples)
             self._batches += 1
             self._after = "batch"
             return
@@ -135,14 +125,80 @@ class Course:
             if self._evaluates:  # its results are still being worked out
                 self._held = Spans(at)
 
+    def loading(self, at: float, _: Any) -> None:
+        """`take` in another thread."""
+        self._loading = at
+
+    def loaded(self, at: float, samples: int | None) -> None:
+        """`taken` in another thread."""
+        self._loaded = (self._loading, at)
+        if samples:
+            self.steps.sizes.add(samples)
+            self.steps.in_background = True
+
+    def call(self, at: float, given: Input) -> None:
+        """A model is called, with gradients enabled."""
+        if len(self._open) > len(self._updating) or self.steps.stage is not None:
+            return  # by a loader, a stage, or a backward pass that computes activations again
+        self._begin_forward(at)
+        calls = self._calls
+        if not calls:
+            self._called = at
+        elif calls[0].model != given.model:
+            return
+        elif len(calls) > 1:  # a program that only infers may go on for ever
+            calls[0].tokens += calls.pop().tokens
+        calls.append(given)
+
+    def infer(self, at: float, model: int) -> None:
+        """A model is called without gradients, until `leave`: as a teacher, or to be evaluated."""
+        self._until_call(at)
+        between_steps = self._after == "update" and not self._open
+        if self._held is None and between_steps and model == self._model:
+            self._held = Spans(at)
+        self._inferred += self._held is not None and self._after != "batch"
+        self._open.append("forward")
+
+    def microbatch(self, at: float, about: tuple[int, Input]) -> None:
+        """A stage of a pipeline begins a forward pass, until `leave`."""
+        stage, given = about
+        first = self.steps.stage
+        self.steps.stage = stage if first is None else min(first, stage)
+        self._calls, self._model = [], given.model
+        self._begin_forward(at)
+        if stage == 0:
+            self._inputs.append([given])
+        self._open.append("forward")
+
+    def change_thread(self) -> None:
+        """The marks come from another thread from now on, so open phases will not be left."""
+        self._open.clear()
+        self._updating.clear()
+
+    def share(self, at: float, _: Any) -> None:
+        """The model's layers are divided among ranks, which all get the same samples."""
+        self.steps.shared = True
+
+    def replay(self, at: float, _: Any) -> None:
+        """A CUDA graph is replayed outside a model."""
+        if not self._open and REPLAYED not in self._warned:
+            self._warn(REPLAYED)
+            self._flush(at)  # no later step may be seen
+
+    def differentiate(self, at: float, _: Any) -> None:
+        """`autograd.grad`, until `leave`. It trains only if an update follows: evaluations and
+        losses use it too."""
+        self._until(at, "backward" if "backward" in self._open else "forward")
+        self._differentiated = True
+        self._open.append("backward")
+
     def backward(self, at: float, _: Any) -> None:
         within = bool(self._open) and self._open[-1] == "backward"
         self._until(at, "backward" if within else "forward" if self._after else OTHER)
-        if self._held is not None or not self.trained:
-            self._begin_training()
-        for way in self._passes:
-            if way.early and not within:
-                way.backward += 1
+        if not within:
+            if self._after == "update" and not self._model and not self._passes:
+                self._warn(NO_MODEL)
+            self._count_pass()
         self._computed = 0.0
         self._open.append("backward")
 
@@ -153,7 +209,7 @@ class Course:
     def passed(self, at: float, _: Any) -> None:
         if self._last < self._computed < at and self._open.count("backward") == 1:
             self._until(self._computed, "backward")
-            self._until(at, "exposed_communication")
+            self._until(at, WAITING)
         self._leave(at, "backward")
         self._after = "pass"
 
@@ -161,40 +217,55 @@ class Course:
         if optimizer in self._updating:  # that step was left by an exception
             self._updating.clear()
             self._open.clear()
-        self._until(at, self._open[-1] if self._open else self._gap())
+        if self._after == "call" and self._differentiated:
+            self._after = "pass"
+        # The next batch may have been taken since the backward pass.
+        self._until(at, "update" if self._inputs and not self._open else self._phase())
+        if self._differentiated and not self._inputs:
+            self._count_pass()
+        if self._after == "call":
+            self._after = "batch"
         self._updating[optimizer] = len(self._open)
         self._open.append(phase)
 
+    def search(self, at: float, _: Any) -> None:
+        """The optimizer evaluates the same samples several times in this step."""
+        self._searches = True
+
     def exchange(self, at: float, method: int) -> None:
         """What makes the optimizer's step when the ranks have exchanged what they need for it."""
-        self.update(at, method, "exposed_communication")
+        self.update(at, method, WAITING)
 
     def updated(self, at: float, optimizer: int) -> None:
         self._until(at, self._open[-1] if self._open else OTHER)
         del self._open[self._updating.pop(optimizer, len(self._open)):]
         if self._updating or not self.trained:
             return
-        accumulated = 0 if self._alone is None else self._accumulated()
+        step = self._ended(at, 0)
+        if self._alone is not None:
+            self._accumulate(step)
         # Another optimizer's update without a new batch belongs to the same step.
         if self._step is None or self._batches or optimizer in self._updated:
-            self._end_step()
+            if self._step is not None:
+                self.steps.write(self._step)
             self._updated = {optimizer}
             self._batches = 0
-            self._step = (at, self._used() + accumulated, self._waited)
+            step.loaded += self._used()
+            self._step = step
         else:
-            _, samples, waited = self._step
-            self._step = (at, samples, waited + self._waited)
+            self._step.end = at
+            self._step.waited += step.waited
             self._updated.add(optimizer)
-        self._waited = 0.0
         self._after = "update"
         if at - self._written >= TOGETHER:
             self._flush(at)
 
     def enter(self, at: float, phase: str) -> None:
         """Any other phase begins."""
-        self._until(at, self._open[-1] if self._open else self._gap())
+        self._until(at, self._phase())
         if phase == "checkpoint" and not self._open:
-            self._settle(evaluated=bool(self._undecided) or self._evaluates and self.trained)
+            self._settle(evaluated=bool(self._undecided or self._inferred)
+                         or self._evaluates and self.trained)
             self._evaluates = False
         self._open.append(phase)
 
@@ -205,30 +276,84 @@ class Course:
         """The model is put into its mode for evaluation, which may mean one."""
         self._evaluates = True
         if not self._open and self._held is None:
-            self._until(at, self._gap())
+            self._until(at, self._phase())
             self._held = Spans(at)
 
     def train(self, at: float, _: Any) -> None:
         """And back."""
         self._evaluates = False
         if not self._open and not self._undecided:
-            self._until(at, self._gap())
+            self._until(at, self._phase())
             self._settle(evaluated=self.trained)
 
     def finish(self, at: float) -> None:
         """The process ends."""
-        self._until(at, OTHER)
-        self._settle(evaluated=bool(self._undecided))
-        for step in self._alone or []:
-            self._step = step
-            self._end_step()
-        self._end_step()
+        if self._alone is not None and self._inputs:
+            self._alone.append(self._ended(self._last, self._used()))
+        if self._undecided or self._inferred:
+            self._until(at, OTHER)
+        self._settle(evaluated=bool(self._undecided or self._inferred))
+        self._write_alone()
+        if self._step is not None:
+            self.steps.write(self._step)
+        self._alone = self._step = None
         self._flush(at)
 
     # ---- what lies between them ----
 
-    def _gap(self) -> str:
-        return AFTER.get(self._after, OTHER)
+    def _phase(self) -> str:
+        """The one that the program has been in since the last mark."""
+        if not self._open:
+            return AFTER.get(self._after, OTHER)
+        in_closure = self._after == "call" and len(self._open) == len(self._updating)
+        return "forward" if in_closure else self._open[-1]
+
+    def _until_call(self, at: float) -> None:
+        """Names the time before a call of a model."""
+        if len(self._open) > len(self._updating):
+            self._until(at, self._open[-1])
+        elif self._open or self._after in ("batch", "call"):
+            self._until(at, "forward")
+        else:
+            # The loop has waited for another thread's batch if it went on as soon as that came.
+            asked, came = self._loaded
+            asked = max(asked, self._last)
+            if came > asked and at - came < HANDOVER + (came - asked) / 2:
+                self._until(asked, OTHER)
+                self._until(min(came, at), "data_wait")
+            self._until(at, OTHER)
+
+    def _begin_forward(self, at: float) -> None:
+        self._until_call(at)
+        if self._after == "pass" and self._alone is not None and self._inputs and not self._open:
+            self._add_alone(self._ended(at, 0))
+        undecided = self._held is not None or not self.trained
+        if undecided and not any(way.batches for way in self._undecided):
+            if self._inferred > 1:  # a single call may have made this step's targets
+                self._settle(evaluated=True)
+            if not self.trained and self._after != "call" and not self._undecided:
+                self._settle(evaluated=False)
+                self._held = Spans(at)  # the start ends here if a backward pass follows
+        self._after = "call"
+
+    def _count_pass(self) -> None:
+        """The calls so far have led to gradients."""
+        if self._held is not None or not self.trained:
+            self._begin_training()
+        for way in self._passes:
+            if way.early:
+                way.backward += 1
+        if self._calls:
+            self._model = self._calls[0].model
+        if not (self._searches and self._inputs):
+            self._inputs.append(self._calls)
+        self._calls = []
+
+    def _ended(self, at: float, loaded: int) -> Step:
+        step = Step(at, self._waited, loaded, self._inputs)
+        self._waited, self._inputs = 0.0, []
+        self._differentiated = self._searches = False
+        return step
 
     def _used(self) -> int:
         """Samples since the last step."""
@@ -237,25 +362,44 @@ class Course:
             samples += way.used()
         return samples
 
-    def _accumulated(self) -> int:
-        """The first update: the passes before it belong to its step. Gives their samples."""
-        passes, self._alone = self._alone or [], None
-        self._waited += sum(waited for _, _, waited in passes)
-        return sum(samples for _, samples, _ in passes)
+    def _add_alone(self, step: Step) -> None:
+        assert self._alone is not None
+        self._alone.append(step)
+        if len(self._alone) >= ACCUMULATED or NO_OPTIMIZER in self._warned:
+            self._write_alone()
+        if step.end - self._written >= TOGETHER:
+            self._flush(step.end)
+
+    def _write_alone(self) -> None:
+        if self._alone:
+            self._warn(NO_OPTIMIZER)
+            for step in self._alone:
+                self.steps.write(step)
+            self._alone.clear()
+
+    def _accumulate(self, step: Step) -> None:
+        """The passes before the first update belong to its step."""
+        earlier, self._alone = self._alone or [], None
+        step.waited += sum(each.waited for each in earlier)
+        step.loaded += sum(each.loaded for each in earlier)
+        step.passes[:0] = [calls for each in earlier for calls in each.passes]
 
     def _until(self, at: float, phase: str) -> None:
         time = at - self._last
         if time <= 0:
             return
+        if phase == WAITING and "checkpoint" in self._open:
+            phase = "checkpoint"
         if self._held is not None:
             self._held.times[phase] += time
-        elif time < SHORT:
-            self._short.times[phase] += time
         else:
-            self._add(phase, self._last, at)
+            if time < PAUSE:
+                self._short.times[phase] += time
+            else:
+                self._add(phase, self._last, at)
+            if phase == WAITING and self.trained:
+                self._waited += time
         self._last = at
-        if phase == "exposed_communication" and self._held is None:
-            self._waited += time
 
     def _leave(self, at: float, phase: str) -> None:
         self._until(at, self._open[-1] if self._open else OTHER)
@@ -272,7 +416,8 @@ class Course:
             return
         # Two loaders that are read side by side belong together; else one evaluation has ended.
         last = self._undecided[-1] if self._undecided else None
-        if last and (len(last.batches) > 1 or way.gradients and not last.gradients):
+        if last and (len(last.batches) > 1 or way.gradients and not last.gradients
+                     or self._inferred > 1):
             self._settle(evaluated=True)
         elif not self._undecided and not self.trained:
             self._settle(evaluated=False)
@@ -295,11 +440,16 @@ class Course:
     def _settle(self, evaluated: bool) -> None:
         held, self._held = self._held, None
         self._undecided = []
+        self._inferred = 0
         if held is None:
             return
         if evaluated:
+            if self._called >= held.begin:
+                self._calls = []
             self._add("evaluation", held.begin, self._last)
             return
+        if self.trained:
+            self._waited += held.times.get(WAITING, 0.0)
         begin = held.begin
         for phase, end in held:
             self._add(phase, begin, end)
@@ -309,7 +459,7 @@ class Course:
 
     def _add(self, phase: str, begin: float, end: float) -> None:
         """What follows the short spans."""
-        if end - begin < SHORT:
+        if end - begin < (PAUSE if phase in ("evaluation", "checkpoint") else SHORT):
             self._short.times[phase] += end - begin
         else:
             self._end_short(end)
@@ -326,14 +476,14 @@ class Course:
         if self.trained and phase != OTHER:
             self._lines.append(f"P {begin:.6f} {end:.6f} {phase}\n")
 
-    def _end_step(self) -> None:
-        if self._step is not None:
-            self._lines.append("S %.6f %d %.6f\n" % self._step)  # noqa: UP031 - the fastest
-        self._step = None
+    def _warn(self, text: str) -> None:
+        if text not in self._warned:
+            self._warned.add(text)
+            self._lines.append(f"W {text}\n")
 
     def _flush(self, at: float) -> None:
         self._written = at
         self._end_short(self._last if self._held is None else self._held.begin)
-        if self._lines:
+        if self._lines and self.trained:
             self._write("".join(self._lines))
             self._lines.clear()

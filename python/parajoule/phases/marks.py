@@ -1,6 +1,6 @@
-"""Where PyTorch comes by the turning points of a training: the loader's next batch, the backward
-pass, the optimizer's step, and a few more. Each is wrapped once, and does what it did before: nothing
-here may throw, and what has been consumed is not there for the program any more.
+"""Where PyTorch comes by the turning points of a training: the loader's next batch, the call of
+the model, the backward pass, the optimizer's step, and a few more. Each is wrapped once, and does
+what it did before: nothing here may throw, or consume what the program still needs.
 """
 
 from __future__ import annotations
@@ -14,19 +14,30 @@ from time import monotonic
 from types import ModuleType
 from typing import Any, Callable
 
-from .course import Course, Pass
+from . import calls
+from .course import WAITING, Course
+from .models import Models
 from .recorder import Recorder
+from .steps import Pass
+
+# The methods of ProcessGroup behind the functions of torch.distributed, in any version.
+COLLECTIVES = ("allreduce", "allreduce_coalesced", "allgather", "_allgather_base",
+               "all_gather_single", "allgather_coalesced", "alltoall", "alltoall_base",
+               "all_to_all_single", "barrier", "broadcast", "gather", "gather_single", "reduce",
+               "reduce_scatter", "_reduce_scatter_base", "reduce_scatter_single", "scatter", "send",
+               "recv")
 
 _recorder: Recorder | None = None  # of this process, since PyTorch is there
+_models: Models | None = None
 
 
-def _there() -> Recorder:
-    assert _recorder is not None, "torch comes before what is built on it"
-    return _recorder
+def _there() -> tuple[Recorder, Models]:
+    assert _recorder is not None and _models is not None, "torch comes before what is built on it"
+    return _recorder, _models
 
 
 def _in_phase(phase: str, inner: Callable[..., Any]) -> Callable[..., Any]:
-    add = _there().add
+    add = _there()[0].add
 
     @functools.wraps(inner)
     def wrapped(*arguments: Any, **named: Any) -> Any:
@@ -40,16 +51,74 @@ def _in_phase(phase: str, inner: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _attach_torch(torch: Any) -> None:
-    global _recorder
+    global _recorder, _models
     _recorder = Recorder(torch, os.environ["PARAJOULE_REGIONS"])
+    _models = Models(torch, _recorder)
+    _attach_models(torch, _models)
     _attach_loader(torch, _recorder)
     _attach_backward(torch, _recorder)
+    _attach_grad(torch, _recorder, _models)
     _attach_optimizers(torch, _recorder)
+    _attach_scaler(getattr(torch.amp, "GradScaler", None) or torch.cuda.amp.GradScaler, _recorder)
     _attach_modes(torch.nn.Module, _recorder)
+    _attach_graphs(torch.cuda.CUDAGraph, _recorder, _models)
     torch.save = torch.serialization.save = _in_phase("checkpoint", torch.save)
     if torch.distributed.is_available():
-        work = torch._C._distributed_c10d.Work
-        work.wait = _in_phase("exposed_communication", work.wait)
+        _attach_communication(torch)
+
+
+def _attach_models(torch: Any, models: Models) -> None:
+    # Each of these is false unless torch.compile traces it. PyTorch 1 has no compiler.
+    compiling = (getattr(getattr(torch, "compiler", None), "is_dynamo_compiling", None)
+                 or getattr(torch._utils, "is_compiling", bool))
+    module = torch.nn.Module
+    module.__call__ = calls.wrap(module.__call__, compiling, models.inside, models.call)
+
+
+def _attach_communication(torch: Any) -> None:
+    c10d = torch._C._distributed_c10d
+    c10d.Work.wait = _in_phase(WAITING, c10d.Work.wait)
+    # DistributedDataParallel broadcasts its buffers with this, before the forward pass.
+    torch.distributed._broadcast_coalesced = _in_phase(WAITING, c10d._broadcast_coalesced)
+    if not (torch.version.cuda or torch.version.hip):
+        return
+    # NCCL puts a call without async_op on the program's own stream, before any wait for it.
+    for name in COLLECTIVES:
+        if hasattr(c10d.ProcessGroup, name):
+            _attach_collective(c10d.ProcessGroup, name)
+
+
+def _attach_collective(group: Any, name: str) -> None:
+    inner, add = getattr(group, name), _there()[0].add
+
+    def method(self: Any, *arguments: Any, **named: Any) -> Any:
+        add((monotonic(), get_ident(), Course.enter, WAITING))
+        try:
+            return inner(self, *arguments, **named)
+        finally:
+            add((monotonic(), get_ident(), Course.leave, WAITING))
+
+    # For a subclass in Python, pybind11 takes this for an override and calls it again, unless the
+    # calling frame has the method's name. Code cannot be renamed before Python 3.8.
+    if hasattr(method.__code__, "replace"):
+        method.__code__ = method.__code__.replace(co_name=name)
+        setattr(group, name, functools.wraps(inner)(method))
+
+
+def _attach_graphs(graph: Any, recorder: Recorder, models: Models) -> None:
+    """Replays within a model, such as those of torch.compile, are a part of its passes."""
+    inner = graph.replay
+
+    @functools.wraps(inner)
+    def replay(self: Any) -> Any:
+        if get_ident() not in models.inside:
+            now = monotonic()
+            recorder.add((now, get_ident(), Course.replay, None))
+            if now > recorder.due:
+                recorder.hand_on()
+        return inner(self)
+
+    graph.replay = replay
 
 
 def _attach_loader(torch: Any, recorder: Recorder) -> None:
@@ -117,8 +186,13 @@ def _attach_backward(torch: Any, recorder: Recorder) -> None:
 
     @functools.wraps(inner)
     def backward(tensors: Any, *arguments: Any, **named: Any) -> Any:
+        root = tensors[0] if isinstance(tensors, (list, tuple)) and tensors else tensors
+        if recorder.follows:
+            recorder.follow(root)
+            if not recorder.trains:
+                recorder.begin_training()
         add((monotonic(), get_ident(), begin, None))
-        hook = recorder.hook(tensors) if recorder.peers else None
+        hook = recorder.hook(root) if recorder.peers else None
         try:
             return inner(tensors, *arguments, **named)
         finally:
@@ -129,18 +203,60 @@ def _attach_backward(torch: Any, recorder: Recorder) -> None:
     torch.autograd.backward = backward
 
 
-def _attach_optimizers(torch: Any, recorder: Recorder) -> None:
+def _attach_grad(torch: Any, recorder: Recorder, models: Models) -> None:
+    inner, add = torch.autograd.grad, recorder.add
+
+    @functools.wraps(inner)
+    def grad(*arguments: Any, **named: Any) -> Any:
+        if get_ident() in models.inside:  # a part of its forward pass
+            return inner(*arguments, **named)
+        recorder.differentiated = True
+        add((monotonic(), get_ident(), Course.differentiate, None))
+        try:
+            return inner(*arguments, **named)
+        finally:
+            add((monotonic(), get_ident(), Course.leave, "backward"))
+
+    torch.autograd.grad = grad
+
+
+def _attach_scaler(scaler: Any, recorder: Recorder) -> None:
+    """Its `step` ends a step also where it skips that of the optimizer."""
+    inner, add = scaler.step, recorder.add
+
+    @functools.wraps(inner)
+    def step(self: Any, optimizer: Any, *arguments: Any, **named: Any) -> Any:
+        add((monotonic(), get_ident(), Course.update, -id(optimizer)))
+        try:
+            return inner(self, optimizer, *arguments, **named)
+        finally:
+            add((monotonic(), get_ident(), Course.updated, -id(optimizer)))
+
+    scaler.step = step
+
+
+def _update_marks(torch: Any, recorder: Recorder) -> tuple[Callable[..., None], ...]:
+    """What to call before and after an optimizer's step."""
     add, begin, end = recorder.add, Course.update, Course.updated
 
     def before(optimizer: Any, *_: Any) -> None:
         add((monotonic(), get_ident(), begin, id(optimizer)))
+        if isinstance(optimizer, torch.optim.LBFGS):
+            add((monotonic(), get_ident(), Course.search, None))
 
     def after(optimizer: Any, *_: Any) -> None:
+        if recorder.differentiated and not recorder.trains:
+            recorder.begin_training()
         now = monotonic()
         add((now, get_ident(), end, id(optimizer)))
         if now > recorder.due:
             recorder.hand_on()
 
+    return before, after
+
+
+def _attach_optimizers(torch: Any, recorder: Recorder) -> None:
+    before, after = _update_marks(torch, recorder)
     module = sys.modules["torch.optim.optimizer"]
     if hasattr(module, "register_optimizer_step_pre_hook"):
         module.register_optimizer_step_pre_hook(before)
@@ -152,13 +268,15 @@ def _attach_optimizers(torch: Any, recorder: Recorder) -> None:
     @functools.wraps(made)
     def _hook_for_profile(self: Any) -> None:
         made(self)
-        step = type(self).step
-        if not getattr(step, "parajoule", False):
-            metered = _between(before, step, after)
-            metered.parajoule = metered.hooked = True  # type: ignore[attr-defined]
-            type(self).step = metered
+        _mark_steps(type(self), before, after)
 
     torch.optim.Optimizer._hook_for_profile = _hook_for_profile
+
+
+def _mark_steps(kind: Any, before: Callable[..., None], after: Callable[..., None]) -> None:
+    if not getattr(kind.step, "parajoule", False):
+        kind.step = _between(before, kind.step, after)
+        kind.step.parajoule = kind.step.hooked = True
 
 
 def _between(before: Callable[..., None], step: Callable[..., Any],
@@ -197,7 +315,89 @@ def _attach_modes(module: Any, recorder: Recorder) -> None:
 
 def _attach_compiler(rules: Any) -> None:
     """torch.compile leaves our files out of what it compiles, as it does those of PyTorch."""
-    rules.add(__name__.rpartition(".")[0])
+    for name in ("course", "device", "marks", "models", "recorder", "steps"):
+        rules.add(f"{__package__}.{name}")
+
+
+def _attach_frames(frames: Any) -> None:
+    """Nor does it begin to compile at our `Module.__call__`, which all modules share."""
+    frames.skip_code(calls.CODE)
+    torch = sys.modules["torch"]
+    if hasattr(torch.optim.Optimizer, "profile_hook_step"):
+        _keep_update_marks(torch, frames.TorchPatcher)
+
+
+def _keep_update_marks(torch: Any, patcher: Any) -> None:
+    """Early versions of torch.compile take the hooks off PyTorch's optimizers."""
+    base, patch = torch.optim.Optimizer, patcher.patch
+    with_hooks = base.profile_hook_step(bool).__code__
+
+    def runs_hooks(step: Any) -> bool:
+        return step is not None and (getattr(step, "__code__", None) is with_hooks
+                                     or runs_hooks(getattr(step, "__wrapped__", None)))
+
+    @functools.lru_cache(None)
+    def patch_and_mark() -> None:
+        patch()
+        for kind in vars(torch.optim).values():
+            is_optimizer = isinstance(kind, type) and issubclass(kind, base)
+            if is_optimizer and getattr(kind.step, "hooked", False) and not runs_hooks(kind.step):
+                _mark_steps(kind, *_update_marks(torch, _there()[0]))
+
+    patcher.patch = staticmethod(patch_and_mark)
+
+
+def _attach_distributed_checkpoint(module: Any) -> None:
+    for name in ("save", "async_save", "save_state_dict"):
+        if hasattr(module, name):
+            setattr(module, name, _in_phase("checkpoint", getattr(module, name)))
+
+
+def _attach_tensor_parallel(module: Any) -> None:
+    inner, add = module.parallelize_module, _there()[0].add
+
+    @functools.wraps(inner)
+    def parallelize_module(module: Any, device_mesh: Any = None, *more: Any, **named: Any) -> Any:
+        found = inner(module, device_mesh, *more, **named)
+        if device_mesh is None or device_mesh.mesh.numel() > 1:
+            add((monotonic(), get_ident(), Course.share, None))
+        return found
+
+    module.parallelize_module = parallelize_module
+
+
+def _attach_pipeline(module: Any) -> None:
+    """A stage runs its passes in the order of a schedule, and some by autograd.grad."""
+    (recorder, models), stage = _there(), module._PipelineStageBase
+    inner, add = stage.forward_one_chunk, recorder.add
+
+    @functools.wraps(inner)
+    def forward_one_chunk(self: Any, fwd_chunk_id: int, args: Any, kwargs: Any = None, *more: Any,
+                          **named: Any) -> Any:
+        if self.has_backward:
+            given = models.input_of(id(self), args or (), kwargs or {})[0]
+            add((monotonic(), get_ident(), Course.microbatch, (self.stage_index, given)))
+        else:
+            add((monotonic(), get_ident(), Course.infer, id(self)))
+        try:
+            return inner(self, fwd_chunk_id, args, kwargs, *more, **named)
+        finally:
+            add((monotonic(), get_ident(), Course.leave, "forward"))
+
+    def before(self: Any) -> None:
+        if self.has_backward:
+            if not recorder.trains:
+                recorder.begin_training()
+            add((monotonic(), get_ident(), Course.backward, None))
+
+    def after(self: Any) -> None:
+        if self.has_backward:
+            add((monotonic(), get_ident(), Course.passed, None))
+
+    stage.forward_one_chunk = forward_one_chunk
+    for name in ("backward_one_chunk", "backward_weight_one_chunk"):
+        if hasattr(stage, name):
+            setattr(stage, name, _between(before, getattr(stage, name), after))
 
 
 def _attach_safetensors(module: Any) -> None:
@@ -206,7 +406,7 @@ def _attach_safetensors(module: Any) -> None:
 
 def _attach_method(module: Any) -> None:
     """`step` of our own methods makes the optimizer's step, and otherwise waits for the ranks."""
-    recorder = _there()
+    recorder = _there()[0]
 
     def before(method: Any) -> None:
         mark = Course.exchange if recorder.has_peers() else Course.update
@@ -224,5 +424,9 @@ ATTACH: dict[str, Callable[[ModuleType], None]] = {
     "torch": _attach_torch,
     "torch._dynamo.trace_rules": _attach_compiler,
     "torch._dynamo.skipfiles": _attach_compiler,  # its name before PyTorch 2.2
+    "torch._dynamo.eval_frame": _attach_frames,
+    "torch.distributed.checkpoint.state_dict_saver": _attach_distributed_checkpoint,
+    "torch.distributed.pipelining.stage": _attach_pipeline,
+    "torch.distributed.tensor.parallel.api": _attach_tensor_parallel,
     "safetensors.torch": _attach_safetensors,
     "parajoule.torch.method": _attach_method}

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
+import ctypes
 import os
 import sys
 import tempfile
@@ -16,6 +18,8 @@ from .device import Device
 FIELDS = 4  # of a mark: the moment, the thread, a function of `Course`, and what it is about; where
 # there may be a GPU, also its event
 ANY_THREAD = 0  # in place of the thread: one of autograd's, while that of the training waits
+# Of other threads only the loaders count, and only as something for which the training may wait.
+IN_BACKGROUND = {Course.take: Course.loading, Course.taken: Course.loaded}
 
 
 class Recorder:
@@ -27,7 +31,7 @@ class Recorder:
 
     The file begins with
 
-        R <rank> <GPU> <ranks>       GPU: its UUID; -: none
+        R <rank> <GPU> <ranks> <stage>       the GPU's UUID, the stage of a pipeline; -: none
 
     and goes on with the lines of `Course`.
     """
@@ -38,35 +42,83 @@ class Recorder:
         self._has_devices = bool(torch.version.cuda or torch.version.hip)
         self.add: Callable[[Any], None] = (
             self._add_with_event if self._has_devices else self._marks.extend)
+        self._device: Device | None = None  # the model's GPU
         self._begin()
-        os.register_at_fork(after_in_child=self._begin)
+        os.register_at_fork(after_in_child=self._forked)
         atexit.register(self.finish)
 
     def _begin(self) -> None:
         self.peers = False  # there are other ranks
+        self.trains = False  # there was a backward pass, so its thread and GPU are known
+        self.follows = True  # `follow` has something to do
+        self.differentiated = False  # autograd.grad was called, which may stand for one
+        self._place: tuple[Any, Any] = (0, 1)  # the rank, and the number of ranks
         self._file = -1
         self._works = True
         self._lock = Lock()
-        self._thread = get_ident()
+        self.thread = get_ident()  # the one that trains
         self._marks.clear()
-        self._device = Device(self._cuda) if self._has_devices else None
         now = monotonic()
         self.due = now + TOGETHER
         self._course = Course(now, self._write)
+
+    def _forked(self) -> None:
+        if self._device is not None:
+            # CUDA does not work after a fork, and destroying an event would abort the process.
+            ctypes.pythonapi.Py_IncRef(ctypes.py_object(self._device))
+            self._device = None
+        self._begin()
+
+    def follow(self, tensor: Any) -> None:
+        """A forward or backward pass begins. Until the program `trains`, it shows which thread
+        does, and `tensor` on which GPU: that need not be the thread's current one."""
+        try:
+            if not self.trains:
+                self._adopt(tensor)
+            elif self._device is not None and get_ident() == self.thread:
+                self._device.follow()
+        except Exception as error:  # noqa: BLE001 - the program must not suffer
+            self._give_up(error)
+
+    def _adopt(self, tensor: Any) -> None:
+        on_gpu = self._has_devices and getattr(tensor, "is_cuda", False)
+        moved = on_gpu and self._cuda.is_initialized() and (
+            self._device is None or self._device.index != tensor.device.index)
+        if moved or get_ident() != self.thread:
+            with self._lock:
+                self._tell(passed=True)
+                if get_ident() != self.thread:
+                    self.thread = get_ident()
+                    self._course.change_thread()
+                if moved:
+                    self._device = Device(self._cuda, tensor.device.index)
+
+    def begin_training(self) -> None:
+        """The first backward pass begins. A short training may have left its process group before
+        anything is written."""
+        self.trains, self.follows = True, self._device is not None
+        self.peers = self.has_peers()
+        if self.peers:
+            distributed = self._torch.distributed
+            self._place = (distributed.get_rank(), distributed.get_world_size())
+        else:
+            self._place = (os.environ.get("RANK", "0"), os.environ.get("WORLD_SIZE", "1"))
+        # A process of multiprocessing ends without what atexit knows.
+        if "multiprocessing.util" in sys.modules:
+            sys.modules["multiprocessing.util"].Finalize(None, self.finish, exitpriority=100)
 
     def finish(self) -> None:
         """What is told after it is lost."""
         self.hand_on(last=True)
         self._works = False
 
-    def hook(self, tensors: Any) -> Any:
+    def hook(self, root: Any) -> Any:
         """Has the backward pass from there say when it has nothing more to compute: what is left
         to do then is to wait for sums over the ranks. Gives the hook, to be removed afterwards.
 
         Autograd calls back in the order in which it was asked to, and DistributedDataParallel asks
         when its last gradient is there, to wait for its sums.
         """
-        root = tensors[0] if isinstance(tensors, (list, tuple)) and tensors else tensors
         if not isinstance(root, self._torch.Tensor) or not root.requires_grad:
             return None
         engine = self._torch.autograd.Variable._execution_engine
@@ -79,7 +131,7 @@ class Recorder:
     def _add_with_event(self, mark: Any) -> None:
         event = None
         try:
-            if self._cuda.is_initialized() and self._works and self._device is not None:
+            if self._device is not None and self._works and mark[1] in (self.thread, ANY_THREAD):
                 event = self._device.event()
         except Exception as error:  # noqa: BLE001 - the program must not suffer
             self._give_up(error)
@@ -87,36 +139,37 @@ class Recorder:
 
     def hand_on(self, last: bool = False) -> None:
         """Works on the marks that wait; to be called when the time is `due`."""
+        if self._device is not None and get_ident() != self.thread and not last:
+            return  # another thread's current GPU would get a context
         if not self._lock.acquire(blocking=False):
             return  # another thread is at it
         try:
-            fields = self._marks[:]
-            del self._marks[:len(fields)]
-            if self._works:
-                self._tell(fields, last)
+            self._tell(passed=last)
+            if last and self._works:
+                self._course.finish(monotonic())
         except Exception as error:  # noqa: BLE001 - the program must not suffer
             self._give_up(error)
         finally:
             self._lock.release()
 
-    def _tell(self, fields: list[Any], last: bool) -> None:
-        course = self._course
-        for at, thread, call, about in self._passed(fields, last):
-            # Threads that load data or keep logs tell nothing.
-            if thread != self._thread and thread != ANY_THREAD:
-                if call is not Course.backward or course.trained:
-                    continue
-                self._thread = thread  # the program does not train where it imported PyTorch
-            call(course, at, about)
-        now = monotonic()
-        self.due = now + TOGETHER
+    def _tell(self, passed: bool) -> None:
+        """`passed`: also the marks that the GPU has not reached."""
+        fields = self._marks[:]
+        del self._marks[:len(fields)]
+        self.due = monotonic() + TOGETHER
+        if not self._works:
+            return
+        course, own = self._course, self.thread
+        for at, thread, call, about in self._passed(fields, passed):
+            if thread == own or thread == ANY_THREAD:
+                call(course, at, about)
+            elif call in IN_BACKGROUND:
+                IN_BACKGROUND[call](course, at, about)
         self.peers = self.has_peers()
-        if last:
-            course.finish(now)
 
     def _passed(self, fields: list[Any], last: bool) -> Iterable[Any]:
         """The marks without their events. Those that a GPU has yet to pass wait again."""
-        if self._device is not None and self._cuda.is_initialized():
+        if self._device is not None:
             marks, left = self._device.moments(list(zip(*[iter(fields)] * (FIELDS + 1))), last)
             self._marks[:0] = [field for mark in left for field in mark]
             return marks
@@ -126,8 +179,11 @@ class Recorder:
 
     def _give_up(self, error: Exception) -> None:
         if self._works:
-            print(f"parajoule: the phases of this training are not recorded any more: {error!r}",
-                  file=sys.stderr)
+            text = f"the phases of this training are not recorded any more: {error!r}"
+            print(f"parajoule: {text}", file=sys.stderr)
+            if self._file >= 0:
+                with contextlib.suppress(OSError):
+                    os.write(self._file, f"W {text.splitlines()[0]}\n".encode(errors="replace"))
         self._works = False
 
     def has_peers(self) -> bool:
@@ -140,24 +196,12 @@ class Recorder:
     def _write(self, lines: str) -> None:
         if self._file < 0:
             self._file, _ = tempfile.mkstemp(prefix=f"{os.getpid()}-torch-", dir=self._folder)
-            lines = f"R {self._rank()} {self._gpu()} {self._ranks()}\n{lines}"
-            # A process of multiprocessing ends without what atexit knows.
-            if "multiprocessing.util" in sys.modules:
-                sys.modules["multiprocessing.util"].Finalize(None, self.finish, exitpriority=100)
+            stage = self._course.steps.stage
+            rank, ranks = self._place
+            lines = f"R {rank} {self._gpu()} {ranks} {'-' if stage is None else stage}\n{lines}"
         os.write(self._file, lines.encode())
 
-    def _rank(self) -> int:
-        if self.has_peers():
-            return int(self._torch.distributed.get_rank())
-        return int(os.environ.get("RANK", "0"))
-
-    def _ranks(self) -> int:
-        if self.has_peers():
-            return int(self._torch.distributed.get_world_size())
-        return int(os.environ.get("WORLD_SIZE", "1"))
-
     def _gpu(self) -> str:
-        cuda = self._cuda
-        if self._device is None or not cuda.is_initialized():
+        if self._device is None:
             return "-"
-        return str(getattr(cuda.get_device_properties(cuda.current_device()), "uuid", "-"))
+        return str(getattr(self._cuda.get_device_properties(self._device.index), "uuid", "-"))

@@ -280,8 +280,8 @@ void keep_for_predictions(const store::Reader& record, ReportInput& input) {
   if (record.standing() != store::Standing::done) return;
   const auto [id, kind] = std::pair(record.run().id, record.run().kind);
   if (kind == store::Kind::rehearsal) input.rehearsals.emplace(id, record.path());
-  if (kind != store::Kind::run) return;
-  input.trainings.emplace(id, record.path());
+  if (kind != store::Kind::run && kind != store::Kind::measure) return;
+  if (kind == store::Kind::run) input.trainings.emplace(id, record.path());
   if (!record.setting("prediction").value_or("").empty()) input.planned.emplace(id, record.path());
 }
 

@@ -27,6 +27,15 @@ double most_joules(const std::vector<Choice>& choices) {
   return most;
 }
 
+std::string work_text(const Answer& answer) {
+  const Question& question = answer.question;
+  std::string samples = fmt::format("{:.0f} samples", question.samples);
+  if (!question.steps) return samples;
+  const int nodes = question.nodes.front();
+  return fmt::format("{} steps on {} node{}{}", *question.steps, nodes, nodes == 1 ? "" : "s",
+                     answer.known.counted ? ", " + samples : "");
+}
+
 std::string table_text(const Answer& answer, terminal::Look look) {
   const bool methods = answer.known.methods.size() > 1;
   const bool caps = std::ranges::any_of(
@@ -47,10 +56,10 @@ std::string table_text(const Answer& answer, terminal::Look look) {
   const terminal::EnergyUnit unit = unit_of(base::Joules{most_joules(answer.table)});
   for (std::size_t i = 0; i < answer.table.size(); ++i) {
     const Choice& choice = answer.table[i];
-    std::vector<std::string> cells = {fmt::format("{}{}", i == answer.best ? "* " : "", i + 1),
-                                      fmt::format("{}", choice.setup.nodes),
-                                      fmt::format("{}", choice.devices),
-                                      fmt::format("{}", choice.setup.batch)};
+    std::vector<std::string> cells = {
+        fmt::format("{}{}", i == answer.best ? "* " : "", i + 1),
+        fmt::format("{}", choice.setup.nodes), fmt::format("{}", choice.devices),
+        answer.known.counted ? fmt::format("{}", choice.setup.batch) : "?"};
     if (methods) cells.push_back(answer.known.methods[choice.method].name);
     if (caps) cells.push_back(cap_text(choice.setup.cap));
     cells.push_back(time_text(choice.seconds));
@@ -207,10 +216,16 @@ std::vector<std::string> assumptions(const Answer& answer) {
   std::vector<std::string> lines;
   std::int64_t most = 0;
   for (const Choice& choice : answer.table) most = std::max(most, choice.global_batch());
-  lines.push_back(fmt::format(
-      "{:.0f} samples are enough, and training still learns with {} samples in an update "
-      "(--max-global-batch sets another limit)",
-      answer.question.samples, most));
+  const Question& question = answer.question;
+  if (question.steps && (question.nodes.size() > 1 || question.batches.size() > 1))
+    lines.emplace_back("a run with a larger global batch needs fewer steps, for the same samples");
+  if (!answer.known.counted)
+    lines.emplace_back("each rank has the same batch as in the pilot runs");
+  else
+    lines.push_back(fmt::format(
+        "{:.0f} samples are enough, and training still learns with {} samples in an update "
+        "(--max-global-batch sets another limit)",
+        answer.question.samples, most));
   if (answer.known.machine.empty())
     lines.emplace_back("all nodes are like those of the pilot runs, and nobody else uses them");
   else
@@ -271,9 +286,9 @@ std::vector<std::string> unpredicted(const Answer& answer) {
 
 std::string answer_text(const Answer& answer, terminal::Look look) {
   std::string text =
-      fmt::format("{}: {:.0f} samples; simulated from {} pilot run{}, with 95 % intervals\n\n",
-                  terminal::shown(answer.name), answer.question.samples,
-                  answer.known.sources.size(), answer.known.sources.size() == 1 ? "" : "s");
+      fmt::format("{}: {}; simulated from {} pilot run{}, with 95 % intervals\n\n",
+                  terminal::shown(answer.name), work_text(answer), answer.known.sources.size(),
+                  answer.known.sources.size() == 1 ? "" : "s");
   text += table_text(answer, look) + "\n";
   for (const std::string& line :
        {verdict(answer), next_doubling(answer), undecided_text(answer), unlisted_text(answer)})

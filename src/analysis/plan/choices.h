@@ -47,6 +47,8 @@ struct Question {
   std::vector<std::optional<double>> caps = {};  ///< empty: those measured, and none
   Limits limits = {};
   std::optional<std::int64_t> epochs = {};  ///< that hold the samples, if the experiment has others
+  /// Instead of `samples`: those of so many steps on the fewest nodes, with the first batch size.
+  std::optional<std::int64_t> steps = {};
 };
 
 /// A run with its prediction.

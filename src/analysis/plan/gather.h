@@ -42,6 +42,7 @@ struct Wanted {
   std::vector<std::string> methods = {};
   std::vector<std::string> with_servers = {};  ///< names of methods that cannot be predicted
   std::vector<std::string> strategies = {};    ///< names of all methods that an experiment may have
+  bool in_steps = false;  ///< its length is given so, which needs no samples of the pilot runs
 };
 
 struct Known {
@@ -54,6 +55,7 @@ struct Known {
   std::vector<std::string> sources = {};  ///< pilot runs that were used
   std::vector<std::string> left_out = {};     ///< with the reason
   std::set<std::string> unread_columns = {};  ///< of tables of pilot runs
+  bool counted = true;                        ///< as of its pilot runs
 };
 
 std::variant<Known, Unknown> known_by(const Gathered& gathered, const Wanted& wanted);

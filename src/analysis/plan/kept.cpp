@@ -1,10 +1,12 @@
 #include "analysis/plan/kept.h"
 
+#include <algorithm>
 #include <charconv>
 #include <sstream>
 
 #include <fmt/format.h>
 
+#include "base/plain_file.h"
 #include "base/public_names.h"
 #include "base/text.h"
 #include "base/toml.h"
@@ -97,6 +99,38 @@ std::optional<Prediction> prediction_in(std::string_view text) {
   else if (label != energy::name_of(energy::Label::measured))
     return {};
   return prediction;
+}
+
+std::string planned_program(const Answer& answer, std::size_t row) {
+  const Choice& choice = answer.table.at(row);
+  return fmt::format(
+      "{} work {} {} {}\n",
+      written({.seconds = choice.seconds, .joules = choice.joules, .label = answer.known.label}),
+      choice.steps, choice.devices, answer.known.counted ? choice.setup.batch : 0);
+}
+
+std::optional<PlannedWork> work_in(std::string_view text) {
+  text.remove_prefix(std::min(text.find(" work "), text.size()));
+  if (next_word(text) != "work") return {};
+  PlannedWork work;
+  for (std::int64_t* number : {&work.steps, &work.ranks, &work.batch}) {
+    const std::string_view word = next_word(text);
+    const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), *number);
+    if (error != std::errc() || end != word.data() + word.size()) return {};
+  }
+  return work;
+}
+
+std::string prediction_file(const std::filesystem::path& file) {
+  constexpr std::size_t most_bytes = 4096;
+  std::string text = base::plain_text(file, most_bytes);
+  text.erase(std::min(text.find('\n'), text.size()));
+  if (!prediction_in(text) || !work_in(text))
+    throw base::Error(base::Fault::input,
+                      fmt::format("'{}' is not a prediction of `parajoule plan --write` for a "
+                                  "PyTorch program",
+                                  file.string()));
+  return text;
 }
 
 std::string planned_experiment(const Experiment& experiment, const Answer& answer,

@@ -2,6 +2,7 @@
 
 // Predictions that runs keep: written into their experiment, found again in their records.
 
+#include <cstdint>
 #include <filesystem>
 #include <optional>
 #include <string>
@@ -23,6 +24,20 @@ struct Prediction {
 /// As the value of the key `prediction`, and back; none for anything else.
 std::string written(const Prediction& prediction);
 std::optional<Prediction> prediction_in(std::string_view text);
+
+/// The work that the prediction for a PyTorch program assumes.
+struct PlannedWork {
+  std::int64_t steps = 0;
+  std::int64_t ranks = 0;
+  std::int64_t batch = 0;  ///< of a rank; 0: not known
+};
+
+/// The prediction of this row of the answer's table, followed by its work.
+std::string planned_program(const Answer& answer, std::size_t row);
+std::optional<PlannedWork> work_in(std::string_view text);
+
+/// The line in a file of `planned_program`. Throws Error{input} for any other file.
+std::string prediction_file(const std::filesystem::path& file);
 
 /// An experiment as it is, before it is set up for a run.
 struct Experiment {

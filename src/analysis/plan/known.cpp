@@ -198,6 +198,9 @@ class Assembly {
  public:
   Assembly(const Gathered& gathered, const Wanted& wanted) : wanted_(wanted) {
     known_.left_out = gathered.left_out;
+    known_.counted = !wanted.in_steps || std::ranges::any_of(gathered.pilots, [](auto& pilot) {
+      return pilot.counted && pilot.batch > 0;
+    });
     for (const Pilot& pilot : gathered.pilots) take(pilot);
   }
 
@@ -217,6 +220,10 @@ class Assembly {
       leave_out(pilot, *why);
     else if (pilot.batch == 0)
       idle_.push_back(&pilot);
+    else if (known_.counted && !pilot.counted)
+      leave_out(pilot, wanted_.in_steps ? "its samples are unknown, unlike those of other runs"
+                                        : "its samples are unknown; plan with --steps, or measure "
+                                          "with --samples-per-step");
     else if (among(wanted_.with_servers, pilot))
       leave_out(pilot, servers_.emplace(of_servers(pilot.method)).why);
     else if (wanted_.methods.empty() || among(wanted_.methods, pilot))

@@ -26,8 +26,10 @@ void add_limits(CLI::App& command, Request& request) {
       "local batch sizes; default: from the pilot runs");
   add(command, "--caps", request.caps, "W,W",
       "power caps of a device; default: from the pilot runs");
-  add(command, "--samples", request.samples, "N",
-      "samples to train on; default: from the experiment");
+  CLI::Option* samples = add(command, "--samples", request.samples, "N",
+                             "samples to train on; default: from the experiment");
+  add(command, "--steps", request.steps, "N", "or the samples of so many steps on the fewest nodes")
+      ->excludes(samples);
   add(command, "--network", request.network, "GB/S",
       "speed of a node's network, if no pilot run had several nodes");
 }
@@ -56,7 +58,8 @@ void add_options(CLI::App& command, Options& options) {
   command.add_flag("--here", options.here, "make pilot runs on this machine, in spite of [slurm]");
   command.add_flag("--json", options.json, "print all runs as JSON");
   constexpr int most_rows = 7;
-  add(command, "--write", options.write, "RUN", "write this run of the table as an experiment")
+  add(command, "--write", options.write, "RUN",
+      "write this run of the table as an experiment, or its prediction for `measure`")
       ->check(CLI::Range(1, most_rows).description(""));
 }
 

@@ -63,8 +63,9 @@ struct Settled {
   Seconds end{0};
   double samples = 0;
   double sent_bytes = 0;
-  int steps = 0;             ///< of the rank that took most
-  std::set<int> ranks = {};  ///< that trained
+  int steps = 0;                       ///< of the rank that took most
+  std::set<int> ranks = {};            ///< that trained
+  std::vector<store::Step> rows = {};  ///< of the whole run
 };
 
 /// When the first steps are over: the moment at which the last rank had done them.
@@ -86,6 +87,7 @@ Seconds settled_from(const std::vector<store::Step>& steps, double settling_step
 Settled settled_part(const std::vector<store::Step>& steps, double settling_steps) {
   Settled part{.begin = settled_from(steps, settling_steps)};
   part.end = part.begin;
+  part.rows = steps;
   std::map<int, int> taken;
   for (const store::Step& step : steps) {
     if (step.samples > 0) part.ranks.insert(step.rank);
@@ -255,8 +257,7 @@ void add_evaluations(const store::Reader& record, const SeriesOfNodes& series,
   pilot.evaluations.power = power_in(series, spans);
 }
 
-std::vector<store::Step> steps_with_samples(const store::Reader& record) {
-  auto steps = record.rows<store::Step>();
+std::vector<store::Step> with_samples(std::vector<store::Step> steps) {
   std::erase_if(steps, [](const store::Step& step) { return step.samples == 0; });
   return steps;
 }
@@ -275,7 +276,7 @@ void add_steps(const store::Reader& record, const SeriesOfNodes& series, const S
       of_program(pilot) ? std::vector<Span>()
                         : spans_of(record.rows<store::Phase>(), rank, {"evaluation", "checkpoint"});
   const auto training = without({part.begin, part.end}, pauses);
-  pilot.quarters = quarters_of(steps_with_samples(record), rank, part.begin, pauses, pilot.batch);
+  pilot.quarters = quarters_of(part.rows, rank, part.begin, pauses, pilot.batch);
   const double update = double(pilot.batch) * double(part.ranks.size());
   pilot.step = length_of(training) * (update / part.samples);
   pilot.power = power_in(series, training);
@@ -299,15 +300,17 @@ std::variant<Pilot, std::string> command_pilot(const store::Reader& record, Pilo
                                     : "was measured without --torch or --idle";
   }
   if (!account.status) return "is of a run that did not come to its end";
-  const auto steps = steps_with_samples(record);
+  auto steps = record.rows<store::Step>();
   if (auto why = describe_program(account, steps, pilot)) return *why;
-  const Settled part = settled_part(steps, 0);
+  const Settled part = settled_part(with_samples(steps), 0);
   if (part.steps < least_steps) return too_few(part);
   add_steps(record, series, part, pilot);
   // A command that was ended from outside may have hung after its last step.
   const Seconds time =
       account.status == 0 ? account.wall : part.end - account.nodes.front().command.span.begin;
-  pilot.once = beside_steps(time, account.training->samples(), pilot);
+  std::int64_t samples = 0;
+  for (const store::Step& step : steps) samples += step.samples;
+  pilot.once = beside_steps(time, samples, pilot);
   return pilot;
 }
 
@@ -321,7 +324,7 @@ std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
   if (record.run().kind == store::Kind::measure) return command_pilot(record, std::move(pilot));
   if (record.run().kind != store::Kind::run) return "is not of a run that was measured";
   if (record.standing() != store::Standing::done) return "is of a run that did not come to its end";
-  const auto steps = steps_with_samples(record);
+  const auto steps = with_samples(record.rows<store::Step>());
   if (steps.empty()) return "has no steps";
   const Settled part = settled_part(steps, number_of(pilot.settings, "settling_steps").value_or(0));
   if (part.steps < least_steps) return too_few(part);

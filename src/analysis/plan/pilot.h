@@ -42,6 +42,7 @@ struct Pilot {
   Evaluations evaluations = {};
   double traffic = 0;  ///< bytes that a ring over very many devices moves in a step
   std::vector<std::string> unread_columns = {};  ///< of its table, in which it has a value
+  bool counted = true;  ///< false: its samples are not known, and a step counts as a batch of 1
 };
 
 /// What a record tells, or why it tells nothing. Its first steps are left out: `settling_steps`, or

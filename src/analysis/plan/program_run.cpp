@@ -4,13 +4,13 @@
 #include <array>
 #include <filesystem>
 #include <map>
-#include <set>
 #include <vector>
 
 #include <fmt/format.h>
 
 #include "base/shell.h"
 #include "metering/measure/cap_guard.h"
+#include "metering/measure/settings.h"
 
 namespace parajoule::plan {
 namespace program_run {
@@ -48,21 +48,12 @@ bool ended_on_purpose(int status) {
 }
 
 std::optional<std::string> place(const std::vector<measure::TrainingRank>& ranks, Pilot& pilot) {
-  std::set<int> numbers;
+  if (auto why = measure::doubt_about(ranks)) return why;
+  if (measure::is_pipeline(ranks)) return "is of a pipeline, which small runs do not predict";
   std::map<int, int> on_node;
-  int all = 0;
-  for (const measure::TrainingRank& rank : ranks) {
-    if (!numbers.insert(rank.rank).second)
-      return "has several trainings; measure each with a command of its own";
-    ++on_node[rank.node];
-    all = std::max({all, rank.ranks, rank.rank + 1});
-  }
-  if (int(ranks.size()) < all)
-    return fmt::format(
-        "has only {} of {} ranks; `parajoule runs merge` joins the records of all nodes",
-        ranks.size(), all);
+  for (const measure::TrainingRank& rank : ranks) ++on_node[rank.node];
   pilot.nodes = int(on_node.size());
-  pilot.devices = all / pilot.nodes;
+  pilot.devices = int(ranks.size()) / pilot.nodes;
   for (const auto& [node, count] : on_node)
     if (count != pilot.devices) return "its nodes have different numbers of ranks";
   return {};
@@ -71,7 +62,8 @@ std::optional<std::string> place(const std::vector<measure::TrainingRank>& ranks
 /// The last batch of an epoch may be smaller.
 std::int64_t median_samples(std::span<const store::Step> steps) {
   std::vector<std::int64_t> samples;
-  for (const store::Step& step : steps) samples.push_back(step.samples);
+  for (const store::Step& step : steps)
+    if (step.samples > 0) samples.push_back(step.samples);
   const auto middle = samples.begin() + long(samples.size() / 2);
   std::ranges::nth_element(samples, middle);
   return *middle;
@@ -90,7 +82,7 @@ std::string program_name(const store::Run& run, std::int64_t batch) {
   std::vector<std::string> words = base::shell_words(run.command);
   if (words.empty() || run.name != std::filesystem::path(words.front()).filename()) return run.name;
   words = program_run::without_launcher(std::move(words));
-  for (std::size_t at = 1; at < words.size(); ++at) {
+  for (std::size_t at = 1; batch > 0 && at < words.size(); ++at) {
     std::string& word = words[at];
     const std::string& before = words[at - 1];
     const std::size_t equals = word.find('=');
@@ -107,17 +99,21 @@ std::string program_name(const store::Run& run, std::int64_t batch) {
 }
 
 std::optional<std::string> describe_program(const measure::Account& account,
-                                            std::span<const store::Step> steps, Pilot& pilot) {
+                                            std::span<store::Step> steps, Pilot& pilot) {
   if (!account.training) return "has no steps";
   if (account.status && !program_run::ended_on_purpose(*account.status))
     return fmt::format("its command failed with status {}", *account.status);
   for (const store::Note& note : account.notes)
     if (note.text.find(measure::cap_lost) != note.text.npos) return note.text;
-  if (steps.empty() || account.training->samples() == 0)
-    return "does not tell the samples of its steps, for which --torch needs a DataLoader";
-  if (auto why = program_run::place(account.training->ranks, pilot)) return why;
+  const auto& ranks = account.training->ranks;
+  if (auto why = program_run::place(ranks, pilot)) return why;
+  // Ranks that share their samples have no local batch.
+  const auto given = measure::number_in<std::size_t>(account.settings, "samples_per_step");
+  pilot.counted = account.training->samples() > 0 && given.value_or(0) % ranks.size() == 0;
+  if (!pilot.counted)
+    for (store::Step& step : steps) step.samples = 1;
   pilot.batch = program_run::median_samples(steps);
-  pilot.method = program_name(account.run, pilot.batch);
+  pilot.method = program_name(account.run, pilot.counted ? pilot.batch : 0);
   pilot.settings["model"] = program_run::model;
   return {};
 }

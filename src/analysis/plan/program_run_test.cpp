@@ -73,8 +73,15 @@ TEST(ProgramRun, SaysWhyItTellsNothing) {
   EXPECT_THAT(refused({.settings = {{"process.0.ranks", "4"}}}), HasSubstr("only 2 of 4 ranks"));
   EXPECT_THAT(refused({.settings = {{"process.1.rank", "0"}}}), HasSubstr("several trainings"));
   EXPECT_THAT(refused({.nodes = 2, .ranks = 3}), HasSubstr("different numbers of ranks"));
-  EXPECT_THAT(refused({.batch = 0}), HasSubstr("needs a DataLoader"));
+  EXPECT_THAT(refused({.settings = {{"process.1.stage", "1"}}}), HasSubstr("pipeline"));
   EXPECT_THAT(refused({.steps = 5}), HasSubstr("steps after the first ones"));
+}
+
+TEST(ProgramRun, WithoutSamplesTellsOnlyOfSteps) {
+  const plan::Gathered gathered{.pilots = {std::get<Pilot>(told({.batch = 0}))}};
+  EXPECT_NEAR(gathered.pilots[0].step.count(), 40. / 16, 1e-9);
+  EXPECT_THAT(std::get<plan::Unknown>(plan::known_by(gathered, {})).why, HasSubstr("--steps"));
+  EXPECT_FALSE(std::get<plan::Known>(plan::known_by(gathered, {.in_steps = true})).counted);
 }
 
 TEST(ProgramRun, IsNoPilotOfAnExperiment) {

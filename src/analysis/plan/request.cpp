@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "analysis/plan/interval.h"
 #include "analysis/plan/words.h"
@@ -26,7 +28,8 @@ double number_in(const Planned& planned, const std::string& key, double otherwis
 double samples_of(const Planned& planned) {
   if (planned.training_set == 0)
     throw base::Error(base::Fault::usage,
-                      "--samples is missing: how many samples the run trains on, over all epochs");
+                      "--samples is missing: how many samples the run trains on, over all epochs; "
+                      "or give --steps");
   const double all = double(planned.training_set) * number_in(planned, "epochs", 1);
   const double steps = number_in(planned, "steps", 0);
   return steps > 0 ? std::min(all, steps * number_in(planned, "global_batch_size", 1)) : all;
@@ -62,7 +65,12 @@ Question question_of(const Request& request, const Planned& planned) {
   require_positive("--max-kwh", request.most_kwh);
   require_positive("--max-node-hours", request.most_node_hours);
   require_positive("--max-global-batch", std::optional<double>(request.largest_global_batch));
-  Question question{.samples = request.samples ? *request.samples : samples_of(planned)};
+  require_positive("--steps", std::optional<double>(request.steps));
+  if (request.steps && !planned.settings.empty())
+    throw base::Error(base::Fault::usage,
+                      "--steps is for pilot runs without an experiment; set steps in its file");
+  Question question{.steps = request.steps};
+  if (!request.steps) question.samples = request.samples ? *request.samples : samples_of(planned);
   if (request.samples && planned.training_set > 0)
     question.epochs = std::int64_t(std::ceil(*request.samples / double(planned.training_set)));
   for (const std::int64_t nodes : counts_in("--nodes", request.nodes)) {
@@ -87,13 +95,35 @@ Question question_of(const Request& request, const Planned& planned) {
 
 Wanted wanted_of(const Request& request, const Planned& planned) {
   require_positive("--network", request.network);
-  Wanted wanted{.settings = planned.settings};
+  Wanted wanted{.settings = planned.settings, .in_steps = request.steps.has_value()};
   if (planned.training_set > 0) {
     const double samples = request.samples ? *request.samples : samples_of(planned);
     wanted.evaluations = int(std::ceil(samples / double(planned.training_set)));
   }
   if (request.network) wanted.network = *request.network * 1e9;
   return wanted;
+}
+
+Question in_samples(Question question, const Known& known) {
+  if (!question.steps) return question;
+  const bool limited = question.limits.global_batch != Limits().global_batch;
+  if (!known.counted && (limited || !question.batches.empty()))
+    throw base::Error(base::Fault::usage,
+                      "--batches and --max-global-batch need the samples of the pilot runs; "
+                      "measure them with --samples-per-step");
+  std::set<std::int64_t> measured;
+  for (const Method& method : known.methods)
+    for (const auto& [batch, step] : method.model.pilots().full) measured.insert(batch);
+  if (question.batches.empty() && measured.size() > 1)
+    throw base::Error(base::Fault::usage,
+                      fmt::format("--steps {}: the pilot runs have the local batch sizes {}; say "
+                                  "with --batches which one these steps have",
+                                  *question.steps, fmt::join(measured, ", ")));
+  const std::int64_t batch =
+      question.batches.empty() ? *measured.begin() : question.batches.front();
+  question.samples = double(*question.steps) * double(batch) * question.nodes.front() *
+                     known.methods.front().model.pilots().devices;
+  return question;
 }
 
 std::string cannot_tell(const Unknown& unknown) {

@@ -21,8 +21,9 @@ struct Request {
   std::optional<double> most_kwh = {};
   std::optional<double> most_node_hours = {};
   std::optional<std::int64_t> largest_global_batch = {};
-  std::optional<double> samples = {};  ///< none: those of the experiment
-  std::optional<double> network = {};  ///< GB a second of a node
+  std::optional<double> samples = {};      ///< none: those of the experiment
+  std::optional<double> network = {};      ///< GB a second of a node
+  std::optional<std::int64_t> steps = {};  ///< instead of samples
 };
 
 /// What an experiment says of itself.
@@ -35,6 +36,9 @@ struct Planned {
 /// Throws Error{usage} that names the option.
 Question question_of(const Request& request, const Planned& planned);
 Wanted wanted_of(const Request& request, const Planned& planned);
+
+/// The question with its steps as samples. Throws Error{usage} if their size is not clear.
+Question in_samples(Question question, const Known& known);
 
 /// Why nothing can be told, or why no run is left, in one line.
 std::string cannot_tell(const Unknown& unknown);

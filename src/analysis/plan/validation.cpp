@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <cmath>
 #include <set>
 #include <utility>
 
@@ -11,6 +12,7 @@
 #include "analysis/summary/whole_training.h"
 #include "base/error.h"
 #include "base/public_names.h"
+#include "metering/measure/account.h"
 #include "metering/store/folder.h"
 
 namespace parajoule::plan {
@@ -31,6 +33,28 @@ bool changes_work(const std::string& key) {
   return keys.contains(key);
 }
 
+/// Why a measured command is not the run that was predicted; none if it is.
+std::optional<std::string> unlike(const measure::Account& account, const PlannedWork& work) {
+  if (account.status != 0) return "its command did not end with status 0";
+  if (!account.training) return "--torch saw no training";
+  const measure::Training& training = *account.training;
+  if (auto doubt = measure::doubt_about(training.ranks)) return doubt;
+  if (std::ssize(training.ranks) != work.ranks)
+    return fmt::format("had {} ranks, its prediction {}", training.ranks.size(), work.ranks);
+  // The last batches of epochs are smaller, so a run may need more steps for the same samples.
+  const bool counted = work.batch > 0 && training.samples() > 0;
+  const auto differs = [](double found, double planned) {
+    constexpr double tolerance = 0.05;
+    return std::abs(found - planned) > tolerance * planned;
+  };
+  if (differs(double(training.steps()), double(work.steps)))
+    return fmt::format("took {} steps, its prediction {}", training.steps(), work.steps);
+  const double samples = double(work.steps) * double(work.ranks) * double(work.batch);
+  if (counted && differs(double(training.samples()), samples))
+    return fmt::format("trained on {} samples, its prediction {:.0f}", training.samples(), samples);
+  return {};
+}
+
 /// Goes through records that may tell of one training together, or be copies.
 class Validator {
  public:
@@ -38,12 +62,14 @@ class Validator {
     const store::Reader record(file);
     const auto text = record.setting("prediction");
     // A rehearsal of a planned run simulates a few steps of it.
-    if (!text || text->empty() || record.run().kind != store::Kind::run) return;
+    const bool program = record.run().kind == store::Kind::measure;
+    if (!text || text->empty() || (record.run().kind != store::Kind::run && !program)) return;
     if (!seen_.insert(record.run().id).second) return;
     const auto prediction = prediction_in(*text);
     if (!prediction) return leave_out(record, "its prediction cannot be read");
     if (record.standing() != store::Standing::done)
       return leave_out(record, "did not come to its end");
+    if (program) return add_program(record, *prediction, work_in(*text));
     for (const store::Setting& setting : record.rows<store::Setting>())
       if (setting.origin == "command line" && changes_work(setting.key))
         return leave_out(record, base::public_name(setting.key) +
@@ -79,6 +105,18 @@ class Validator {
       run.energy = energy_of(account.whole.totals, prediction.label);
     }
     validation_.runs.push_back(std::move(run));
+  }
+
+  void add_program(const store::Reader& record, const Prediction& prediction,
+                   const std::optional<PlannedWork>& work) {
+    if (!work) return leave_out(record, "its prediction cannot be read");
+    const measure::Account account = measure::account_of(record);
+    if (const auto why = unlike(account, *work)) return leave_out(record, *why);
+    validation_.runs.push_back({.name = record.run().name,
+                                .id = record.run().id,
+                                .predicted = prediction,
+                                .time = account.wall,
+                                .energy = energy_of(account.totals, prediction.label)});
   }
 
   Validation validation_;

@@ -2,6 +2,6 @@
 part(summary SEQUENTIAL
   FILES beside.cpp endings.cpp energy_text.cpp measure_csv.cpp measure_json.cpp measure_parts.cpp measure_text.cpp
     perun.cpp perun_file.cpp quality.cpp rehearsal_summary.cpp run_text.cpp runs_list.cpp summary.cpp
-    timeline.cpp told.cpp training.cpp whole_training.cpp
+    timeline.cpp told.cpp training.cpp waste.cpp whole_training.cpp
   USES metrics base energy importers launch measure meter simulate store terminal
   TESTS beside_test.cpp energy_text_test.cpp perun_test.cpp timeline_test.cpp told_test.cpp whole_training_test.cpp)

@@ -162,25 +162,6 @@ std::string bad_samples_line(const metrics::BadSamples& bad) {
   return counts.empty() ? "" : fmt::format("bad samples: {}", fmt::join(counts, ", "));
 }
 
-void add_torch_rows(Ending& ending, const measure::Account& account) {
-  for (const NamedLine& line : training_lines(account))
-    if (!account.training || line.name != "per sample")
-      ending.extras.push_back({line.name, line.text});
-  if (!account.training) return;
-  const measure::Training& training = *account.training;
-  const base::Seconds steps = training.step().time * double(training.steps());
-  if (training.samples() > 0 && steps > base::Seconds(0))
-    ending.answer.push_back(
-        {"speed", fmt::format("{} samples/s in the training steps",
-                              terminal::rounded(double(training.samples()) / steps.count()))});
-  base::Seconds all{0};
-  for (const measure::PhaseUse& use : training.phases) all += use.time;
-  std::vector<store::Share> shares;
-  for (const measure::PhaseUse& use : training.phases)
-    if (use.time > base::Seconds(0)) shares.push_back({use.phase, use.time / all});
-  ending.answer.push_back({"time use", largest_shares(shares)});
-}
-
 /// The regions that took longest, each with its energy on all nodes.
 void add_region_rows(Ending& ending, const measure::Account& account,
                      const terminal::EnergyUnit& unit) {
@@ -270,7 +251,7 @@ Ending measure_ending(const measure::Account& account, const Conversions& conver
   for (const std::string& line : converted(account, conversions))
     ending.extras.push_back({"in total", line});
   for (const NamedLine& line : job_lines(account)) ending.extras.push_back({line.name, line.text});
-  add_torch_rows(ending, account);
+  add_training_rows(ending, account);
   add_region_rows(ending, account, unit);
   if (int(account.nodes.size()) < account.expected_nodes)
     ending.warnings.push_back(fmt::format("only {} of {} nodes are counted", account.nodes.size(),

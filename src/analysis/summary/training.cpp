@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "analysis/summary/waste.h"
 #include "runs/terminal/numbers.h"
 
 namespace parajoule::summary {
@@ -22,23 +24,21 @@ std::string phase_name(std::string name) {
   return name;
 }
 
-std::string milliseconds(Seconds time) {
-  return fmt::format("{} ms", terminal::rounded(1e3 * time.count()));
-}
-
-/// An energy as certain as the whole run's.
+/// An energy as certain as the whole run's, in a unit that suits it.
 template <class Total>
-std::string energy_with_label(std::string_view label, const std::optional<Joules>& energy,
-                              const Total& total) {
-  if (!energy) return {};
+std::string energy_with_label(std::string_view label, Joules energy, const Total& total) {
   const double certain =
       total && total->energy().value > 0 ? total->uncertainty().whole() / total->energy() : 0;
-  return fmt::format(", {} J {}", terminal::rounded(energy->value, certain * energy->value), label);
+  const terminal::Prefix prefix = terminal::prefix_of(energy.value);
+  const double value = energy.value / prefix.factor;
+  return fmt::format("{} {}J {}", terminal::rounded(value, certain * value), prefix.sign, label);
 }
 
 std::string energies_text(const PhaseUse& use, const energy::Totals& totals) {
-  return energy_with_label("measured", use.measured, totals.measured) +
-         energy_with_label("modelled", use.modelled, totals.modelled);
+  std::vector<std::string> texts;
+  if (use.measured) texts.push_back(energy_with_label("measured", *use.measured, totals.measured));
+  if (use.modelled) texts.push_back(energy_with_label("modelled", *use.modelled, totals.modelled));
+  return fmt::to_string(fmt::join(texts, ", "));
 }
 
 PhaseUse divided(PhaseUse use, double by) {
@@ -46,6 +46,11 @@ PhaseUse divided(PhaseUse use, double by) {
   if (use.measured) *use.measured = *use.measured * (1 / by);
   if (use.modelled) *use.modelled = *use.modelled * (1 / by);
   return use;
+}
+
+/// The share of one of so many samples or tokens in the steps.
+PhaseUse one_of(std::int64_t count, const Training& training) {
+  return divided(training.step(), double(count) / double(training.steps()));
 }
 
 std::string table_text(const Training& training, const terminal::EnergyUnit& unit,
@@ -65,8 +70,8 @@ std::string table_text(const Training& training, const terminal::EnergyUnit& uni
   terminal::Table table(std::move(columns));
   Seconds all{0};
   for (const PhaseUse& use : training.phases) all += use.time;
-  for (const PhaseUse& use : training.phases) {
-    std::vector<std::string> cells = {phase_name(use.phase),
+  for (const PhaseUse& use : rows_of(training)) {
+    std::vector<std::string> cells = {use.phase,
                                       terminal::spoken(use.time / double(training.ranks.size())),
                                       terminal::percent(use.time / all)};
     const auto add = [&](const std::optional<Joules>& energy) {
@@ -80,11 +85,60 @@ std::string table_text(const Training& training, const terminal::EnergyUnit& uni
 }
 
 std::string slowest_text(const measure::SlowRank& slow) {
-  return fmt::format(
-      "{}: needs {} for a step, the others {} on average, without waiting for each other; most of "
-      "the difference is {}",
-      slow.rank, milliseconds(slow.step), milliseconds(slow.others), phase_name(slow.phase));
+  return fmt::format("{}: {} per step, the others {}; mostly {}", slow.rank,
+                     terminal::step_time(slow.step), terminal::step_time(slow.others),
+                     phase_name(slow.phase));
 }
+
+std::string work_text(const Training& training) {
+  const std::size_t ranks = training.ranks.size();
+  std::string text = fmt::format("{} step{} on {} rank{}, ", training.steps(),
+                                 training.steps() == 1 ? "" : "s", ranks, ranks == 1 ? "" : "s");
+  text +=
+      training.samples() > 0 ? fmt::format("{} samples", training.samples()) : "samples unknown";
+  if (training.tokens() > 0) text += fmt::format(", {} tokens", training.tokens());
+  return text;
+}
+
+std::string speed_text(const Training& training) {
+  const Seconds step = training.step().time;
+  std::string text;
+  const auto add = [&](std::int64_t count, std::string_view what) {
+    if (count > 0 && step > Seconds(0))
+      text += fmt::format("{} {}/s, ", terminal::rounded(1 / one_of(count, training).time.count()),
+                          what);
+  };
+  add(training.samples(), "samples");
+  add(training.tokens(), "tokens");
+  return text + terminal::step_time(step) + " per step";
+}
+
+std::string waste_text(const std::optional<Waste>& waste, const Training& training) {
+  const std::string loop = terminal::spoken(training.loop());
+  if (!waste) return fmt::format("none above {:.0f} % of the loop's {}", 100 * least_waste, loop);
+  return fmt::format("{}: {:.0f} % of the loop's {}", waste->name, 100 * waste->share, loop);
+}
+
+std::string_view key_of(measure::Cause cause) {
+  using enum measure::Cause;
+  switch (cause) {
+    case network:
+      return "network";
+    case slow_rank:
+      return "slow_rank";
+    case evaluation:
+      return "evaluation";
+    case checkpoint:
+      return "checkpoint";
+    case pipeline:
+      return "pipeline";
+    case unknown:
+      break;
+  }
+  return "unknown";
+}
+
+json count_or_null(std::int64_t count) { return count > 0 ? json(count) : json(nullptr); }
 
 json number_or_null(const std::optional<Joules>& energy) {
   return energy ? json(energy->value) : json(nullptr);
@@ -99,11 +153,15 @@ json use_json(const PhaseUse& use) {
 json rank_json(const measure::TrainingRank& rank) {
   json phases = json::object();
   for (const auto& [phase, time] : rank.times) phases[phase] = time.count();
+  json waits = json::object();
+  for (const auto& [cause, time] : rank.waits) waits[std::string(key_of(cause))] = time.count();
   return {{"rank", rank.rank},
           {"node", rank.node},
           {"steps", rank.steps},
-          {"samples", rank.samples > 0 ? json(rank.samples) : json(nullptr)},
-          {"phase_seconds", std::move(phases)}};
+          {"samples", count_or_null(rank.samples)},
+          {"tokens", count_or_null(rank.tokens)},
+          {"phase_seconds", std::move(phases)},
+          {"waiting_seconds", std::move(waits)}};
 }
 
 }  // namespace
@@ -115,28 +173,41 @@ std::string training_table(const measure::Account& account, const terminal::Ener
 
 std::vector<NamedLine> training_lines(const measure::Account& account) {
   if (!account.training && account.setting("torch"))
-    return {
-        {"training",
-         "none was seen: no PyTorch program called backward(), or Python was started with -I, -E "
-         "or another PYTHONPATH"}};
+    return {{"training",
+             "none was seen: no PyTorch program finished a step, or Python was started with -I, -E "
+             "or another PYTHONPATH"}};
   if (!account.training) return {};
   const Training& training = *account.training;
-  const PhaseUse step = training.step();
-  const std::int64_t samples = training.samples();
-  const std::size_t ranks = training.ranks.size();
-  std::vector<NamedLine> lines = {
-      {"training",
-       fmt::format(
-           "{} steps on {} rank{}, {}", training.steps(), ranks, ranks == 1 ? "" : "s",
-           samples > 0 ? fmt::format("{} samples", samples) : "with an unknown number of samples")},
-      {"per step", milliseconds(step.time) + energies_text(step, account.totals)}};
-  if (samples > 0) {
-    const double a_step = double(samples) / double(training.steps());
-    lines.push_back({"per sample", milliseconds(step.time / a_step) +
-                                       energies_text(divided(step, a_step), account.totals)});
-  }
-  if (const auto slow = training.slowest()) lines.push_back({"slow rank", slowest_text(*slow)});
+  const auto waste = largest_waste(training);
+  std::vector<NamedLine> lines = {{"training", work_text(training)},
+                                  {"speed", speed_text(training)},
+                                  {"per step", energies_text(training.step(), account.totals)}};
+  for (const auto& [name, count] :
+       {std::pair("per sample", training.samples()), std::pair("per token", training.tokens())})
+    if (count > 0) lines.push_back({name, energies_text(one_of(count, training), account.totals)});
+  lines.push_back({"waste", waste_text(waste, training)});
+  if (waste) lines.push_back({"advice", waste->advice});
+  if (training.slow) lines.push_back({"slow rank", slowest_text(*training.slow)});
   return lines;
+}
+
+void add_training_rows(terminal::Ending& ending, const measure::Account& account) {
+  const std::vector<NamedLine> lines = training_lines(account);
+  const auto add = [&](std::string_view name) {
+    const auto line = std::ranges::find(lines, name, &NamedLine::name);
+    if (line != lines.end()) ending.answer.push_back({line->name, line->text});
+    return line != lines.end();
+  };
+  add("training");
+  add("speed");
+  if (!add("per token") && !add("per sample")) add("per step");
+  add("waste");
+  add("advice");
+  if (account.training && account.training->slow)
+    ending.extras.push_back({"slow rank", slowest_text(*account.training->slow)});
+  if (!account.training || int(account.nodes.size()) < account.expected_nodes) return;
+  if (const auto doubt = measure::doubt_about(account.training->ranks))
+    ending.warnings.push_back("the record " + *doubt);
 }
 
 json training_json(const measure::Account& account) {
@@ -150,14 +221,22 @@ json training_json(const measure::Account& account) {
   }
   json ranks = json::array();
   for (const measure::TrainingRank& rank : training.ranks) ranks.push_back(rank_json(rank));
-  const std::int64_t samples = training.samples();
-  const auto slow = training.slowest();
+  json waiting = json::object();
+  for (const auto& [cause, use] : training.waiting)
+    waiting[std::string(key_of(cause))] = use_json(use);
+  const auto each = [&](std::int64_t count) {
+    return count > 0 ? use_json(one_of(count, training)) : json(nullptr);
+  };
   return {{"steps", training.steps()},
-          {"samples", samples > 0 ? json(samples) : json(nullptr)},
+          {"samples", count_or_null(training.samples())},
+          {"tokens", count_or_null(training.tokens())},
           {"step", use_json(training.step())},
+          {"sample", each(training.samples())},
+          {"token", each(training.tokens())},
           {"phases", std::move(phases)},
+          {"waiting", std::move(waiting)},
           {"ranks", std::move(ranks)},
-          {"slowest_rank", slow ? json(slow->rank) : json(nullptr)}};
+          {"slowest_rank", training.slow ? json(training.slow->rank) : json(nullptr)}};
 }
 
 }  // namespace parajoule::summary

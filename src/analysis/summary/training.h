@@ -9,6 +9,7 @@
 
 #include "analysis/summary/measure_text.h"
 #include "metering/measure/account.h"
+#include "runs/terminal/ending.h"
 #include "runs/terminal/energy_unit.h"
 
 namespace parajoule::summary {
@@ -17,8 +18,11 @@ namespace parajoule::summary {
 std::string training_table(const measure::Account& account, const terminal::EnergyUnit& unit,
                            const TextOptions& options);
 
-/// What a step and a sample took, and which rank is slow.
+/// What was trained and how fast, its energy, the largest waste, and which rank is slow.
 std::vector<NamedLine> training_lines(const measure::Account& account);
+
+/// Adds the most important of these lines.
+void add_training_rows(terminal::Ending& ending, const measure::Account& account);
 
 /// All of it, with the times of each rank; null without a training.
 nlohmann::json training_json(const measure::Account& account);

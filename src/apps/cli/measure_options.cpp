@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "analysis/plan/kept.h"
 #include "analysis/plan/tariff.h"
 #include "analysis/summary/measure_parts.h"
 #include "base/error.h"
@@ -72,6 +73,37 @@ void set(store::Setting& setting, std::string key, std::string value, bool given
   setting = {std::move(key), std::move(value), given ? "command line" : "default"};
 }
 
+void add_torch_options(CLI::App& app, MeasureArguments& arguments) {
+  CLI::Option* torch =
+      app.add_flag("--torch", arguments.torch,
+                   "also report the time and energy of each phase of training in PyTorch programs");
+  app.add_option("--samples-per-step", arguments.samples_per_step,
+                 "samples of all ranks in a step, if --torch cannot count them")
+      ->type_name("N")
+      ->needs(torch);
+  app.add_option("--tokens-per-step", arguments.tokens_per_step, "the same for tokens")
+      ->type_name("N")
+      ->needs(torch);
+  app.add_option("--prediction", arguments.prediction,
+                 "keep this prediction of `plan --write` in the record, for `validate`")
+      ->type_name("FILE")
+      ->needs(torch);
+}
+
+void add_torch_settings(const MeasureArguments& arguments, std::vector<store::Setting>& settings) {
+  const auto add = [&](const char* key, std::string value) {
+    settings.push_back({key, std::move(value), "command line"});
+  };
+  if (arguments.torch) add("torch", "true");
+  require_positive("--samples-per-step", std::optional<double>(arguments.samples_per_step), 1);
+  require_positive("--tokens-per-step", std::optional<double>(arguments.tokens_per_step), 1);
+  if (const auto samples = arguments.samples_per_step)
+    add("samples_per_step", std::to_string(*samples));
+  if (const auto tokens = arguments.tokens_per_step)
+    add("tokens_per_step", std::to_string(*tokens));
+  if (!arguments.prediction.empty()) add("prediction", plan::prediction_file(arguments.prediction));
+}
+
 }  // namespace
 
 void add_options(CLI::App& app, MeasureArguments& arguments) {
@@ -96,8 +128,7 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
   add_file("--prometheus", arguments.prometheus,
            "write energy counters to this file, for node_exporter's textfile collector");
   app.add_flag("--quiet", arguments.quiet, "do not print the summary");
-  app.add_flag("--torch", arguments.torch,
-               "also report the time and energy of each phase of training in PyTorch programs");
+  add_torch_options(app, arguments);
   add("--name", arguments.name, "NAME", "name of the record (default: the program's)");
   add("--records", arguments.records, "DIR",
       "folder of the records (default: PARAJOULE_RECORDS, else records)");
@@ -165,7 +196,7 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
       arguments.rate != MeasureArguments().rate);
   set(measurement.meter.settings[1], "idle_seconds", fmt::format("{}", measurement.idle.count()),
       measurement.idle > base::Seconds(0));
-  if (arguments.torch) measurement.meter.settings.push_back({"torch", "true", "command line"});
+  add_torch_settings(arguments, measurement.meter.settings);
   if (const auto cap = measurement.power_cap)
     measurement.meter.settings.push_back(
         {"power_cap_watts", fmt::format("{}", cap->value), "command line"});

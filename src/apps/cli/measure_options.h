@@ -2,6 +2,7 @@
 
 // The options of `parajoule measure`.
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,6 +31,9 @@ struct MeasureArguments {
   std::string prometheus;
   bool quiet = false;
   bool torch = false;
+  std::optional<std::int64_t> samples_per_step = {};
+  std::optional<std::int64_t> tokens_per_step = {};
+  std::string prediction = {};  ///< a file of `plan --write`
   std::optional<double> pue = {};
   std::string carbon;          ///< a number, or a table by the hour
   std::string price;           ///< the same

@@ -1,5 +1,6 @@
 // parajoule plan: which run to take, by a few small ones; parajoule validate: how near it came.
 
+#include <algorithm>
 #include <iostream>
 #include <memory>
 
@@ -11,6 +12,7 @@
 
 #include "analysis/plan/kept.h"
 #include "analysis/plan/options.h"
+#include "analysis/plan/program_run.h"
 #include "analysis/plan/words.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
@@ -64,12 +66,31 @@ plan::Wanted run_wanted(const plan::Options& options, const plan::Planned& plann
   return wanted;
 }
 
-/// The row as an experiment, and with [slurm] as a job, in a folder of its own.
-void write(const study::Study& study, const plan::Planned& planned, const plan::Answer& answer,
-           std::size_t row) {
+void require_row(const plan::Answer& answer, std::size_t row) {
   if (row > answer.table.size())
     throw base::Error(base::Fault::usage, fmt::format("--write {}: the table ends with run {}", row,
                                                       answer.table.size()));
+}
+
+/// The prediction of the row, which `measure` keeps in the record of a PyTorch program.
+void write_prediction(const plan::Answer& answer, std::size_t row) {
+  require_row(answer, row);
+  const fs::path file = fs::path("plans") / fmt::format("run-{}.prediction", row);
+  std::error_code failed;
+  fs::create_directories(file.parent_path(), failed);
+  terminal::write_file(file, plan::planned_program(answer, row - 1));
+  const plan::Choice& choice = answer.table[row - 1];
+  std::cerr << fmt::format(
+      "run {} is written; train {} steps under: parajoule measure --torch --prediction {}{} -- "
+      "...\n",
+      row, choice.steps, file.string(),
+      choice.setup.cap ? fmt::format(" --power-cap {}", *choice.setup.cap) : "");
+}
+
+/// The row as an experiment, and with [slurm] as a job, in a folder of its own.
+void write(const study::Study& study, const plan::Planned& planned, const plan::Answer& answer,
+           std::size_t row) {
+  require_row(answer, row);
   const fs::path folder = pilots_folder(study).parent_path() / fmt::format("run-{}", row);
   std::error_code failed;
   fs::create_directories(folder, failed);
@@ -105,9 +126,11 @@ int say_why(const std::string& why, launch::Status status) {
 int plan_runs(const plan::Options& options) {
   std::optional<study::Study> study;
   if (!options.file.empty()) study = study_around(options.file);
-  if (!study && (options.run_pilots || options.write > 0))
-    throw base::Error(base::Fault::usage,
-                      "name an experiment file: --run-pilots and --write need one");
+  const auto no_file = [] {
+    return base::Error(base::Fault::usage,
+                       "name an experiment file: --run-pilots and --write need one");
+  };
+  if (!study && options.run_pilots) throw no_file();
   const plan::Planned known = study ? planned(*study) : plan::Planned{};
   const plan::Question question = plan::question_of(options.request, known);
   const plan::Costs costs(options);
@@ -117,11 +140,13 @@ int plan_runs(const plan::Options& options) {
   const plan::Gathered gathered =
       plan::gathered(options.pilots, study && own ? pilots_folder(*study) : fs::path(),
                      store::records_folder(""), options.notation);
+  if (!study && options.write > 0 && std::ranges::none_of(gathered.pilots, plan::of_program))
+    throw no_file();
   auto pilots = plan::known_by(gathered, run_wanted(options, known));
   if (const auto* unknown = std::get_if<plan::Unknown>(&pilots))
     return say_why(plan::cannot_tell(*unknown), launch::cannot_tell);
-  const plan::Answer answer =
-      plan::answer_to(known.name, question, std::get<plan::Known>(std::move(pilots)));
+  const plan::Known& found = std::get<plan::Known>(pilots);
+  const plan::Answer answer = plan::answer_to(known.name, plan::in_samples(question, found), found);
   if (const auto unknown = plan::untold(answer))
     return say_why(plan::cannot_tell(*unknown), launch::cannot_tell);
   if (options.json) std::cout << plan::answer_json(answer, costs.starts(answer));
@@ -129,6 +154,7 @@ int plan_runs(const plan::Options& options) {
   if (!options.json)
     std::cout << plan::answer_text(answer, terminal::look_of(STDOUT_FILENO)) << costs.text(answer);
   if (options.write > 0 && study) write(*study, known, answer, options.write);
+  if (options.write > 0 && !study) write_prediction(answer, options.write);
   return launch::done;
 }
 

@@ -1,8 +1,9 @@
 # What `measure --torch` puts before a Python program is a part of the program itself.
 set(phases ${PROJECT_SOURCE_DIR}/python/parajoule/phases)
 set(python_files "")
-foreach(name sitecustomize parajoule_phases/__init__ parajoule_phases/course parajoule_phases/device
-    parajoule_phases/marks parajoule_phases/recorder)
+foreach(name sitecustomize parajoule_phases/__init__ parajoule_phases/calls parajoule_phases/course
+    parajoule_phases/device parajoule_phases/marks parajoule_phases/models parajoule_phases/recorder
+    parajoule_phases/steps)
   get_filename_component(file ${name} NAME)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${phases}/${file}.py)
   file(READ ${phases}/${file}.py text)
@@ -14,7 +15,7 @@ part(measure
   FILES account.cpp command.cpp gathering.cpp inherited.cpp job.cpp join.cpp keeper.cpp left.cpp
         measurement.cpp merge.cpp node_meter.cpp region_account.cpp
         region_files.cpp rows.cpp series.cpp signals.cpp slurm_energy.cpp spans.cpp together.cpp
-        training.cpp witness.cpp cap_guard.cpp
+        training.cpp witness.cpp cap_guard.cpp waiting.cpp
   USES base energy meter store tables
   TESTS account_test.cpp gathering_test.cpp inherited_test.cpp job_test.cpp join_test.cpp left_test.cpp
         merge_test.cpp region_files_test.cpp training_test.cpp

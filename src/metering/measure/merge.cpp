@@ -287,6 +287,8 @@ void add_training(const Part& part, int next, Whole& whole) {
     set(whole.settings, process + ".rank", std::to_string(rank.rank));
     if (rank.ranks > 0) set(whole.settings, process + ".ranks", std::to_string(rank.ranks));
     if (!rank.gpu.empty()) set(whole.settings, process + ".gpu", rank.gpu);
+    if (rank.stage) set(whole.settings, process + ".stage", std::to_string(*rank.stage));
+    if (rank.tokens > 0) set(whole.settings, process + ".tokens", std::to_string(rank.tokens));
   }
   for (store::Step step : part.steps) {
     step.rank += next;

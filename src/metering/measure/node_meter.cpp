@@ -11,6 +11,7 @@
 #include "metering/measure/job.h"
 #include "metering/measure/join.h"
 #include "metering/measure/rows.h"
+#include "metering/measure/settings.h"
 #include "metering/measure/slurm_energy.h"
 #include "metering/store/spare_folder.h"
 
@@ -25,7 +26,10 @@ constexpr int own_node = 0;  // a record of several nodes is merged of those of 
 
 }  // namespace
 
-NodeMeter::NodeMeter(Options options) : wall_(std::move(options.wall)) {
+NodeMeter::NodeMeter(Options options)
+    : wall_(std::move(options.wall)),
+      per_step_{.samples = number_in<std::int64_t>(options.settings, "samples_per_step"),
+                .tokens = number_in<std::int64_t>(options.settings, "tokens_per_step")} {
   // A counter that stands still is waited for, and a disk too: both at once.
   auto opening =
       std::async(std::launch::async, [&options] { return meter::open_sources(options.sources); });
@@ -102,7 +106,7 @@ void NodeMeter::add(store::Setting setting) {
 }
 
 void NodeMeter::add(RegionFiles& regions) {
-  const std::vector<store::Phase> phases = regions.phases(start());
+  const std::vector<store::Phase> phases = regions.phases(start(), per_step_);
   attempt([&] { record_->add(std::span<const store::Phase>(phases)); });
   for (const store::Step& step : regions.steps()) attempt([&] { record_->add(step); });
   for (const store::Setting& setting : regions.settings()) add(setting);

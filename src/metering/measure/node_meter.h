@@ -72,6 +72,7 @@ class NodeMeter {
   void attempt(Call&& call);
 
   std::vector<std::filesystem::path> wall_;
+  PerStep per_step_;
   int sources_ = 0;  ///< in the record
 
   std::unique_ptr<store::Record> record_;

@@ -72,6 +72,12 @@ class Lines {
       told_.misread += training(kind, line) ? 0 : 1;
       return;
     }
+    if (kind == "U" || kind == "W") {
+      constexpr std::size_t most = 20;
+      auto& texts = kind == "U" ? told_.doubts : told_.warnings;
+      if (texts.size() < most) texts.emplace_back(line);
+      return;
+    }
     const std::string id(word(line));
     const auto seconds = number<double>(word(line));
     if (id.empty() || !seconds)
@@ -84,6 +90,9 @@ class Lines {
 
   ToldRegions all() && {
     told_.open = int(open_.size());
+    if (lacks_samples_)
+      for (store::Step& step : told_.steps) step.samples = 0;
+    if (lacks_tokens_) told_.tokens = 0;
     return std::move(told_);
   }
 
@@ -109,6 +118,7 @@ class Lines {
       told_.trains = rank;
       told_.gpu = word(line);
       told_.ranks = number<int>(word(line)).value_or(0);
+      told_.stage = number<int>(word(line));
       return true;
     }
     const auto first = number<double>(word(line));
@@ -119,9 +129,14 @@ class Lines {
           {.rank = rank_, .name = decoded(line), .begin = Seconds(*first), .end = Seconds(*end)});
       return true;
     }
-    const auto samples = number<std::int64_t>(word(line));
+    const std::string_view count = word(line);
+    const auto samples = count == "?" ? 0 : number<std::int64_t>(count);
     const auto waited = number<double>(word(line));
+    const auto tokens = line.empty() ? 0 : number<std::uint32_t>(word(line));
     if (!first || !samples || *samples < 0 || !waited) return false;
+    lacks_samples_ = lacks_samples_ || count == "?";
+    lacks_tokens_ = lacks_tokens_ || (count != "0" && tokens.value_or(0) == 0);
+    told_.tokens += tokens.value_or(0);
     told_.steps.push_back({.rank = rank_,
                            .step = std::int64_t(told_.steps.size()),
                            .seconds = Seconds(*first),
@@ -136,7 +151,22 @@ class Lines {
   Seconds last_;
   ToldRegions told_;
   std::map<std::string, std::size_t> open_;
+  bool lacks_samples_ = false;  ///< of some step
+  bool lacks_tokens_ = false;
 };
+
+/// Deals out what the user has said of a step, in turn among the ranks.
+void apply(const PerStep& given, int ranks, ToldRegions& told) {
+  const std::int64_t turn = ranks - 1 - told.trains.value_or(0) % ranks;
+  const auto dealt = [&](std::int64_t each, std::int64_t steps) {
+    return (each * steps + turn) / ranks;
+  };
+  if (given.tokens) told.tokens = dealt(*given.tokens, std::int64_t(told.steps.size()));
+  if (!given.samples) return;
+  told.doubts.clear();
+  for (store::Step& step : told.steps)
+    step.samples = dealt(*given.samples, step.step + 1) - dealt(*given.samples, step.step);
+}
 
 constexpr std::size_t most_of_a_process = 256 << 20;  // bytes: millions of regions
 
@@ -228,7 +258,8 @@ std::map<std::string, std::string> RegionFiles::environment() const {
   return {{"PARAJOULE_REGIONS", folder_.string()}};
 }
 
-std::vector<store::Phase> RegionFiles::phases(std::chrono::steady_clock::time_point start) {
+std::vector<store::Phase> RegionFiles::phases(std::chrono::steady_clock::time_point start,
+                                              const PerStep& given) {
   const Seconds origin = start.time_since_epoch();
   const Seconds now = std::chrono::steady_clock::now().time_since_epoch();
   std::vector<path> names;
@@ -242,9 +273,11 @@ std::vector<store::Phase> RegionFiles::phases(std::chrono::steady_clock::time_po
   std::ranges::stable_sort(all, {}, [](const ToldRegions& told) {
     return told.trains.value_or(std::numeric_limits<int>::max());
   });
+  const auto training = std::ranges::count_if(all, [](auto& told) { return bool(told.trains); });
   std::vector<store::Phase> phases;
   for (std::size_t process = 0; process < all.size(); ++process) {
     ToldRegions& told = all[process];
+    if (told.trains) apply(given, told.ranks > 0 ? told.ranks : int(training), told);
     for (store::Phase& phase : told.phases) {
       phase.rank = int(process);
       phase.begin -= origin;
@@ -256,16 +289,26 @@ std::vector<store::Phase> RegionFiles::phases(std::chrono::steady_clock::time_po
       step.seconds -= origin;
       steps_.push_back(step);
     }
-    if (!told.trains) continue;
-    settings_.push_back(
-        {fmt::format("process.{}.rank", process), std::to_string(*told.trains), "found"});
-    if (told.ranks > 0)
-      settings_.push_back(
-          {fmt::format("process.{}.ranks", process), std::to_string(told.ranks), "found"});
-    if (told.gpu != "-")
-      settings_.push_back({fmt::format("process.{}.gpu", process), told.gpu, "found"});
+    if (told.trains) add_rank(told, process);
   }
   return phases;
+}
+
+void RegionFiles::add_rank(const ToldRegions& told, std::size_t process) {
+  const auto set = [&](std::string_view key, const auto& value) {
+    settings_.push_back(
+        {fmt::format("process.{}.{}", process, key), fmt::format("{}", value), "found"});
+  };
+  set("rank", told.trains.value_or(0));
+  if (told.ranks > 0) set("ranks", told.ranks);
+  if (told.gpu != "-") set("gpu", told.gpu);
+  if (told.stage) set("stage", *told.stage);
+  if (told.tokens > 0) set("tokens", told.tokens);
+  const auto warn = [&](const std::string& text) {
+    if (std::ranges::count(troubles_, text) == 0) troubles_.push_back(text);
+  };
+  for (const std::string& text : told.warnings) warn(text);
+  for (const std::string& text : told.doubts) warn(text + "; --samples-per-step sets them");
 }
 
 /// Of one process; nothing of a file that cannot be read.

@@ -11,11 +11,15 @@
 //
 // A process that trains a model has a file of its own for that, with other lines:
 //
-//   R <rank> <GPU>                  which rank it is, and the UUID of its GPU; -: none
-//   P <begin> <end> <phase>         a phase of training that is over
-//   S <end> <samples> <waited>      a step, and the seconds in it that were waited for other ranks
+//   R <rank> <GPU> [<ranks> <stage>]       the UUID of its GPU, its stage of a pipeline; -: none
+//   P <begin> <end> <phase>                a phase of training that is over
+//   S <end> <samples> <waited> [<tokens>]  a step, and the seconds in it that were waited for other
+//                                          ranks. Samples ?: unknown, and so is their sum
+//   U <text>                               why the samples are in doubt
+//   W <text>                               any other warning
 
 #include <chrono>
+#include <cstdint>
 #include <filesystem>
 #include <map>
 #include <optional>
@@ -38,8 +42,18 @@ struct ToldRegions {
   int ranks = 0;    ///< of that training; 0: not told
   int open = 0;     ///< were not ended
   int misread = 0;  ///< lines that are none of these
+  std::optional<int> stage = {};
+  std::int64_t tokens = 0;               ///< of all steps; 0: not known
+  std::vector<std::string> doubts = {};  ///< about the samples
+  std::vector<std::string> warnings = {};
 };
 ToldRegions regions_in(std::string_view text, int rank, base::Seconds last);
+
+/// What all ranks together train on in a step, if the user says so. It replaces what they count.
+struct PerStep {
+  std::optional<std::int64_t> samples = {};
+  std::optional<std::int64_t> tokens = {};
+};
 
 /// The folder, which is gone with its owner; one whose owner was killed goes with the next one.
 class RegionFiles {
@@ -58,7 +72,8 @@ class RegionFiles {
 
   /// Everything that was told, with moments since `start`. Processes that train have the first
   /// numbers, in the order of their ranks.
-  std::vector<store::Phase> phases(std::chrono::steady_clock::time_point start);
+  std::vector<store::Phase> phases(std::chrono::steady_clock::time_point start,
+                                   const PerStep& given = {});
 
   /// What of it were steps of a training, and settings that say which process is which rank.
   const std::vector<store::Step>& steps() const { return steps_; }
@@ -69,6 +84,7 @@ class RegionFiles {
 
  private:
   ToldRegions told_in(const std::filesystem::path& file, base::Seconds last);
+  void add_rank(const ToldRegions& told, std::size_t process);
 
   std::filesystem::path folder_;
   int lock_ = -1;  ///< of the folder

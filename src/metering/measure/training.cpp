@@ -2,7 +2,12 @@
 
 #include <algorithm>
 #include <charconv>
+#include <set>
 #include <utility>
+
+#include <fmt/format.h>
+
+#include "metering/measure/waiting.h"
 
 namespace parajoule::measure {
 namespace {
@@ -13,21 +18,20 @@ using energy::Span;
 
 using Spans = std::map<std::string, std::vector<Span>>;
 
-/// The spans of one rank in each phase, and between them.
-Spans spans_of(std::vector<const store::Phase*> phases, Span command) {
-  std::ranges::stable_sort(phases, {}, [](const store::Phase* phase) { return phase->begin; });
+/// The spans of one rank in each phase, and around them. `phases` are in the order of time.
+Spans spans_of(const std::vector<const store::Phase*>& phases, Span command) {
   Spans spans;
-  std::optional<Seconds> last;
+  Seconds last = command.begin;
   const auto add = [&](std::string_view phase, Seconds end) {
-    if (end > *last) spans[std::string(phase)].push_back({*last, end});
-    last = std::max(*last, end);
+    end = std::min(end, command.end);
+    if (end > last) spans[std::string(phase)].push_back({last, end});
+    last = std::max(last, end);
   };
   for (const store::Phase* phase : phases) {
-    const Seconds begin = std::clamp(phase->begin, command.begin, command.end);
-    if (!last) last = begin;
-    add(other_phase, begin);
-    add(phase->name, std::clamp(phase->end, command.begin, command.end));
+    add(phase == phases.front() ? start_phase : other_phase, phase->begin);
+    add(phase->name, phase->end);
   }
+  add(phases.empty() ? other_phase : end_phase, command.end);
   return spans;
 }
 
@@ -51,6 +55,13 @@ double part_of(const energy::Series& series, const TrainingRank& rank,
 
 void add(std::optional<Joules>& sum, Joules energy) { sum = sum.value_or(Joules{}) + energy; }
 
+/// Adds so much of `use` to `sum`.
+void add(PhaseUse& sum, const PhaseUse& use, double part) {
+  sum.time += use.time * part;
+  if (use.measured) add(sum.measured, *use.measured * part);
+  if (use.modelled) add(sum.modelled, *use.modelled * part);
+}
+
 class Accounting {
  public:
   Accounting(std::span<const TrainingRank> ranks,
@@ -59,7 +70,9 @@ class Accounting {
       : ranks_(ranks), series_(series), nodes_(nodes) {}
 
   /// What this rank took in one phase.
-  void add_to(PhaseUse& use, const TrainingRank& rank, const std::vector<Span>& spans) const {
+  PhaseUse use_of(const TrainingRank& rank, const std::vector<Span>& spans) const {
+    PhaseUse use{.phase = {}};
+    for (const Span& span : spans) use.time += span.length();
     const std::vector<energy::Series>& series = series_.at(rank.node);
     const std::vector<energy::SourceAccount>& sources = nodes_.at(rank.node)->sources;
     for (std::size_t i = 0; i < std::min(series.size(), sources.size()); ++i) {
@@ -70,6 +83,7 @@ class Accounting {
       const bool measured = sources[i].description.label == energy::Label::measured;
       add(measured ? use.measured : use.modelled, *energy * part);
     }
+    return use;
   }
 
  private:
@@ -94,19 +108,33 @@ std::vector<PhaseUse> in_order(std::map<std::string, PhaseUse> uses) {
   const auto take = [&](std::string_view name) {
     if (auto use = uses.extract(std::string(name))) phases.push_back(std::move(use.mapped()));
   };
+  take(start_phase);
   for (const std::string_view name : store::phases) take(name);
-  auto other = uses.extract(std::string(other_phase));
-  for (const auto& [name, use] : uses) phases.push_back(use);
-  if (other) phases.push_back(std::move(other.mapped()));
+  for (const auto& [name, use] : uses)
+    if (name != other_phase && name != end_phase) phases.push_back(use);
+  take(other_phase);
+  take(end_phase);
   return phases;
 }
 
-/// What a rank needs for a step itself.
-Seconds own_time(const TrainingRank& rank) {
-  Seconds time{0};
-  for (const auto& [phase, spent] : rank.times)
-    if (is_of_step(phase) && phase != "exposed_communication") time += spent;
-  return time / double(rank.steps);
+/// The sum over the ranks; 0 if one that has to count does not know its own.
+std::int64_t sum_of(std::span<const TrainingRank> ranks, std::int64_t TrainingRank::*count) {
+  std::int64_t all = 0;
+  for (const TrainingRank& rank : ranks) {
+    if (rank.*count == 0 && rank.stage.value_or(0) == 0) return 0;
+    all += rank.*count;
+  }
+  return all;
+}
+
+/// The rows of each process, in the order of `moment`.
+template <class Row>
+std::map<int, std::vector<const Row*>> by_process(std::span<const Row> rows, Seconds Row::*moment) {
+  std::map<int, std::vector<const Row*>> all;
+  for (const Row& row : rows) all[row.rank].push_back(&row);
+  for (auto& [process, own] : all)
+    std::ranges::stable_sort(own, {}, [&](const Row* row) { return row->*moment; });
+  return all;
 }
 
 }  // namespace
@@ -115,79 +143,72 @@ std::int64_t Training::steps() const {
   return std::ranges::max(ranks, {}, &TrainingRank::steps).steps;
 }
 
-std::int64_t Training::samples() const {
-  std::int64_t all = 0;
-  for (const TrainingRank& rank : ranks) {
-    if (rank.samples == 0) return 0;
-    all += rank.samples;
-  }
-  return all;
-}
+std::int64_t Training::samples() const { return sum_of(ranks, &TrainingRank::samples); }
+
+std::int64_t Training::tokens() const { return sum_of(ranks, &TrainingRank::tokens); }
 
 PhaseUse Training::step() const {
   PhaseUse step{.phase = "step"};
-  const auto count = double(steps());
-  for (const PhaseUse& use : phases) {
-    if (!is_of_step(use.phase)) continue;
-    step.time += use.time / (count * double(ranks.size()));
-    if (use.measured) add(step.measured, *use.measured * (1 / count));
-    if (use.modelled) add(step.modelled, *use.modelled * (1 / count));
-  }
+  for (const PhaseUse& use : phases)
+    if (is_of_step(use.phase)) add(step, use, 1 / double(steps()));
+  for (const auto& [cause, use] : waiting)
+    if (cause == Cause::evaluation || cause == Cause::checkpoint)
+      add(step, use, -1 / double(steps()));
+  step.time /= double(ranks.size());
   return step;
 }
 
-std::optional<SlowRank> Training::slowest() const {
-  constexpr double more = 1.05;
-  constexpr std::int64_t enough = 10;
-  if (ranks.size() < 2 || std::ranges::min(ranks, {}, &TrainingRank::steps).steps < enough)
-    return {};
-  const TrainingRank& slow = *std::ranges::max_element(ranks, {}, own_time);
-  const double others = double(ranks.size()) - 1;
-  SlowRank found{.rank = slow.rank, .step = own_time(slow), .others = Seconds(0), .phase = {}};
-  std::map<std::string, Seconds> beyond;
-  for (const auto& [phase, time] : slow.times) beyond[phase] += time / double(slow.steps);
+Seconds Training::loop() const {
+  Seconds time{0};
+  for (const PhaseUse& use : phases)
+    if (use.phase != start_phase && use.phase != end_phase) time += use.time;
+  return time / double(ranks.size());
+}
+
+bool is_pipeline(std::span<const TrainingRank> ranks) {
+  return std::ranges::any_of(ranks, [](const auto& rank) { return rank.stage.value_or(0) > 0; });
+}
+
+std::optional<std::string> doubt_about(std::span<const TrainingRank> ranks) {
+  std::set<int> numbers;
+  int all = 0;
   for (const TrainingRank& rank : ranks) {
-    if (&rank == &slow) continue;
-    found.others += own_time(rank) / others;
-    for (const auto& [phase, time] : rank.times)
-      beyond[phase] -= time / (double(rank.steps) * others);
+    if (!numbers.insert(rank.rank).second)
+      return "has several trainings; measure each with a command of its own";
+    all = std::max({all, rank.ranks, rank.rank + 1});
   }
-  if (found.step < more * found.others) return {};
-  Seconds most{0};
-  for (const auto& [phase, time] : beyond)
-    if (is_of_step(phase) && phase != "exposed_communication" && time > most) {
-      most = time;
-      found.phase = phase;
-    }
-  return found;
+  if (int(ranks.size()) >= all) return {};
+  return fmt::format(
+      "has only {} of {} ranks; `parajoule runs merge` joins the records of all nodes",
+      ranks.size(), all);
 }
 
 std::vector<TrainingRank> training_ranks(std::span<const store::Setting> settings) {
   constexpr std::string_view process = "process.";
   std::map<int, TrainingRank> ranks;
-  std::map<int, int> nodes;
-  std::map<int, int> sizes;
-  std::map<int, std::string> gpus;
+  std::set<int> training;
   for (const store::Setting& setting : settings) {
     if (!setting.key.starts_with(process)) continue;
     const std::string_view key = std::string_view(setting.key).substr(process.size());
     int number = 0;
     const char* const end = std::from_chars(key.data(), key.data() + key.size(), number).ptr;
     const std::string_view what = key.substr(std::size_t(end - key.data()));
-    int value = 0;
+    std::int64_t value = 0;
     std::from_chars(setting.value.data(), setting.value.data() + setting.value.size(), value);
-    if (what == ".rank") ranks[number] = {.process = number, .rank = value, .node = 0};
-    if (what == ".node") nodes[number] = value;
-    if (what == ".ranks") sizes[number] = value;
-    if (what == ".gpu") gpus[number] = setting.value;
+    TrainingRank& rank =
+        ranks.try_emplace(number, TrainingRank{.process = number, .rank = 0, .node = 0})
+            .first->second;
+    if (what == ".rank") training.insert(number);
+    if (what == ".rank") rank.rank = int(value);
+    if (what == ".node") rank.node = int(value);
+    if (what == ".ranks") rank.ranks = int(value);
+    if (what == ".stage") rank.stage = int(value);
+    if (what == ".tokens") rank.tokens = value;
+    if (what == ".gpu") rank.gpu = setting.value;
   }
   std::vector<TrainingRank> all;
-  for (auto& [number, rank] : ranks) {
-    rank.node = nodes[number];
-    rank.ranks = sizes[number];
-    rank.gpu = gpus[number];
-    all.push_back(std::move(rank));
-  }
+  all.reserve(training.size());
+  for (const int number : training) all.push_back(std::move(ranks.at(number)));
   return all;
 }
 
@@ -202,20 +223,28 @@ std::optional<Training> training_of(std::vector<TrainingRank> ranks,
   });
   if (ranks.empty()) return {};
   const Accounting accounting(ranks, series, nodes);
-  std::map<int, std::vector<const store::Phase*>> by_process;
-  for (const store::Phase& phase : phases) by_process[phase.rank].push_back(&phase);
+  auto phases_of = by_process(phases, &store::Phase::begin);
+  auto steps_of = by_process(steps, &store::Step::seconds);
   std::map<std::string, PhaseUse> uses;
-  for (TrainingRank& rank : ranks)
+  std::map<int, PhaseUse> waited;  // by process
+  std::vector<std::vector<StepTimes>> times;
+  for (TrainingRank& rank : ranks) {
+    times.push_back(step_times(phases_of[rank.process], steps_of[rank.process]));
     for (const auto& [phase, spans] :
-         spans_of(by_process[rank.process], nodes.at(rank.node)->span)) {
-      PhaseUse& use = uses.try_emplace(phase, PhaseUse{.phase = phase}).first->second;
-      Seconds time{0};
-      for (const Span& span : spans) time += span.length();
-      rank.times[phase] = time;
-      use.time += time;
-      accounting.add_to(use, rank, spans);
+         spans_of(phases_of[rank.process], nodes.at(rank.node)->span)) {
+      const PhaseUse use = accounting.use_of(rank, spans);
+      rank.times[phase] = use.time;
+      add(uses.try_emplace(phase, PhaseUse{.phase = phase}).first->second, use, 1);
+      if (phase == waiting_phase) waited[rank.process] = use;
     }
-  return Training{.ranks = std::move(ranks), .phases = in_order(std::move(uses))};
+  }
+  explain_waiting(ranks, times);
+  Training training{.ranks = std::move(ranks), .phases = in_order(std::move(uses))};
+  for (const TrainingRank& rank : training.ranks)
+    for (const auto& [cause, time] : rank.waits)
+      add(training.waiting[cause], waited[rank.process], time / waited[rank.process].time);
+  training.slow = slow_rank(training.ranks, times);
+  return training;
 }
 
 }  // namespace parajoule::measure

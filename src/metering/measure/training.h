@@ -18,10 +18,20 @@ namespace parajoule::measure {
 /// The time of the loop that is in none of `store::phases`.
 inline constexpr std::string_view other_phase = "other";
 
+/// The time of a command before a rank's first phase, and after its last.
+inline constexpr std::string_view start_phase = "start";
+inline constexpr std::string_view end_phase = "end";
+
+inline constexpr std::string_view waiting_phase = "exposed_communication";
+
 /// Whether a phase is a part of a step.
 constexpr bool is_of_step(std::string_view phase) {
-  return phase != "evaluation" && phase != "checkpoint";
+  return phase != "evaluation" && phase != "checkpoint" && phase != start_phase &&
+         phase != end_phase;
 }
+
+/// Why a rank waits for others. The evaluation or checkpoint is another rank's.
+enum class Cause : std::uint8_t { network, slow_rank, evaluation, checkpoint, pipeline, unknown };
 
 struct TrainingRank {
   int process;                                      ///< its number in the record
@@ -32,6 +42,9 @@ struct TrainingRank {
   std::int64_t steps = 0;                           ///< from one update to the next
   std::int64_t samples = 0;                         ///< 0: not known
   std::map<std::string, base::Seconds> times = {};  ///< by phase
+  std::int64_t tokens = 0;                          ///< 0: not known
+  std::optional<int> stage = {};  ///< of a pipeline; only stage 0 counts samples and tokens
+  std::map<Cause, base::Seconds> waits = {};  ///< the parts of `waiting_phase`
 };
 
 /// What a phase took, on all ranks together.
@@ -52,13 +65,23 @@ struct SlowRank {
 
 struct Training {
   std::vector<TrainingRank> ranks;
-  std::vector<PhaseUse> phases;  ///< those there were, in the order of `store::phases`, then other
+  /// Those there were: the start, then in the order of `store::phases`, then other and the end.
+  /// They add up to the whole command on the nodes of the ranks.
+  std::vector<PhaseUse> phases;
+  std::map<Cause, PhaseUse> waiting = {};  ///< the parts of `waiting_phase`
+  std::optional<SlowRank> slow = {};
 
   std::int64_t steps() const;    ///< of the rank with the most
   std::int64_t samples() const;  ///< of all ranks; 0 if one does not know its own
+  std::int64_t tokens() const;   ///< the same
   PhaseUse step() const;         ///< the mean of a step, over the ranks; energies of all of them
-  std::optional<SlowRank> slowest() const;
+  base::Seconds loop() const;    ///< of a mean rank, from its first phase to its last
 };
+
+bool is_pipeline(std::span<const TrainingRank> ranks);
+
+/// Why these are not the ranks of one whole training; none if they are.
+std::optional<std::string> doubt_about(std::span<const TrainingRank> ranks);
 
 /// The ranks of a record by its settings, without what they did.
 std::vector<TrainingRank> training_ranks(std::span<const store::Setting> settings);

@@ -1,12 +1,15 @@
 #include "metering/measure/training.h"
 
 #include <cmath>
+#include <functional>
+#include <random>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "metering/measure/account.h"
 #include "metering/measure/merge.h"
+#include "metering/measure/region_files.h"
 #include "metering/testing/made_up_reading.h"
 #include "metering/testing/made_up_record.h"
 #include "metering/testing/made_up_series.h"
@@ -85,7 +88,7 @@ TEST(Training, RanksShareWhatTheNodeDraws) {
 TEST(Training, ASlowRankNeedsLongerWithoutWaiting) {
   const store::TemporaryFolder folder;
   const Account account = account_of(store::Reader(made_record(folder, two_ranks())));
-  const auto slow = account.training->slowest();
+  const auto slow = account.training->slow;
   ASSERT_TRUE(slow);
   EXPECT_EQ(slow->rank, 1);
   EXPECT_NEAR((slow->step - slow->others).count(), 0.3, 1e-9);
@@ -93,7 +96,119 @@ TEST(Training, ASlowRankNeedsLongerWithoutWaiting) {
   MadeUpNode alike;
   add_rank(0, 0.1, alike);
   add_rank(1, 0.1, alike);
-  EXPECT_FALSE(account_of(store::Reader(made_record(folder, alike))).training->slowest());
+  EXPECT_FALSE(account_of(store::Reader(made_record(folder, alike))).training->slow);
+}
+
+TEST(Training, ItsPhasesAddUpToTheCommand) {
+  const store::TemporaryFolder folder;
+  MadeUpNode node = two_ranks();
+  node.begin = 2;
+  const Account account = account_of(store::Reader(made_record(folder, node)));
+  const Training& training = *account.training;
+  EXPECT_EQ(training.phases.front().phase, "start");
+  EXPECT_NEAR(training.phases.front().measured->value, 3 * 100, 1e-3);
+  EXPECT_EQ(training.phases.back().phase, "end");
+  double joules = 0;
+  for (const PhaseUse& use : training.phases) joules += use.measured->value;
+  EXPECT_NEAR(joules, account.totals.measured->energy().value, 1e-3);
+  EXPECT_NEAR(training.step().time.count(), 0.8, 1e-9);
+}
+
+/// What a rank does in a step before it joins the all-reduce.
+struct Work {
+  double compute = 0.1;
+  std::string pause = "evaluation";
+  double paused = 0;
+};
+
+/// Two ranks that meet in each step, for an all-reduce of 10 ms.
+Training in_step(int count, const std::function<Work(int rank, int step)>& work_of,
+                 std::vector<TrainingRank> ranks = {{.process = 0, .rank = 0, .node = 0},
+                                                    {.process = 1, .rank = 1, .node = 0}}) {
+  std::vector<store::Phase> phases;
+  std::vector<store::Step> rows;
+  Seconds now{1};
+  for (int step = 0; step < count; ++step) {
+    const std::vector<Work> works = {work_of(0, step), work_of(1, step)};
+    const auto time = [](const Work& work) { return Seconds(work.paused + work.compute); };
+    const Seconds end = now + std::max(time(works[0]), time(works[1])) + Seconds(0.01);
+    for (int rank = 0; rank < 2; ++rank) {
+      const Work& work = works[std::size_t(rank)];
+      phases.push_back({rank, work.pause, now, now + Seconds(work.paused)});
+      phases.push_back({rank, "backward", now + Seconds(work.paused), now + time(work)});
+      phases.push_back({rank, "exposed_communication", now + time(work), end});
+      rows.push_back(
+          {rank, step, end, rank == 1 && ranks[1].stage ? 0 : 8, 0, 0, end - now - time(work)});
+    }
+    now = end;
+  }
+  const energy::NodeAccount node{.span = {Seconds(0), now}, .sources = {}, .totals = {}};
+  return training_of(std::move(ranks), phases, rows, {{0, {}}}, {{0, &node}}).value();
+}
+
+double waited(const Training& training, Cause cause) {
+  return training.waiting.contains(cause) ? training.waiting.at(cause).time.count() : 0;
+}
+
+TEST(Waiting, IsDividedByItsCause) {
+  const Training training = in_step(40, [](int rank, int step) -> Work {
+    if (rank == 0 && step % 10 == 5) return {.paused = 1};
+    if (rank == 1 && step == 7) return {.pause = "checkpoint", .paused = 0.5};
+    if (step == 8) return {.paused = 3};  // nobody waits for an evaluation of all ranks
+    return {.compute = rank == 1 && step == 9 ? 0.3 : 0.1};
+  });
+  EXPECT_NEAR(waited(training, Cause::evaluation), 4, 1e-6);
+  EXPECT_NEAR(waited(training, Cause::checkpoint), 0.5, 1e-6);
+  EXPECT_NEAR(waited(training, Cause::slow_rank), 0.2, 1e-6);
+  EXPECT_NEAR(waited(training, Cause::network), 2 * 40 * 0.01, 1e-6);
+  EXPECT_FALSE(training.slow);
+  EXPECT_NEAR(training.step().time.count(), 0.11 + 0.2 / 40, 1e-6) << "without any rank's pauses";
+}
+
+TEST(Waiting, HasNoKnownCauseWithoutAllRanks) {
+  const Training training = in_step(20, [](int, int) { return Work{}; },
+                                    {{.process = 0, .rank = 0, .node = 0, .ranks = 4},
+                                     {.process = 1, .rank = 1, .node = 0, .ranks = 4}});
+  EXPECT_NEAR(waited(training, Cause::unknown), 2 * 20 * 0.01, 1e-6);
+  EXPECT_EQ(training.waiting.size(), 1U);
+}
+
+TEST(Waiting, OfAPipelineIsItsBubble) {
+  const Training training = in_step(20, [](int, int) { return Work{}; },
+                                    {{.process = 0, .rank = 0, .node = 0, .stage = 0},
+                                     {.process = 1, .rank = 1, .node = 0, .stage = 1}});
+  EXPECT_NEAR(waited(training, Cause::pipeline), 2 * 20 * 0.01, 1e-6);
+  EXPECT_EQ(training.samples(), 20 * 8);
+}
+
+/// Of 200 runs on a busy machine, in which a rank loses half its core for ten steps at a time.
+int named_slow(double factor) {
+  int named = 0;
+  for (unsigned seed = 0; seed < 200; ++seed) {
+    std::mt19937 random(seed);
+    std::vector<double> load(2);
+    const Training training = in_step(200, [&](int rank, int step) {
+      double& own = load[std::size_t(rank)];
+      if (step % 10 == 0) own = 1 + double(random() % 1000) / 1000;
+      return Work{.compute = 0.1 * own * (rank == 1 ? factor : 1)};
+    });
+    named += training.slow ? 1 : 0;
+  }
+  return named;
+}
+
+TEST(SlowRank, IsNotNamedByChance) {
+  EXPECT_LE(named_slow(1), 2);
+  EXPECT_GE(named_slow(1.8), 180);
+}
+
+TEST(Steps, LackSamplesAndTokensIfOneDoes) {
+  const auto told = [](std::string_view text) { return regions_in(text, 0, Seconds(9)); };
+  EXPECT_EQ(told("S 1 4 0 40\nS 2 0 0 0\nS 3 4 0 40\n").tokens, 80);
+  EXPECT_EQ(told("S 1 4 0 40\nS 2 4 0\n").tokens, 0);
+  const ToldRegions unknown = told("S 1 4 0 40\nS 2 ? 0 40\n");
+  EXPECT_THAT(unknown.steps, testing::Each(Field(&store::Step::samples, 0)));
+  EXPECT_EQ(unknown.tokens, 80);
 }
 
 TEST(Training, AGpuBelongsToItsRank) {
@@ -125,6 +240,9 @@ TEST(Training, IsKeptWhenNodesAreMerged) {
   MadeUpNode second = two_ranks();
   second.boot_id = "y";
   second.settings = {{"process.0.rank", "2", "found"}, {"process.1.rank", "3", "found"}};
+  for (MadeUpNode* node : {&first, &second})
+    for (const char* key : {"process.0.tokens", "process.1.tokens"})
+      node->settings.push_back({key, "5000000000", "found"});
   const auto file = merge(std::vector{made_record(folder, first), made_record(folder, second)},
                           folder.path() / "merged");
   const Account account = account_of(store::Reader(*file));
@@ -133,6 +251,7 @@ TEST(Training, IsKeptWhenNodesAreMerged) {
               ElementsAre(Field(&TrainingRank::rank, 0), Field(&TrainingRank::rank, 1),
                           Field(&TrainingRank::rank, 2), Field(&TrainingRank::rank, 3)));
   EXPECT_EQ(account.training->samples(), 4 * steps * 32);
+  EXPECT_EQ(account.training->tokens(), 20'000'000'000);
   EXPECT_NEAR(account.training->step().measured->value, 160, 1e-3) << "of two nodes";
 }
 

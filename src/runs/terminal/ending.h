@@ -20,7 +20,7 @@ struct Ending {
     bool verbatim = false;  ///< a path or a command, which is neither broken nor cut
   };
   std::string title;
-  std::vector<Row> answer = {};            ///< always shown; at most six rows
+  std::vector<Row> answer = {};            ///< always shown; at most nine rows
   std::vector<Row> extras = {};            ///< shown while there is room, first come first
   std::vector<std::string> warnings = {};  ///< most important first; those left out are counted
   std::string unmetered = {};

@@ -1,0 +1,165 @@
+"""Marks the calls of a program's models, with the size of their input.
+
+A model is a module that has parameters and is not called by another one. Only shapes are read, so
+nothing waits for a GPU. Nothing is attached to the modules, which programs copy and pickle.
+"""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Mapping
+from threading import get_ident
+from time import monotonic
+from typing import Any
+
+from .course import Course
+from .recorder import Recorder
+from .steps import Input
+
+DEPTH = 3  # of lists and dictionaries in which the input is looked for
+_NUMBERS = frozenset([int])
+
+
+class _Module:
+    """What is known of a module that the program calls."""
+
+    __slots__ = ("axis", "has_weights", "reference", "undecided")
+
+    def __init__(self, reference: Any, has_weights: bool, sequence_first: bool) -> None:
+        self.reference = reference
+        self.has_weights = has_weights
+        self.axis: int | None = 0  # of the input, along which the samples lie; None: not known
+        self.undecided = sequence_first  # the input may be (sequence, batch)
+
+
+class Models:
+    def __init__(self, torch: Any, recorder: Recorder) -> None:
+        self.inside: set[int] = set()  # threads that are within a model
+        self._torch, self._recorder = torch, recorder
+        self._inner = torch.nn.Module.__call__
+        self._indices = (torch.int64, torch.int32)
+        self._known: dict[int, _Module] = {}
+        self._watched: dict[int, list[int]] = {}  # by thread: batch sizes that layers have seen
+
+    def call(self, module: Any, arguments: Any, named: Any) -> Any:
+        """Calls a module that is within no model."""
+        thread, recorder = get_ident(), self._recorder
+        if thread in self._watched:
+            self._watch(module, arguments or named, thread)
+            return self._inner(module, *arguments, **named)
+        if thread != recorder.thread and recorder.trains:  # such as a replica of DataParallel
+            self.inside.add(thread)
+            try:
+                return self._inner(module, *arguments, **named)
+            finally:
+                self.inside.discard(thread)
+        known = self._known.get(id(module)) or self._examine(module)
+        if not known.has_weights:  # a loss or a transform
+            return self._inner(module, *arguments, **named)
+        now, learns = monotonic(), self._torch.is_grad_enabled()
+        if now > recorder.due:
+            recorder.hand_on()
+        self.inside.add(thread)
+        try:
+            if not learns:
+                recorder.add((now, thread, Course.infer, id(module)))
+                return self._inner(module, *arguments, **named)
+            if recorder.follows:
+                recorder.follow(None if recorder.trains else self._weight(module))
+            given, shape = self.input_of(id(module), arguments, named)
+            recorder.add((now, thread, Course.call, given))
+            if (known.undecided or known.axis != 0) and len(shape) in (2, 3):
+                given.rows = 0
+                found = self._with_axis(known, shape, module, (arguments, named))
+                given.rows = 0 if known.axis is None else shape[known.axis]
+                return found
+            return self._inner(module, *arguments, **named)
+        finally:
+            self.inside.discard(thread)
+            if not learns:
+                recorder.add((monotonic(), thread, Course.leave, "forward"))
+
+    def input_of(self, model: int, arguments: Any, named: Any) -> tuple[Input, tuple[int, ...]]:
+        """The size of a call's first tensor, and its shape. A matrix of integers holds tokens."""
+        try:
+            tensor: Any = arguments[0] if arguments else None
+            if named or type(tensor) is not self._torch.Tensor or tensor.dim() == 0:
+                tensor = self._tensor_in((named.get("input_ids"), *arguments, named), DEPTH + 1)
+            shape = () if tensor is None else tuple(tensor.shape)
+        except Exception:  # noqa: BLE001 - nested tensors have no shape, and containers may throw
+            shape = ()
+        # Sizes are symbols or tensors while a model is exported, and must not be evaluated.
+        if not shape or not _NUMBERS.issuperset(map(type, shape)):
+            return Input(model, 0, 0), ()
+        if tensor.dtype in self._indices:
+            return Input(model, shape[0], _product(shape) if len(shape) > 1 else 0), shape
+        # A vector of numbers may be one sample as well as many.
+        return Input(model, shape[0] if len(shape) > 1 else 0, 0), shape
+
+    def _tensor_in(self, value: Any, depth: int) -> Any:
+        if isinstance(value, self._torch.Tensor):
+            return value if value.dim() > 0 else None
+        if depth == 0:
+            return None
+        if not isinstance(value, (tuple, list)):
+            if not isinstance(value, Mapping):
+                return None
+            value = [value.get("input_ids"), *value.values()]
+        for each in value:
+            found = self._tensor_in(each, depth - 1)
+            if found is not None:
+                return found
+        return None
+
+    def _weight(self, module: Any) -> Any:
+        return next(self._torch.nn.Module.parameters(module), None)
+
+    def _examine(self, module: Any) -> _Module:
+        key = id(module)
+        try:
+            has_weights = self._weight(module) is not None
+            sequence_first = has_weights and any(map(self._is_sequence_first, module.modules()))
+        except Exception:  # noqa: BLE001 - a module that is not initialised is the program's matter
+            has_weights = sequence_first = False
+        reference = weakref.ref(module, lambda _: self._known.pop(key, None))
+        known = self._known[key] = _Module(reference, has_weights, sequence_first)
+        return known
+
+    # ---- inputs of the form (sequence, batch) ----
+
+    def _is_sequence_first(self, layer: Any) -> bool:
+        nn = self._torch.nn
+        return isinstance(layer, (nn.RNNBase, nn.MultiheadAttention)) and not layer.batch_first
+
+    def _with_axis(self, known: _Module, shape: tuple[int, ...], module: Any, given: Any) -> Any:
+        """Calls the model. Until its axis is known, the call shows which of the input's sizes
+        arrives at a recurrent or attention layer as the batch size."""
+        arguments, named = given
+        if not known.undecided:
+            return self._inner(module, *arguments, **named)
+        thread = get_ident()
+        seen = self._watched[thread] = []
+        self.inside.discard(thread)
+        try:
+            self._watch(module, arguments or named, thread)
+            return self._inner(module, *arguments, **named)
+        finally:
+            del self._watched[thread]
+            if shape[0] != shape[1]:
+                known.undecided = False
+                known.axis = int(seen[0] == shape[1]) if seen else None
+
+    def _watch(self, layer: Any, given: Any, thread: int) -> None:
+        if not self._is_sequence_first(layer):
+            return
+        self.inside.add(thread)
+        tensor = self._tensor_in(given, DEPTH)
+        if tensor is not None and tensor.dim() == 3 and type(tensor.shape[1]) is int:
+            self._watched[thread].append(tensor.shape[1])
+
+
+def _product(shape: tuple[int, ...]) -> int:
+    product = 1
+    for size in shape:
+        product *= size
+    return product

@@ -1,0 +1,154 @@
+"""The samples and tokens of each step: those that the model was trained on.
+
+There are two witnesses. A model's input is there whatever the batches come from, but its rows need
+not be samples: they may be two views of each, or the nodes of graphs. A DataLoader knows what a
+sample is, but not when it is used, or how often. So the input counts, unless the loader contradicts
+it in most steps. What neither can tell is written as unknown, with the reason.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+
+NO_INPUT = "samples are unknown: no model got a batch of tensors, and no DataLoader formed one"
+SEVERAL_CALLS = "samples are unknown: the model is called several times for one backward pass"
+NO_FIT = "samples are unknown: the model's input does not fit the DataLoader's batches"
+OTHER_ROWS = "samples are those of the DataLoader: the model's input has another number of rows"
+SHARED = "samples are unknown: with tensor parallelism, ranks share them"
+
+
+class Pass:
+    """One way through a data loader. Whether it trains shows with its first backward pass."""
+
+    __slots__ = ("ahead", "backward", "batches", "early", "gradients", "over", "trains")
+
+    def __init__(self, gradients: bool = True) -> None:
+        self.gradients = gradients  # were enabled where it began
+        self.early = 0  # batches before the first backward pass, until the first step
+        self.backward = 0  # passes of the first step
+        self.trains = False
+        self.over = False
+        self.ahead = 0  # batches that are taken before they are needed
+        self.batches: deque[int] = deque()  # their samples, until a step has used them
+
+    def train(self) -> None:
+        if not self.trains:
+            self.trains = True
+            self.ahead = int(len(self.batches) > 1)
+            self.early = len(self.batches)
+
+    def used(self) -> int:
+        """Samples of the step that ends now."""
+        if self.early:
+            # Transformers takes all batches of a step first. Those for which no pass has come
+            # were skipped by a training that is resumed.
+            for _ in range(min(self.early - 2, len(self.batches) - self.backward - 1)):
+                self.batches.popleft()
+            self.early = 0
+        left = 0 if self.over or len(self.batches) == 1 else self.ahead
+        samples = 0
+        while len(self.batches) > left:
+            samples += self.batches.popleft()
+        return samples
+
+
+class Input:
+    """What a model was called with. A size is 0 if it is not known."""
+
+    __slots__ = ("model", "rows", "tokens")
+
+    def __init__(self, model: int, rows: int, tokens: int) -> None:
+        self.model, self.rows, self.tokens = model, rows, tokens
+
+
+class Step:
+    """What is known of a step when it ends."""
+
+    __slots__ = ("end", "loaded", "passes", "waited")
+
+    def __init__(self, end: float, waited: float, loaded: int, passes: list[list[Input]]) -> None:
+        self.end = end
+        self.waited = waited  # seconds, for other ranks
+        self.loaded = loaded  # samples, by the loaders of the training thread
+        # For each backward pass, the last call of the first model. If that model was called several
+        # times, one input with the tokens of the earlier calls precedes it.
+        self.passes = passes
+
+
+class Steps:
+    """Appends lines for `parajoule measure`:
+
+        S <end> <samples> <waited> <tokens>     a step; samples ?: not known
+        U <text>                                why the samples are in doubt
+    """
+
+    def __init__(self, lines: list[str]) -> None:
+        self.sizes: set[int] = set()  # of the loaders' batches
+        self.in_background = False  # another thread reads a loader
+        self.shared = False  # other ranks have the same samples
+        self.stage: int | None = None  # of a pipeline: the first one on this rank
+        self._lines = lines
+        self._said: set[str] = set()
+        self._agreement = 0  # steps in which input and loader agreed, less those in which not
+        self._with_passes = 0  # steps with a backward pass, less those without
+        self._surplus: int | None = None  # tokens of the last step's repeated calls; None: none
+
+    def write(self, step: Step) -> None:
+        samples, tokens = (0, 0) if self.stage else self._count(step)
+        self._lines.append(
+            f"S {step.end:.6f} {'?' if samples is None else samples} {step.waited:.6f} {tokens}\n")
+
+    def _count(self, step: Step) -> tuple[int | None, int]:
+        if self.shared:
+            self._say(SHARED)
+            return None, 0
+        self._with_passes += 1 if step.passes else -1
+        if not step.passes and self._with_passes >= 0:
+            return step.loaded, 0  # such as the step of a rank for which no samples were left
+        passes = [calls for calls in step.passes if calls]
+        if not passes:
+            return self._by_loader(step, NO_INPUT), 0
+        model = passes[0][0].model
+        rows = tokens = surplus = every = 0
+        repeated = False
+        for calls in passes:
+            last = calls[-1]
+            every += last.rows
+            if last.model == model:  # not a GAN's other network
+                rows += last.rows
+                tokens += last.tokens
+                if len(calls) > 1:
+                    repeated = True
+                    surplus += calls[0].tokens
+        # Extra calls in a single step were trials. In every step, they are part of the training.
+        before, self._surplus = self._surplus, surplus if repeated else None
+        if repeated and before is not None:
+            self._surplus = 0
+            return self._by_loader(step, SEVERAL_CALLS), tokens + surplus + before
+        if not rows:
+            return self._by_loader(step, NO_INPUT), tokens
+        if step.loaded and step.loaded in (rows, every):
+            self._agreement += 1
+            return step.loaded, tokens
+        return self._by_input(step, rows, passes[0][-1].rows), tokens
+
+    def _by_input(self, step: Step, rows: int, first: int) -> int | None:
+        if step.loaded or self.in_background and self.sizes:
+            # A loader may be ahead of the model, and batches may be skipped.
+            is_batch = first in self.sizes or rows in self.sizes
+            self._agreement += 1 if is_batch and (rows < step.loaded or not step.loaded) else -1
+        if self._agreement >= 0:
+            return rows
+        if step.loaded:
+            self._say(OTHER_ROWS)
+        return self._by_loader(step, NO_FIT)
+
+    def _by_loader(self, step: Step, otherwise: str) -> int | None:
+        if not step.loaded:
+            self._say(otherwise)
+        return step.loaded or None
+
+    def _say(self, text: str) -> None:
+        if text not in self._said:
+            self._said.add(text)
+            self._lines.append(f"U {text}\n")

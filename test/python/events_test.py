@@ -1,0 +1,219 @@
+"""The marks of a training on a GPU, which is simulated with a made-up clock."""
+
+from __future__ import annotations
+
+import gc
+import pathlib
+import tempfile
+import threading
+import types
+import unittest
+import unittest.mock
+import weakref
+from typing import Any
+
+from course_test import BACKWARD, FORWARD, UPDATE, Loop
+from parajoule.phases import course, device, recorder
+from parajoule.phases.course import Course
+from parajoule.phases.steps import Pass
+
+UUID = "ffc79498-8ff3-c2dc-3b0d-fafd804516ae"
+INDEX = 2  # of the model's GPU, which is not the current one
+
+
+class Gpu:
+    """Stands for torch.cuda: does what it is given in order, and knows nothing of waiting."""
+
+    def __init__(self, loop: Loop) -> None:
+        self.loop = loop
+        self.free = 0.0  # when it will have done everything
+        self.capturing = False
+        self.events = self.records = 0
+
+    def launch(self, seconds: float) -> None:
+        self.free = max(self.free, self.loop.now) + seconds
+
+    def is_initialized(self) -> bool:
+        return True
+
+    def current_stream(self, index: int) -> int:
+        return index
+
+    def get_device_properties(self, index: int) -> types.SimpleNamespace:
+        return types.SimpleNamespace(uuid=UUID if index == INDEX else "another")
+
+    def is_current_stream_capturing(self) -> bool:
+        return self.capturing
+
+    def Event(self, enable_timing: bool) -> Event:
+        assert enable_timing
+        self.events += 1
+        return Event(self)
+
+
+class Event:
+    def __init__(self, gpu: Gpu) -> None:
+        self.gpu = gpu
+        self.at = 0.0
+
+    def record(self, stream: int) -> None:
+        assert stream == INDEX, "another GPU would get a context"
+        self.gpu.records += 1
+        assert not self.gpu.capturing, "it would become a part of the graph"
+        self.at = max(self.gpu.free, self.gpu.loop.now)
+
+    def query(self) -> bool:
+        assert not self.gpu.capturing, "CUDA refuses that"
+        return self.at <= self.gpu.loop.now
+
+    def elapsed_time(self, end: Event) -> float:
+        assert self.query(), "CUDA refuses that"
+        assert end.query(), "CUDA refuses that"
+        return 1000 * (end.at - self.at)
+
+
+class DeviceTest(unittest.TestCase):
+    """The program is far ahead of the GPU: it launches a step in 5 ms, which takes 360 ms."""
+
+    def setUp(self) -> None:
+        self.loop = Loop()
+        self.gpu = Gpu(self.loop)
+        self.device = device.Device(self.gpu, INDEX)
+        self.marks: list[Any] = []
+        self.enterContext(unittest.mock.patch.object(device, "monotonic", lambda: self.loop.now))
+
+    def mark(self, call: Any, about: Any = None) -> None:
+        self.marks.append((self.loop.now, 0, call, about, self.device.event()))
+        self.loop.passes(0.001)
+
+    def hand_on(self, last: bool) -> None:
+        passed, self.marks = self.device.moments(self.marks, last)
+        for at, _, call, about in passed:
+            call(self.loop.course, at, about)
+
+    def step(self, way: Pass, wait: float) -> None:
+        self.mark(Course.take, way)
+        self.loop.passes(wait)
+        self.mark(Course.taken, 64)
+        self.gpu.launch(FORWARD)
+        self.mark(Course.backward)
+        self.gpu.launch(BACKWARD)
+        self.mark(Course.passed)
+        self.mark(Course.update, 1)
+        self.gpu.launch(UPDATE)
+        self.mark(Course.updated, 1)
+        self.hand_on(last=False)
+
+    def test_phases_are_those_of_the_gpu(self) -> None:
+        way = Pass()
+        for _ in range(50):
+            self.step(way, 0)
+        self.loop.passes(100)  # the program waits for a result, as it did before
+        self.hand_on(last=True)
+        found = self.loop.told()
+        self.assertAlmostEqual(found["forward"], 50 * FORWARD, 1)
+        self.assertAlmostEqual(found["backward"], 50 * BACKWARD, 1)
+        self.assertAlmostEqual(found["update"], 50 * UPDATE, 1)
+        self.assertLess(found.get("data_wait", 0), 0.02)  # it never waited for data
+        self.assertLessEqual(self.gpu.events, 50 * 6)
+
+    def test_only_what_keeps_the_gpu_idle_is_a_wait_for_data(self) -> None:
+        way = Pass()
+        step = FORWARD + BACKWARD + UPDATE
+        for _ in range(50):
+            self.step(way, step + 0.2)
+        self.loop.passes(100)
+        self.hand_on(last=True)
+        # At first the GPU has nothing to do; then it is idle for 0.2 s and the marks' 6 ms.
+        self.assertAlmostEqual(self.loop.told()["data_wait"], step + 0.2 + 49 * 0.206, 1)
+        self.assertLess(self.gpu.events, 20)  # they are used again
+
+    def test_a_wait_of_the_gpu_takes_the_program_no_time(self) -> None:
+        self.step(Pass(), 0)
+        self.marks.append((self.loop.now, 0, Course.enter, course.WAITING, self.device.event()))
+        self.gpu.launch(3)
+        self.mark(Course.leave, course.WAITING)
+        self.loop.passes(100)
+        self.hand_on(last=True)
+        self.assertAlmostEqual(self.loop.told()[course.WAITING], 3)
+
+    def test_no_events_while_a_graph_is_captured(self) -> None:
+        way = Pass()
+        self.step(way, 0)
+        self.gpu.capturing = True
+        self.step(way, 0)
+        self.gpu.capturing = False
+        self.step(way, 0)
+        self.loop.passes(100)
+        self.hand_on(last=True)
+        self.loop.told()
+        self.assertEqual(self.loop.samples(), [64] * 3)
+
+
+class RecorderTest(unittest.TestCase):
+    """With a stand-in for a PyTorch that has CUDA."""
+
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.loop = Loop()
+        self.gpu = Gpu(self.loop)
+        for module in (device, recorder):
+            self.enterContext(unittest.mock.patch.object(module, "monotonic",
+                                                         lambda: self.loop.now))
+        torch = types.SimpleNamespace(
+            version=types.SimpleNamespace(cuda="13.0", hip=None), cuda=self.gpu,
+            distributed=types.SimpleNamespace(is_available=lambda: False))
+        self.recorder = recorder.Recorder(torch, str(self.folder))
+        self.weight = types.SimpleNamespace(is_cuda=True, device=types.SimpleNamespace(index=INDEX))
+        self.way = Pass()
+
+    def step(self) -> None:
+        thread = threading.get_ident()
+        self.recorder.follow(self.weight)
+        self.recorder.begin_training()
+        for call, about in ((Course.take, self.way), (Course.taken, 8), (Course.backward, None),
+                            (Course.passed, None), (Course.update, 1), (Course.updated, 1)):
+            self.recorder.add((self.loop.now, thread, call, about))
+            self.loop.passes(0.05)
+
+    def test_a_file_for_a_rank(self) -> None:
+        here = threading.get_ident()
+        for _ in range(4):
+            self.step()
+            self.recorder.add((self.loop.now, here + 1, Course.take, Pass()))  # loads ahead
+            self.recorder.hand_on()
+        self.recorder.finish()
+        lines = next(self.folder.iterdir()).read_text().splitlines()
+        self.assertEqual(lines[0], f"R 0 {UUID} 1 -")
+        self.assertEqual(self.gpu.records, 4 * 6)  # none for the other thread
+        self.assertEqual([line.split()[2] for line in lines if line[0] == "S"], ["8"] * 4)
+        self.assertEqual({line.split()[3] for line in lines if line[0] == "P"},
+                         {"data_wait", "forward", "backward", "update"})
+
+    def test_trains_in_another_thread(self) -> None:
+        thread = threading.Thread(target=lambda: [self.step() for _ in range(4)])
+        thread.start()
+        thread.join()
+        self.recorder.finish()
+        self.assertEqual(next(self.folder.iterdir()).read_text().count("S"), 4)
+
+    def test_a_model_on_the_host_needs_no_gpu(self) -> None:
+        self.weight.is_cuda = False
+        self.step()
+        self.recorder.finish()
+        self.assertEqual(self.gpu.events, 0)
+        self.assertTrue(next(self.folder.iterdir()).read_text().startswith("R 0 - 1"))
+
+    def test_a_forked_process_destroys_no_event(self) -> None:
+        events = []
+        make = self.gpu.Event
+        self.gpu.Event = lambda **named: events.append(make(**named)) or events[-1]
+        self.step()
+        events[:] = map(weakref.ref, events)
+        self.recorder._forked()
+        gc.collect()
+        self.assertEqual([event() is not None for event in events], [True] * 6)
+
+
+if __name__ == "__main__":
+    unittest.main()
