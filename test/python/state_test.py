@@ -6,6 +6,7 @@ import copy
 import io
 import pathlib
 import pickle
+import re
 import tempfile
 import unittest
 from typing import Any
@@ -312,9 +313,13 @@ def with_odd_buffers(rank: int) -> tuple[list[Any], list[Any], str]:
 def pickled(rank: int) -> tuple[bool, list[str]]:
     """Whether the model's pickle is as without a method, and whose hooks run afterwards."""
     model, called = torch.nn.Linear(2, 1), []
-    before = len(pickle.dumps(model))
+
+    def size() -> int:  # storages are named by their addresses, which differ in length
+        return len(re.sub(rb"\d{6,}", b"", pickle.dumps(model)))
+
+    before = size()
     method = Method("local_sgd", model, torch.optim.SGD(model.parameters(), 0.1))
-    same = len(pickle.dumps(model)) == before
+    same = size() == before
     method.finish()
     handle = model._register_state_dict_hook(lambda *_: called.append("kept"))
     method = Method("local_sgd", model, torch.optim.SGD(model.parameters(), 0.1))
