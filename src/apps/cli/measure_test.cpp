@@ -229,7 +229,7 @@ TEST(MeasureEnding, HasFifteenLinesForALargeJobWithEverything) {
     for (std::string line; std::getline(lines, line);)
       EXPECT_LE(terminal::columns_of(line), columns) << line;
     for (const char* part : {"status 0", "measured (partial)", "J modelled", "200.0 samples/s",
-                             "forward 75 %, data wait 25 %", "only 64 of 65 nodes", "98 more",
+                             "data wait: 25 % of the loop", "only 64 of 65 nodes", "98 more",
                              "above idle", "runs show x"})
       EXPECT_THAT(text, HasSubstr(part));
   }
