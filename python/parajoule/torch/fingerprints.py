@@ -8,6 +8,8 @@ from typing import Sequence
 import torch
 
 _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
+_ROW = 4096  # elements
+_BASE = 0x2545F4914F6CDD1D  # odd, so that no power of it wraps around to 0
 
 
 def has_values(tensor: torch.Tensor) -> bool:
@@ -17,14 +19,24 @@ def has_values(tensor: torch.Tensor) -> bool:
 
 
 def start(tensor: torch.Tensor) -> torch.Tensor:
-    """The sum of its bits as integers: exact in any order, without a copy or a wait for a GPU."""
+    """A polynomial hash of its bits as integers: exact in any order, without a wait for a GPU.
+
+    A plain sum would be equal for histograms of equally many samples. Large tensors are first
+    summed by rows and by columns, which needs no copy.
+    """
     values = tensor.detach()
     if values.is_sparse:
         values = values._values()
     if values.is_complex():
         values = torch.view_as_real(values)
     integers = _INTEGERS[values.element_size()]
-    return values.view(integers).sum(dtype=integers).long()
+    terms = values.view(integers).reshape(-1)
+    if len(terms) > _ROW:
+        rows = terms[:len(terms) // _ROW * _ROW].view(-1, _ROW)
+        terms = torch.cat([rows.sum(0, dtype=integers), rows.sum(1, dtype=integers),
+                           terms[rows.numel():]])
+    powers = torch.full_like(terms, _BASE, dtype=torch.int64).cumprod(0)
+    return (terms * powers).sum()
 
 
 def read(started: Sequence[torch.Tensor]) -> list[int]:
@@ -40,7 +52,7 @@ Fingerprint = tuple[tuple[int, ...], int]
 
 
 def of(tensors: dict[str, torch.Tensor]) -> dict[str, Fingerprint]:
-    """Their shapes and sums. Tensors without plain values are left out."""
+    """Their shapes and hashes. Tensors without plain values are left out."""
     plain = {name: tensor for name, tensor in tensors.items() if has_values(tensor)}
     sums = read([start(tensor) for tensor in plain.values()])
     return {name: (tuple(tensor.shape), sum_) for (name, tensor), sum_ in zip(plain.items(), sums)}
