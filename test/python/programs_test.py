@@ -168,6 +168,28 @@ class Buffers(Case):
         self.assert_like_ddp(program)
         self.assert_ranks_equal(program, "local_sgd")
 
+    def test_a_histogram_is_equal_after_finish(self) -> None:
+        def program(name: str) -> list[int]:
+            model, counts = network(), torch.zeros(5000, dtype=torch.int64)
+            model.register_buffer("counts", counts)  # its sum and mean are equal on both ranks
+            seen = torch.tensor([[0, 2, 4998], [1, 1, 4998]][dist.get_rank()])
+            train(name, model, sgd(model), after=lambda _: counts.add_(seen.bincount(minlength=5000)))
+            return counts[:3].tolist()
+
+        self.assert_ranks_equal(program, "local_sgd")
+
+    def test_buffers_that_ddp_does_not_broadcast_stay_as_they_are(self) -> None:
+        def program(name: str) -> list[float]:
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")  # PyTorch's deprecation
+                wrapper = DDP(model := network(), broadcast_buffers=False)
+            model.register_buffer("gain", torch.tensor(1.0 + dist.get_rank()))
+            model.register_buffer("graph", torch.eye(8).to_sparse())
+            model.register_forward_hook(lambda _, __, y: model.gain * (model.graph @ y))
+            return train(name, wrapper, sgd(model))
+
+        self.assert_like_ddp(program)
+
     def running_means(self, samples: tuple[int, int]) -> list[list[float]]:
         """The mean of the data is 11 on rank 0 and 21 on rank 1."""
         def program(name: str) -> float:

@@ -66,10 +66,5 @@ class SharedBuffers:
         sizes = torch.tensor([each.numel() * each.element_size() for each in tensors])
         self._ranks.broadcast(sizes)  # a buffer may have grown, also on this rank alone
         for tensor, size in zip(tensors, sizes.tolist()):
-            if size != tensor.numel() * tensor.element_size():
-                self._ranks.broadcast(torch.empty(size, dtype=torch.uint8, device=tensor.device))
-                continue
-            values = tensor.data.contiguous()
-            self._ranks.broadcast(values)
-            if values.data_ptr() != tensor.data_ptr():
-                tensor.data.copy_(values)
+            fits = size == tensor.numel() * tensor.element_size()
+            self._ranks.broadcast(tensor if fits else tensor.new_empty(size, dtype=torch.uint8))

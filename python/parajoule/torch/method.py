@@ -51,7 +51,7 @@ class Method:
         wanted = Wanted(name, options, self._epochs, sampler, scaler, passes, shared_memory,
                         ranks_per_node, self._wrappers)
         start = agreed(self._ranks, wanted, model, optimizer)
-        begin_alike(self._ranks, start.model)
+        begin_alike(self._ranks, start.model, self._wrappers.broadcast_buffers)
         self._wrappers.switch_off(weakref.WeakMethod(self._join))
         optimizer = start.optimizer
         traits = library.traits(start.setup)

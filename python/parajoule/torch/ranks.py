@@ -130,11 +130,15 @@ class Ranks:
                 self._wait_for(dist.all_reduce(values, group=group, async_op=True), values)
 
     def broadcast(self, values: torch.Tensor, source: int = 0) -> None:
-        if self.count > 1:
-            group, source = self._ready(0, values), self._members[source]
-            with self._peers():
-                self._wait_for(dist.broadcast(_bytes(values), source, group=group, async_op=True),
-                               values)
+        """In place, also into a parameter or a tensor that is not contiguous."""
+        if self.count == 1:
+            return
+        flat = values.data.contiguous()
+        group, source = self._ready(0, flat), self._members[source]
+        with self._peers():
+            self._wait_for(dist.broadcast(_bytes(flat), source, group=group, async_op=True), flat)
+        if flat.data_ptr() != values.data_ptr():
+            values.data.copy_(flat)
 
     def gathered(self, values: torch.Tensor, private: Any = None) -> torch.Tensor:
         """Those of each rank, in a row each; over a group from `private_group` if one is given."""

@@ -6,7 +6,7 @@ import numbers
 import secrets
 from typing import Any, NamedTuple, Sequence
 
-from parajoule.torch import library, optimizers, server_optimizer
+from parajoule.torch import fingerprints, library, optimizers, server_optimizer
 from parajoule.torch import model as models
 from parajoule.torch.ddp import Wrappers
 from parajoule.torch.epochs import Epochs
@@ -170,15 +170,12 @@ def _more(wanted: Wanted, start: Start) -> dict[str, Any]:
             "shared_memory": wanted.shared_memory, "ranks_per_node": wanted.ranks_per_node}
 
 
-def begin_alike(ranks: Ranks, model: models.Model) -> None:
-    """All ranks take the weights, frozen ones too, and the buffers of rank 0."""
-    tensors = [*model.module.parameters(), *model.module.buffers()]
-    for tensor in tensors:
-        if id(tensor) not in model.ignored and tensor.device.type != "meta":  # loaded when needed
-            values = tensor.detach().contiguous()
-            ranks.broadcast(values)
-            if values.data_ptr() != tensor.data_ptr():
-                tensor.data.copy_(values)
+def begin_alike(ranks: Ranks, model: models.Model, buffers: bool) -> None:
+    """All ranks take the weights of rank 0, frozen ones too, and its `buffers`. What has no plain
+    values is a constant, such as a sparse graph, or is loaded when needed."""
+    for tensor in [*model.module.parameters(), *(model.module.buffers() if buffers else [])]:
+        if id(tensor) not in model.ignored and fingerprints.has_values(tensor):
+            ranks.broadcast(tensor)
 
 
 def announce(setup: Setup, running: library.Running) -> None:
