@@ -447,6 +447,43 @@ class Loops(Case):
         self.assert_warned(program, "synchronous", "loading on one rank")
         self.assert_warned(program, "bsp", "load weights on all ranks")
 
+    def test_a_moving_average_outside_of_the_model_is_a_warning(self) -> None:
+        def program(name: str, inside: bool = False) -> list[float]:
+            model = network()
+            average = optim.swa_utils.AveragedModel(model).requires_grad_(False)
+            method = Method(name, nn.ModuleList([model, average]) if inside else model, sgd(model))
+            for step in range(3):
+                backward(model, step)
+                method.step()
+                average.update_parameters(model)
+            method.finish()
+            return weights(average if inside else model)
+
+        self.assert_warned(program, "local_sgd", "a copy of the model")
+        self.assert_ranks_equal(program, "synchronous")
+        self.assert_ranks_equal(lambda name: program(name, inside=True), "local_sgd", "asp")
+
+    def test_loading_over_a_resumed_rank_is_a_warning(self) -> None:
+        def program(name: str, part: int = 0) -> None:
+            model = network()
+            optimizer = sgd(model, momentum=0.9)
+            method = Method(name, model, optimizer)
+            for step in range(4):
+                if step == 2:
+                    with method.averaged():
+                        earlier = copy.deepcopy((model, optimizer)[part].state_dict())
+                if step == 3:
+                    method.load_state_dict(method.state_dict())
+                    (model, optimizer)[part].load_state_dict(earlier)
+                backward(model, step)
+                method.step()
+            method.finish()
+
+        for name in ("local_sgd", "bsp"):
+            self.assert_warned(program, name, "0.weight after method.load_state_dict()")
+        self.assert_warned(lambda name: program(name, 1), "local_sgd", "the optimizer's momentum")
+        self.quietly(program, "synchronous")
+
     def between(self, name: str, model: nn.Module, act: Callable[[int], Any]) -> list[float]:
         """A training that acts between each backward pass and its step."""
         optimizer = sgd(model)
@@ -455,6 +492,8 @@ class Loops(Case):
             backward(model, step)
             act(step)
             (method or optimizer).step()
+        if method:
+            method.finish()
         return weights(model)
 
     def test_clipping_through_data_is_a_warning(self) -> None:
@@ -463,6 +502,18 @@ class Loops(Case):
             return self.between(name, model, lambda _: model[4].bias.grad.data.clamp_(-1e-3, 1e-3))
 
         self.assert_warned(program, "synchronous", "method.clip()")
+        self.assert_warned(program, "bsp", "method.clip()")
+        self.quietly(program, "asp")  # whose server applies each rank's gradient by itself
+
+    if torch.__version__ >= "2.1":
+        def test_saving_the_optimizer_without_the_servers_state_is_a_warning(self) -> None:
+            def program(name: str) -> None:
+                model = network()
+                optimizer = sgd(model, momentum=0.9)
+                train(name, model, optimizer, after=lambda _: optimizer.state_dict())
+
+            self.assert_warned(program, "bsp", "the server has the optimizer's state")
+            self.quietly(program, "local_sgd", "easgd")
 
     def test_sharpness_aware_minimisation_is_a_warning(self) -> None:
         def program(name: str) -> list[float]:

@@ -41,14 +41,14 @@ class Checks:
         self._buffers = SharedBuffers(ranks, model, like_ddp and wrappers.broadcast_buffers)
         self._ranks, self._optimizer, self._wrappers = ranks, optimizer, wrappers
         self._gradients = training.gradients
-        self._steps, self._history, self._warned = 0, 0, False
+        self.steps, self._history, self._warned = 0, 0, False
         # Ranks that need not wait for each other meet only after the first step.
         free = traits.own_pace or traits.answers
         self._checked = () if ranks.count == 1 else _CHECKED[:1] if free else _CHECKED
         self._prepare()
 
     def _prepare(self) -> None:
-        self._gradients.fingerprints = {} if self._steps + 1 in self._checked else None
+        self._gradients.fingerprints = {} if self.steps + 1 in self._checked else None
 
     def _rates(self) -> list[float]:
         """Reading a rate that lies on a GPU would wait for it."""
@@ -56,10 +56,10 @@ class Checks:
                 if rate is not None and getattr(rate, "device", _HOST) == _HOST]
 
     def after_step(self, samples: int) -> None:
-        self._steps += 1
+        self.steps += 1
         self._history = hash((self._history, *self._rates()))
         self.consensus.has_samples |= samples > 0
-        if self._steps in self._checked:
+        if self.steps in self._checked:
             self.compare()
         # Without a wrapper, nothing tells which passes would be in no_sync().
         synced = self._wrappers.synced_passes() if self._wrappers.groups else self._gradients.passes
@@ -73,16 +73,18 @@ class Checks:
         """All ranks call it together."""
         if self._ranks.count == 1:
             return
-        first = self._gradients.fingerprints if self._steps == 1 else None
+        first = self._gradients.fingerprints if self.steps == 1 else None
+        if not self.consensus.has_samples:  # its filler is another rank's sample
+            first = None
         sums = fingerprints.read([value for _, value in sorted((first or {}).items())])
         told = self._ranks.told(_Seen(
-            self._steps, self._history, hash(tuple(sums)) if any(sums) else None,
+            self.steps, self._history, hash(tuple(sums)) if any(sums) else None,
             fingerprints.of(self.consensus.always_equal()),
             fingerprints.of(self._buffers.unshared())))
         self._compare_data([each.gradients for each in told])
         if not self._warned:  # ranks that are apart stay so
             self._warned = self._compare_rates(told) or self._compare_weights(told)
-        self._buffers.compare([each.buffers for each in told], self._steps)
+        self._buffers.compare([each.buffers for each in told], self.steps)
 
     def _compare_rates(self, told: list[_Seen]) -> bool:
         """Returns whether they differ."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import gc
 import weakref
 from typing import Iterator
 
@@ -40,6 +41,31 @@ class Consensus:
         moved = set() if self._like_ddp else set(map(id, self._model.parameters))
         return {name: p for name, p in self._parameters().items()
                 if p.requires_grad and id(p) not in moved}
+
+    def copies_differ(self) -> bool:
+        """Whether the ranks have copies of the model outside of it that differ. All ranks call it
+        together. It searches all objects of the program, so it is not for every step."""
+        def differ() -> bool:
+            told = self._ranks.told(sorted(tuple(fingerprints.of(each).values())
+                                           for each in self._copies()))
+            return any(len(each) == len(told[0]) and each != told[0] for each in told)
+
+        if self._like_ddp or self._ranks.count == 1 or not differ():
+            return False
+        gc.collect()  # a copy that the program has dropped does not count
+        return differ()
+
+    def _copies(self) -> Iterator[dict[str, torch.Tensor]]:
+        """The parameters of each module of the model's class that has mostly the same ones."""
+        module = self._model.module
+        own = {(name, p.shape) for name, p in module.named_parameters()}
+        known = {id(p) for each in _training for p in each._model.module.parameters()}
+        for each in gc.get_referrers(type(module)):
+            if type(each) is type(module) and "_modules" in vars(each):
+                same = {name: p for name, p in each.named_parameters()
+                        if (name, p.shape) in own and id(p) not in known}
+                if 2 * len(same) > len(own):
+                    yield same
 
     def values(self, finite: bool) -> Values:
         """New values for the tensors that differ. All ranks call it together, with the method's

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Iterator
+from typing import Any, Iterable, Iterator
+
+import torch
 
 from parajoule.torch import fingerprints
 from parajoule.torch.model import Model
@@ -16,9 +18,10 @@ _WRITTEN = -1
 class Loaded:
     """Goes by the version that PyTorch counts for each write in place."""
 
-    def __init__(self, ranks: Ranks, model: Model) -> None:
-        self._ranks, self._model = ranks, model
+    def __init__(self, ranks: Ranks, model: Model, optimizer: Any) -> None:
+        self._ranks, self._model, self._optimizer = ranks, model, optimizer
         self._versions = self._now()
+        self._resumed: dict[str, fingerprints.Fingerprint] = {}  # until the next step
 
     def _now(self) -> list[int]:
         return [p._version for p in self._model.parameters]
@@ -32,6 +35,31 @@ class Loaded:
         now = self._now()
         return [] if now == self._versions else [
             i for i, version in enumerate(now) if version != self._versions[i]]
+
+    def resumed(self) -> None:
+        """Called when this rank has loaded its own weights and optimizer."""
+        self._resumed = fingerprints.of(self._tensors(range(len(self._versions))))
+
+    def check_resumed(self) -> bool:
+        """Before a step: warns if the program has loaded other values over those. Returns whether
+        this is the first step since."""
+        resumed, self._resumed = self._resumed, {}
+        if not resumed:
+            return False
+        now = fingerprints.of(self._tensors(self.own()))
+        for name in fingerprints.differing([resumed, now])[:1]:
+            warn(f"the program changed {name} after method.load_state_dict() had restored this "
+                 "rank's own; to resume exactly, load the model and the optimizer before the "
+                 "method, or only the method")
+        return True
+
+    def _tensors(self, numbers: Iterable[int]) -> dict[str, torch.Tensor]:
+        """These parameters, and the optimizer's state of all."""
+        names, parameters = self._model.names, self._model.parameters
+        state = getattr(self._optimizer, "state", {})
+        return {**{names[i]: parameters[i] for i in numbers},
+                **{f"the optimizer's {key} of {name}": value for name, p in zip(names, parameters)
+                   for key, value in state.get(p, {}).items() if isinstance(value, torch.Tensor)}}
 
     def on_all_ranks(self) -> list[int]:
         """Those to which all ranks have written the same values. All call it together."""

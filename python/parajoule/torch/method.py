@@ -71,8 +71,7 @@ class Method:
         self._parts = state.Parts(name, self._ranks, self._meetings, self._epochs, self._training,
                                   {what: each for what, each in others.items() if each is not None},
                                   library.changed_options(start.setup))
-        self._unfinished = Unfinished(self, name, start.model.module, self._training.running,
-                                      self._ranks)
+        self._unfinished = Unfinished(self, name, self._training, optimizer, self._ranks)
 
     def step(self, closure: Callable[[], Any] | None = None, *, samples: int | None = None,
              loss: Any = None) -> Any:

@@ -23,11 +23,14 @@ class Result:
         self._ranks, self._training, self._optimizer = ranks, training, optimizer
         self._checks, self._parameters = checks, training.replica.model.parameters
         self._moves = not training.traits.gradients_only
+        self._searched = False  # for copies of the model, after a step
 
     @contextlib.contextmanager
     def shown(self) -> Iterator[None]:
         training, weights = self._training, []
         finite, loaded = self._prepare()
+        if not self._searched:
+            self._search_copies()
         if self._moves:
             training.run(library.EVALUATE)
             weights = [(p, p.data.clone() if i in loaded else value) for i, (p, value)
@@ -42,6 +45,7 @@ class Result:
 
     def finish(self) -> None:
         finite, loaded = self._prepare()
+        self._search_copies()
         kept = [(self._parameters[i], self._parameters[i].data.clone()) for i in loaded]
         self._training.finish()
         consensus.assign(kept)
@@ -53,6 +57,13 @@ class Result:
         """Whether this rank's weights are finite, and which of them the program has loaded."""
         self._checks.compare()
         return self._finite(), set(self._training.loaded.on_all_ranks() if self._moves else [])
+
+    def _search_copies(self) -> None:
+        self._searched = self._checks.steps > 0
+        if self._checks.consensus.copies_differ():
+            warn("a copy of the model, such as a moving average, follows each rank's own weights "
+                 "and differs between the ranks; to average it too, give Method "
+                 "nn.ModuleList([model, copy.requires_grad_(False)])")
 
     def _finite(self) -> bool:
         """Only a method with fences goes on without such a rank, and its mean would hide that."""

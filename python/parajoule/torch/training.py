@@ -39,6 +39,7 @@ class Training:
         self._samples = 0
         self._changed = False  # gradients, by the program, before they are summed
         self._entered = False
+        self.is_saved = False  # by SAVE, since the last step
         self.background = Background(self.running)
         self._close = weakref.finalize(self, self.background.close) if traits.answers else None
         device = torch.device("cpu") if traits.answers else start.model.device
@@ -54,7 +55,7 @@ class Training:
             self.replica = SharedReplica(vectors, start.setup.buffers)
             self._vector = GradientCopies(vectors)
         self.updates = Updates(self.replica, self._vector, start.optimizer, scaler)
-        self.loaded = Loaded(ranks, start.model)
+        self.loaded = Loaded(ranks, start.model, start.optimizer)
         if traits.server >= 0:
             self.background.server = Server(self.running, start.model, start.optimizer,
                                             self.updates)
@@ -83,9 +84,10 @@ class Training:
         self._closure, self._loss, self._samples = closure, None, progress.samples
         changed = self.gradients.changed()  # before a closure, the program has only zeroed them
         self._changed = closure is None and (changed or self.gradients.changed_values())
+        resumed = self.loaded.check_resumed()
         if not self._entered:
             self.enter()
-        elif self.loaded.own():
+        elif self.loaded.own() and not resumed:
             warn(f"the program changed {self.replica.model.names[self.loaded.own()[0]]} between "
                  f"two steps, but {self._name} overwrites such changes; load weights before the "
                  "first step, or use a method without servers or services")
@@ -120,6 +122,10 @@ class Training:
         self.replica.to_program(task)
         if task in (library.STEP, library.LOAD) and not self.traits.gradients_only:
             self.loaded.forget()
+            if task == library.LOAD:
+                self.loaded.resumed()
+        if task in (library.STEP, library.SAVE):
+            self.is_saved = task == library.SAVE
         if self.traits.answers and task in _TOGETHER:
             self._ranks.told(None)  # a rank that ends now would fail those that are still at it
         self.barred = ""
@@ -169,6 +175,9 @@ class Training:
             warn("gradients were changed between backward() and method.step(), where they are this "
                  "rank's own; to change or clip what is applied, use method.before_update() or "
                  "method.clip()")
+        elif self._changed and self.traits.counts_samples and self.traits.servers == 1:
+            warn("gradients were changed between backward() and method.step(), where they are this "
+                 "rank's own, but the server applies their mean; method.clip() clips that")
         self._changed = False
 
     def _start(self, request: library.Request) -> int:

@@ -6,13 +6,14 @@ import collections
 import os
 import sys
 import weakref
-from typing import Any
+from typing import Any, Callable
 
 import torch
 
-from parajoule.torch.library import Running
+from parajoule.torch import optimizers
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.telling import place_of_caller, warn
+from parajoule.torch.training import Training
 
 
 class Unfinished:
@@ -21,21 +22,27 @@ class Unfinished:
     It asks only the method on this rank, and waits for nobody.
     """
 
-    def __init__(self, method: object, name: str, module: torch.nn.Module, running: Running,
+    def __init__(self, method: object, name: str, training: Training, optimizer: Any,
                  ranks: Ranks) -> None:
+        module = training.replica.model.module
         self.steps = 0  # that this program has taken
         self.kept = 0  # of them, in what the program has saved
         self.evaluates = False  # the model has the weights that the method evaluates
-        self._name, self._running, self._ranks = name, running, ranks
+        self._name, self._running, self._ranks = name, training.running, ranks
         self._process, self._told = os.getpid(), False
         self._place = place_of_caller()
         # Through the class: a TorchScript module hides this method, but runs the hook.
-        self._hook = torch.nn.Module._register_state_dict_hook(module, _Hook(self))
+        self._hooks = [torch.nn.Module._register_state_dict_hook(module, _Hook(self.saves))]
         _hide_hooks(module._state_dict_hooks)
+        self._training = weakref.ref(training)  # a method that is dropped must stop its threads
+        for each in optimizers.members(optimizer) if training.traits.servers_update else []:
+            if "_optimizer_state_dict_pre_hooks" in vars(each):  # from PyTorch 2.1 on
+                self._hooks.append(each.register_state_dict_pre_hook(_Hook(self.saves_optimizer)))
         self._end = weakref.finalize(method, _at_the_end, self)
 
     def finish(self) -> None:
-        self._hook.remove()
+        for hook in self._hooks:
+            hook.remove()
         self._end.detach()
 
     def _apart(self) -> bool:
@@ -50,6 +57,14 @@ class Unfinished:
             warn("between two averages of the ranks the model has weights of this rank alone; "
                   "call state_dict() within `with method.averaged():` or after method.finish(), "
                   "or save method.checkpoint() to resume from here")
+
+    def saves_optimizer(self) -> None:
+        """The program asks the optimizer for its state_dict, but a server has that state."""
+        training = self._training()
+        if self.steps > 0 and not self.evaluates and training is not None and not training.is_saved:
+            warn(f"with {self._name} the server has the optimizer's state, such as momentum; call "
+                 "optimizer.state_dict() within `with method.averaged():`, or save "
+                 "method.checkpoint() instead")
 
     def ends(self) -> None:
         """The method goes, or the program."""
@@ -66,15 +81,15 @@ def _at_the_end(unfinished: Unfinished) -> None:
 
 
 class _Hook:
-    """Called after a state_dict."""
+    """Called for a state_dict."""
 
-    def __init__(self, unfinished: Unfinished) -> None:
-        self._unfinished = weakref.ref(unfinished)
+    def __init__(self, function: Callable[[], None]) -> None:
+        self._function = weakref.WeakMethod(function)
 
     def __call__(self, *_: Any) -> None:
-        unfinished = self._unfinished()
-        if unfinished is not None:
-            unfinished.saves()
+        function = self._function()
+        if function is not None:
+            function()
 
 
 def _hide_hooks(hooks: Any) -> None:
