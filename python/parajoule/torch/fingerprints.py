@@ -26,7 +26,7 @@ def start(tensor: torch.Tensor) -> torch.Tensor:
     """
     values = tensor.detach()
     if values.is_sparse:
-        values = values._values()
+        return start(values._values()) + start(values._indices())
     if values.is_complex():
         values = torch.view_as_real(values)
     integers = _INTEGERS[values.element_size()]
