@@ -225,9 +225,12 @@ class PhasesTest(unittest.TestCase):
         validated = json.loads(self.parajoule("validate", "--json"))
         self.assertEqual(len(validated["runs"]), 1)
         self.assertRegex(validated["left_out"][0], "took 40 steps, its prediction 80")
-        (self.folder / "wrong").write_text("seconds 1 2 3\n")
-        self.assertIn("is not a prediction", self.parajoule(
-            "measure", "--torch", "--prediction", "wrong", "--", "true", status=2))
+        for text in ("seconds 1 2 3", "seconds nan 1 3 joules 2 1 3 measured work 40 1 8",
+                     "seconds 2 1 3 joules -2 1 3 measured work 40 1 8",
+                     "seconds 2 1 3 joules 2 1 3 measured work 0 1 8"):
+            (self.folder / "wrong").write_text(text + "\n")
+            self.assertIn("is not a prediction", self.parajoule(
+                "measure", "--torch", "--prediction", "wrong", "--", "true", status=2))
 
     def test_steps_need_a_size_among_several(self) -> None:
         self.made_up("8")

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cmath>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -32,6 +33,15 @@ bool take_value(std::string_view name, std::string_view& text, Value& value) {
     if (error != std::errc() || end != word.data() + word.size()) return false;
   }
   return true;
+}
+
+/// An edited file may have any numbers.
+bool is_possible(const Prediction& prediction, const PlannedWork& work) {
+  const auto ordered = [](const Value& each) {
+    return std::isfinite(each.value) && 0 <= each.low && each.low <= each.high && each.value >= 0;
+  };
+  return ordered(prediction.seconds) && ordered(prediction.joules) &&
+         prediction.seconds.value > 0 && work.steps > 0 && work.ranks > 0 && work.batch >= 0;
 }
 
 /// A value as a record has it: of a word the quotes are missing.
@@ -125,7 +135,9 @@ std::string prediction_file(const std::filesystem::path& file) {
   constexpr std::size_t most_bytes = 4096;
   std::string text = base::plain_text(file, most_bytes);
   text.erase(std::min(text.find('\n'), text.size()));
-  if (!prediction_in(text) || !work_in(text))
+  const auto prediction = prediction_in(text);
+  const auto work = work_in(text);
+  if (!prediction || !work || !is_possible(*prediction, *work))
     throw base::Error(base::Fault::input,
                       fmt::format("'{}' is not a prediction of `parajoule plan --write` for a "
                                   "PyTorch program",

@@ -37,7 +37,8 @@ double samples_of(const Planned& planned) {
 
 void require_positive(const char* option, const std::optional<double>& value) {
   if (value && !(*value > 0 && *value < 1e18))
-    throw base::Error(base::Fault::usage, fmt::format("{} {}: must be above 0", option, *value));
+    throw base::Error(base::Fault::usage, fmt::format("{} {}: must be {}", option, *value,
+                                                      *value > 0 ? "below 1e18" : "above 0"));
 }
 
 std::string amount_text(double kwh, double each, Tariff::Of of, const std::string& currency) {
