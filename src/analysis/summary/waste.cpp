@@ -46,7 +46,7 @@ std::optional<std::string_view> advice_on(std::string_view phase) {
   if (phase == "evaluation") return "evaluate less often, or in larger batches";
   if (phase == "checkpoint") return wording_of(Cause::checkpoint).advice;
   if (phase == measure::other_phase)
-    return "look between the steps: logging, or loading without a DataLoader";
+    return "look between the steps: logging, an EMA, or your own loading";
   return {};
 }
 
