@@ -383,6 +383,18 @@ class Newest(Case):
         self.assertGreaterEqual(told.times["checkpoint"], 5 * NAP)
         self.assertNotIn(course.WAITING, told.times)
 
+    def test_all_of_a_framework_s_saving_is_a_checkpoint(self):
+        def batches():
+            import accelerate
+            accelerator = accelerate.Accelerator(cpu=True)
+            accelerator.register_save_state_pre_hook(lambda *_: time.sleep(5 * NAP))
+            yield from loader()
+            with tempfile.TemporaryDirectory() as folder:
+                accelerator.save_state(folder)
+
+        told = self.check(lambda: train(batches()), [4] * 5)
+        self.assertGreaterEqual(told.times["checkpoint"], 5 * NAP)
+
     def test_the_forward_pass_of_fsdp(self):
         from torch.distributed.fsdp import fully_shard
 

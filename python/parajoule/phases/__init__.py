@@ -10,10 +10,22 @@ import sys
 from types import ModuleType
 from typing import Any
 
-_awaited = {"torch", "torch._dynamo.trace_rules", "torch._dynamo.skipfiles", "safetensors.torch",
-            "torch._dynamo.eval_frame", "torch.distributed.checkpoint.state_dict_saver",
-            "torch.distributed.pipelining.stage", "torch.distributed.tensor.parallel.api",
-            "parajoule.torch.method"}
+# The functions that save a checkpoint, by module. Those of frameworks also gather the state, copy
+# it from the GPU and wait for other ranks, which may take longer than writing the files.
+SAVERS = {
+    "accelerate.accelerator": ("Accelerator.save_state", "Accelerator.save_model"),
+    "lightning.fabric.fabric": ("Fabric.save",),
+    "lightning.pytorch.trainer.trainer": ("Trainer.save_checkpoint",),
+    "pytorch_lightning.trainer.trainer": ("Trainer.save_checkpoint",),
+    "safetensors.torch": ("save_file",),
+    "torch.distributed.checkpoint.state_dict_saver": ("save", "async_save", "save_state_dict"),
+    "transformers.modeling_utils": ("PreTrainedModel.save_pretrained",),
+    "transformers.tokenization_utils_base": ("PreTrainedTokenizerBase.save_pretrained",),
+    "transformers.trainer": ("Trainer._save_checkpoint", "Trainer.save_model")}
+
+_awaited = {"torch", "torch._dynamo.trace_rules", "torch._dynamo.skipfiles",
+            "torch._dynamo.eval_frame", "torch.distributed.pipelining.stage",
+            "torch.distributed.tensor.parallel.api", "parajoule.torch.method", *SAVERS}
 
 
 def begin() -> None:

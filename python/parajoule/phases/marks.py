@@ -14,7 +14,7 @@ from time import monotonic
 from types import ModuleType
 from typing import Any, Callable
 
-from . import calls
+from . import SAVERS, calls
 from .course import WAITING, Course
 from .models import Models
 from .recorder import Recorder
@@ -37,15 +37,15 @@ def _there() -> tuple[Recorder, Models]:
 
 
 def _in_phase(phase: str, inner: Callable[..., Any]) -> Callable[..., Any]:
-    add = _there()[0].add
-
     @functools.wraps(inner)
     def wrapped(*arguments: Any, **named: Any) -> Any:
-        add((monotonic(), get_ident(), Course.enter, phase))
+        if _recorder is None:  # a tokenizer needs no PyTorch
+            return inner(*arguments, **named)
+        _recorder.add((monotonic(), get_ident(), Course.enter, phase))
         try:
             return inner(*arguments, **named)
         finally:
-            add((monotonic(), get_ident(), Course.leave, phase))
+            _recorder.add((monotonic(), get_ident(), Course.leave, phase))
 
     return wrapped
 
@@ -347,10 +347,13 @@ def _keep_update_marks(torch: Any, patcher: Any) -> None:
     patcher.patch = staticmethod(patch_and_mark)
 
 
-def _attach_distributed_checkpoint(module: Any) -> None:
-    for name in ("save", "async_save", "save_state_dict"):
-        if hasattr(module, name):
-            setattr(module, name, _in_phase("checkpoint", getattr(module, name)))
+def _attach_savers(module: Any) -> None:
+    """No version has them all. Where one is missing, the files that it would write still count."""
+    for path in SAVERS[module.__name__]:
+        kind, _, name = path.rpartition(".")
+        owner = getattr(module, kind, None) if kind else module
+        if hasattr(owner, name):
+            setattr(owner, name, _in_phase("checkpoint", getattr(owner, name)))
 
 
 def _attach_tensor_parallel(module: Any) -> None:
@@ -400,10 +403,6 @@ def _attach_pipeline(module: Any) -> None:
             setattr(stage, name, _between(before, getattr(stage, name), after))
 
 
-def _attach_safetensors(module: Any) -> None:
-    module.save_file = _in_phase("checkpoint", module.save_file)
-
-
 def _attach_method(module: Any) -> None:
     """`step` of our own methods makes the optimizer's step, and otherwise waits for the ranks."""
     recorder = _there()[0]
@@ -425,8 +424,7 @@ ATTACH: dict[str, Callable[[ModuleType], None]] = {
     "torch._dynamo.trace_rules": _attach_compiler,
     "torch._dynamo.skipfiles": _attach_compiler,  # its name before PyTorch 2.2
     "torch._dynamo.eval_frame": _attach_frames,
-    "torch.distributed.checkpoint.state_dict_saver": _attach_distributed_checkpoint,
     "torch.distributed.pipelining.stage": _attach_pipeline,
     "torch.distributed.tensor.parallel.api": _attach_tensor_parallel,
-    "safetensors.torch": _attach_safetensors,
-    "parajoule.torch.method": _attach_method}
+    "parajoule.torch.method": _attach_method,
+    **dict.fromkeys(SAVERS, _attach_savers)}
