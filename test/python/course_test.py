@@ -212,6 +212,30 @@ class CourseTest(unittest.TestCase):
                    update=6 * UPDATE)
         self.assertEqual(self.loop.samples(), [64] * 3)
 
+    def test_logging_between_accumulated_batches_is_no_update(self) -> None:
+        self.loop.train(1)
+        way = Pass()
+        for _ in range(3):
+            self.loop.take(way)
+            self.loop.compute()
+            self.loop.passes(7)
+            self.loop.take(way)
+            self.loop.compute()
+            self.loop.update()
+        self.check(data_wait=7 * WAIT, forward=7 * FORWARD, backward=7 * BACKWARD,
+                   update=4 * UPDATE)
+
+    def test_the_last_evaluation_ends_before_the_process_does(self) -> None:
+        self.loop.train(2)
+        self.loop.mark(Course.evaluate)
+        way = Pass()
+        self.loop.take(way)
+        for samples in (64, None):  # Accelerate takes each batch one ahead
+            self.loop.take(way, samples)
+            self.loop.lasting(Course.infer, Course.leave, FORWARD, "forward")
+        self.loop.passes(7)
+        self.check_training(2, evaluation=3 * WAIT + 2 * FORWARD)
+
     def test_without_a_loader_each_update_ends_a_step(self) -> None:
         for _ in range(4):
             self.loop.compute()

@@ -97,7 +97,9 @@ class Course:
 
     def take(self, at: float, way: Pass) -> None:
         """A loader is asked for its next batch, or for a way through it."""
-        self._until(at, self._phase())
+        # A pass that the next batch follows, and no optimizer's step, was only accumulated.
+        accumulated = self._after == "pass" and self._alone is None and not self._open
+        self._until(at, OTHER if accumulated else self._phase())
         if self._after == "pass" and self._alone is not None and self._inputs:
             self._add_alone(self._ended(at, self._used()))
         self._hold(at, way)
@@ -287,11 +289,9 @@ class Course:
             self._settle(evaluated=self.trained)
 
     def finish(self, at: float) -> None:
-        """The process ends."""
+        """The process ends. The loop has ended with its last mark."""
         if self._alone is not None and self._inputs:
             self._alone.append(self._ended(self._last, self._used()))
-        if self._undecided or self._inferred:
-            self._until(at, OTHER)
         self._settle(evaluated=bool(self._undecided or self._inferred))
         self._write_alone()
         if self._step is not None:
