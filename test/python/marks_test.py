@@ -174,6 +174,21 @@ class Loops(Case):
 
         self.check(program, [4] * 5)
 
+    def test_a_process_that_ends_without_cleaning_up(self):
+        def body(rank):
+            child = os.fork()
+            if child == 0:
+                try:
+                    train(loader())
+                finally:
+                    os._exit(3)
+            status = os.WEXITSTATUS(os.waitpid(child, 0)[1])
+            files = pathlib.Path(FOLDER.name).glob(f"{child}-*")
+            return status, sum(file.read_text().count("\nS ") for file in files)
+
+        self.assertEqual(ranks.values(1, body), [(3, 5)])
+        self.assertIs(pickle.loads(pickle.dumps(os._exit)), os._exit)
+
     def test_tokens_by_name_and_in_a_dictionary(self):
         class Language(nn.Embedding):
             def forward(self, batch=None, **named):

@@ -62,9 +62,25 @@ def _attach_torch(torch: Any) -> None:
     _attach_scaler(getattr(torch.amp, "GradScaler", None) or torch.cuda.amp.GradScaler, _recorder)
     _attach_modes(torch.nn.Module, _recorder)
     _attach_graphs(torch.cuda.CUDAGraph, _recorder, _models)
+    _attach_exit(_recorder)
     torch.save = torch.serialization.save = _in_phase("checkpoint", torch.save)
     if torch.distributed.is_available():
         _attach_communication(torch)
+
+
+def _attach_exit(recorder: Recorder) -> None:
+    """`os._exit` skips what atexit knows. Another thread that calls it may be a watchdog, which
+    must not touch a GPU that hangs."""
+    inner = os._exit
+
+    @functools.wraps(inner, assigned=("__doc__",))
+    def _exit(status: int) -> Any:
+        if get_ident() == recorder.thread:
+            recorder.finish()
+        inner(status)
+
+    _exit.__module__, _exit.__qualname__ = "os", "_exit"  # where pickle looks for it
+    os._exit = _exit
 
 
 def _attach_models(torch: Any, models: Models) -> None:
