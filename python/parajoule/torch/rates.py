@@ -56,5 +56,5 @@ class Rates:
         if self._decides and self._training.running.apart():
             self._decides = False
             if self._ranks.rank == 0:
-                tell(f"{self._name} takes local steps from step {progress.step + 1} on, at a "
-                     f"learning rate of {progress.learning_rate:g}")
+                tell(f"{self._name} now takes local steps (step {progress.step + 1}, learning rate "
+                     f"{progress.learning_rate:g})")
