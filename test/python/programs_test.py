@@ -552,18 +552,22 @@ class Loops(Case):
                                "synchronous", "keep a clone()")
 
     if torch.__version__ >= "2.3":
-        def scaled(self, name: str, call: str) -> None:
+        def scaled(self, name: str, call: str, given: bool, taken_over: bool) -> None:
             model, scaler = network(), torch.amp.GradScaler("cpu")
             optimizer = sgd(model)
-            method = Method(name, model, optimizer, scaler=scaler if call == "unscale_" else None)
-            method.take_over()
+            method = Method(name, model, optimizer, scaler=scaler if given else None)
+            if taken_over:
+                method.take_over()
             scaler.scale(model(torch.ones(4))).backward()
             getattr(scaler, call)(optimizer)
             method.step()
 
         def test_a_scaler_may_not_act_on_one_ranks_gradients(self) -> None:
-            self.assert_refused(lambda name: self.scaled(name, "step"), "scaler=scaler")
-            self.assert_refused(lambda name: self.scaled(name, "unscale_"), "method.clip()")
+            for *form, words in [("step", False, True, "scaler=scaler"),
+                                 ("step", False, False, "scaler=scaler"),
+                                 ("unscale_", False, False, "scaler=scaler"),
+                                 ("unscale_", True, True, "method.clip()")]:
+                self.assert_refused(lambda name, form=form: self.scaled(name, *form), words)
 
     def test_a_copy_of_the_wrapper_is_an_ordinary_one(self) -> None:
         def program(name: str) -> list[float]:

@@ -79,6 +79,7 @@ def _watcher(updates: Updates) -> Any:
     def before_step(*_: Any) -> None:
         alive = own()
         if alive is not None and not alive.applies:
+            alive.refuse_other_scalers()
             warn("optimizer.step() moves the weights of this rank alone, by its own gradient; call "
                  "method.step() in its place, or method.take_over() once")
 

@@ -10,6 +10,7 @@ from typing import Iterator
 import torch
 
 from parajoule.torch import fingerprints
+from parajoule.torch.instances import instances
 from parajoule.torch.memory import batches, packed, unpacked
 from parajoule.torch.model import Model, buffers_of
 from parajoule.torch.ranks import Ranks
@@ -44,7 +45,7 @@ class Consensus:
 
     def copies_differ(self) -> bool:
         """Whether the ranks have copies of the model outside of it that differ. All ranks call it
-        together. It searches all objects of the program, so it is not for every step."""
+        together. It is slow."""
         def differ() -> bool:
             told = self._ranks.told(sorted(tuple(fingerprints.of(each).values())
                                            for each in self._copies()))
@@ -60,8 +61,8 @@ class Consensus:
         module = self._model.module
         own = {(name, p.shape) for name, p in module.named_parameters()}
         known = {id(p) for each in _training for p in each._model.module.parameters()}
-        for each in gc.get_referrers(type(module)):
-            if type(each) is type(module) and "_modules" in vars(each):
+        for each in instances(type(module)):
+            if "_modules" in vars(each):
                 same = {name: p for name, p in each.named_parameters()
                         if (name, p.shape) in own and id(p) not in known}
                 if 2 * len(same) > len(own):

@@ -11,6 +11,7 @@ from typing import Any, Iterator
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
+from parajoule.torch.instances import instances
 from parajoule.torch.telling import warn
 
 _HOOK = ("the communication hook of DistributedDataParallel is not called, because the method "
@@ -74,14 +75,10 @@ class Wrappers:
 def _around(model: torch.nn.Module) -> list[Any]:
     """A module does not know its wrapper, so this searches the instances of DDP."""
     own = set(map(id, model.parameters()))
-    kinds = [DistributedDataParallel]
-    for kind in kinds:
-        kinds += kind.__subclasses__()
 
     def search() -> list[Any]:
-        return [each for each in gc.get_referrers(*kinds)
-                if issubclass(type(each), DistributedDataParallel) and "reducer" in vars(each)
-                and not own.isdisjoint(map(id, each.parameters()))]
+        return [each for each in instances(DistributedDataParallel)
+                if "reducer" in vars(each) and not own.isdisjoint(map(id, each.parameters()))]
 
     if not search():
         return []

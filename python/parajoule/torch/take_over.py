@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import sys
 import types
 from typing import Any, Callable, Iterator
 
 _OWN = "parajoule_own_step"  # of a step that was taken over: the one that it hides
-_CALLERS = 6  # frames in which a GradScaler is looked for; schedulers and hooks add their own
 
 
 class TakeOver:
@@ -19,14 +17,17 @@ class TakeOver:
         self._optimizers = optimizers
         self._own: list[Any] = []  # their steps, while they are taken over
         self._stepped: set[int] = set()  # by another optimizer's call
-        self._checked = False
         for each in optimizers:
             if hasattr(each.step, _OWN):  # a method that was interrupted has not given it back
                 each.step = getattr(each.step, _OWN)
 
+    @property
+    def is_active(self) -> bool:
+        return bool(self._own)
+
     def begin(self, step: Callable[[Any], Any], fresh: Callable[[], bool]) -> None:
         """`fresh` says whether there was a backward pass since the last step."""
-        if self._own:
+        if self.is_active:
             return
         self._own = [each.step for each in self._optimizers]
         for number, (optimizer, own) in enumerate(zip(self._optimizers, self._own)):
@@ -40,9 +41,6 @@ class TakeOver:
             optimizer.step = types.MethodType(instead, optimizer)
 
     def _is_due(self, number: int, fresh: bool) -> bool:
-        if not self._checked:
-            _refuse_scaler()
-            self._checked = True
         if self._stepped and (fresh or number not in self._stepped):
             raise RuntimeError("the optimizers of one Method step together, but the program steps "
                                "them in turns; make a Method for each optimizer")
@@ -66,16 +64,3 @@ class TakeOver:
         finally:
             for optimizer, step in taken:
                 optimizer.step = step
-
-
-def _refuse_scaler() -> None:
-    frame: types.FrameType | None = sys._getframe(2)
-    for _ in range(_CALLERS):
-        if frame is None:
-            return
-        in_scaler = frame.f_code.co_filename.endswith("grad_scaler.py")
-        if in_scaler and frame.f_locals["self"].is_enabled():
-            raise RuntimeError("a GradScaler steps the optimizer, and would skip steps on single "
-                               "ranks; give it to Method(..., scaler=scaler) and call "
-                               "method.step(), or use the callback for your framework")
-        frame = frame.f_back

@@ -93,7 +93,7 @@ class Training:
                  "first step, or use a method without servers or services")
         if self.background.server is not None:
             self.background.server.note_frozen()
-        self.updates.begin_step()
+        self.updates.begin_step(self._changed)
         self.run(library.STEP, progress)
         self.updates.end_step()
         loss, self._loss, self._closure = self._loss, None, None  # which hold on to the batch

@@ -8,8 +8,11 @@ import torch
 
 from parajoule.torch import library, optimizers
 from parajoule.torch.gradient_vector import GradientCopies
+from parajoule.torch.instances import instances
 from parajoule.torch.replica import Replica
 from parajoule.torch.take_over import TakeOver
+
+_SCALER = getattr(torch.amp, "GradScaler", None) or torch.cuda.amp.GradScaler
 
 
 class _Cut(NamedTuple):
@@ -48,6 +51,7 @@ class Updates:
         self._prepared = 0  # the vector of which parts have been applied, in this step
         self._moves = True  # whether they are: no scale of the loss made them overflow
         self._stepped = False  # the optimizer, in this step
+        self._searched = False  # for other scalers
         self._states: list[Any] = []  # of the optimizers, which make new ones when they load
         if self._scaler is not None:  # has no scale before, and this rank may begin without a batch
             self._scale()
@@ -59,12 +63,27 @@ class Updates:
         scale: torch.Tensor = self._scaler.scale(one)
         return scale.reshape(())
 
-    def begin_step(self) -> None:
+    def begin_step(self, changed: bool) -> None:
+        """`changed`: the program has changed gradients, as a scaler does."""
         self._prepared, self._inverse, self._stepped = 0, None, False
-        used = getattr(self._scaler, "_per_optimizer_states", None)
-        if used and any(id(each) in used for each in optimizers.members(self._optimizer)):
+        if self._was_called(self._scaler):
             raise RuntimeError("scaler.unscale_() or scaler.step() was called on this rank's own "
                                "gradients; method.step() does both, and method.clip() clips")
+        if changed or self.take_over.is_active:
+            self.refuse_other_scalers()
+
+    def _was_called(self, scaler: Any) -> bool:
+        """With our optimizer, since its last update."""
+        used = getattr(scaler, "_per_optimizer_states", None)
+        return bool(used and any(id(each) in used for each in optimizers.members(self._optimizer)))
+
+    def refuse_other_scalers(self) -> None:
+        """Looks once for a scaler that the program has kept to itself."""
+        searched, self._searched = self._searched, True
+        if not searched and any(map(self._was_called, instances(_SCALER))):
+            raise RuntimeError("a GradScaler acts on each rank's own gradients, and would skip steps "
+                               "on single ranks; give it to Method(..., scaler=scaler) and call only "
+                               "method.step(), or use the callback for your framework")
 
     def end_step(self) -> None:
         if not self._stepped:
