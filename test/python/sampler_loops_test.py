@@ -16,6 +16,7 @@ import random
 import threading
 import unittest
 import warnings
+from unittest import mock
 
 import torch
 from parajoule.torch import Method, Sampler
@@ -24,6 +25,7 @@ from torch.utils.data import DataLoader
 # Each Method searches the objects of the process, and these tests make hundreds.
 torch.optim.SGD([torch.zeros(1)], 0.1).step()  # PyTorch 2 imports its compiler here
 gc.freeze()
+mock.patch("parajoule.torch.samples._has_all_ranks", return_value=True).start()  # they take turns
 
 
 def plain(batches, depth=0):

@@ -7,6 +7,7 @@ import os
 import random
 import unittest
 import warnings
+from collections.abc import Callable
 from typing import Any
 
 import ranks
@@ -124,6 +125,7 @@ class Order(unittest.TestCase):
     def test_wrong_use_is_told(self) -> None:
         sampler = Sampler(numbers(), BATCH)
         list(DataLoader(numbers(), batch_sampler=sampler))
+        from_environment: dict[str, Any] = {"rank": "0", "ranks": "2"}
         for told, act in (("sampler.loader()", sampler.state_dict),
                           ("sampler.loader()", sampler.samples_of_step),
                           (f"a data set of {SAMPLES} samples", lambda: Sampler(
@@ -132,9 +134,24 @@ class Order(unittest.TestCase):
                           ("drop_last to the Sampler", lambda: sampler.loader(drop_last=True)),
                           ("in_order is False", lambda: sampler.loader(in_order=False)),
                           ("batch_size is 0", lambda: Sampler(numbers(), 0)),
+                          ("rank is '0'", lambda: Sampler(numbers(), 1, **from_environment)),
+                          ("epoch is 1.5", lambda: setattr(sampler, "epoch", 1.5)),
                           ("no samples", lambda: Sampler(numbers(0), 1))):
             with self.subTest(told), self.assertRaisesRegex((RuntimeError, ValueError), told):
                 act()
+
+    def test_the_state_has_plain_numbers(self) -> None:
+        one: Any = torch.tensor(1)
+        sampler = Sampler(numbers(), BATCH, seed=one, shuffle=one)
+        sampler.epoch = one
+        self.assertEqual(set(map(type, sampler.state_dict().values())), {int, bool})
+
+    def test_a_data_set_that_grows_is_told(self) -> None:
+        data = [0, 1]
+        loader = Sampler(data, 1).loader()
+        data.append(2)
+        with self.assertWarnsRegex(UserWarning, "has 3 samples now"):
+            list(loader)
 
 
 # In training.
@@ -261,6 +278,17 @@ def with_other_speeds(rank: int) -> None:
     method.step()
 
 
+def with_own_data(rank: int, sampler_of: Callable[[int], Sampler | None]) -> list[float]:
+    """One step on the first batch."""
+    model, optimizer = model_and_optimizer()
+    sampler = sampler_of(rank)
+    method = Method("synchronous", model, optimizer, sampler=sampler)
+    assert sampler is not None, "a rank without one is refused"
+    model(next(iter(sampler.loader()))).square().mean().backward()
+    method.step()
+    return [value for p in model.parameters() for value in p.flatten().tolist()]
+
+
 def with_another_seed(rank: int) -> None:
     try:
         next(iter(Sampler(numbers(), BATCH, seed=rank).loader()))
@@ -314,6 +342,21 @@ class Training(unittest.TestCase):
     def test_ranks_with_other_speeds_are_told(self) -> None:
         errors = [outcome.error for outcome in ranks.run(2, with_other_speeds)]
         self.assertEqual(sum("would train on samples of other ranks" in e for e in errors), 1)
+
+    def test_samplers_of_other_ranks_than_the_methods_give_the_mean(self) -> None:
+        data = X.double()
+        wanted = ranks.values(2, with_own_data, lambda _: Sampler(data, 4, shuffle=False))
+        for sampler_of in (lambda rank: Sampler(data[4 * rank:], 4, shuffle=False, rank=0, ranks=1),
+                           lambda rank: Sampler(data, 4, shuffle=False, rank=rank, ranks=4)):
+            self.assertEqual(ranks.values(2, with_own_data, sampler_of), wanted)
+
+    def test_samplers_that_are_given_their_rank_are_compared(self) -> None:
+        data = X.double()
+        for told, sampler_of in (
+                ("both have a Sampler with rank=0", lambda _: Sampler(data, 4, rank=0, ranks=2)),
+                ("rank 0 gives no sampler", lambda rank: Sampler(data, 4) if rank else None),
+                ("samples of other", lambda rank: Sampler(data, 4, seed=rank, rank=rank, ranks=2))):
+            self.assertIn(told, str(ranks.run(2, with_own_data, sampler_of)))
 
     def test_accumulated_batches_count_together(self) -> None:
         first, second = ranks.values(2, with_a_sampler, 2)

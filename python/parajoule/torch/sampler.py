@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import itertools
+import operator
 import random
 import sys
 import threading
@@ -16,6 +18,7 @@ from parajoule.torch.passes import Passes
 from parajoule.torch.ranks import place
 from parajoule.torch.shares import Position, Shares
 from parajoule.torch.store import asked, key
+from parajoule.torch.telling import warn
 from parajoule.torch.tracker import NO_BATCH, Tracker
 
 _VERSION = 1
@@ -45,18 +48,20 @@ class Sampler(torch.utils.data.Sampler):
     def __init__(self, data: Any, batch_size: int, *, seed: int = 0, shuffle: bool = True,
                  drop_last: bool = False, speeds: Sequence[float] | None = None,
                  rank: int | None = None, ranks: int | None = None) -> None:
-        if not hasattr(batch_size, "__index__") or batch_size < 1:
-            raise ValueError(f"batch_size is {batch_size!r}; it must be a whole number from 1 on")
+        batch_size = _whole("batch_size", batch_size, 1)
         if len(data) == 0:
             raise ValueError("the data set has no samples")
         if (rank is None) != (ranks is None):
             raise ValueError("give both rank and ranks, or neither")
         self._finds_out = rank is None
         rank, ranks = place() if rank is None or ranks is None else (rank, ranks)
-        if not 0 <= rank < ranks:
+        rank, ranks = _whole("rank", rank, 0), _whole("ranks", ranks, 1)
+        if rank >= ranks:
             raise ValueError(f"rank is {rank}; it must be from 0 to {ranks - 1}")
-        self._data, self._count, self._seed, self._shuffle = data, len(data), seed, shuffle
-        self._shares = Shares(self._count, int(batch_size), (rank, ranks), speeds=speeds,
+        self._data, self._count, self._shuffle = data, len(data), bool(shuffle)
+        # The state has only plain numbers, as weights_only=True refuses those of NumPy.
+        self._seed = operator.index(seed) if hasattr(seed, "__index__") else seed
+        self._shares = Shares(self._count, batch_size, (rank, ranks), speeds=speeds,
                               drop_last=bool(drop_last))
         self._tracker = Tracker(self._shares)
         self._passes = Passes(self._tracker)
@@ -71,6 +76,7 @@ class Sampler(torch.utils.data.Sampler):
 
     @epoch.setter
     def epoch(self, epoch: int) -> None:
+        epoch = _whole("epoch", epoch, 0)
         if epoch != self.epoch:
             self._tracker.seek(Position(epoch, self._tracker.position.taken), loaded=False)
 
@@ -80,6 +86,9 @@ class Sampler(torch.utils.data.Sampler):
 
     def __iter__(self) -> Iterator[list[int]]:
         """Those that are left of this epoch."""
+        if len(self._data) != self._count:
+            warn(f"the data set has {len(self._data)} samples now, but the sampler draws from the "
+                 f"{self._count} that it had at first; make a new Sampler")
         start = getattr(_asking, "start", None)
         if start is None:
             start, self._foreign = self._tracker.begin_foreign(), True
@@ -163,8 +172,13 @@ class Sampler(torch.utils.data.Sampler):
 
     def _compare_loop(self, start: Position) -> None:
         """With a Method, steps are compared instead, so one rank alone may look at the data."""
-        if not self._tracker.stepping:
-            self._compare("loop", start)
+        if self._finds_out and not self._tracker.stepping:
+            self._compare(f"{self._number}/loop", start)
+
+    def _compare_step(self, start: Position, method: str) -> None:
+        """`method`: the key of the Method's ranks; empty unless they are the sampler's."""
+        if method or self._finds_out:
+            self._compare(f"{method or self._number}/step", start)
 
     def _compare(self, occasion: str, position: Position) -> None:
         """Throws unless this rank divides the same samples in the same order as the first to come.
@@ -173,13 +187,13 @@ class Sampler(torch.utils.data.Sampler):
         store outlives a restart by torchrun, so the key names the attempt.
         """
         shares = self._shares
-        if not self._finds_out or shares.ranks == 1:
+        if shares.ranks == 1:
             return
         self._compared[occasion] += 1
         own = (f"seed {self._seed}, epoch {position.epoch}, {position.taken} of {self._count} "
                f"samples taken, global batch {shares.size}, shuffle {self._shuffle}, drop_last "
                f"{shares.drop_last}, speeds {shares.speeds}")
-        name = key("sampler", shares.ranks, self._number, occasion, self._compared[occasion])
+        name = key("sampler", shares.ranks, occasion, self._compared[occasion])
         first = asked(lambda store: store.compare_set(name, "", own))
         if first.decode() != own:
             raise RuntimeError(f"rank {shares.rank} would train on samples of other ranks: its "
@@ -223,6 +237,13 @@ class _Loader(DataLoader):
             return super().__iter__()
         finally:
             _asking.start = None
+
+
+def _whole(name: str, value: Any, least: int) -> int:
+    with contextlib.suppress(TypeError):
+        if operator.index(value) >= least:
+            return operator.index(value)
+    raise ValueError(f"{name} is {value!r}; it must be a whole number from {least} on")
 
 
 def _mark(order: torch.Tensor) -> int:

@@ -26,6 +26,7 @@ class Samples:
         self._given: bool | None = None  # in each step
         self._number, self._passes = next(_numbers), 1
         self._epoch: int | None = None  # of the last step
+        self._knows_all = _has_all_ranks(ranks, sampler)
 
     def watch(self, parameters: Sequence[torch.Tensor], optimizer: Any, passes: int) -> None:
         """From now on the sampler counts steps. A closure has `passes` backward passes."""
@@ -50,7 +51,7 @@ class Samples:
             own, of_all, closure = self._consume(self._sampler, samples, closure)
         if samples is not None:
             own = samples if own else 0
-        if self._given:
+        if self._given or not self._knows_all:
             of_all = self._sum(own)
         progress.samples, progress.samples_of_all, progress.batch = own, of_all, own
         return closure
@@ -90,7 +91,7 @@ class Samples:
         start = step.batches[0].start
         if self._epoch != start.epoch:
             self._epoch = start.epoch
-            sampler._compare("step", start)
+            sampler._compare_step(start, self._ranks.key if self._knows_all else "")
         own, of_all = step.samples
         if step.accumulated:  # their gradients are scaled to those of full batches
             own, of_all = (len(step.batches) * each
@@ -104,6 +105,21 @@ class Samples:
                 return closure()
 
         return own, of_all, counted
+
+
+def _has_all_ranks(ranks: Ranks, sampler: Sampler | None) -> bool:
+    """False if the samplers divide their batches among other ranks than these, as with one for
+    each rank's own data. They do not know the samples of a step then."""
+    told = ranks.told(None if sampler is None else (sampler._shares.rank, sampler._shares.ranks))
+    if not any(told):
+        return True
+    if None in told:
+        raise ValueError(f"rank {told.index(None)} gives no sampler to Method, but others do")
+    for rank, place in enumerate(told):
+        if place[1] == ranks.count and told.index(place) < rank:
+            raise ValueError(f"ranks {told.index(place)} and {rank} both have a Sampler with "
+                             f"rank={place[0]}; give the global rank, or leave out rank and ranks")
+    return all(count == ranks.count for _, count in told)
 
 
 def _count(samples: Any) -> int:

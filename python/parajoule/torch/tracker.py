@@ -54,7 +54,6 @@ class Tracker:
 
     def __init__(self, shares: Shares) -> None:
         self.shares = shares
-        self.steps = 0  # that have moved the position
         self.passes = 0  # backward passes since the last step
         self.served = False  # the loop has been given a batch since the last backward pass
         self.last = Step([], False)
@@ -290,7 +289,6 @@ class Tracker:
         self.last, self._taken = Step(taken[-used:], accumulated), len(taken)
         self._trained = max(self._trained, taken[-1].end)
         self._claimed, self._users, self._replayed = [], set(), None
-        self.steps += 1
 
     def _beyond_lookahead(self) -> list[Batch]:
         reader = self._current
