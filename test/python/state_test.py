@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import copy
 import io
 import pathlib
@@ -9,12 +10,15 @@ import pickle
 import re
 import tempfile
 import unittest
+import warnings
 from typing import Any
+from unittest import mock
 
 import ranks
 import torch
-from parajoule.torch import Method, Sampler
+from parajoule.torch import Method, Sampler, meetings
 from parajoule.torch.copies import copied
+from torch.nn.parallel import DistributedDataParallel
 
 STEPS = 10
 METHODS: list[tuple[str, dict[str, Any], float]] = [
@@ -272,6 +276,44 @@ def only_rank_1_has_it(rank: int, file: bytes) -> str:
     return error_of(method.load_state_dict, read(file) if rank else None)
 
 
+def of_layers(names: str, frozen: str = "", wrap: Any = lambda layer: layer) -> Method:
+    model = torch.nn.Sequential(collections.OrderedDict(
+        (name, wrap(torch.nn.BatchNorm1d(2).requires_grad_(name != frozen))) for name in names))
+    return Method("synchronous", model, torch.optim.SGD(model.parameters(), 0.1))
+
+
+def with_equal_shapes(rank: int) -> list[str]:
+    """States that fit by their shapes and steps. The last differs only by its wrappers."""
+    def longer(steps: int) -> Method:
+        return Run("local_sgd", {"steps_per_epoch": steps}, 0).method
+
+    of_two_runs = [of_layers("ab").state_dict() for _ in range(2)][rank]
+    return [error_of(method.load_state_dict, saved) for method, saved in (
+        (of_layers("ba"), of_layers("ab").checkpoint()),
+        (of_layers("ab", frozen="a"), of_layers("ab", frozen="b").checkpoint()),
+        (of_layers("ab"), of_two_runs), (longer(4), longer(3).checkpoint()),
+        (of_layers("ab"), {"version": 3, "states": None}),
+        (of_layers("ab"), of_layers("ab", wrap=DistributedDataParallel).checkpoint()))]
+
+
+def rank_0_loads(rank: int, steps: int) -> None:
+    run = Run("local_sgd", {}, 0.9)
+    run.train(rank, 0, steps)
+    saved = run.method.checkpoint()
+    if rank == 0:
+        run.method.load_state_dict(saved)
+    run.train(rank, steps, STEPS)
+
+
+def rank_1_waits_elsewhere(rank: int) -> str:
+    method = Run("synchronous", {}, 0).method
+    if rank == 1:
+        return error_of(torch.distributed.barrier)
+    warnings.simplefilter("error")
+    with mock.patch.object(meetings, "_LONG", 0):
+        return str(method.checkpoint())
+
+
 class Odd(torch.nn.Module):
     """Has buffers that change: a cache that grows, and statistics that their layer resizes."""
 
@@ -384,6 +426,25 @@ class Checkpoint(unittest.TestCase):
         self.assertEqual(told[-1], "")
         for error in ranks.values(2, only_rank_1_has_it, self.saved[0]["file"]):
             self.assertIn("rank 1: a checkpoint is given here, but not on rank 0", error)
+
+    def test_equal_shapes_are_not_enough(self) -> None:
+        for *told, unwrapped in ranks.values(2, with_equal_shapes):
+            for error, wanted in zip(told, (
+                    "it trains a.weight where this one trains b.weight",
+                    "it trains a.weight where this one trains b.weight",
+                    "but rank 1 one of another run", "steps_per_epoch = 3, but this run has 4",
+                    "a state of version 3"), strict=True):
+                self.assertIn(wanted, error)
+            self.assertEqual(unwrapped, "")
+
+    def test_a_rank_that_loads_alone_is_named(self) -> None:
+        for steps in (0, 3):
+            self.assertIn(f"rank 0 waits in method.load_state_dict() after {steps} steps",
+                          ranks.run(2, rank_0_loads, steps)[1].error)
+
+    def test_rank_0_says_where_it_waits_for_long(self) -> None:
+        self.assertIn("rank 0 has waited in method.checkpoint()",
+                      ranks.run(2, rank_1_waits_elsewhere)[0].error)
 
     def test_buffers_load_as_in_a_state_dict(self) -> None:
         for whole, again, error in ranks.values(2, with_odd_buffers):

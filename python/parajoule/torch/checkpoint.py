@@ -27,11 +27,19 @@ def gathered(parts: Parts, averaged: Callable[[], ContextManager[None]],
             "averaged": found[0]["averaged"]}
 
 
+def meet_to_load(parts: Parts) -> None:
+    """A method that has not stepped is not entered, so that it can still start anew."""
+    if parts.meetings.stepped:
+        parts.training.enter()
+    parts.meetings.meet("load_state_dict()")
+
+
 def load(parts: Parts, saved: Any) -> None:
     """Loads a checkpoint, or the state of this rank. A rank that gives None gets its part of rank
     0's checkpoint."""
     ranks = parts.ranks
     parts.training.settle()
+    meet_to_load(parts)
     whole = isinstance(saved, dict) and "states" in saved
     told = ranks.told((_damage(saved) if whole else None,
                        len(saved["states"]) if whole and not _damage(saved) else 0, saved is None))
@@ -51,11 +59,25 @@ def load(parts: Parts, saved: Any) -> None:
     state.load(parts, own if count == ranks.count else _restarted(parts, own))
 
 
+def is_outdated(parts: Parts, saved: Any) -> bool:
+    """Whether a framework has loaded other weights than the averaged ones in `saved`, or has left
+    out the optimizer's state. What is damaged is not: `load` refuses it."""
+    if not isinstance(saved, dict) or _damage(saved):
+        return False
+    others = saved["states"][0]["others"]
+    then = others.get("server", {}).get("optimizer") or others.get("optimizer", {})
+    if then.get("state") and not parts.others["optimizer"].state_dict().get("state"):
+        return True
+    return not weights.are_loaded(parts.training.replica.model, saved["averaged"]["tensors"])
+
+
 _ADVICE = "rank 0 loads the checkpoint, and the others the same one or None"
 
 
 def _damage(saved: dict[str, Any]) -> str | None:
-    states, averaged = saved["states"], saved.get("averaged")
+    states, averaged = saved.get("states"), saved.get("averaged")
+    if isinstance(saved.get("version"), int) and saved["version"] > state.VERSION:
+        return state.damage(saved)
     if not isinstance(states, list) or not states:
         return "the checkpoint is damaged: 'states' is empty or malformed"
     for why in filter(None, map(state.damage, states)):
@@ -86,6 +108,7 @@ def _restarted(parts: Parts, then: dict[str, Any]) -> dict[str, Any]:
     itself depends on who its ranks are, so that is taken from a new start at these weights."""
     traits, model = parts.training.traits, parts.training.replica.model
     throw_first(parts.ranks.told(state.mismatch(parts, then) or _refusal(parts, then)))
+    state.compare(parts, then)
     if any(p.requires_grad for p in model.frozen.values()):  # another Method averages and loads it
         then = {**then, "frozen": []}
     state.load_each(parts, {"model": lambda: weights.load(model, then)})

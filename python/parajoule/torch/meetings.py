@@ -11,10 +11,12 @@ import torch
 
 from parajoule.torch.ranks import Gone, Ranks
 from parajoule.torch.store import asked
+from parajoule.torch.telling import warn
 
 _JOIN = "the end of DDP's join()"
-_CALLS = ["averaged()", "finish()", "state_dict()", "checkpoint()", _JOIN]
+_CALLS = ["averaged()", "finish()", "state_dict()", "load_state_dict()", "checkpoint()", _JOIN]
 _STEPS = 1 << 40  # more than anybody takes
+_LONG = 60  # seconds
 
 
 class Meetings:
@@ -38,6 +40,7 @@ class Meetings:
             self._advice = f"ranks may take different numbers of steps only without {unless}"
         self._ranks, self._met, self._written = ranks, 0, 0
         self._looks = 0
+        self._waiting: tuple[str, float] | None = None  # in which call, and since when
         self._group: Any = None
         self._probes: list[Any] = []
         if ranks.count > 1:
@@ -54,7 +57,11 @@ class Meetings:
         place = _CALLS.index(call)
         self._write((self._met * len(_CALLS) + place) * _STEPS + self.steps)
         own = torch.tensor([place, self.steps], device="cpu")
-        told = self._ranks.gathered(own, self._group()).tolist()
+        self._waiting = _named(place), time.monotonic()
+        try:
+            told = self._ranks.gathered(own, self._group()).tolist()
+        finally:
+            self._waiting = None
         for rank, (other, steps) in enumerate(told):
             if other != told[0][0] or (steps != told[0][1] and not self._own_pace):
                 raise RuntimeError(
@@ -85,6 +92,7 @@ class Meetings:
         """
         if self._own_pace and self.stepped:
             return
+        self._tell_long_wait()
         self._looks += 1
         own = self._ranks.rank
         rank = (own + 1 + self._looks % (self._ranks.count - 1)) % self._ranks.count
@@ -93,6 +101,14 @@ class Meetings:
         if met > self._met and steps <= self.steps:
             raise Gone(f"rank {rank} waits in {_named(call)} after {steps} steps, but rank "
                        f"{own} takes step {self.steps + 1}; {self._advice}")
+
+    def _tell_long_wait(self) -> None:
+        """Ranks that wait in a barrier of the program's write nothing down. Only rank 0 tells, as
+        the others often wait for its evaluation."""
+        if self._ranks.rank == 0 and self._waiting and time.monotonic() > self._waiting[1] + _LONG:
+            warn(f"rank 0 has waited in {self._waiting[0]} for {_LONG} s; all ranks must call it, "
+                 "and so also a framework's function that saves or loads a checkpoint")
+            self._waiting = None
 
     def _ended(self) -> list[int]:
         """The ranks whose connections are closed, except those that only gave up on another."""

@@ -17,7 +17,8 @@ VERSION = 2
 _FIELDS_1 = {"method": str, "rank": int, "ranks": int, "steps": int, "epochs": dict,
              "entries": dict, "tensors": list, "others": dict}
 _FIELDS = {1: _FIELDS_1,
-           2: {**_FIELDS_1, "options": str, "entry_sizes": dict, "frozen": list, "buffers": dict}}
+           2: {**_FIELDS_1, "options": str, "run": str, "steps_per_epoch": int, "entry_sizes": dict,
+               "names": list, "frozen": list, "buffers": dict}}
 
 
 class Parts(NamedTuple):
@@ -45,11 +46,16 @@ def saved(parts: Parts, frozen: bool = True) -> dict[str, Any]:
     own = entries.saved(training.running)
     return {"version": VERSION, "method": parts.name, "options": parts.options,
             "rank": parts.ranks.rank, "ranks": parts.ranks.count, "steps": parts.meetings.steps,
-            "all_steps": steps, "steps_per_epoch": parts.epochs.given["steps_per_epoch"],
+            "all_steps": steps, "run": parts.ranks.key, "steps_per_epoch": _steps_per_epoch(parts),
             "optimizer": type(parts.others["optimizer"]).__name__, "epochs": parts.epochs.state(),
             "entries": own, "entry_sizes": entries.sizes(own),
             **weights.saved(training.replica.model, frozen),
             "others": {name: on_host(other.state_dict()) for name, other in parts.others.items()}}
+
+
+def _steps_per_epoch(parts: Parts) -> int:
+    """0 if the program does not say."""
+    return int(parts.epochs.given["steps_per_epoch"] or 0)
 
 
 def load(parts: Parts, state: Any) -> None:
@@ -58,12 +64,7 @@ def load(parts: Parts, state: Any) -> None:
     training.settle()
     training.enter()
     throw_first(parts.ranks.told(damage(state) or _refusal(parts, state)))
-    # Where ranks may take different numbers of steps, each state has those of all.
-    told = parts.ranks.told((state["steps"], state.get("all_steps") or state["steps"]))
-    for rank, (steps, of_all) in enumerate(told):
-        if of_all != told[0][1]:
-            raise ValueError(f"rank 0 loads a state of step {told[0][0]}, but rank {rank} one of "
-                             f"step {steps}; load states that the ranks have saved together")
+    compare(parts, state)
     loads = {name: functools.partial(_load_copy, other.load_state_dict, state["others"][name])
              for name, other in parts.others.items()}
     load_each(parts, {
@@ -72,6 +73,18 @@ def load(parts: Parts, state: Any) -> None:
     parts.meetings.steps = state["steps"]
     entries.put(training.running, state["entries"])
     training.run(library.LOAD)
+
+
+def compare(parts: Parts, state: dict[str, Any]) -> None:
+    """Throws on all ranks unless their states were saved together."""
+    # Where ranks may take different numbers of steps, each state has those of all.
+    told = parts.ranks.told((state["steps"], state.get("all_steps") or state["steps"],
+                             state.get("run")))
+    for rank, (steps, of_all, run) in enumerate(told):
+        if (of_all, run) != told[0][1:]:
+            other = "another run" if of_all == told[0][1] else f"step {steps}"
+            raise ValueError(f"rank 0 loads a state of step {told[0][0]}, but rank {rank} one of "
+                             f"{other}; load states that the ranks have saved together")
 
 
 def _load_copy(take: Callable[[Any], Any], value: Any) -> None:
@@ -103,7 +116,7 @@ def damage(state: Any) -> str | None:
     if "version" not in state:
         return ("the state is not from method.state_dict(); load that of a model or an optimizer "
                 "with their own load_state_dict")
-    if state["version"] not in list(_FIELDS):
+    if not isinstance(state["version"], int) or state["version"] not in _FIELDS:
         return f"a state of version {state['version']}; this release reads up to version {VERSION}"
     wrong = [name for name, kind in _FIELDS[state["version"]].items()
              if not isinstance(state.get(name), kind)]
@@ -135,6 +148,10 @@ def _refusal(parts: Parts, state: dict[str, Any]) -> str | None:
     if state.get("options", parts.options) != parts.options:  # version 1 has none
         return (f"the state has the options ({state['options'] or 'defaults'}), but this run has "
                 f"({parts.options or 'defaults'}); give Method those that it was saved with")
+    then, now = state.get("steps_per_epoch", 0), _steps_per_epoch(parts)
+    if then and now and then != now:
+        return (f"the state has steps_per_epoch = {then}, but this run has {now}, which would put "
+                "it into another epoch; resume with the same data and batch size")
     for name in sorted(set(state["others"]) ^ set(parts.others)):
         has, lacks = ("state", "Method") if name in state["others"] else ("Method", "state")
         return f"the {has} has a {name}, but the {lacks} has none"

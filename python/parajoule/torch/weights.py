@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Callable
 
 import torch
+from torch.nn.parallel import DistributedDataParallel
 
 from parajoule.torch.copies import on_host
 from parajoule.torch.model import Model
@@ -13,7 +14,7 @@ from parajoule.torch.model import Model
 def saved(model: Model, frozen: bool) -> dict[str, Any]:
     """Copies on the CPU. Like a state_dict, they leave out buffers that are not persistent."""
     buffers = {path: layer._buffers[name] for path, (layer, name) in _places(model).items()}
-    return {"tensors": on_host(list(model.parameters)),
+    return {"names": _names(model), "tensors": on_host(list(model.parameters)),
             "frozen": on_host(list(model.frozen.values())) if frozen else [],
             "buffers": on_host({path: each for path, each in buffers.items() if each is not None})}
 
@@ -32,6 +33,11 @@ def mismatch(model: Model, state: dict[str, Any]) -> str | None:
         return "a state of another model: its parameters have other shapes"
     if state["version"] > 1 and len(state["tensors"]) != len(model.parameters):
         return "a state of another model: other parameters were frozen"
+    names = _names(model)
+    known = {*names, *map(_plain(model), model.frozen)}
+    for then, now in zip(state.get("names", names), names):  # a layer may have been renamed
+        if then != now and then in known:
+            return f"a state of another model: it trains {then} where this one trains {now}"
     places = _places(model)
     for path in sorted(set(buffers) - set(places)):
         return f"a state of another model: it has a buffer {path}"
@@ -52,6 +58,13 @@ def load(model: Model, state: dict[str, Any]) -> None:
                 parameter.copy_(value)
 
 
+def are_loaded(model: Model, values: list[torch.Tensor]) -> bool:
+    """Whether the trained parameters have these values, rounded to their type."""
+    return [p.shape for p in model.parameters] == [each.shape for each in values] and all(
+        torch.allclose(p.detach().cpu(), value.to("cpu", p.dtype), rtol=0, atol=0, equal_nan=True)
+        for p, value in zip(model.parameters, values))
+
+
 def _fitted(layer: torch.nn.Module, name: str, path: str, value: torch.Tensor) -> torch.Tensor:
     """The buffer, in the shape of `value`. As in load_state_dict, only its layer may resize it."""
     now = layer._buffers[name]
@@ -66,14 +79,29 @@ def _fitted(layer: torch.nn.Module, name: str, path: str, value: torch.Tensor) -
 
 
 def _places(model: Model) -> dict[str, tuple[torch.nn.Module, str]]:
-    """The layer and name of each persistent buffer, by its path without torch.compile."""
-    return {_plain(f"{path}.{name}"): (layer, name)
+    """The layer and name of each persistent buffer, by its plain path."""
+    plain = _plain(model)
+    return {plain(f"{path}.{name}".lstrip(".")): (layer, name)
             for path, layer in model.module.named_modules() for name, _ in layer._buffers.items()
             if name not in layer._non_persistent_buffers_set}
 
 
-def _plain(path: str) -> str:
-    return path.lstrip(".").replace("_orig_mod.", "")
+def _names(model: Model) -> list[str]:
+    return list(map(_plain(model), model.names))
+
+
+def _plain(model: Model) -> Callable[[str], str]:
+    """Gives a path without DDP and torch.compile, which the run that resumes may not use."""
+    wrappers = [f"{path}." for path, layer in model.module.named_modules()
+                if isinstance(layer, DistributedDataParallel)]
+
+    def plain(path: str) -> str:
+        for wrapper in reversed(wrappers):
+            if path.startswith(f"{wrapper}module."):
+                path = wrapper + path[len(f"{wrapper}module."):]
+        return path.replace("_orig_mod.", "")
+
+    return plain
 
 
 def _parameters(model: Model, state: dict[str, Any]) -> list[torch.nn.Parameter]:
