@@ -215,6 +215,24 @@ def other_methods(rank):
     return {name: flat(model) for name, model in models.items()}
 
 
+def lightning_edited(rank):
+    """What the program changes in a checkpoint holds, as it does without a method."""
+    edits = {"weights": lambda saved: saved["state_dict"]["net.0.weight"].mul_(0.5),
+             "moments": lambda saved: saved["optimizer_states"].clear(),
+             "rate": lambda saved: saved["optimizer_states"][0]["param_groups"][0].update(lr=1e-3)}
+    fit("bsp", saver=ModelCheckpoint("first", "{epoch}"), max_epochs=1)
+    found, told = {}, {}
+    for case, edit in edits.items():
+        saved = torch.load("first/epoch=0.ckpt")
+        edit(saved)
+        torch.save(saved, f"{case}.ckpt")
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            found[case] = [flat(fit(name, resume=f"{case}.ckpt")) for name in (None, "bsp")]
+        told[case] = any("the method starts anew" in str(each.message) for each in caught)
+    return found, told
+
+
 def lightning_on_one_rank(rank):
     return fit("local_sgd", resume=next(pathlib.Path("bestTrue").iterdir())).global_step
 
@@ -269,6 +287,12 @@ class Lightning(Case):
         with tempfile.TemporaryDirectory() as folder:
             self.assert_pairs_equal(on_ranks(lightning_best, folder=folder))
             self.assertEqual(on_ranks(lightning_on_one_rank, count=1, folder=folder), [6 + 12])
+
+    def test_an_edited_checkpoint_is_followed(self):
+        ((found, told),) = on_ranks(lightning_edited, count=1)
+        for case, (wanted, weights) in found.items():
+            self.assertEqual(weights, wanted, case)
+        self.assertEqual(told, {"weights": True, "moments": True, "rate": False})
 
     def test_other_methods_clip_and_end_with_equal_weights(self):
         self.assertEqual(*on_ranks(other_methods))
@@ -403,13 +427,17 @@ def by_take_over(rank):
 
 def accelerate_refusals(rank):
     loop = Loop("local_sgd", half=True)
-    loop.accelerator.save_state("cut")
+    for folder in ("cut", "whole"):
+        loop.accelerator.save_state(folder)
     if rank == 0:
         os.truncate("cut/parajoule.pt", 100)
     loop.accelerator.wait_for_everyone()
     told = [error_of(loop.accelerator.unscale_gradients),
             error_of(loop.accelerator.load_state, "cut"), error_of(Loop, "bsp", half=True),
-            error_of(for_accelerate.attach, Accelerator(cpu=True), "local_sgd")]
+            error_of(for_accelerate.attach, Accelerator(cpu=True), "local_sgd"),
+            error_of(for_accelerate.attach, loop.accelerator, "local_sgd"),
+            error_of(Loop("sgp", half=True).accelerator.load_state, "whole")]
+    loop.end()
     loop.accelerator.state.distributed_type = DistributedType.DEEPSPEED
     return [*told, error_of(for_accelerate.attach, loop.accelerator, "local_sgd")]
 
@@ -421,13 +449,16 @@ def overwritten(rank):
     last = first.train(1).end()
     first.accelerator.save_state("twice")
     second = Loop("local_sgd")
-    return error_of(second.accelerator.load_state, "twice"), second.end() == last
+    with warnings.catch_warnings(record=True) as told:
+        warnings.simplefilter("always")
+        second.accelerator.load_state("twice")
+    return " ".join(str(each.message) for each in told), second.end() == last
 
 
 class Accelerate(Case):
     def test_a_stale_state_of_the_method_is_not_loaded(self):
         ((told, has_the_last),) = on_ranks(overwritten, count=1)
-        self.assertIn("the checkpoint has no state of the method", told)
+        self.assertIn("were changed after twice/parajoule.pt was saved", told)
         self.assertTrue(has_the_last)
 
     def test_synchronous_equals_ddp(self):
@@ -444,7 +475,9 @@ class Accelerate(Case):
     def test_what_cannot_work_is_told(self):
         self.assert_told(on_ranks(accelerate_refusals), "the method unscales the gradients",
                          "cut/parajoule.pt cannot be read", "cannot adjust the scale",
-                         "call accelerator.prepare()", "DEEPSPEED is not supported")
+                         "call accelerator.prepare()", "the accelerator has a method already",
+                         "has sgp; without whole/parajoule.pt, the method starts anew",
+                         "DEEPSPEED is not supported")
 
 
 # Transformers.
@@ -509,6 +542,7 @@ def trainer_resumed(rank):
         first = trainer_for(name, name, save_strategy="steps", save_steps=4)
         first.add_callback(Stop())
         assert error_of(first.train) == "stopped"
+        del first  # as with the end of its process
         torch.distributed.barrier()
         second = trainer_for(name, name)
         second.train(resume_from_checkpoint=True)

@@ -16,6 +16,7 @@ from parajoule.torch.managed import ManagedMethod, Methods
 
 __all__ = ["attach"]
 
+_ATTACHED = "_parajoule_attached"  # of an accelerator, until its methods finish
 _UNSUPPORTED = ("DEEPSPEED", "FSDP", "MEGATRON_LM", "XLA")
 
 
@@ -26,7 +27,11 @@ def attach(accelerator: Any, name: str, **options: Any) -> Methods:
     Evaluate within the result's `averaged()`, and call its `finish()` after the last step.
     `save_state` and `save_model` save the averaged weights, and `load_state` resumes the method.
     """
+    if hasattr(accelerator, _ATTACHED):
+        raise ValueError("the accelerator has a method already; call its finish() first")
     methods = take_over(accelerator, accelerator._models, name, options)
+    setattr(accelerator, _ATTACHED, True)
+    methods.undo.callback(delattr, accelerator, _ATTACHED)
 
     def save_state(save: Callable[..., str], *values: Any, **named: Any) -> str:
         saved = methods.checkpoint()

@@ -56,7 +56,7 @@ class MethodCallback(Callback):
         self._methods = methods = Methods(
             self._name, pairs, {"scaler": getattr(plugin, "scaler", None), **self._options})
         if self._resumes:
-            methods.load(self._saved)
+            methods.load(lambda: self._saved, f"the key {_KEY!r}")
         self._resumes, self._saved = False, None
         methods.patch(plugin, "optimizer_step", functools.partial(_step, methods, plugin))
         methods.patch(plugin, "clip_gradients", functools.partial(_clip, methods, plugin))

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import itertools
 import math
+import os
 from typing import Any, Callable, Iterator, Sequence
 
 import torch
@@ -24,11 +26,12 @@ class ManagedMethod(Method):
 
     def __init__(self, name: str, model: torch.nn.Module, optimizer: Any, **options: Any) -> None:
         super().__init__(name, model, optimizer, **options)
-        self.optimizer = optimizer
+        self.optimizer, self.ranks = optimizer, self._ranks
         self.on_server = bool(self._training.traits.servers_update)
         self.like_ddp = bool(self._training.traits.gradients_only)  # all ranks update alike
         self.losses: list[torch.Tensor] = []  # since the last step; shared by a model's methods
         self.after_step: Callable[[], None] = lambda: None
+        self._trained = self._training.replica.model.parameters
         self._deferred: list[Callable[[], Any]] = []
         self._norm: float | None = None  # to which a server clips
         self._stepped = False  # since these two were asked for
@@ -82,7 +85,7 @@ class ManagedMethod(Method):
     def clip_norm(self, parameters: Sequence[torch.Tensor], norm: float, order: float,
                   clip: Callable[[], Any]) -> None:
         """Defers `clip`, which limits their `order`-norm to `norm`; a server clips by itself."""
-        trained = {id(p) for p in self._training.replica.model.parameters if p.requires_grad}
+        trained = {id(p) for p in self._trained if p.requires_grad}
         if self.on_server and order == 2 and trained <= set(map(id, parameters)):
             self._begin_step()
             self._norm = None if math.isinf(norm) else norm
@@ -91,7 +94,7 @@ class ManagedMethod(Method):
 
     def own(self, parameters: Sequence[torch.Tensor]) -> list[torch.Tensor]:
         """Those of them that this method trains."""
-        trained = set(map(id, self._training.replica.model.parameters))
+        trained = set(map(id, self._trained))
         return [p for p in parameters if id(p) in trained]
 
     def release(self) -> None:
@@ -105,6 +108,23 @@ class ManagedMethod(Method):
         self._unfinished.kept = self._unfinished.steps
         return checkpoint.gathered(self._parts, self.averaged, frozen=False)
 
+    def meet_to_load(self) -> None:
+        checkpoint.meet_to_load(self._parts)
+
+    def is_outdated(self, saved: Any) -> bool:
+        return checkpoint.is_outdated(self._parts, saved)
+
+    def resume(self, saved: Any, place: str) -> None:
+        """The optimizer keeps its settings: the program may have changed the framework's."""
+        settings = [dict(group) for group in self.optimizer.param_groups]
+        try:
+            self.load_state_dict(saved)
+        except ValueError as error:
+            raise ValueError(f"{error}; without {place}, the method starts anew from the "
+                             "checkpoint's weights") from None
+        for group, own in zip(self.optimizer.param_groups, settings):
+            group.update(own)
+
 
 class Methods:
     """One method for each optimizer of a framework. All ranks make each call together."""
@@ -114,7 +134,7 @@ class Methods:
         """`pairs`: each optimizer after its model."""
         self.each = [ManagedMethod(name, model, optimizer, **options) for model, optimizer in pairs]
         self.finished = False
-        self._ranks = self.each[0]._ranks
+        self._ranks = self.each[0].ranks
         self._needs_loss = options.get("steps_per_epoch") is not None
         self._losses: list[torch.Tensor] = []
         for method in self.each:
@@ -182,30 +202,42 @@ class Methods:
             found = [method.checkpoint() for method in self.each]
         return found if self._ranks.rank == 0 else None
 
-    def load(self, saved: list[Any] | None) -> None:
-        """Resumes from what rank 0 gives. None: the framework's checkpoint has nothing of ours."""
-        count = self._ranks.told(None if saved is None else len(saved))[0]
-        if count is None:
-            if self._ranks.rank == 0:
-                warn("the checkpoint has no state of the method, which starts anew from its "
-                     "weights")
+    def load(self, read: Callable[[], Any], place: str) -> None:
+        """Resumes, after the framework has loaded its own checkpoint. Only rank 0 calls `read`,
+        which returns what `checkpoint` did, or None. `place` is where that is stored."""
+        self.each[0].meet_to_load()
+        saved, why = None, None
+        if self._ranks.rank == 0:
+            try:
+                saved = self._current(read(), place)
+            except ValueError as error:
+                why = str(error)
+        why, resumes = self._ranks.told((why, saved is not None))[0]
+        throw_first([why])
+        if not resumes:
             return
-        if count != len(self.each):
-            raise ValueError(f"the checkpoint is of {count} optimizers, but this run has "
-                             f"{len(self.each)}")
         with self.own_weights():
-            for number, method in enumerate(self.each):
-                method.load_state_dict(saved[number] if saved and self._ranks.rank == 0 else None)
+            for method, own in zip(self.each, saved or itertools.repeat(None)):
+                method.resume(own, place)
+
+    def _current(self, saved: Any, place: str) -> list[Any] | None:
+        """`saved`, if it belongs to what the framework has loaded."""
+        if saved is None:
+            warn("the checkpoint has no state of the method, which starts anew from its weights")
+            return None
+        if not isinstance(saved, list) or not saved:
+            raise ValueError(f"{place} is damaged: it has no list of the methods' checkpoints")
+        if any(method.is_outdated(own) for method, own in zip(self.each, saved)):
+            warn(f"the checkpoint's weights or optimizer were changed after {place} was saved, so "
+                 "the method starts anew from them")
+            return None
+        if len(saved) != len(self.each):
+            raise ValueError(f"the checkpoint is of {len(saved)} optimizers, but this run has "
+                             f"{len(self.each)}")
+        return saved
 
     def load_folder(self, path: str) -> None:
-        """Resumes from a checkpoint that is a folder. Only rank 0 reads it."""
-        saved, why = None, None
-        try:
-            saved = folder.read(path) if self._ranks.rank == 0 else None
-        except ValueError as error:
-            why = str(error)
-        throw_first([self._ranks.told(why)[0]])
-        self.load(saved)
+        self.load(functools.partial(folder.read, path), os.path.join(path, folder.FILE))
 
     def finish(self) -> None:
         """Ends the training with equal weights on all ranks, unless it has ended."""
