@@ -425,6 +425,17 @@ def by_take_over(rank):
     return {"weights": (Loop(None).train(2).end(), found)}
 
 
+def steps_while_accumulating(rank):
+    accelerator = Accelerator(cpu=True, gradient_accumulation_steps=2)
+    model = torch.nn.Linear(1, 1)
+    model, optimizer = accelerator.prepare(model, torch.optim.SGD(model.parameters(), 0.1))
+    method = Method("synchronous", model, optimizer)
+    with accelerator.accumulate(model):
+        accelerator.backward(model(torch.ones(1)).sum())
+        warnings.simplefilter("error")
+        return [error_of(method.step)]
+
+
 def accelerate_refusals(rank):
     loop = Loop("local_sgd", half=True)
     for folder in ("cut", "whole"):
@@ -456,6 +467,9 @@ def overwritten(rank):
 
 
 class Accelerate(Case):
+    def test_a_plain_method_that_ignores_the_accumulation_is_told(self):
+        self.assert_told(on_ranks(steps_while_accumulating, count=1), "only accumulates")
+
     def test_a_stale_state_of_the_method_is_not_loaded(self):
         ((told, has_the_last),) = on_ranks(overwritten, count=1)
         self.assertIn("were changed after twice/parajoule.pt was saved", told)
@@ -542,7 +556,6 @@ def trainer_resumed(rank):
         first = trainer_for(name, name, save_strategy="steps", save_steps=4)
         first.add_callback(Stop())
         assert error_of(first.train) == "stopped"
-        del first  # as with the end of its process
         torch.distributed.barrier()
         second = trainer_for(name, name)
         second.train(resume_from_checkpoint=True)

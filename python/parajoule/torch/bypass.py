@@ -18,8 +18,10 @@ _ADVICE = "change the model first and make the Method then, or finish it and mak
 class Bypass:
     """Looks for parameters that the method does not know, and for steps that are not its own."""
 
-    def __init__(self, model: Model, optimizer: Any, updates: Updates) -> None:
-        self._model, self._optimizer = model, optimizer
+    def __init__(self, model: Model, given: Any, updates: Updates) -> None:
+        """`given` is the optimizer as the program has it, perhaps in a framework's wrapper."""
+        optimizer = optimizers.as_one(given)
+        self._model, self._given, self._optimizer = model, given, optimizer
         self._known = {id(p) for p in [*model.parameters, *model.frozen.values()]}
         self._held = set(map(id, optimizers.parameters_of(optimizer)))
         self._count = 0  # parameters of the optimizer
@@ -39,6 +41,9 @@ class Bypass:
 
     def look(self) -> None:
         """Before each step. Walking through the model is slow, so it waits for a sign of change."""
+        if optimizers.accumulates(self._given):
+            warn("method.step() updates in a pass in which Accelerate only accumulates; keep "
+                 "optimizer.step(), and use parajoule.torch.accelerate.attach instead of Method")
         if list(map(id, itertools.chain.from_iterable(self._views))) != self._identities:
             self._compare_model()
             self._note_layers()

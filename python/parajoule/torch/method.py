@@ -53,7 +53,7 @@ class Method:
         start = agreed(self._ranks, wanted, model, optimizer)
         begin_alike(self._ranks, start.model, self._wrappers.broadcast_buffers)
         self._wrappers.switch_off(weakref.WeakMethod(self._join))
-        optimizer = start.optimizer
+        given, optimizer = optimizer, start.optimizer
         traits = library.traits(start.setup)
         self._samples = Samples(self._ranks, sampler, bool(traits.counts_samples))
         in_step = ("steps_per_epoch" if steps_per_epoch is not None
@@ -65,7 +65,7 @@ class Method:
         self._result = Result(self._ranks, self._training, optimizer, self._checks)
         self._rates = Rates(name, self._ranks, self._training, optimizer)
         self._samples.watch(start.model.parameters, optimizer, passes)
-        self._bypass = Bypass(start.model, optimizer, self._training.updates)
+        self._bypass = Bypass(start.model, given, self._training.updates)
         others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler,
                   "server": self._training.background.server}
         self._parts = state.Parts(name, self._ranks, self._meetings, self._epochs, self._training,

@@ -70,6 +70,12 @@ def _without_framework(optimizer: Any) -> Any:
     return optimizer
 
 
+def accumulates(given: Any) -> bool:
+    """Whether Accelerate's wrapper would leave out this step."""
+    return any(not each.gradient_state.sync_gradients for each in _listed(given)
+               if hasattr(each, "gradient_state"))
+
+
 def refusal(given: Any) -> str | None:
     """Why a method cannot step these, in one line; None if it can."""
     for each in _listed(given):
