@@ -190,6 +190,20 @@ class Buffers(Case):
 
         self.assert_like_ddp(program)
 
+    def test_a_moving_average_beside_the_model_may_be_evaluated(self) -> None:
+        def program(name: str, wrap: Any = DDP) -> None:
+            model = nn.Sequential(nn.BatchNorm1d(4), network())
+            average, model = copy.deepcopy(model).requires_grad_(False), wrap(model)
+            method = Method(name, nn.ModuleList([model, average]), sgd(model))
+            for step in range(2):
+                backward(model, step)
+                method.step()
+                average.eval()
+            method.finish()
+
+        self.quietly(program, "synchronous")
+        self.quietly(lambda name: program(name, nn.Sequential), "synchronous")
+
     def running_means(self, samples: tuple[int, int]) -> list[list[float]]:
         """The mean of the data is 11 on rank 0 and 21 on rank 1."""
         def program(name: str) -> float:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Sequence
+from typing import Collection, Sequence
 
 import torch
 
@@ -16,9 +16,11 @@ class SharedBuffers:
     """Broadcasts only the buffers that were seen to differ: most are constants, or running
     statistics, which training does not read."""
 
-    def __init__(self, ranks: Ranks, model: Model, wanted: bool) -> None:
+    def __init__(self, ranks: Ranks, model: Model, layers: Collection[torch.nn.Module]) -> None:
+        """Only the buffers of these `layers` are shared."""
         buffers = [each for each in [*model.buffers, *model.own_buffers]
-                   if wanted and ranks.count > 1 and id(each.now()) not in model.ignored]
+                   if ranks.count > 1 and each.layer in layers
+                   and id(each.now()) not in model.ignored]
         self._ranks, self._device = ranks, model.device
         self._unshared = {each.path: each for each in buffers if not each.is_statistic}
         self._shared: list[Buffer] = []

@@ -66,7 +66,7 @@ def is_outdated(parts: Parts, saved: Any) -> bool:
         return False
     others = saved["states"][0]["others"]
     then = others.get("server", {}).get("optimizer") or others.get("optimizer", {})
-    if then.get("state") and not parts.others["optimizer"].state_dict().get("state"):
+    if then.get("state") and not getattr(parts.others["optimizer"], "state", True):
         return True
     return not weights.are_loaded(parts.training.replica.model, saved["averaged"]["tensors"])
 

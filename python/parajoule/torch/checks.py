@@ -38,7 +38,8 @@ class Checks:
         model, traits = training.replica.model, training.traits
         like_ddp = bool(traits.gradients_only)
         self.consensus = Consensus(ranks, model, like_ddp)
-        self._buffers = SharedBuffers(ranks, model, like_ddp and wrappers.broadcast_buffers)
+        self._buffers = SharedBuffers(ranks, model,
+                                      wrappers.broadcast_layers(model.module) if like_ddp else ())
         self._ranks, self._optimizer, self._wrappers = ranks, optimizer, wrappers
         self._gradients = training.gradients
         self.steps, self._history, self._warned = 0, 0, False

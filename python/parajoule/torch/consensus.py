@@ -17,6 +17,7 @@ from parajoule.torch.ranks import Ranks
 
 Values = list[tuple[torch.Tensor, torch.Tensor]]  # tensors of the model, and what they should hold
 _training: weakref.WeakSet[Consensus] = weakref.WeakSet()  # a GAN has two methods on one model
+_given: weakref.WeakSet[torch.nn.Module] = weakref.WeakSet()  # to any method, also an earlier one
 
 
 class Consensus:
@@ -27,6 +28,7 @@ class Consensus:
         self.has_samples = False
         self._ranks, self._model, self._like_ddp = ranks, model, like_ddp
         _training.add(self)
+        _given.add(model.module)
 
     def leave(self) -> None:
         _training.discard(self)
@@ -60,7 +62,7 @@ class Consensus:
         """The parameters of each module of the model's class that has mostly the same ones."""
         module = self._model.module
         own = {(name, p.shape) for name, p in module.named_parameters()}
-        known = {id(p) for each in _training for p in each._model.module.parameters()}
+        known = {id(p) for each in _given for p in each.parameters()}
         for each in instances(type(module)):
             if "_modules" in vars(each):
                 same = {name: p for name, p in each.named_parameters()

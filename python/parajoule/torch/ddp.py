@@ -45,6 +45,15 @@ class Wrappers:
     def broadcast_buffers(self) -> bool:
         return all(wrapper.broadcast_buffers for wrapper in self._all)
 
+    def broadcast_layers(self, module: torch.nn.Module) -> set[torch.nn.Module]:
+        """Those whose buffers DDP broadcasts in each step, or would if it wrapped the model. Of a
+        list of models, it would not wrap one that is only a teacher or a moving average."""
+        roots = [each for each in self._all if each.broadcast_buffers]
+        if not self._all:
+            roots = [each for each in (module if type(module) is torch.nn.ModuleList else [module])
+                     if any(p.requires_grad for p in each.parameters())]
+        return {layer for root in roots for layer in root.modules()}
+
     @property
     def joined(self) -> bool:
         """Whether the program has entered `with ddp.join():` since they were switched off."""

@@ -23,7 +23,7 @@ class Result:
         self._ranks, self._training, self._optimizer = ranks, training, optimizer
         self._checks, self._parameters = checks, training.replica.model.parameters
         self._moves = not training.traits.gradients_only
-        self._searched = False  # for copies of the model, after a step
+        self._searched = self._found = False  # copies of the model, after a step
 
     @contextlib.contextmanager
     def shown(self) -> Iterator[None]:
@@ -60,7 +60,8 @@ class Result:
 
     def _search_copies(self) -> None:
         self._searched = self._checks.steps > 0
-        if self._checks.consensus.copies_differ():
+        if not self._found and self._checks.consensus.copies_differ():
+            self._found = True
             warn("a copy of the model, such as a moving average, follows each rank's own weights "
                  "and differs between the ranks; to average it too, give Method "
                  "nn.ModuleList([model, copy.requires_grad_(False)])")
