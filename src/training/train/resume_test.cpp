@@ -1,5 +1,6 @@
 // Runs that stop and go on.
 
+#include <set>
 #include <string>
 
 #include <gtest/gtest.h>
@@ -32,6 +33,48 @@ TEST_F(Train, ResumesBitForBitWithAllThatARunCarriesAlong) {
   ASSERT_EQ(resumed.weights.size(), uninterrupted.weights.size());
   for (const auto& [name, entry] : uninterrupted.weights)
     EXPECT_EQ(resumed.weights.at(name).bytes, entry.bytes) << name;
+}
+
+TEST_F(Train, SavesEverySoManyStepsWhateverTheLengthOfAnEpoch) {
+  base::Stream random{1};
+  experiment::Experiment made = experiment("often");
+  made.data = small_pictures();
+  made.epochs = 20;
+  made.steps = 12;
+  for (int trial = 0; trial < 12; ++trial) {
+    const auto of_epoch = std::int64_t(random.uniform(1, 7));
+    const auto every = std::int64_t(random.uniform(1, 7));
+    made.folder = (folder_ / std::to_string(trial)).string();
+    made.global_batch_size = (250 + of_epoch - 1) / of_epoch;
+    made.checkpoint_every_steps = every;
+    std::set<std::string> seen, expected;
+    run(made, 1, [&] {
+      for (const auto& file : fs::directory_iterator(made.folder))
+        if (file.path().extension() == ".ckpt") seen.insert(file.path().stem());
+      return false;
+    });
+    // A checkpoint's number counts the steps and the evaluations before it.
+    for (std::int64_t step = every; step <= 12; step += every)
+      expected.insert(std::to_string(step + (step - 1) / of_epoch));
+    EXPECT_EQ(seen, expected) << "epochs of " << of_epoch << " steps";
+  }
+}
+
+TEST_F(Train, ResumesBitForBitFromACheckpointAtTheEndOfAnEpoch) {
+  for (const char* method : {"local_sgd", "pipe_sgd", "bsp"}) {
+    experiment::Experiment made = experiment(method);
+    made.data = small_pictures();
+    made.strategy = choice(methods::method(method));
+    made.epochs = 3;  // of five steps
+    const Result uninterrupted = run(made, 3);
+    made.folder += "-saved";
+    made.checkpoint_every_steps = 10;
+    run(made, 3);
+    forget_the_end(made, 18);
+    const Result resumed = run(made, 3);
+    EXPECT_EQ(std::ranges::count(resumed.steps, 0, &store::Step::rank), 5) << method;
+    EXPECT_EQ(largest_difference(uninterrupted.weights, resumed.weights), 0) << method;
+  }
 }
 
 TEST_F(Train, GoesOnWithAnyRanksFromASynchronousCheckpoint) {

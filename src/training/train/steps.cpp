@@ -30,7 +30,9 @@ Meeting Steps::take() {
   }
   if (!stop_ && checkpoint_ && at_.step < steps_of_epoch_) return Meeting::checkpoint;
   if (reading_) end_epoch();
-  return stop_ ? Meeting::stop : Meeting::evaluation;
+  if (stop_) return Meeting::stop;
+  // After a checkpoint at the end of an epoch, the next call takes no step and evaluates.
+  return checkpoint_ ? Meeting::checkpoint : Meeting::evaluation;
 }
 
 void Steps::begin_epoch() {
