@@ -243,11 +243,24 @@ class CodeCarbonReader {
     return row;
   }
 
+  /// Whether the run would have begun before the machine's previous one ended, by the memory's
+  /// energy but not by its duration. It may then be the energy that is wrong.
+  bool reaches_into_previous(const Line& row, Seconds end) const {
+    const auto previous = latest_ends_.find(row.machine);
+    if (!row.counted || previous == latest_ends_.end()) return false;
+    constexpr Seconds rounding{1};
+    const Seconds room = end - previous->second + rounding;
+    return row.duration <= room && Seconds(row.counted->value) > room;
+  }
+
   void add_run(std::vector<Line> rows) {
     const bool tasks = !rows.front().task.empty();
     if (const Line& row = rows.back(); row.ended && !row.machine.empty()) {
       const Seconds end(double(*row.ended) * 1e-9);
       tracked_.push_back({file_.runs.size(), row.machine, "machine", end - row.duration, end});
+      if (reaches_into_previous(row, end))
+        for (Line& each : rows) std::swap(each.counted, each.estimated);
+      latest_ends_[row.machine] = end;
     }
     const bool restarted = !tasks && restore_durations(rows);
     if (tasks)
@@ -372,6 +385,7 @@ class CodeCarbonReader {
   Lines lines_;
   OldFile file_;
   std::vector<Allocation> tracked_;
+  std::unordered_map<std::string, Seconds> latest_ends_;  ///< by machine
   std::vector<std::string_view> cells_;
   std::vector<std::string> head_;
 };

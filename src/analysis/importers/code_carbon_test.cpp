@@ -150,6 +150,13 @@ TEST(CodeCarbon, WarnsOfAProcessWhoseDurationIsThatOfItsLastTask) {
               ElementsAre(HasSubstr("suggests 1000.0 s"), ""));
 }
 
+TEST(CodeCarbon, KeepsADurationThatThePreviousRunConfirms) {
+  EXPECT_THAT(doubts_of("a,machine,x,2026-06-01T21:41:29,12,0.00012000,36.0,,\n"
+                        "b,machine,x,2026-06-01T21:41:51,16.5,0.00032000,36.0,,\n"),
+              ElementsAre("", testing::AllOf(HasSubstr("the duration of 16.5 s"),
+                                             HasSubstr("suggests 32.0 s"))));
+}
+
 TEST(CodeCarbon, WarnsOfTrackersThatMayHaveCountedTheSameMachine) {
   EXPECT_THAT(doubts_of("a,machine,x,2025-11-30T10:00:00,100,0.00100,36.0,,\n"
                         "b,machine,x,2025-11-30T10:00:01,100,0.00100,36.0,,\n"

@@ -309,6 +309,16 @@ TEST(Rounds, ShowHowManyProgramsWroteALog) {
   }
 }
 
+TEST(Rounds, RegularPausesDoNotMakeSeveralProgramsOfOne) {
+  for (const int every : {8, 32, 60})
+    for (const std::int64_t pause : {500'000'000L, 2'930'000'000L, 90'000'000'000L}) {
+      std::vector<std::int64_t> moments = {0};
+      for (int line = 1; line < 1200; ++line)
+        moments.push_back(moments.back() + 1'003'000'000 + (line % every == 0 ? pause : 0));
+      EXPECT_EQ(writers_of(moments), 1u) << every << " " << pause;
+    }
+}
+
 TEST(Rounds, WholeSecondsDoNotMakeSeveralProgramsOfOne) {
   const auto writers = [](double period) {
     std::vector<std::int64_t> moments(600);

@@ -49,11 +49,23 @@ double tick_of(const std::vector<std::int64_t>& moments) {
   return 4 * repeated < moments.size() ? double(second) : timer_tick;
 }
 
+/// Whether most readings follow each other at one interval, as those of a program that pauses now
+/// and then. Several programs would have to be staggered evenly.
+bool has_one_interval(const std::vector<std::int64_t>& moments) {
+  constexpr double shortest = 50e6, jitter = 0.05;
+  const double interval = usual_offset(moments, 1, 0);
+  std::size_t regular = 0;
+  for (std::size_t i = 1; i < moments.size(); ++i)
+    if (std::abs(double(moments[i] - moments[i - 1]) - interval) <= jitter * interval) ++regular;
+  return interval >= shortest && 5 * regular >= 4 * moments.size();
+}
+
 }  // namespace
 
 std::size_t writers_of(const std::vector<std::int64_t>& moments) {
   constexpr std::size_t most_writers = 64, fewest_rounds = 8;
   constexpr double clearly = 5;
+  if (moments.size() < 2 || has_one_interval(moments)) return 1;
   const double tick = tick_of(moments);
   for (std::size_t writers = 2; writers <= std::min(most_writers, moments.size() / fewest_rounds);
        ++writers) {
