@@ -186,6 +186,12 @@ TEST(Waiting, OfDsspIsForecastFromTwoPushesOfEach) {  // L1
   EXPECT_EQ(extra_steps({10, 9}, {9.5, 6}, 4), 3);
 }
 
+TEST(Waiting, OfDsspBreaksTiesAlikeInAnyUnitOfTime) {
+  for (const double unit : {0.1, 0.001, 0.7, 1.004, 1 / 3.})
+    EXPECT_EQ(methods::dssp::extra_steps({10 * unit, 9 * unit}, {8 * unit, 4 * unit}, 12), 2)
+        << unit;
+}
+
 TEST(Waiting, HasALimitInDsspUnlessItIsTakenLiterally) {
   std::vector<std::vector<double>> passes{std::vector(100, 1.0), std::vector(100, 2.1)};
   Given given{{"lower", std::int64_t(3)}, {"range", std::int64_t(4)}};

@@ -32,13 +32,14 @@ namespace parajoule::methods::dssp {
 
 std::int64_t extra_steps(const Times& quick, const Times& slow, std::int64_t most) {
   const double of_quick = quick.latest - quick.earlier, of_slow = slow.latest - slow.earlier;
+  const double rounding = 1e-7 * of_quick;  // or ties would depend on the unit of time
   double least = std::numeric_limits<double>::infinity();
   std::int64_t best = 0;
   for (std::int64_t r = 0; r <= most; ++r)
     for (std::int64_t k = 0; k <= most; ++k) {
       const double apart =
           std::abs(slow.latest + double(1 + k) * of_slow - (quick.latest + double(r) * of_quick));
-      if (apart >= least) continue;
+      if (apart >= least - rounding) continue;
       least = apart;
       best = r;
     }
