@@ -33,7 +33,7 @@ std::string fault_in(const std::vector<Mixing>& rows, const std::vector<Mixing>&
     }
     if (std::abs(sum - 1) > tolerance)
       return fmt::format("column {} adds up to {:.12g}, not to 1", j, sum);
-    if (columns[j].self <= 0)
+    if (std::min(rows[j].self, columns[j].self) <= 0)
       return fmt::format("rank {} keeps nothing; the diagonal must be above 0", j);
   }
   if (!connected(rows) || !connected(columns))
@@ -54,7 +54,8 @@ Edges one_peer_exponential(int rank, int ranks, std::int64_t step) {
 std::optional<Edges> fixed_edges(std::string_view topology, int rank, int ranks) {
   if (topology == "exponential") return std::nullopt;
   need_file(topology, {"exponential"});
-  const std::vector<Mixing> rows = read_rows(topology, ranks), columns = transposed(rows);
+  const std::vector<Mixing> rows = read_rows(topology, ranks);
+  const std::vector<Mixing> columns = without_rounding(transposed(rows));
   if (const std::string fault = fault_in(rows, columns); !fault.empty())
     throw base::Error(base::Fault::input, fmt::format("{}: {}", topology, fault));
   const Mixing& column = columns[std::size_t(rank)];

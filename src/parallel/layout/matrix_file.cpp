@@ -137,4 +137,25 @@ std::vector<Mixing> read_rows(const std::filesystem::path& file, int ranks) {
   return rows;
 }
 
+std::vector<Mixing> without_rounding(std::vector<Mixing> rows) {
+  constexpr double exact = 1e-9, rounded = 0.005;
+  const auto off_diagonal = [](const Mixing& row) {
+    double sum = 0;
+    for (const auto& [rank, weight] : row.neighbours) sum += weight;
+    return sum;
+  };
+  double error = 0, divisor = 1;
+  for (const Mixing& row : rows) {
+    if (row.self < 0) return rows;
+    error = std::max(error, std::abs(row.self + off_diagonal(row) - 1));
+    divisor = std::max(divisor, off_diagonal(row));
+  }
+  if (error <= exact || error > rounded) return rows;
+  for (Mixing& row : rows) {
+    for (auto& [rank, weight] : row.neighbours) weight /= divisor;
+    row.self = std::max(0.0, 1 - off_diagonal(row));
+  }
+  return rows;
+}
+
 }  // namespace parajoule::layout

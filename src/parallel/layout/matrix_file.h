@@ -19,4 +19,8 @@ void need_file(std::string_view topology, const std::vector<std::string_view>& k
 /// names the file and the line.
 std::vector<Mixing> read_rows(const std::filesystem::path& file, int ranks);
 
+/// Makes rows add up to 1 if they miss it only by rounding, as with 0.333. The diagonal takes the
+/// difference, so a symmetric matrix stays so. Any other matrix is returned as it is.
+std::vector<Mixing> without_rounding(std::vector<Mixing> rows);
+
 }  // namespace parajoule::layout

@@ -112,7 +112,7 @@ Mixing mixing(std::string_view topology, int rank, int ranks, std::vector<std::s
 }
 
 std::vector<Mixing> read_mixing(const std::filesystem::path& file, int ranks) {
-  std::vector<Mixing> rows = read_rows(file, ranks);
+  std::vector<Mixing> rows = without_rounding(read_rows(file, ranks));
   if (const std::string fault = fault_of(rows); !fault.empty())
     throw base::Error(base::Fault::input, fmt::format("{}: {}", file.string(), fault));
   return rows;

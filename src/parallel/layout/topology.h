@@ -44,8 +44,8 @@ Mixing mixing(std::string_view topology, int rank, int ranks,
               std::vector<std::string_view> also = {});
 
 /// A mixing matrix in a file (matrix_file.h). Throws Error{input} that names the file and
-/// the reason unless it has `ranks` rows, is symmetric and doubly stochastic to 1e-9, has no
-/// negative weight, and leads from every rank to every other.
+/// the reason unless it has `ranks` rows, is symmetric and doubly stochastic but for rounding, has
+/// no negative weight, and leads from every rank to every other.
 std::vector<Mixing> read_mixing(const std::filesystem::path& file, int ranks);
 
 /// Whether neighbours lead from rank 0 to every other.

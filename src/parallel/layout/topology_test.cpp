@@ -109,6 +109,16 @@ TEST_F(TopologyFile, IsReadRowByRow) {
   EXPECT_EQ(mixing(file_.string(), 2, 3), (Mixing{.self = 2 / 3.0, .neighbours = {{1, 1 / 3.0}}}));
 }
 
+TEST_F(TopologyFile, MayHaveRoundedWeights) {
+  for (const char* text : {"0.666667 0.333333 0\n0.333333 0.333333 0.333333\n0 0.333333 0.666667\n",
+                           ".667 .334 0\n.334 0 .667\n0 .667 .333\n"}) {
+    write(text);
+    const Mixing row = mixing(file_.string(), 1, 3);
+    EXPECT_NEAR(row.neighbours.at(0).weight, 1 / 3., 1e-3);
+    EXPECT_DOUBLE_EQ(row.self + row.neighbours.at(0).weight + row.neighbours.at(1).weight, 1);
+  }
+}
+
 TEST_F(TopologyFile, IsRefusedWithTheReason) {
   const auto expect = [&](const std::string& text, int ranks, const std::string& reason) {
     const std::string refused = refusal(text, ranks);
