@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/tables/head.h"
 #include "base/tables/lines.h"
 #include "base/tables/number.h"
 #include "base/tables/text.h"
@@ -48,14 +49,18 @@ void each_row(const Brought& file, const std::function<void(const Cells&)>& take
                                                       place, file.expected));
   tables::Lines lines(table->text);
   std::vector<std::string> head;
-  std::vector<std::string_view> cells;
+  std::vector<std::string_view> cells, titles;
+  const tables::Head written = tables::head_of(text.view(), layout).value();
+  tables::split(written.row, written.separator, titles);
   for (std::string_view line; lines.next(line);) {
     tables::split(line, layout.separator, cells);
     if (head.empty()) {
       head.assign(cells.begin(), cells.end());
       continue;
     }
-    Cells row{.place = fmt::format("{}, line {}", place, lines.number()), .columns = head};
+    Cells row{.place = fmt::format("{}, line {}", place, lines.number()),
+              .columns = head,
+              .titles = titles};
     if (cells.size() > head.size())
       throw base::Error(base::Fault::input,
                         row.place + ": " + tables::wrong_count(cells.size(), head.size()));

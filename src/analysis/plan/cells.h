@@ -17,6 +17,7 @@ struct Cells {
   /// Where they stand: "pilots.csv, line 3".
   std::string place;
   const std::vector<std::string>& columns;        ///< of the table
+  const std::vector<std::string_view>& titles;    ///< the same, as the file spells them
   std::map<std::string, std::string> texts = {};  ///< by column; those that are not empty
 
   /// Null of an empty cell. Throws Error{input} if several columns have this name.

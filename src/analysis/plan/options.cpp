@@ -36,15 +36,27 @@ void add_limits(CLI::App& command, Request& request) {
 
 }  // namespace
 
+void add_table_options(CLI::App& command, TariffOptions& options) {
+  add(command, "--price-columns", options.price_columns, "NAMES",
+      "the table's columns as TIME,VALUE, or TIME,VALUE,UNIT with a unit such as ct/kWh")
+      ->needs("--price");
+  add(command, "--carbon-columns", options.carbon_columns, "NAMES", "the same for emissions")
+      ->needs("--carbon");
+  add(command, "--zone", options.zone, "ZONE",
+      "time zone of such a table that states none: Europe/Berlin, +01:00 or UTC");
+}
+
 void add_options(CLI::App& command, Options& options) {
   add(command, "experiment", options.file, "FILE", "experiment file, or a study with [slurm]");
   add(command, "--pilots", options.pilots, "PATH",
       "records of small runs, folders of them, or a table: docs/plan.md")
       ->allow_extra_args(false);
   add_limits(command, options.request);
-  add(command, "--price", options.price, "MONEY|FILE",
+  add(command, "--price", options.tariffs.price, "MONEY|FILE",
       "price per kWh, or a table of them by the hour: also say when to start");
-  add(command, "--carbon", options.carbon, "G|FILE", "like --price, for grams of CO2 per kWh");
+  add(command, "--carbon", options.tariffs.carbon, "G|FILE",
+      "like --price, for grams of CO2 per kWh");
+  add_table_options(command, options.tariffs);
   add(command, "--start", options.start, "TIME", "when the run could start; default: now");
   command.add_flag("--run-pilots", options.run_pilots, "start the pilot runs first");
   add(command, "--pilot-time", options.pilot_time, "TIME",
@@ -76,11 +88,9 @@ std::vector<std::string> pilot_words(const Options& options) {
   return words;
 }
 
-Costs::Costs(const Options& options) {
-  if (!options.price.empty())
-    price_ = Tariff::told(Tariff::Of::price, "--price", options.price, options.notation);
-  if (!options.carbon.empty())
-    carbon_ = Tariff::told(Tariff::Of::carbon, "--carbon", options.carbon, options.notation);
+Costs::Costs(const Options& options)
+    : price_(options.tariffs.read(Tariff::Of::price, options.notation)),
+      carbon_(options.tariffs.read(Tariff::Of::carbon, options.notation)) {
   if (!options.start.empty()) start_ = moment_in("--start", options.start);
 }
 

@@ -17,8 +17,7 @@ struct Options {
   std::string file;
   std::vector<std::string> pilots;
   Request request;
-  std::string price;
-  std::string carbon;
+  TariffOptions tariffs;
   std::string start;  ///< empty: now
   bool run_pilots = false;
   bool here = false;
@@ -32,6 +31,9 @@ struct Options {
 
 /// `options` must outlive the command.
 void add_options(CLI::App& command, Options& options);
+
+/// Adds the options that say how to read the tables of the command's `--price` and `--carbon`.
+void add_table_options(CLI::App& command, TariffOptions& options);
 
 /// The words behind `parajoule` by which a job makes the same pilot runs.
 std::vector<std::string> pilot_words(const Options& options);

@@ -1,19 +1,15 @@
 #include "analysis/plan/tariff.h"
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <cmath>
 #include <cstdlib>
-#include <limits>
+#include <utility>
 
 #include <fmt/format.h>
 
-#include "analysis/plan/cells.h"
-#include "analysis/plan/central_europe.h"
 #include "base/error.h"
 #include "base/plain_file.h"
-#include "base/tables/lines.h"
 #include "base/tables/moment.h"
 #include "base/tables/number.h"
 #include "base/text.h"
@@ -24,182 +20,23 @@
 namespace parajoule::plan {
 namespace {
 
-// Exports of Electricity Maps have "Datetime (UTC)" and "Carbon intensity gCO₂eq/kWh (Life cycle)",
-// older ones "(LCA)"; those of ENTSO-E's Transparency Platform "MTU (CET/CEST)" with both ends of
-// each period, and "Day-ahead Price (EUR/MWh)", older ones "[EUR/MWh]".
-namespace tariff_columns {
-using enum tables::Holds;
-constexpr tables::Column all[] = {{"time", time},
-                                  {"timestamp", time},
-                                  {"Datetime*", time},
-                                  {"MTU*"},
-                                  {"Sequence"},
-                                  {"Area"},
-                                  {"grams_per_kwh", number},
-                                  {"price_per_kwh", number},
-                                  {"Carbon intensity*", number},
-                                  {"Day-ahead Price*", number}};
-}  // namespace tariff_columns
-
 /// Of moments, in seconds.
 constexpr double rounding = 1e-3;
 
-using Names = std::vector<std::string_view>;
-
-/// The first column whose name begins with one of `beginnings`, and holds `part`.
-std::optional<std::string> column_of(const Names& names,
-                                     std::initializer_list<std::string_view> beginnings,
-                                     std::string_view part = "") {
-  for (const std::string_view name : names)
-    for (const std::string_view beginning : beginnings)
-      if (name.starts_with(beginning) && name.find(part) != name.npos) return std::string(name);
-  return {};
+/// The number in `0.31`, `0,31` or `$0.31`; none for the name of a file.
+std::optional<double> constant_in(Tariff::Of of, const std::string& words,
+                                  tables::DecimalMark stated) {
+  using enum tables::DecimalMark;
+  char* end = nullptr;
+  const double plain = std::strtod(words.c_str(), &end);  // also `nan`, which is to be refused
+  if (!words.empty() && end == words.c_str() + words.size()) return plain;
+  const auto one = tables::written_number(words, stated == unknown ? comma : stated, "");
+  const auto other = tables::written_number(words, stated == unknown ? point : stated, "");
+  if (one && other && one != other)
+    throw base::Error(base::Fault::usage, fmt::format("{} {}: may be {} or {}; write one of these",
+                                                      option_of(of), words, *one, *other));
+  return tables::number_of(one.value_or(other.value_or("")));
 }
-
-std::optional<std::string> time_column(const Names& names) {
-  Names others = names;
-  std::erase_if(others, [](std::string_view name) { return name.ends_with("zone"); });
-  return column_of(others, {"time", "datetime", "mtu"});
-}
-
-std::optional<std::string> value_column(const Names& names, Tariff::Of of) {
-  if (of == Tariff::Of::price) return column_of(names, {"price_per_kwh", "day_ahead_price"});
-  for (const std::string_view part : {"life_cycle", "lca", ""})
-    if (auto column = column_of(names, {"grams_per_kwh", "carbon_intensity"}, part)) return column;
-  return {};
-}
-
-template <Tariff::Of of>
-bool names_columns(std::string_view line) {
-  Names names;
-  tables::split(line, ',', names);
-  return time_column(names) && value_column(names, of);
-}
-
-constinit const tables::Layout carbon_layout{.columns = tariff_columns::all,
-                                             .is_head = names_columns<Tariff::Of::carbon>};
-constinit const tables::Layout price_layout{.columns = tariff_columns::all,
-                                            .is_head = names_columns<Tariff::Of::price>};
-
-double seconds_of(const tables::Moment& moment) { return double(moment.nanoseconds) / 1e9; }
-
-/// A cell such as `2026-01-01 00:00:00` or
-/// `01/01/2026 00:00:00 (CET) - 01/01/2026 01:00:00 (CET)`, as the clocks show it.
-struct Shown {
-  explicit Shown(std::string_view cell) : text(cell) {
-    const std::string_view to = text.find(" – ") == text.npos ? " - " : " – ";
-    const std::size_t dash = text.find(to);
-    begin = moment(text.substr(0, dash), zone);
-    if (dash == text.npos) return;
-    std::string_view other;
-    const auto end = moment(text.substr(dash + to.size()), other);
-    // An end may be a time of day alone; with a date, it has to exist.
-    if (!end && text.find_first_of("/.-", dash + to.size()) != text.npos) begin.reset();
-    if (begin && end) length = std::max(0.0, seconds_of(*end) - seconds_of(*begin));
-  }
-
-  std::string_view text;
-  std::optional<tables::Moment> begin;
-  std::string_view zone;  ///< (CET)
-  double length = 0;      ///< 0: not told. Where clocks change, longer than it was
-
- private:
-  static std::optional<tables::Moment> moment(std::string_view text, std::string_view& zone) {
-    const std::size_t bracket = std::min(text.find('('), text.size());
-    zone = base::trimmed(text.substr(bracket));
-    const auto written =
-        tables::written_time(base::trimmed(text.substr(0, bracket)), tables::DateOrder::day_first);
-    return written ? tables::moment_of(written->text) : std::nullopt;
-  }
-};
-
-/// Reads one table, row by row.
-class Rows {
- public:
-  explicit Rows(Tariff::Of of) : of_(of) {}
-
-  struct Entry {
-    Moment begin;
-    double length;  ///< in seconds; 0: not told
-    double value;
-  };
-
-  void take(const Cells& row) {
-    if (value_.empty()) choose_columns(row);
-    const std::string* sequence = row.text("Sequence");
-    // Of several auctions the first one is the coupled market of Europe.
-    if (sequence && *sequence != "Sequence 1" && *sequence != "Without Sequence") return;
-    check_area(row);
-    const std::string* value = row.text(value_);
-    const std::string* time = row.text(time_);
-    const bool known = value && value->find_first_of("0123456789") != value->npos;  // not n/e
-    if (!time) return;
-    const Shown shown(*time);
-    if (!known && !shown.begin) return;
-    before_ = begin_of(shown, row.place);  // also of an hour whose number is not known yet
-    if (!known) return;
-    const auto number = tables::number_of(*value);
-    if (!number || (of_ == Tariff::Of::carbon && *number < 0))
-      throw base::Error(
-          base::Fault::input,
-          fmt::format("{}: '{}' is {}; leave the cell empty if the value is not known", row.place,
-                      base::shown(*value), number ? "negative" : "not a plain number"));
-    entries.push_back({before_, shown.length, *number / units_});
-  }
-
-  std::vector<Entry> entries;
-  std::string currency;
-
- private:
-  void choose_columns(const Cells& row) {
-    const Names names(row.columns.begin(), row.columns.end());
-    time_ = time_column(names).value_or("");
-    value_ = value_column(names, of_).value_or("");
-    const std::size_t slash = std::min(value_.find("/MWh"), value_.find("/mwh"));
-    if (slash == value_.npos && value_.starts_with("day_ahead") &&
-        value_.find("kwh") == value_.npos)
-      throw base::Error(base::Fault::input, row.place +
-                                                ": the prices have no unit: call the column "
-                                                "'Day-ahead Price (EUR/MWh)' or 'price_per_kwh'");
-    if (slash == value_.npos || slash < 3) return;
-    units_ = 1000;
-    currency = value_.substr(slash - 3, 3);
-    std::ranges::transform(currency, currency.begin(),
-                           [](char c) { return c >= 'a' && c <= 'z' ? char(c - 32) : c; });
-  }
-
-  void check_area(const Cells& row) {
-    const std::string* area = row.text("Area");
-    if (!area) return;
-    if (area_.empty()) area_ = *area;
-    if (area_ != *area)
-      throw base::Error(base::Fault::input,
-                        fmt::format("{}: has several areas, {} and {}: export one alone", row.place,
-                                    area_, *area));
-  }
-
-  Moment begin_of(const Shown& shown, const std::string& place) const {
-    if (!shown.begin)
-      throw base::Error(base::Fault::input,
-                        fmt::format("{}: '{}' is not a time", place, base::shown(shown.text, 60)));
-    const double begin = seconds_of(*shown.begin);
-    if (shown.begin->zoned || time_.find("utc") != time_.npos) return begin;
-    if (shown.zone == "(CET)" || time_ == "mtu_(cet)") return begin - 3600;
-    if (shown.zone == "(CEST)") return begin - 7200;
-    if (time_.find("cet/cest") == time_.npos)
-      throw base::Error(base::Fault::input,
-                        fmt::format("{}: '{}' has no time zone: write 2026-01-01T00:00+01:00",
-                                    place, base::shown(shown.text, 60)));
-    return from_central_europe(begin, before_);
-  }
-
-  Tariff::Of of_;
-  std::string time_;
-  std::string value_;
-  std::string area_;
-  double units_ = 1;  ///< of the file in one a kilowatt hour
-  Moment before_ = -std::numeric_limits<double>::infinity();  ///< that of the row above
-};
 
 /// What a node drew between two moments of a record; measured, or if nothing was, modelled.
 double joules_in(const std::map<int, std::vector<energy::Series>>& nodes,
@@ -215,14 +52,22 @@ double joules_in(const std::map<int, std::vector<energy::Series>>& nodes,
 
 }  // namespace
 
-Tariff Tariff::told(Of of, std::string_view option, const std::string& words,
-                    const tables::Notation& notation) {
-  char* end = nullptr;
-  const double number = std::strtod(words.c_str(), &end);  // also `nan`, which is to be refused
-  if (!words.empty() && end == words.c_str() + words.size()) {
-    if (number >= 0 && number < 1e9) return Tariff(number);
+std::string_view option_of(Tariff::Of of) {
+  return of == Tariff::Of::carbon ? "--carbon" : "--price";
+}
+
+std::optional<Tariff> TariffOptions::read(Tariff::Of of, const tables::Notation& notation) const {
+  if (words(of).empty()) return {};
+  return Tariff::told(of, words(of),
+                      {notation, zone, of == Tariff::Of::price ? price_columns : carbon_columns});
+}
+
+Tariff Tariff::told(Of of, const std::string& words, const TariffFormat& format) {
+  const std::string_view option = option_of(of);
+  if (const auto number = constant_in(of, words, format.notation.decimal)) {
+    if (*number >= 0 && *number < 1e9) return Tariff(*number);
     throw base::Error(base::Fault::usage, fmt::format("{} {}: must be {}", option, words,
-                                                      number >= 1e9 ? "below 1e9" : "at least 0"));
+                                                      *number >= 1e9 ? "below 1e9" : "at least 0"));
   }
   std::error_code failed;
   if (!std::filesystem::exists(words, failed))
@@ -230,31 +75,13 @@ Tariff Tariff::told(Of of, std::string_view option, const std::string& words,
                                                       option, base::shown(words)));
   constexpr std::size_t most_bytes = 1 << 28;
   return in_table(of, base::plain_text(words, most_bytes),
-                  std::filesystem::path(words).filename().string(), notation);
+                  std::filesystem::path(words).filename().string(), format);
 }
 
-Tariff Tariff::in_table(Of of, std::string_view bytes, const std::string& name,
-                        const tables::Notation& notation) {
-  Rows rows(of);
-  const bool carbon = of == Of::carbon;
-  each_row({.bytes = bytes,
-            .name = name,
-            .layout = carbon ? carbon_layout : price_layout,
-            .expected = carbon ? "'time' and 'grams_per_kwh', or those of Electricity Maps"
-                               : "'time' and 'price_per_kwh', or those of ENTSO-E",
-            .notation = notation},
-           [&](const Cells& row) { rows.take(row); });
-  Tariff tariff;
-  tariff.currency_ = rows.currency;
-  for (const Rows::Entry& entry : rows.entries)
-    tariff.slots_.push_back({entry.begin, entry.begin + entry.length, entry.value});
-  tariff.close_slots(name);
-  return tariff;
-}
-
-/// Each lasts until the next one, but no longer than the table says, or than most do: what is
+/// Each slot lasts until the next one, but no longer than the table says, or than most do: what is
 /// missing stays missing.
-void Tariff::close_slots(const std::string& name) {
+Tariff::Tariff(std::vector<Slot> slots, std::string currency, const std::string& name)
+    : slots_(std::move(slots)), before_(1), currency_(std::move(currency)) {
   std::ranges::sort(slots_, {}, &Slot::begin);
   const auto twice = std::ranges::unique(slots_, [](const Slot& a, const Slot& b) {
     return a.begin == b.begin && a.value == b.value;
@@ -274,22 +101,31 @@ void Tariff::close_slots(const std::string& name) {
     Slot& slot = slots_[i];
     if (slot.end <= slot.begin) slot.end = slot.begin + usual;
     if (i + 1 < slots_.size()) slot.end = std::min(slot.end, slots_[i + 1].begin);
+    const double length = slot.end - slot.begin;
+    before_.push_back({before_[i].area + length * slot.value, before_[i].seconds + length});
   }
 }
 
 std::optional<double> Tariff::mean(Moment begin, Moment end) const {
   if (always_) return always_;
-  double sum = 0, covered = 0;
-  auto slot = std::ranges::upper_bound(slots_, begin, {}, &Slot::begin);
-  if (slot != slots_.begin()) --slot;
-  for (; slot != slots_.end() && slot->begin < end; ++slot) {
-    const double part = std::min(end, slot->end) - std::max(begin, slot->begin);
-    if (part <= 0) continue;
-    covered += part;
-    sum += part * slot->value;
+  const auto from = std::ranges::upper_bound(slots_, begin, {}, &Slot::end);
+  const auto until = std::ranges::lower_bound(slots_, end, {}, &Slot::begin);
+  if (from >= until) return {};
+  const auto first = std::size_t(from - slots_.begin());
+  const auto last = std::size_t(until - slots_.begin()) - 1;
+  Sum sum;
+  const auto add_part = [&](const Slot& slot) {
+    const double part = std::min(end, slot.end) - std::max(begin, slot.begin);
+    sum = {sum.area + part * slot.value, sum.seconds + part};
+  };
+  if (first < last) {
+    sum = {before_[last].area - before_[first + 1].area,
+           before_[last].seconds - before_[first + 1].seconds};
+    add_part(slots_[last]);
   }
-  if (covered <= 0 || covered < end - begin - rounding) return {};
-  return sum / covered;
+  add_part(slots_[first]);
+  if (sum.seconds <= 0 || sum.seconds < end - begin - rounding) return {};
+  return double(sum.area / sum.seconds);
 }
 
 std::vector<Moment> Tariff::changes(Moment after, Moment until) const {
@@ -323,16 +159,16 @@ std::optional<double> mean_over(const Tariff& tariff, const store::Reader& recor
   return all > 0 ? std::optional(sum / all) : std::nullopt;
 }
 
-std::optional<double> factor_of(Tariff::Of of, const std::string& words,
+std::optional<double> factor_of(Tariff::Of of, const TariffOptions& options,
                                 const tables::Notation& notation, const store::Reader* record) {
-  if (words.empty()) return {};
-  const char* const option = of == Tariff::Of::carbon ? "--carbon" : "--price";
-  const Tariff tariff = Tariff::told(of, option, words, notation);
-  if (tariff.always() || !record) return tariff.always();
-  if (const auto mean = mean_over(tariff, *record)) return mean;
-  throw base::Error(base::Fault::input,
-                    fmt::format("{} {}: covers {} to {}, which is not all of the run", option,
-                                words, moment_text(tariff.first()), moment_text(tariff.last())));
+  const auto tariff = options.read(of, notation);
+  if (!tariff) return {};
+  if (tariff->always() || !record) return tariff->always();
+  if (const auto mean = mean_over(*tariff, *record)) return mean;
+  throw base::Error(
+      base::Fault::input,
+      fmt::format("{} {}: covers {} to {}, which is not all of the run", option_of(of),
+                  options.words(of), moment_text(tariff->first()), moment_text(tariff->last())));
 }
 
 std::optional<Start> cheapest_start(const Tariff& tariff, double seconds, Moment earliest,

@@ -16,19 +16,29 @@ namespace parajoule::plan {
 /// Seconds since 1970.
 using Moment = double;
 
+/// What the user says of a table that leaves it open.
+struct TariffFormat {
+  tables::Notation notation = {};
+  std::string zone = {};     ///< for times without one, as `TimeZone` takes it
+  std::string columns = {};  ///< `TIME,VALUE` or `TIME,VALUE,UNIT`; empty for the usual ones
+};
+
 class Tariff {
  public:
   enum class Of : std::uint8_t { carbon, price };
 
+  struct Slot {
+    Moment begin;
+    Moment end;  ///< equals `begin` if the table does not say it
+    double value;
+  };
+
   explicit Tariff(double always) : always_(always) {}
 
-  /// A number, or the name of a file: an export of Electricity Maps (carbon) or of ENTSO-E's
-  /// Transparency Platform (day-ahead prices), or a table with the columns `time` and
-  /// `grams_per_kwh` or `price_per_kwh`. Throws Error{usage} or Error{input} in one line.
-  static Tariff told(Of of, std::string_view option, const std::string& words,
-                     const tables::Notation& notation = {});
+  /// A number, or the name of a table (docs/plan.md). Throws Error{usage} or Error{input}.
+  static Tariff told(Of of, const std::string& words, const TariffFormat& format = {});
   static Tariff in_table(Of of, std::string_view bytes, const std::string& name,
-                         const tables::Notation& notation = {});
+                         const TariffFormat& format = {});
 
   /// Whether it is the same at all times.
   std::optional<double> always() const { return always_; }
@@ -44,17 +54,30 @@ class Tariff {
   const std::string& currency() const { return currency_; }  ///< EUR; empty: not told
 
  private:
-  struct Slot {
-    Moment begin;
-    Moment end;  ///< until all have one: `begin`, if the table does not say it
-    double value;
+  /// The integral over some slots, and their length.
+  struct Sum {
+    long double area = 0, seconds = 0;
   };
-  Tariff() = default;
-  void close_slots(const std::string& name);
+  Tariff(std::vector<Slot> slots, std::string currency, const std::string& name);
 
   std::optional<double> always_;
   std::vector<Slot> slots_;
+  std::vector<Sum> before_;  ///< for each slot, all earlier ones
   std::string currency_;
+};
+
+/// `--carbon` or `--price`.
+std::string_view option_of(Tariff::Of of);
+
+/// The options that `plan` and `measure` share.
+struct TariffOptions {
+  std::string price = {}, carbon = {};  ///< a number or a file
+  std::string price_columns = {}, carbon_columns = {};
+  std::string zone = {};
+
+  const std::string& words(Tariff::Of of) const { return of == Tariff::Of::price ? price : carbon; }
+  /// The tariff, if its option was given. Throws as `Tariff::told`.
+  std::optional<Tariff> read(Tariff::Of of, const tables::Notation& notation) const;
 };
 
 /// The mean over a run that is over, each hour with the energy it took. None if the table does not
@@ -64,7 +87,7 @@ std::optional<double> mean_over(const Tariff& tariff, const store::Reader& recor
 /// What a kilowatt hour of a run costs by the words of `--carbon` or `--price`; none without words.
 /// Without a record, only what is the same at all times. Throws as `Tariff::told`, and Error{input}
 /// for a table that does not cover the run.
-std::optional<double> factor_of(Tariff::Of of, const std::string& words,
+std::optional<double> factor_of(Tariff::Of of, const TariffOptions& options,
                                 const tables::Notation& notation,
                                 const store::Reader* record = nullptr);
 

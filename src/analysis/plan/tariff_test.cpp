@@ -4,7 +4,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "analysis/plan/central_europe.h"
 #include "analysis/testing/made_up_run.h"
 #include "base/error.h"
 
@@ -76,9 +75,10 @@ TEST(Tariff, ReadsTimesWithAZoneAlone) {
 }
 
 TEST(Tariff, IsANumberOrAFile) {
-  EXPECT_EQ(Tariff::told(Tariff::Of::price, "--price", "0.31").always(), 0.31);
-  EXPECT_THROW(Tariff::told(Tariff::Of::price, "--price", "-1"), base::Error);
-  EXPECT_THROW(Tariff::told(Tariff::Of::price, "--price", "cheap"), base::Error);
+  for (const char* text : {"0.31", "0,31", "0,310", "0,31 €", "$0.31"})
+    EXPECT_EQ(Tariff::told(Tariff::Of::price, text).always(), 0.31) << text;
+  for (const char* text : {"-1", "-0,3", "cheap", "1,012"})
+    EXPECT_THROW(Tariff::told(Tariff::Of::price, text), base::Error) << text;
   EXPECT_THROW(Tariff::in_table(Tariff::Of::price, electricity_maps, "DE.csv"), base::Error);
 }
 
@@ -117,6 +117,19 @@ TEST(Tariff, FindsTheCheapestStartOfARunThatTakesNoWholeHours) {
   EXPECT_EQ(start({0.3, 0.3, 0.3, 0.3}).at, midnight) << "the earliest of equal ones";
 }
 
+TEST(Tariff, HasTheMeanOfItsMinutesOverAnySpan) {
+  const std::vector<double> prices = {3, -1, 4, 1, 5, 9, 2};
+  const Tariff tariff = hourly(prices);
+  for (std::size_t begin = 0; begin < 420; begin += 20) {
+    double sum = 0;
+    for (std::size_t end = begin + 1; end <= 420; ++end) {
+      sum += prices[(end - 1) / 60];
+      const auto mean = tariff.mean(tariff.first() + 60. * begin, tariff.first() + 60. * end);
+      ASSERT_NEAR(mean.value(), sum / double(end - begin), 1e-12) << begin << " " << end;
+    }
+  }
+}
+
 TEST(Tariff, FindsAStartThatEndsWithTheTable) {
   const plan::Moment midnight = utc("2026-01-01T00:00");
   EXPECT_EQ(plan::cheapest_start(hourly({3, 2, 1}), 5400, midnight, midnight + 86400)->at,
@@ -125,7 +138,7 @@ TEST(Tariff, FindsAStartThatEndsWithTheTable) {
 
 TEST(Tariff, GuessesNeitherDatesNorValues) {
   const auto read = [](const std::string& rows, tables::Notation notation = {}) {
-    return Tariff::in_table(Tariff::Of::carbon, "time,grams_per_kwh\n" + rows, "x", notation);
+    return Tariff::in_table(Tariff::Of::carbon, "time,grams_per_kwh\n" + rows, "x", {notation});
   };
   const std::string either = "01/02/2027 00:00 +00:00,1\n01/02/2027 01:00 +00:00,2\n";
   EXPECT_THROW(read(either), base::Error);
@@ -228,13 +241,6 @@ TEST(Tariff, CoversARunThatBeginsAndEndsWithItButForRounding) {
     EXPECT_NEAR(shifted_by(sign * 1e-5).value_or(0), 2, 1e-9);
     EXPECT_FALSE(shifted_by(sign));
   }
-}
-
-TEST(SummerTime, IsThatOfTheEuropeanUnion) {
-  EXPECT_FALSE(plan::european_summer(utc("2026-03-29T00:59")));
-  EXPECT_TRUE(plan::european_summer(utc("2026-03-29T01:00")));
-  EXPECT_TRUE(plan::european_summer(utc("2026-10-25T00:59")));
-  EXPECT_FALSE(plan::european_summer(utc("2026-10-25T01:00")));
 }
 
 }  // namespace tariff_test

@@ -49,7 +49,7 @@ std::vector<Number> sorted(std::vector<Number> all) {
 }  // namespace
 
 base::Seconds time_in(std::string_view option, std::string_view text) {
-  const auto time = terminal::parse_duration(text, terminal::DurationUnits::seconds_to_days);
+  const auto time = terminal::parse_duration(text);
   if (time && time->count() > 0) return *time;
   throw refused(option, text, "must be a time with its unit, such as 90min, 12h or 2d");
 }

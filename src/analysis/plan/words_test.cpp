@@ -20,7 +20,8 @@ TEST(Words, OfTimesHaveAUnit) {
   EXPECT_EQ(time_in("--deadline", "90min").count(), 5400);
   EXPECT_EQ(time_in("--deadline", "1h30min").count(), 5400);
   EXPECT_EQ(time_in("--deadline", "3 hours").count(), 10800);
-  for (const char* wrong : {"", "12", "1h30", "5ms", "-1h", "0s", "12x", "h", "nan h"})
+  EXPECT_EQ(time_in("--deadline", "1000000s").count(), 1e6);
+  for (const char* wrong : {"", "12", "1h30", "-1h", "0s", "12x", "h", "nan h"})
     EXPECT_THROW(time_in("--deadline", wrong), base::Error) << wrong;
 }
 

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "analysis/plan/kept.h"
-#include "analysis/plan/tariff.h"
+#include "analysis/plan/options.h"
 #include "analysis/summary/measure_parts.h"
 #include "base/error.h"
 #include "base/shell.h"
@@ -136,10 +136,11 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
          "--pue", arguments.pue,
          "also report the energy times this PUE: energy of the building / energy of its machines")
       ->type_name("RATIO");
-  add("--carbon", arguments.carbon, "G|FILE",
+  add("--carbon", arguments.tariffs.carbon, "G|FILE",
       "also report CO2, at this many grams per kWh, or by a table of them by the hour");
-  add("--price", arguments.price, "MONEY|FILE",
+  add("--price", arguments.tariffs.price, "MONEY|FILE",
       "also report the cost, at this price per kWh, or by a table of prices by the hour");
+  plan::add_table_options(app, arguments.tariffs);
   add_notation(app, arguments.notation);
   add_other_meters(app, arguments.meters, WallFiles::taken);
 }
@@ -156,8 +157,7 @@ double rate_in(std::string_view text) {
 }
 
 base::Seconds duration_in(std::string_view text) {
-  const auto time =
-      terminal::parse_duration(text, terminal::DurationUnits::milliseconds_to_minutes);
+  const auto time = terminal::parse_duration(text, terminal::BareNumber::seconds);
   if (!time || *time > std::chrono::days(1))
     throw refused("--idle", text, "must be a time of at most a day, such as 10s, 500ms or 2min");
   return *time;
@@ -171,8 +171,8 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
   const tables::Notation notation = notation_of(arguments.notation);
   const summary::Conversions conversions{
       .pue = arguments.pue,
-      .carbon = plan::factor_of(plan::Tariff::Of::carbon, arguments.carbon, notation),
-      .price = plan::factor_of(plan::Tariff::Of::price, arguments.price, notation)};
+      .carbon = plan::factor_of(plan::Tariff::Of::carbon, arguments.tariffs, notation),
+      .price = plan::factor_of(plan::Tariff::Of::price, arguments.tariffs, notation)};
   require_files_of_their_own(arguments);
   measure::Measurement measurement{.command = arguments.command};
   measurement.idle = duration_in(arguments.idle);

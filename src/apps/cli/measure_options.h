@@ -10,6 +10,7 @@
 
 #include <CLI/App.hpp>
 
+#include "analysis/plan/tariff.h"
 #include "analysis/summary/measure_text.h"
 #include "apps/cli/notation.h"
 #include "apps/cli/other_meters.h"
@@ -35,9 +36,8 @@ struct MeasureArguments {
   std::optional<std::int64_t> tokens_per_step = {};
   std::string prediction = {};  ///< a file of `plan --write`
   std::optional<double> pue = {};
-  std::string carbon;          ///< a number, or a table by the hour
-  std::string price;           ///< the same
-  NotationArguments notation;  ///< of these two tables
+  plan::TariffOptions tariffs;
+  NotationArguments notation;  ///< of their tables
   OtherMeters meters = {};
 };
 

@@ -57,12 +57,12 @@ summary::Conversions kept_conversions(const std::filesystem::path& record,
                                       const MeasureArguments& arguments, const Attempt& attempt) {
   using Of = plan::Tariff::Of;
   summary::Conversions all{.pue = arguments.pue};
-  if (arguments.carbon.empty() && arguments.price.empty()) return all;
+  if (arguments.tariffs.carbon.empty() && arguments.tariffs.price.empty()) return all;
   attempt([&] {
     const store::Reader run(record);
     const tables::Notation notation = notation_of(arguments.notation);
-    attempt([&] { all.carbon = plan::factor_of(Of::carbon, arguments.carbon, notation, &run); });
-    attempt([&] { all.price = plan::factor_of(Of::price, arguments.price, notation, &run); });
+    attempt([&] { all.carbon = plan::factor_of(Of::carbon, arguments.tariffs, notation, &run); });
+    attempt([&] { all.price = plan::factor_of(Of::price, arguments.tariffs, notation, &run); });
   });
   attempt([&] { store::amend(record, {.settings = summary::settings_of(all)}); });
   return all;

@@ -324,7 +324,8 @@ TEST(MeasureOptions, TakeRatesAndTimes) {
   EXPECT_EQ(duration_in("10"), Seconds(10));
   EXPECT_EQ(duration_in("500ms"), Seconds(0.5));
   EXPECT_EQ(duration_in("2min"), Seconds(120));
-  for (const char* bad : {"", "-1", "1h", "s", "nan", "100000"})
+  EXPECT_EQ(duration_in("1h"), Seconds(3600));
+  for (const char* bad : {"", "-1", "25h", "s", "nan", "100000"})
     EXPECT_THROW(duration_in(bad), base::Error) << bad;
 }
 

@@ -32,7 +32,8 @@ struct Column {
 
 struct Layout {
   std::span<const Column> columns;
-  /// Whether a line, separated by `separator`, names the columns of such a table.
+  /// Whether a line, separated by `separator`, names the columns of such a table. If this is null,
+  /// the line has to have all `columns`.
   bool (*is_head)(std::string_view line);
   char separator = ',';  ///< that the reader of the format knows
   char remark = '\0';    ///< lines that begin with it are the reader's, not rows

@@ -68,6 +68,13 @@ std::vector<char> separators_in(std::string_view line, const Layout& layout) {
   return signs;
 }
 
+bool is_head_of(const Head& head, const Layout& layout) {
+  if (layout.is_head) return layout.is_head(head.names);
+  return std::ranges::all_of(layout.columns, [&](const Column& column) {
+    return std::ranges::count(head.columns, column.name, &Column::name) > 0;
+  });
+}
+
 }  // namespace
 
 bool is_remark(std::string_view line, const Layout& layout) {
@@ -101,7 +108,7 @@ std::optional<Head> head_of(std::string_view text, const Layout& layout) {
         head.names += name + unit;
       }
       // A remark may show only now, without the odd blanks before it.
-      if (!is_remark(head.names, layout) && layout.is_head(head.names)) return head;
+      if (!is_remark(head.names, layout) && is_head_of(head, layout)) return head;
     }
   }
   return {};

@@ -4,7 +4,6 @@
 #include <array>
 #include <cctype>
 #include <cstdint>
-#include <span>
 #include <string>
 
 namespace parajoule::terminal {
@@ -46,25 +45,37 @@ std::string take_letters(std::string_view& text) {
   return letters;
 }
 
+/// The text with a point for a decimal comma. `1,500` stays as it is: it may be 1500.
+std::string with_decimal_point(std::string_view text) {
+  std::string changed(text);
+  const std::size_t comma = text.find(',');
+  if (comma == 0 || comma == text.npos) return changed;
+  const std::size_t end = std::min(text.find_first_not_of("0123456789", comma + 1), text.size());
+  if (std::isdigit(static_cast<unsigned char>(text[comma - 1])) && end != comma + 4)
+    changed[comma] = '.';
+  return changed;
+}
+
 }  // namespace
 
-std::optional<base::Seconds> parse_duration(std::string_view text, DurationUnits units) {
-  const bool brief = units == DurationUnits::milliseconds_to_minutes;
-  const auto allowed = brief ? std::span(named_units).last(3) : std::span(named_units).first(4);
-  text = base::trimmed(text);
-  if (const auto clock = clock_seconds(text); clock && !brief) return base::Seconds(*clock);
+std::optional<base::Seconds> parse_duration(std::string_view text, BareNumber bare) {
+  const std::string plain = with_decimal_point(base::trimmed(text));
+  text = plain;
+  if (const auto clock = clock_seconds(text)) return base::Seconds(*clock);
   double seconds = 0;
   for (bool first = true; first || !text.empty(); first = false) {
     const auto number = number_and_rest<double>(text);
     if (!number) return {};
     text = number->second;
-    const std::string name = brief && first && text.empty() ? "s" : take_letters(text);
+    const std::string name =
+        bare == BareNumber::seconds && first && text.empty() ? "s" : take_letters(text);
     const auto unit = std::ranges::find_if(
-        allowed, [&](const NamedUnit& one) { return one.name.starts_with(name); });
-    if (name.empty() || unit == allowed.end()) return {};
-    const double count = number->first / unit->divisor;
-    if (!(count >= 0 && count < 1e6)) return {};
-    seconds += count * unit->seconds;
+        named_units, [&](const NamedUnit& one) { return one.name.starts_with(name); });
+    if (name.empty() || unit == named_units.end()) return {};
+    const double part = number->first / unit->divisor * unit->seconds;
+    constexpr double longest = 1e11;  // thousands of years
+    if (!(part >= 0 && part < longest)) return {};
+    seconds += part;
   }
   return base::Seconds(seconds);
 }

@@ -22,13 +22,12 @@ std::optional<std::pair<Number, std::string_view>> number_and_rest(std::string_v
   return std::pair(number, base::trimmed(text.substr(std::size_t(rest - text.data()))));
 }
 
-enum class DurationUnits {
-  milliseconds_to_minutes,  ///< for a short wait; a bare number is in seconds
-  seconds_to_days,          ///< for a run; the unit is required, except in Slurm's `2-12:00:00`
-};
+/// What a number without a unit means.
+enum class BareNumber { refused, seconds };
 
-/// Parses `500ms`, `1.5 hours` or `1h30min`; a unit may be any beginning of its name. None if the
-/// text is not a duration in these units, or is negative.
-std::optional<base::Seconds> parse_duration(std::string_view text, DurationUnits units);
+/// Parses `500ms`, `1,5 hours`, `1h30min` or Slurm's `2-12:00:00`; a unit may be any beginning of
+/// its name. None if the text is not a duration, or is negative.
+std::optional<base::Seconds> parse_duration(std::string_view text,
+                                            BareNumber bare = BareNumber::refused);
 
 }  // namespace parajoule::terminal
