@@ -102,7 +102,9 @@ void tell_study(const fs::path& folder, std::vector<Told>& all) {
   Pilots pilots{.devices = 4, .waiting = a100_node_waiting, .nodes = 2};
   const StudyRun& one = runs.at(1);
   pilots.full[256] = {base::Seconds(one.seconds), base::Watts{one.joules / one.seconds}};
-  pilots.wide[256] = base::Seconds(runs.at(2).seconds);
+  const StudyRun& two = runs.at(2);
+  pilots.wide[256] = base::Seconds(two.seconds);
+  pilots.repeats[{2, 256}] = {plan::Value{}.plus(two.seconds), plan::Value{}.plus(two.joules)};
   const Model model(pilots);
   for (const auto& [nodes, run] : runs) {
     if (nodes <= 2) continue;
@@ -282,6 +284,7 @@ std::vector<Summary> summaries(const std::vector<Told>& all) {
       same = std::prev(summaries.end());
     }
     ++same->runs;
+    same->width += 100 * (told.predicted.high - told.predicted.low) / told.predicted.value;
     same->covered += told.predicted.covers(told.measured) ? 100 : 0;
     errors[std::size_t(same - summaries.begin())].push_back(
         100 * std::abs(told.predicted.value / told.measured - 1));
@@ -290,6 +293,7 @@ std::vector<Summary> summaries(const std::vector<Told>& all) {
     std::ranges::sort(errors[i]);
     summaries[i].median = quantile(errors[i], 0.5);
     summaries[i].nine_in_ten = quantile(errors[i], 0.9);
+    summaries[i].width /= double(summaries[i].runs);
     summaries[i].covered /= double(summaries[i].runs);
   }
   return summaries;

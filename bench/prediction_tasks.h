@@ -30,6 +30,7 @@ struct Summary {
   double median = 0;       ///< error in percent
   double nine_in_ten = 0;  ///< the same
   double covered = 0;      ///< percent of the intervals
+  double width = 0;        ///< their mean, in percent of the prediction
 };
 std::vector<Summary> summaries(const std::vector<Told>& all);
 

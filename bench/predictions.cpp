@@ -17,12 +17,13 @@ int main(int count, char** words) {
                          {.heading = "cases", .align = Align::right},
                          {.heading = "error, median", .align = Align::right},
                          {.heading = "9 in 10", .align = Align::right},
-                         {.heading = "intervals that hold", .align = Align::right}});
+                         {.heading = "intervals that hold", .align = Align::right},
+                         {.heading = "their width", .align = Align::right}});
   const char* const folder = count > 1 ? words[1] : PARAJOULE_SOURCE "/published";
   for (const bench::Summary& summary : bench::summaries(bench::told_of_published_runs(folder)))
     table.add({summary.task, summary.kind, fmt::format("{}", summary.runs),
                fmt::format("{:.1f} %", summary.median),
                fmt::format("{:.1f} %", summary.nine_in_ten),
-               fmt::format("{:.0f} %", summary.covered)});
+               fmt::format("{:.0f} %", summary.covered), fmt::format("{:.1f} %", summary.width)});
   std::cout << table.text(terminal::Look::plain);
 }

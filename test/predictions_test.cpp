@@ -14,7 +14,7 @@ namespace predictions_test {
 
 using namespace parajoule;
 
-// The expected numbers are those of an implementation in Python by other hands.
+// The expected errors are those of an implementation in Python by other hands.
 TEST(Predictions, OfPublishedRunsAreAsNearAsDocumented) {
   const std::string a100 = "ResNet-50, 1 and 2 nodes give 4 to 64";
   const std::string power = "ResNet-50, batches 256 and 64 give 11 others";
@@ -24,8 +24,8 @@ TEST(Predictions, OfPublishedRunsAreAsNearAsDocumented) {
   const std::vector<bench::Summary> expected = {
       {a100, "time", 5, 1.73, 4.92, 100},        {a100, "energy", 5, 0.61, 1.42, 100},
       {power, "power", 11, 1.30, 3.44, 100},     {bert, "time", 84, 1.79, 11.22, 98.8},
-      {smallest, "time", 72, 2.77, 13.94, 83.3}, {smallest, "energy", 72, 4.15, 11.00, 90.3},
-      {boards, "time", 337, 2.21, 8.08, 98.8},   {boards, "energy", 337, 2.78, 7.26, 99.1}};
+      {smallest, "time", 72, 2.77, 13.94, 93.1}, {smallest, "energy", 72, 4.15, 11.00, 95.8},
+      {boards, "time", 337, 2.21, 8.08, 99.4},   {boards, "energy", 337, 2.78, 7.26, 99.1}};
   const auto found = bench::summaries(bench::told_of_published_runs(PARAJOULE_SOURCE "/published"));
   ASSERT_EQ(found.size(), expected.size());
   for (std::size_t i = 0; i < found.size(); ++i) {

@@ -6,6 +6,10 @@
 #include <tuple>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "base/error.h"
+
 namespace parajoule::plan {
 namespace {
 
@@ -43,6 +47,7 @@ class Explorer {
       const Pilots& pilots = methods_[method].model.pilots();
       const auto batches = question_.batches.empty() ? usual_batches(pilots) : question_.batches;
       const auto caps = question_.caps.empty() ? usual_caps(pilots) : question_.caps;
+      count(double(question_.nodes.size()) * double(batches.size()) * double(caps.size()));
       for (const int nodes : question_.nodes)
         for (const std::int64_t batch : batches)
           for (const std::optional<double>& cap : caps)
@@ -57,6 +62,17 @@ class Explorer {
  private:
   static std::tuple<double, double> by_time(const Choice& choice) {
     return {choice.seconds.value, choice.joules.value};
+  }
+
+  void count(double runs) {
+    constexpr double most_runs = 200'000;
+    runs_ += runs;
+    if (runs_ > most_runs)
+      throw base::Error(
+          base::Fault::usage,
+          fmt::format("there are {:.0f} runs or more to compare, and the limit is {:.0f}; "
+                      "choose fewer with --batches, --caps, --nodes or --method",
+                      runs_, most_runs));
   }
 
   bool nearer(const Choice& a, const Choice& b) const {
@@ -114,6 +130,7 @@ class Explorer {
   const std::vector<Method>& methods_;
   const Question& question_;
   Explored found_;
+  double runs_ = 0;
 };
 
 }  // namespace
@@ -135,14 +152,14 @@ std::variant<Choice, Unknown> run(const Method& method, const Setup& setup, doub
   Choice choice{.setup = setup, .devices = std::int64_t(setup.nodes) * pilots.devices};
   choice.steps = std::int64_t(std::ceil(samples / double(choice.global_batch())));
   const double steps = double(choice.steps);
-  const double rest = (beside.once + beside.evaluation / setup.nodes).count();
-  choice.seconds = step.seconds.times(steps).plus(rest);
   // What makes the steps vary also affects the start and the evaluations.
-  choice.seconds.low += rest * std::expm1(-pilots.variation);
-  choice.seconds.high += rest * std::expm1(pilots.variation);
-  const base::Joules once = double(setup.nodes) * (pilots.waiting * beside.once);
-  choice.joules = step.joules.times(steps * setup.nodes)
-                      .plus((once + beside.evaluating * beside.evaluation).value);
+  const double varying = std::exp(pilots.variation);
+  const auto rest = [&](Value Cost::*of) {
+    const Value sum = (beside.once.*of).plus((beside.evaluation.*of).times(1. / setup.nodes));
+    return sum.covering(sum.value / varying, sum.value * varying);
+  };
+  choice.seconds = step.seconds.times(steps).plus(rest(&Cost::seconds));
+  choice.joules = step.joules.times(steps).plus(rest(&Cost::joules)).times(setup.nodes);
   return choice;
 }
 

@@ -13,11 +13,16 @@
 
 namespace parajoule::plan {
 
-/// What a run takes beside its steps, as the pilot runs did.
+/// The time and energy of a node: the mean of the pilot runs, and the range that they span.
+struct Cost {
+  Value seconds = {};
+  Value joules = {};
+};
+
+/// What a run takes beside its steps.
 struct Beside {
-  base::Seconds once{0};        ///< start, loading and checkpoints: the nodes wait
-  base::Seconds evaluation{0};  ///< of a single node, all evaluations together
-  base::Watts evaluating = {};  ///< a node's power meanwhile
+  Cost once = {};        ///< start, loading and checkpoints, on each node
+  Cost evaluation = {};  ///< all evaluations together, which the nodes share
 };
 
 /// A way to train, with what is known of it.
@@ -89,7 +94,7 @@ double share_of_limits(const Limits& limits, const Choice& choice, double Value:
 /// The whole run `setup` of a method, or why it cannot be told.
 std::variant<Choice, Unknown> run(const Method& method, const Setup& setup, double samples);
 
-/// Every combination of methods, nodes, batches and caps.
+/// Every combination of methods, nodes, batches and caps. Throws Error{usage} if they are too many.
 Explored explore(const std::vector<Method>& methods, const Question& question);
 
 /// Of `choices`, sorted by time: those that save at least 2 % of the energy of each faster one, and

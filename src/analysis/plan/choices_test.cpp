@@ -52,7 +52,7 @@ std::vector<Method> made_up() {
                            .nodes = 2,
                            .wide = {{128, base::Seconds(0.318)}},
                            .caps = {{300, {{128, {base::Seconds(0.33), {980}}}}}}}),
-           .beside = {.once = base::Seconds(60)}}};
+           .beside = {.once = {{60, 60, 60}, Value{60, 60, 60}.times(455)}}}};
 }
 
 Question large_run() {
@@ -75,8 +75,9 @@ TEST(Choices, AreWorthTheirTime) {
                     64,
                     300,
                     true,
-                    {3037.891387, 2727.696755, 4268.253816},
-                    {97338115.727259, 89218330.047566, 116923338.959061}},
+                    // The lower bounds are those of a cap that hardly binds: 0.33 s / 2.
+                    {3037.891387, 2699.705762, 4268.253816},
+                    {97338115.727259, 88804061.377206, 116923338.959061}},
                    {16,
                     128,
                     {},

@@ -130,9 +130,9 @@ std::optional<std::string> zone_in(std::string_view title) {
     std::string name(title.substr(begin, title.find_first_of(" )]", slash) - begin));
     if (TimeZone::is_listed(name)) return name;
   }
-  const bool utc = has("gmt") || std::ranges::any_of(words, [](const std::string& word) {
-                     return word.ends_with("utc");
-                   });
+  const bool utc = std::ranges::any_of(words, [](const std::string& word) {
+    return word.starts_with("gmt") || word.starts_with("utc") || word.ends_with("utc");
+  });
   if (utc && std::ranges::none_of(title, tables::is_digit)) return "UTC";
   return utc || title.find(':') != title.npos ? offset_in(std::string(title)) : std::nullopt;
 }

@@ -55,7 +55,7 @@ TEST(Gathered, RunsOfAMethodBecomeOneModel) {
   EXPECT_TRUE(pilots.waiting_guessed);
   EXPECT_NEAR(pilots.waiting.value, 30, 1e-6);
   EXPECT_EQ(all.sources.size(), 4);
-  EXPECT_NEAR(all.methods[0].beside.evaluation.count(), 3 * (3 * 8 + 16) / 4., 1e-6);
+  EXPECT_NEAR(all.methods[0].beside.evaluation.seconds.value, 3 * (3 * 8 + 16) / 4., 1e-6);
 }
 
 TEST(Gathered, UnsteadyRunsWidenTheIntervals) {
@@ -119,9 +119,11 @@ TEST(Gathered, OfRunsOnSeveralNodesTheTimeIsEnough) {
   Gathered all = of({{}, {.nodes = 2, .ranks = 4, .step = 3}});
   for (plan::Pilot& pilot : all.pilots)
     if (pilot.nodes > 1) pilot.power = pilot.evaluations.power = {};
-  const Known two = known(all);
+  const Known two = known(all, {.evaluations = 1});
+  const plan::Cost& evaluation = two.methods[0].beside.evaluation;
   EXPECT_NEAR(two.methods[0].model.pilots().wide.at(32).count(), 3, 1e-9);
-  EXPECT_NEAR(two.methods[0].beside.evaluating.value, 50, 1e-6) << "of the run that was metered";
+  EXPECT_NEAR(evaluation.joules.value / evaluation.seconds.value, 50, 1e-6)
+      << "of the run that was metered";
 }
 
 constexpr const char* table =
@@ -139,9 +141,9 @@ TEST(PilotTable, HasRunsOfOtherPrograms) {
   EXPECT_EQ(pilots.devices, 4);
   EXPECT_EQ(pilots.waiting.value, 455);
   EXPECT_EQ(pilots.full.at(64).time.count(), 0.16);
-  EXPECT_EQ(pilots.caps.at(300).at(128).power.value, 980);
+  EXPECT_DOUBLE_EQ(pilots.caps.at(300).at(128).power.value, 980);
   EXPECT_EQ(pilots.wide.at(128).count(), 0.318);
-  EXPECT_EQ(all.methods[0].beside.once.count(), 60);
+  EXPECT_EQ(all.methods[0].beside.once.seconds.value, 60);
   EXPECT_THAT(all.left_out, IsEmpty());
 }
 
@@ -246,6 +248,41 @@ TEST(PilotTable, NamesColumnsThatAreNotReadAndRefusesDoubleOnes) {
   EXPECT_THROW(plan::pilots_in(head + "step_seconds\n64,1,100,4\n", "x"), base::Error);
 }
 
+std::string refusal_with(const std::string& column, const std::string& one,
+                         const std::string& other) {
+  try {
+    plan::pilots_in("local_batch_size,step_seconds,node_watts," + column + "\n64,1,100," + one +
+                        "\n64,2,100," + other + "\n",
+                    "x");
+  } catch (const base::Error& error) {
+    return error.what();
+  }
+  return "";
+}
+
+TEST(PilotTable, AveragesNoRowsThatAColumnTellsApart) {
+  EXPECT_THAT(refusal_with("num_nodes", "1", "8"), HasSubstr("did you mean 'nodes'"));
+  EXPECT_THAT(refusal_with("Start Seconds (min)", "1", "1"), HasSubstr("'start_seconds'"));
+  EXPECT_THAT(refusal_with("gpus", "1", "8"), HasSubstr("line 3: differs"));
+  EXPECT_THAT(refusal_with("precision", "fp16", ""), HasSubstr("column 'precision'"));
+  EXPECT_THAT(refusal_with("method", "ddp", ""), HasSubstr("line 3: method is empty"));
+  EXPECT_EQ(refusal_with("precision", "fp16", "fp16"), "");
+  EXPECT_EQ(refusal_with("Job ID", "17", "18"), "");
+  EXPECT_EQ(refusal_with("loss", "2", "1.93"), "");
+}
+
+TEST(PilotTable, HasLimits) {
+  std::string rows, nodes, caps;
+  for (int i = 0; i <= 10'000; ++i) rows += "64,1,100\n";
+  EXPECT_THAT(why_refused(rows), HasSubstr("more than 10000"));
+  for (int i = 1; i <= 101; ++i) nodes += std::to_string(i) + ",64,,1,100\n";
+  EXPECT_THROW(in_table(nodes), base::Error);
+  for (int i = 1; i <= 500; ++i)
+    caps += "1," + std::to_string(i) + ",,1,100\n1,64," + std::to_string(i) + ",1,100\n";
+  const Known many = in_table(caps);
+  EXPECT_THROW(plan::explore(many.methods, {.samples = 1e6, .nodes = {1}}), base::Error);
+}
+
 TEST(PilotTable, NeedsNoPowerOfSeveralNodes) {
   EXPECT_NEAR(step_in("1,64,,0.2,200\n2,64,,0.21,\n", {.nodes = 2, .batch = 64}).value, 0.21,
               1e-12);
@@ -261,6 +298,8 @@ TEST(PilotTable, KnowsOurMethodsByTheirNames) {
                 .strategies = {"synchronous", "local_sgd"}};
   EXPECT_THAT(known(with("ddp"), wanted).methods.at(0).settings, IsEmpty());
   EXPECT_THAT(unknown(with("Local SGD"), wanted).why, HasSubstr("the method synchronous"));
+  for (const char* method : {"BSP-PS", "BytePS", "async server"})
+    EXPECT_THAT(unknown(with(method)).why, HasSubstr("parameter servers"));
   wanted.methods = {"local_sgd"};
   EXPECT_THAT(known(with("Local SGD"), wanted).methods.at(0).settings,
               ElementsAre(testing::Pair("strategy", "local_sgd")));

@@ -6,40 +6,18 @@
 #include <cmath>
 #include <limits>
 #include <set>
-#include <span>
-#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "analysis/plan/column_title.h"
 #include "analysis/plan/gather.h"
+#include "analysis/plan/pooled.h"
 #include "analysis/plan/program_run.h"
 #include "base/quantity.h"
 
 namespace parajoule::plan {
 namespace {
-
-// How much the speed of a machine varies.
-
-/// The pooled standard deviation of the logarithms of times.
-class Variation {
- public:
-  /// Times that would be equal on a steady machine.
-  void add(std::span<const base::Seconds> times) {
-    if (times.empty()) return;
-    double mean = 0;
-    for (const base::Seconds time : times) mean += std::log(time.count()) / double(times.size());
-    for (const base::Seconds time : times) squares_ += std::pow(std::log(time.count()) - mean, 2);
-    freedom_ += double(times.size() - 1);
-  }
-
-  /// Two such times differ by a factor of less than exp(this) in about 95 % of all cases.
-  double exponent() const { return freedom_ > 0 ? 2 * std::sqrt(2 * squares_ / freedom_) : 0; }
-
- private:
-  double squares_ = 0;
-  double freedom_ = 0;
-};
 
 namespace fs = std::filesystem;
 using energy::Label;
@@ -85,98 +63,13 @@ std::optional<std::string> unlike(const Pilot& pilot,
   return {};
 }
 
-template <class Number>
-class Mean {
- public:
-  void add(Number number) {
-    sum_ += number;
-    ++count_;
-  }
-  bool empty() const { return count_ == 0; }
-  Number value() const { return sum_ / double(count_); }
-
- private:
-  Number sum_{};
-  int count_ = 0;
-};
-
-struct MeanStep {
-  Mean<base::Seconds> time;
-  Mean<base::Watts> power;
-  MeasuredStep value() const { return {time.value(), power.value()}; }
-};
-
-/// The pilot runs of one method, repeats put together.
-class Sorted {
- public:
-  Sorted(Label label, int devices, double no_cap)
-      : devices_(devices), label_(label), no_cap_(no_cap) {}
-
-  void add(const Pilot& pilot) {
-    const double limit = pilot.limit.value_or(no_cap_);
-    if (pilot.nodes > 1 && limit < no_cap_) return;
-    within_runs_.add(pilot.quarters);
-    repeats_[{pilot.nodes, pilot.batch, limit}].push_back(pilot.step);
-    if (pilot.nodes > 1) {
-      wide_[pilot.nodes][pilot.batch].add(pilot.step);
-    } else {
-      MeanStep& step = limit < no_cap_ ? caps_[limit][pilot.batch] : full_[pilot.batch];
-      step.time.add(pilot.step);
-      step.power.add(pilot.power.at(label_));
-    }
-    once_.add(pilot.once);
-    const Evaluations& evaluations = pilot.evaluations;
-    if (evaluations.number == 0) return;
-    evaluation_.add(evaluations.each);
-    const Power& power = evaluations.power.contains(label_) ? evaluations.power : pilot.power;
-    if (const auto own = power.find(label_); own != power.end()) evaluating_.add(own->second);
-  }
-
-  bool has_full_node() const { return !full_.empty(); }
-
-  Pilots pilots(const Mean<base::Watts>& waiting) const {
-    Pilots pilots{.devices = devices_};
-    for (const auto& [batch, step] : full_) pilots.full[batch] = step.value();
-    Variation between_runs;
-    for (const auto& [setup, steps] : repeats_) between_runs.add(steps);
-    pilots.variation = std::max(within_runs_.exponent(), between_runs.exponent());
-    // Boards that wait draw about a third of what they draw at work.
-    constexpr double usual = 0.3;
-    pilots.waiting_guessed = waiting.empty();
-    pilots.waiting = waiting.empty() ? usual * pilots.full.rbegin()->second.power : waiting.value();
-    for (const auto& [cap, steps] : caps_)
-      for (const auto& [batch, step] : steps) pilots.caps[cap][batch] = step.value();
-    if (wide_.empty()) return pilots;
-    pilots.nodes = wide_.rbegin()->first;
-    for (const auto& [nodes, steps] : wide_)
-      for (const auto& [batch, time] : steps)
-        (nodes == pilots.nodes ? pilots.wide : pilots.narrower[nodes])[batch] = time.value();
-    return pilots;
-  }
-
-  Beside beside(int evaluations) const {
-    Beside beside{.once = once_.value()};
-    if (evaluation_.empty()) return beside;
-    beside.evaluation = evaluation_.value() * evaluations;
-    beside.evaluating =
-        evaluating_.empty() ? full_.rbegin()->second.value().power : evaluating_.value();
-    return beside;
-  }
-
- private:
-  int devices_;
-  Label label_;
-  double no_cap_;
-  std::map<std::int64_t, MeanStep> full_;
-  std::map<double, std::map<std::int64_t, MeanStep>> caps_;
-  std::map<int, std::map<std::int64_t, Mean<base::Seconds>>> wide_;
-  /// By nodes, batch and power limit.
-  std::map<std::tuple<int, std::int64_t, double>, std::vector<base::Seconds>> repeats_;
-  Variation within_runs_;
-  Mean<base::Seconds> once_;
-  Mean<base::Seconds> evaluation_;
-  Mean<base::Watts> evaluating_;
-};
+/// Tables call methods with servers `BSP-PS`, `BytePS` or `async server`.
+bool is_named_after_servers(const Pilot& pilot) {
+  constexpr std::string_view names[] = {"ps",     "byteps",  "pserver",
+                                        "server", "servers", "parameterserver"};
+  const std::vector<std::string> words = words_of(pilot.method);
+  return pilot.settings.empty() && std::ranges::find_first_of(words, names) != words.end();
+}
 
 /// The settings that make a method, of a run that had them.
 std::map<std::string, std::string> settings_of_method(const Pilot& pilot, const Wanted& wanted) {
@@ -214,6 +107,8 @@ class Assembly {
   }
 
  private:
+  using Runs = std::vector<const Pilot*>;
+
   void take(const Pilot& pilot) {
     known_.unread_columns.insert(pilot.unread_columns.begin(), pilot.unread_columns.end());
     if (auto why = unlike(pilot, wanted_.settings, "the experiment"))
@@ -224,7 +119,7 @@ class Assembly {
       leave_out(pilot, wanted_.in_steps ? "its samples are unknown, unlike those of other runs"
                                         : "its samples are unknown; plan with --steps, or measure "
                                           "with --samples-per-step");
-    else if (among(wanted_.with_servers, pilot))
+    else if (among(wanted_.with_servers, pilot) || is_named_after_servers(pilot))
       leave_out(pilot, servers_.emplace(of_servers(pilot.method)).why);
     else if (wanted_.methods.empty() || among(wanted_.methods, pilot))
       runs_.push_back(&pilot);
@@ -234,9 +129,12 @@ class Assembly {
     keep_full_nodes();
     no_cap_ = no_cap();
     if (std::isfinite(no_cap_)) known_.limit = no_cap_;
-    for (const std::string& name : names()) add(name);
+    idle_power_ = waiting();
+    std::map<std::string, Runs> methods;
+    for (const Pilot* run : runs_) methods[run->method].push_back(run);
+    for (auto& [name, runs] : methods) add(name, std::move(runs));
     if (known_.methods.empty())
-      return Unknown{.why = "no pilot run was made on one full node without a power cap",
+      return Unknown{.why = "no pilot run without a power cap has an energy",
                      .pilot = "one full node with the local batch size of the experiment"};
     return std::move(known_);
   }
@@ -300,12 +198,15 @@ class Assembly {
     return {};
   }
 
-  /// The best one that all have; of those on several nodes the time alone counts.
+  /// The best label that all runs on the fewest nodes have. Runs on several need no energy.
   std::optional<Unknown> choose_label() {
+    Runs metered = runs_;
+    std::erase_if(metered, [](const Pilot* run) { return run->nodes > 1 && run->power.empty(); });
+    std::ranges::sort(metered, {}, &Pilot::nodes);
     for (const Label label : {Label::measured, Label::modelled}) {
       known_.label = label;
-      if (std::ranges::all_of(runs_, [&](const Pilot* run) {
-            return run->nodes > 1 || run->power.contains(label);
+      if (std::ranges::all_of(metered, [&](const Pilot* run) {
+            return run->nodes > metered.front()->nodes || run->power.contains(label);
           }))
         return {};
     }
@@ -325,12 +226,6 @@ class Assembly {
     });
   }
 
-  std::set<std::string> names() const {
-    std::set<std::string> names;
-    for (const Pilot* run : runs_) names.insert(run->method);
-    return names;
-  }
-
   /// What devices may draw without a cap: nothing limits those that say nothing.
   double no_cap() const {
     double highest = 0;
@@ -339,66 +234,64 @@ class Assembly {
     return highest;
   }
 
-  Mean<base::Watts> waiting() const {
-    Mean<base::Watts> mean;
+  std::optional<base::Watts> waiting() const {
+    base::Watts sum{};
+    int count = 0;
     for (const auto& pilots : {runs_, idle_})
       for (const Pilot* pilot : pilots)
-        if (const auto power = pilot->waiting.find(known_.label); power != pilot->waiting.end())
-          mean.add(power->second);
-    return mean;
+        if (const auto power = pilot->waiting.find(known_.label); power != pilot->waiting.end()) {
+          sum += power->second;
+          ++count;
+        }
+    return count > 0 ? std::optional(sum / count) : std::nullopt;
   }
 
-  /// Why a run tells nothing beside the others of its method.
-  std::optional<std::string> alone(const Pilot& run, const Pilots& pilots) const {
-    const auto& full = pilots.full;
-    const double limit = run.limit.value_or(no_cap_);
-    const bool capped = limit < no_cap_;
-    if (run.nodes > 1 && capped)
-      return fmt::format("had a cap on {} nodes; caps are measured on one node", run.nodes);
-    if (capped && !full.contains(run.batch))
+  bool is_capped(const Pilot& run) const { return run.limit.value_or(no_cap_) < no_cap_; }
+
+  /// Why a run tells nothing beside those of its method that had these batches on the base nodes.
+  std::optional<std::string> alone(const Pilot& run, int base_nodes,
+                                   const std::set<std::int64_t>& batches) const {
+    const std::string base = base_nodes == 1 ? "one node" : nodes_text(base_nodes);
+    if (run.nodes != base_nodes && is_capped(run))
+      return fmt::format("had a cap on {}; caps are measured on {}", nodes_text(run.nodes), base);
+    if (run.nodes <= base_nodes && !run.power.contains(known_.label))
+      return "has no energy, which the runs on the fewest nodes need";
+    if (is_capped(run) && !batches.contains(run.batch))
       return fmt::format("had a cap of {} W, and no run without one had its local batch of {}",
-                         limit, run.batch);
-    const bool between = full.begin()->first <= run.batch && run.batch <= full.rbegin()->first;
-    if (run.nodes > 1 && !between)
-      return fmt::format("ran on {} nodes, and no run on one node tells of its local batch of {}",
-                         run.nodes, run.batch);
+                         *run.limit, run.batch);
+    if (run.batch < *batches.begin() || run.batch > *batches.rbegin())
+      return fmt::format("ran on {} nodes, and no run on {} tells of its local batch of {}",
+                         run.nodes, base, run.batch);
     return {};
   }
 
-  void list(const Pilot& run, const Pilots& pilots) {
-    if (const auto why = alone(run, pilots))
-      leave_out(run, *why);
-    else
-      known_.sources.push_back(run.source);
-  }
-
-  void add_network(Pilots& pilots, double traffic) const {
-    if (wanted_.network && traffic > 0) pilots.sum = base::Seconds(traffic / *wanted_.network);
-  }
-
-  void add(const std::string& name) {
-    Sorted sorted(known_.label, devices_, no_cap_);
-    const Pilot* first = nullptr;
+  void add(const std::string& name, Runs runs) {
+    std::map<int, std::set<std::int64_t>> batches;  // by nodes
+    for (const Pilot* run : runs)
+      if (!is_capped(*run) && run->power.contains(known_.label))
+        batches[run->nodes].insert(run->batch);
+    if (batches.empty())
+      return leave_out(*runs.front(), "no run of its method without a cap has an energy");
+    const int base_nodes = batches.begin()->first;
+    std::erase_if(runs, [&](const Pilot* run) {
+      const auto why = alone(*run, base_nodes, batches.begin()->second);
+      if (why) leave_out(*run, *why);
+      return why.has_value();
+    });
     double traffic = 0;
-    for (const Pilot* run : runs_) {
-      if (run->method != name) continue;
-      if (!first) first = run;
-      sorted.add(*run);
+    for (const Pilot* run : runs) {
+      known_.sources.push_back(run->source);
       traffic = std::max(traffic, run->traffic);
       known_.programs = known_.programs || of_program(*run);
       known_.pretended = known_.pretended || run->settings.contains("ranks_per_node");
     }
-    if (!first) return;  // names are those of the runs
-    if (!sorted.has_full_node())
-      return leave_out(*first, "no run of its method was made on one full node without a cap");
-    Pilots pilots = sorted.pilots(waiting());
-    for (const Pilot* run : runs_)
-      if (run->method == name) list(*run, pilots);
-    add_network(pilots, traffic);
+    Pooled all =
+        pooled(runs, {known_.label, base_nodes, no_cap_, idle_power_, wanted_.evaluations});
+    if (wanted_.network && traffic > 0) all.pilots.sum = base::Seconds(traffic / *wanted_.network);
     known_.methods.push_back({.name = name,
-                              .model = Model(std::move(pilots)),
-                              .beside = sorted.beside(wanted_.evaluations),
-                              .settings = settings_of_method(*first, wanted_)});
+                              .model = Model(std::move(all.pilots)),
+                              .beside = all.beside,
+                              .settings = settings_of_method(*runs.front(), wanted_)});
   }
 
   const Wanted& wanted_;
@@ -406,6 +299,7 @@ class Assembly {
   std::vector<const Pilot*> idle_;
   int devices_ = 1;
   double no_cap_ = 0;
+  std::optional<base::Watts> idle_power_;
   std::optional<Unknown> servers_;  ///< if a pilot run had parameter servers
   Known known_;
 };

@@ -52,12 +52,19 @@ double doublings(double from, double to) { return std::log2(to / from); }
 template <class Entry>
 const std::pair<const std::int64_t, Entry>& nearest(const std::map<std::int64_t, Entry>& all,
                                                     std::int64_t batch) {
-  return *std::ranges::min_element(all, {}, [&](const auto& entry) {
-    return std::abs(doublings(double(entry.first), double(batch)));
-  });
+  const auto above = all.lower_bound(batch);
+  if (above == all.begin()) return *above;
+  const auto below = std::prev(above);
+  const bool nearer = above != all.end() &&
+                      double(above->first) * double(below->first) < double(batch) * double(batch);
+  return nearer ? *above : *below;
 }
 
 }  // namespace
+
+std::string nodes_text(int nodes) {
+  return nodes == 1 ? "one full node" : fmt::format("{} nodes", nodes);
+}
 
 Model::Model(Pilots pilots)
     : pilots_(std::move(pilots)),
@@ -71,31 +78,51 @@ Model::Model(Pilots pilots)
   std::erase_if(pilots_.caps, [](const auto& cap) { return cap.second.empty(); });
   std::erase_if(pilots_.wide,
                 [&](const auto& step) { return !seconds_.reaches(double(step.first)); });
-  if (pilots_.wide.empty()) pilots_.nodes = 1;
+  if (pilots_.wide.empty()) pilots_.nodes = pilots_.base_nodes;
+  compare_wide_runs();
   for (auto& [nodes, steps] : std::exchange(pilots_.narrower, {})) {
     Pilots fewer = pilots_;
     fewer.nodes = nodes;
     fewer.wide = std::move(steps);
-    if (Model model(std::move(fewer)); model.pilots_.nodes > 1)
+    if (Model model(std::move(fewer)); !model.pilots_.wide.empty())
       narrower_.push_back(std::move(model));
   }
 }
 
+void Model::compare_wide_runs() {
+  // Without a run on one node, nothing shows that the network is fast.
+  bool slow = pilots_.base_nodes > 1;
+  double shortest = pilots_.wide.empty() ? pilots_.full.begin()->second.time.count()
+                                         : std::numeric_limits<double>::infinity();
+  for (const auto& [batch, time] : pilots_.wide) {
+    const double pass = seconds_.at(double(batch));
+    slow = slow || time.count() - pass > most_of_step * pass;
+    shortest = std::min(shortest, time.count());
+    if (time.count() < least_of_one_node * pass) implausible_batch_ = batch;
+    const auto runs = pilots_.repeats.find({pilots_.nodes, batch});
+    if (runs == pilots_.repeats.end() || !runs->second.joules) continue;
+    const double ratio =
+        runs->second.joules->value / ((pilots_.waiting * time).value + work_.at(double(batch)));
+    energy_ratios_[batch] = std::abs(std::log(ratio)) > repeat ? ratio : 1;  // less is noise
+  }
+  if (slow) slow_allreduce_ = shortest;
+}
+
 std::optional<Unknown> Model::unknown(const Setup& setup) const {
+  const std::string base = nodes_text(pilots_.base_nodes);
   if (!seconds_.reaches(double(setup.batch)))
     return Unknown{
         .why = fmt::format("a local batch of {} is outside of the measured ones, {} to {}",
                            setup.batch, pilots_.full.begin()->first, pilots_.full.rbegin()->first),
-        .pilot = fmt::format("one full node with a local batch of {}", setup.batch),
+        .pilot = fmt::format("{} with a local batch of {}", base, setup.batch),
         .kind = setup.batch < pilots_.full.begin()->first ? "smaller batch" : "larger batch",
         .distance = std::abs(doublings(double(pilots_.full.begin()->first), double(setup.batch)))};
   if (setup.cap && !pilots_.caps.contains(*setup.cap))
-    return Unknown{
-        .why = fmt::format("no pilot run had a power cap of {} W", *setup.cap),
-        .pilot = fmt::format("one full node with a cap of {} W, with a local batch that was run "
-                             "without a cap too",
-                             *setup.cap),
-        .kind = "cap"};
+    return Unknown{.why = fmt::format("no pilot run had a power cap of {} W", *setup.cap),
+                   .pilot = fmt::format("{} with a cap of {} W, with a local batch that was run "
+                                        "without a cap too",
+                                        base, *setup.cap),
+                   .kind = "cap"};
   return unknown_network(setup);
 }
 
@@ -108,14 +135,17 @@ std::optional<Unknown> Model::unknown_network(const Setup& setup) const {
         .pilot = fmt::format("{} nodes", (setup.nodes + (1 << farthest) - 1) >> farthest),
         .kind = "nodes",
         .distance = doublings(pilots_.nodes, setup.nodes)};
-  if (setup.nodes == 1) return {};
-  for (const auto& [size, time] : pilots_.wide)
-    if (time.count() < least_of_one_node * seconds_.at(double(size)))
-      return Unknown{
-          .why = fmt::format("a step with a local batch of {} was much faster on {} nodes than on "
-                             "one, so the pilot runs differ in something else",
-                             size, pilots_.nodes),
-          .pilot = "one full node again"};
+  if (setup.nodes < pilots_.base_nodes)
+    return Unknown{
+        .why = fmt::format("no metered pilot run had fewer than {} nodes", pilots_.base_nodes),
+        .pilot = nodes_text(1)};
+  if (setup.nodes == pilots_.base_nodes) return {};
+  if (implausible_batch_)
+    return Unknown{
+        .why = fmt::format("a step with a local batch of {} was much faster on {} nodes than on "
+                           "fewer, so the pilot runs differ in something else",
+                           *implausible_batch_, pilots_.nodes),
+        .pilot = nodes_text(pilots_.base_nodes) + " again"};
   if (pilots_.nodes > 1) return {};
   const std::int64_t batch = pilots_.full.rbegin()->first;
   const std::string pilot = fmt::format("two nodes with a local batch of {}", batch);
@@ -148,7 +178,10 @@ Model::OnOneNode Model::on_one_node(const Setup& setup) const {
   const MeasuredStep& free = pilots_.full.at(at);
   const double waiting = pilots_.waiting.value;
   const double power = (waiting + step.work / step.seconds) * (capped.power / free.power);
+  // A smaller batch may leave the device idle for part of a step, which the cap then only fills.
+  const double least = std::max(step.seconds, capped.time.count() * batch / double(at));
   step.seconds *= capped.time / free.time;
+  if (setup.batch < at && least < step.seconds) step.saved = step.seconds - least;
   step.work = (power - waiting) * step.seconds;
   step.unsure = std::hypot(step.unsure, between_batches * std::abs(doublings(double(at), batch)));
   return step;
@@ -160,11 +193,10 @@ Model::OnOneNode Model::on_one_node(const Setup& setup) const {
 Value Model::exposed(std::int64_t batch) const {
   const auto pass = [&](std::int64_t size) { return seconds_.at(double(size)); };
   const auto measured = [&](const auto& run) { return run.second.count() - pass(run.first); };
-  const auto slow = [&](const auto& run) { return measured(run) > most_of_step * pass(run.first); };
   const auto& near = nearest(pilots_.wide, batch);
   double value = measured(near);
   if (value < 0) value *= std::min(1.0, pass(batch) / pass(near.first));  // noise is relative
-  if (near.first == batch || std::ranges::none_of(pilots_.wide, slow)) return {value, value, value};
+  if (near.first == batch || !slow_allreduce_) return {value, value, value};
 
   const auto above = pilots_.wide.upper_bound(batch);
   const auto as_long_as = [&](const auto& run) { return run.second.count() - pass(batch); };
@@ -187,9 +219,11 @@ Value Model::exposed(std::int64_t batch) const {
 
 Value Model::on_many_nodes(const Setup& setup, double seconds) const {
   Value step{seconds, seconds, seconds};
-  if (setup.nodes > 1 && pilots_.nodes > 1) {
+  if (setup.nodes > pilots_.base_nodes && !pilots_.wide.empty()) {
     Value added = exposed(setup.batch);
-    double share = ring(setup.nodes) / ring(pilots_.nodes);
+    const double base = ring(pilots_.base_nodes);
+    constexpr double most_share = 2;  // or the noise between 8 and 9 nodes would count nine times
+    double share = std::min(most_share, (ring(setup.nodes) - base) / (ring(pilots_.nodes) - base));
     // Communication makes no step faster. A large gain is chance: it neither grows nor is certain.
     if (added.value < -most_of_step * seconds_.at(double(setup.batch)) && !ran_on_several(setup)) {
       share = std::min(share, 1.0);
@@ -197,7 +231,16 @@ Value Model::on_many_nodes(const Setup& setup, double seconds) const {
     }
     step = added.times(share).plus(seconds);
   }
+  if (slow_allreduce_ && setup.nodes > pilots_.nodes)
+    step.high = std::max(step.high, slowest_on_many_nodes(setup, seconds));
   return step.times(std::pow(growth, std::max(0.0, doublings(pilots_.nodes, setup.nodes))));
+}
+
+/// The exposed part of a slow all-reduce may be only its end. All of it grows with the traffic of a
+/// node's link, 1 - 1/n, and none of that growth is hidden.
+double Model::slowest_on_many_nodes(const Setup& setup, double seconds) const {
+  const double more = (1 - 1. / setup.nodes) / (1 - 1. / pilots_.nodes) - 1;
+  return seconds + (pilots_.wide.empty() ? 0 : exposed(setup.batch).high) + *slow_allreduce_ * more;
 }
 
 bool Model::ran_on_several(const Setup& setup) const {
@@ -209,13 +252,12 @@ bool Model::ran_on_several(const Setup& setup) const {
 
 std::string Model::narrowing_pilot(const Setup& setup) const {
   const std::string batch = fmt::format("a local batch of {}", setup.batch);
+  const std::string base = nodes_text(pilots_.base_nodes) + " with " + batch;
   if (!pilots_.full.contains(setup.batch))
-    return setup.cap ? fmt::format("one full node with {}, with and without a cap of {} W", batch,
-                                   *setup.cap)
-                     : "one full node with " + batch;
+    return setup.cap ? fmt::format("{}, with and without a cap of {} W", base, *setup.cap) : base;
   if (setup.cap && !pilots_.caps.at(*setup.cap).contains(setup.batch))
-    return fmt::format("one full node with {} and a cap of {} W", batch, *setup.cap);
-  if (setup.nodes == 1 || ran_on_several(setup)) return {};
+    return fmt::format("{} and a cap of {} W", base, *setup.cap);
+  if (setup.nodes == pilots_.base_nodes || ran_on_several(setup)) return {};
   // Caps are measured on one node.
   return fmt::format("{} nodes with {}{}", setup.nodes, batch, setup.cap ? ", without a cap" : "");
 }
@@ -235,20 +277,43 @@ std::variant<PredictedStep, Unknown> Model::step(const Setup& setup) const {
     if (fewer.low > 0) seconds.low = std::min(seconds.low, fewer.low);
     seconds.high = std::max(seconds.high, fewer.high);
   }
+  PredictedStep step = network.predicted(setup, seconds, one);
+  if (const auto runs = pilots_.repeats.find(setup); runs != pilots_.repeats.end()) {
+    const auto& [time, energy] = runs->second;
+    constexpr double below = 1 - 1e-9, above = 1 + 1e-9;  // for rounding
+    step.seconds = step.seconds.covering(time.low * below, time.high * above);
+    if (energy) step.joules = step.joules.covering(energy->low * below, energy->high * above);
+  }
+  return step;
+}
+
+/// The step with its energy and with the uncertainties of docs/plan.md.
+PredictedStep Model::predicted(const Setup& setup, const Value& seconds,
+                               const OnOneNode& one) const {
   const double again = std::max(repeat, pilots_.variation);
-  const double further = std::sqrt(std::max(0.0, doublings(network.pilots_.nodes, setup.nodes)));
+  const double further = std::sqrt(std::max(0.0, doublings(pilots_.nodes, setup.nodes)));
   const Value time{.value = seconds.value,
                    .low = seconds.low * std::exp(-std::hypot(again, faster * further)),
                    .high = seconds.high * std::exp(std::hypot(again, slower * further))};
-  const double waiting = pilots_.waiting.value;
-  const auto joules = [&](double t) { return waiting * t + one.work; };
-  const auto watts = [&](double t) { return waiting + one.work / t; };
+  const bool metered = setup.nodes > pilots_.base_nodes && !energy_ratios_.empty();
+  const double ratio = metered ? nearest(energy_ratios_, setup.batch).second : 1;
+  const double waiting = ratio * pilots_.waiting.value, work = ratio * one.work;
+  // An unsteady machine may draw its full power while it is slow, so its work varies too.
+  const double varying = std::exp(std::sqrt(again * again - repeat * repeat));
+  const Value joules = time.times(waiting).plus({work, work / varying, work * varying});
+  const auto watts = [&](double t) { return waiting + work / t; };
   const double both =
       std::hypot(other_nodes, one.unsure, pilots_.waiting_guessed ? guessed_waiting : 0);
-  return PredictedStep{
+  PredictedStep step{
       .seconds = widened(time, one.unsure),
-      .joules = widened({joules(time.value), joules(time.low), joules(time.high)}, both),
+      .joules = widened(joules, both),
       .watts = widened({watts(time.value), watts(time.high), watts(time.low)}, both)};
+  if (one.saved) {
+    const double part = std::max(0.0, 1 - *one.saved / time.value);
+    step.seconds.low = std::min(step.seconds.low, part * time.low);
+    step.joules.low = std::min(step.joules.low, part * widened(joules, other_nodes).low);
+  }
+  return step;
 }
 
 std::variant<Value, Unknown> Model::watts(std::int64_t batch, base::Seconds time) const {

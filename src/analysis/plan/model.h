@@ -3,6 +3,7 @@
 // Time and energy of a training step on many nodes, from measured steps on one or two. Nothing is
 // fitted: every formula and every interval is in docs/plan.md.
 
+#include <compare>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -22,6 +23,21 @@ struct MeasuredStep {
   base::Watts power = {};  ///< of a node, its mean over the step
 };
 
+/// How a run is set up.
+struct Setup {
+  int nodes = 1;
+  std::int64_t batch = 1;
+  std::optional<double> cap = {};  ///< watts a device
+
+  auto operator<=>(const Setup&) const = default;
+};
+
+/// The steps of all pilot runs with one setup: their mean, and the range that they span.
+struct Repeats {
+  Value seconds;
+  std::optional<Value> joules = {};  ///< of a node; none if no run was metered
+};
+
 /// What the pilot runs of one method say. Batches are samples of a device in a step.
 struct Pilots {
   int devices = 1;                                  ///< of a node, that train
@@ -38,13 +54,9 @@ struct Pilots {
   /// By nodes, between 1 and `nodes`: the same as `wide`.
   std::map<int, std::map<std::int64_t, base::Seconds>> narrower = {};
   double variation = 0;  ///< exponent of the factor by which their own times vary
-};
-
-/// How a run is set up.
-struct Setup {
-  int nodes = 1;
-  std::int64_t batch = 1;
-  std::optional<double> cap = {};  ///< watts a device
+  /// The nodes of the runs in `full` and `caps`: more than 1 only if none had a single node.
+  int base_nodes = 1;
+  std::map<Setup, Repeats> repeats = {};
 };
 
 /// Why there is no prediction, and the pilot run that would give one.
@@ -60,6 +72,9 @@ struct PredictedStep {
   Value joules;  ///< of a node
   Value watts;   ///< of a node
 };
+
+/// "one full node" or "8 nodes".
+std::string nodes_text(int nodes);
 
 class Model {
  public:
@@ -86,18 +101,26 @@ class Model {
     double seconds;
     double work;  ///< joules beyond those of a waiting node
     double unsure;
+    std::optional<double> saved = {};  ///< seconds less, if the cap binds as little as it can
   };
   std::optional<Unknown> unknown(const Setup& setup) const;
   std::optional<Unknown> unknown_network(const Setup& setup) const;
   OnOneNode on_one_node(const Setup& setup) const;
   Value exposed(std::int64_t batch) const;
   Value on_many_nodes(const Setup& setup, double seconds) const;
+  double slowest_on_many_nodes(const Setup& setup, double seconds) const;
+  PredictedStep predicted(const Setup& setup, const Value& seconds, const OnOneNode& one) const;
+  void compare_wide_runs();
   double ring(int nodes) const;
   bool ran_on_several(const Setup& setup) const;
 
   Pilots pilots_;
   Curve seconds_;
   Curve work_;
+  /// On a slow network, the longest that an all-reduce can have taken in the largest pilot runs.
+  std::optional<double> slow_allreduce_;
+  std::optional<std::int64_t> implausible_batch_;  ///< was much faster on more nodes
+  std::map<std::int64_t, double> energy_ratios_;   ///< of those runs by batch: measured / modelled
   std::vector<Model> narrower_;  ///< one for each of Pilots::narrower, fewest nodes first
 };
 

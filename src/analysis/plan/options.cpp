@@ -15,7 +15,8 @@ CLI::Option* add(CLI::App& command, const char* option, To& to, const char* type
 }
 
 void add_limits(CLI::App& command, Request& request) {
-  add(command, "--nodes", request.nodes, "N..M", "numbers of nodes: 1..64 by doubling, or 1,3,6");
+  add(command, "--nodes", request.nodes, "N..M", "numbers of nodes: 1..64 by doubling, or 1,3,6")
+      ->each([&request](const std::string&) { request.nodes_given = true; });
   add(command, "--deadline", request.deadline, "TIME",
       "longest time that the run may take, such as 12h");
   add(command, "--max-kwh", request.most_kwh, "KWH", "energy budget");

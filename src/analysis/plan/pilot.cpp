@@ -267,26 +267,62 @@ std::string too_few(const Settled& part) {
                      least_steps);
 }
 
-/// Time and power of a step of the pilot run's batch.
+/// Evaluations and checkpoints that come again after equally many steps.
+struct RegularPauses {
+  std::vector<Span> spans;
+  double steps;  ///< that these follow
+};
+
+/// The first pause is left out, because it is often slower. None if the rank paused fewer than two
+/// times between its steps, or not at regular intervals.
+std::optional<RegularPauses> regular_pauses(std::vector<store::Step> steps, int rank,
+                                            const std::vector<Span>& pauses) {
+  std::erase_if(steps, [&](const store::Step& step) { return step.rank != rank; });
+  std::ranges::sort(steps, {}, &store::Step::seconds);
+  std::set<std::ptrdiff_t> after;  // so many steps
+  std::vector<Span> spans;
+  for (const Span& pause : pauses) {
+    const Seconds middle = pause.begin + pause.length() / 2;
+    const auto next = std::ranges::upper_bound(steps, middle, {}, &store::Step::seconds);
+    if (next == steps.begin() || next == steps.end()) continue;
+    after.insert(next - steps.begin());
+    if (after.size() > 1) spans.push_back(pause);
+  }
+  if (after.size() < 2) return {};
+  const std::ptrdiff_t first = *after.begin(), last = *after.rbegin();
+  const double period = double(last - first) / double(after.size() - 1);
+  if (double(std::max(first, std::ssize(steps) - last)) > 1.5 * period) return {};
+  return RegularPauses{std::move(spans), double(last - first)};
+}
+
+/// Time and power of a step of the pilot run's batch. Nobody tells how often a program evaluates
+/// and saves, so that counts towards its steps: evenly if it is regular, else as unsteady speed.
 void add_steps(const store::Reader& record, const SeriesOfNodes& series, const Settled& part,
                Pilot& pilot) {
   const int rank = *part.ranks.begin();
-  // Nobody tells how often a program evaluates and saves, so that counts towards its steps.
-  const auto pauses =
-      of_program(pilot) ? std::vector<Span>()
-                        : spans_of(record.rows<store::Phase>(), rank, {"evaluation", "checkpoint"});
+  auto pauses = spans_of(record.rows<store::Phase>(), rank, {"evaluation", "checkpoint"});
+  const auto regular = of_program(pilot) ? regular_pauses(part.rows, rank, pauses) : std::nullopt;
+  if (of_program(pilot) && !regular) pauses.clear();
   const auto training = without({part.begin, part.end}, pauses);
   pilot.quarters = quarters_of(part.rows, rank, part.begin, pauses, pilot.batch);
   const double update = double(pilot.batch) * double(part.ranks.size());
   pilot.step = length_of(training) * (update / part.samples);
   pilot.power = power_in(series, training);
   pilot.limit = limit_of(record, pilot.settings);
+  if (!regular) return;
+  const Seconds share = length_of(regular->spans) / regular->steps;
+  Power pausing = power_in(series, regular->spans);
+  for (auto& [label, power] : pilot.power)
+    power = (power * pilot.step + pausing[label] * share) / (pilot.step + share);
+  pilot.step += share;
 }
 
-/// What is left of `time` beside the steps for so many samples.
-Seconds beside_steps(Seconds time, std::int64_t samples, const Pilot& pilot) {
-  const double update = double(pilot.batch) * pilot.nodes * pilot.devices;
-  return std::max(Seconds(0), time - pilot.step * (double(samples) / update));
+/// The run took `spans` for so many samples. What its steps leave of that time, it takes once.
+void add_whole(const SeriesOfNodes& series, const std::vector<Span>& spans, std::int64_t samples,
+               Pilot& pilot) {
+  const double steps = double(samples) / (double(pilot.batch) * pilot.nodes * pilot.devices);
+  pilot.whole = WholeRun{steps, length_of(spans), power_in(series, spans)};
+  pilot.once = std::max(Seconds(0), pilot.whole->time - pilot.step * steps);
 }
 
 /// Of `parajoule measure`: a program that trained, or else an idle node.
@@ -306,11 +342,11 @@ std::variant<Pilot, std::string> command_pilot(const store::Reader& record, Pilo
   if (part.steps < least_steps) return too_few(part);
   add_steps(record, series, part, pilot);
   // A command that was ended from outside may have hung after its last step.
-  const Seconds time =
-      account.status == 0 ? account.wall : part.end - account.nodes.front().command.span.begin;
+  const Seconds begin = account.nodes.front().command.span.begin;
+  const Seconds end = account.status == 0 ? begin + account.wall : part.end;
   std::int64_t samples = 0;
   for (const store::Step& step : steps) samples += step.samples;
-  pilot.once = beside_steps(time, samples, pilot);
+  add_whole(series, {{begin, end}}, samples, pilot);
   return pilot;
 }
 
@@ -340,7 +376,7 @@ std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
       spans_of(record.rows<store::Phase>(), *part.ranks.begin(), {"evaluation"});
   add_evaluations(record, series, evaluating, pilot);
   const store::Stretch whole = store::summarise(record).whole;
-  pilot.once = beside_steps(whole.length() - length_of(evaluating), whole.samples, pilot);
+  add_whole(series, without({whole.begin, whole.end}, evaluating), whole.samples, pilot);
   if (const double ranks = double(part.ranks.size()); ranks > 1)
     pilot.traffic = part.sent_bytes / (part.samples / double(pilot.batch)) / (1 - 1 / ranks);
   return pilot;

@@ -25,6 +25,13 @@ struct Evaluations {
   Power power = {};       ///< of a node meanwhile
 };
 
+/// A whole run without the evaluations that are counted apart.
+struct WholeRun {
+  double steps = 0;  ///< with the pilot run's batch
+  base::Seconds time{0};
+  Power power = {};  ///< of a node
+};
+
 struct Pilot {
   std::string source = {};                           ///< its record, or a line of a table
   std::map<std::string, std::string> settings = {};  ///< that held; empty: not known
@@ -43,6 +50,7 @@ struct Pilot {
   double traffic = 0;  ///< bytes that a ring over very many devices moves in a step
   std::vector<std::string> unread_columns = {};  ///< of its table, in which it has a value
   bool counted = true;  ///< false: its samples are not known, and a step counts as a batch of 1
+  std::optional<WholeRun> whole = {};  ///< none for a row of a table
 };
 
 /// What a record tells, or why it tells nothing. Its first steps are left out: `settling_steps`, or

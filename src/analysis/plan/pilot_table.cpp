@@ -2,12 +2,17 @@
 
 #include <algorithm>
 #include <cmath>
+#include <tuple>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "analysis/plan/cells.h"
+#include "analysis/plan/column_title.h"
 #include "base/error.h"
 #include "base/tables/lines.h"
+#include "base/tables/number.h"
+#include "base/text.h"
 
 namespace parajoule::plan {
 namespace {
@@ -45,17 +50,82 @@ std::int64_t count(const Cells& row, const std::string& column, std::int64_t usu
   return std::int64_t(number);
 }
 
-/// Other columns are ignored, which would be wrong for `power_cap` or `devices`.
+/// Whether a name is likely to mean a known column: `power_cap`, `start_seconds (min)`,
+/// `num_nodes`.
+bool resembles(const std::string& name, std::string_view known) {
+  const std::string plain = fmt::format("{}", fmt::join(words_of(name), "_"));
+  if (known == "nodes") return plain.ends_with(known) || plain == "node_count";
+  return known.find('_') != known.npos && plain.size() > std::string_view("start").size() &&
+         (known.starts_with(plain) || plain.starts_with(known));
+}
+
 void check_names(const std::vector<std::string>& names, const std::string& file) {
   for (const tables::Column& known : pilot_columns::all) {
-    if (known.name.find('_') == known.name.npos || std::ranges::count(names, known.name) > 0)
-      continue;
+    if (std::ranges::count(names, known.name) > 0) continue;
     for (const std::string& name : names)
-      if (name.size() > std::string_view("start").size() && known.name.starts_with(name))
+      if (resembles(name, known.name))
         throw base::Error(
             base::Fault::input,
             fmt::format("{}: unknown column '{}'; did you mean '{}'?", file, name, known.name));
   }
+}
+
+/// Whether repeats may differ in this cell: it labels a run, or is a measured fraction.
+bool may_differ(const std::string& column, std::string cell) {
+  constexpr std::string_view labels[] = {"run",  "repeat", "trial",   "seed",     "id",
+                                         "job",  "host",   "date",    "time",     "timestamp",
+                                         "note", "notes",  "comment", "comments", "unnamed"};
+  const std::vector<std::string> words = words_of(column);
+  std::ranges::replace(cell, ',', '.');
+  return std::ranges::find_first_of(words, labels) != words.end() ||
+         (cell.find('.') != cell.npos && tables::is_plain(cell));
+}
+
+/// Rows with the same setup are averaged as repeats, so no unknown column may tell them apart.
+class RepeatCheck {
+ public:
+  void add(const Pilot& pilot, const Cells& row) {
+    if (pilot.batch == 0) return;
+    const Setup setup{pilot.nodes, pilot.batch, pilot.limit};
+    const First& first = first_
+                             .try_emplace({pilot.method, pilot.devices, setup},
+                                          First{pilot.unread_columns, row.texts})
+                             .first->second;
+    for (const auto* columns : {&first.unread, &pilot.unread_columns})
+      for (const std::string& column : *columns) {
+        const std::string one = cell(first.texts, column), other = cell(row.texts, column);
+        if (one == other || may_differ(column, one) || may_differ(column, other)) continue;
+        throw base::Error(
+            base::Fault::input,
+            fmt::format("{}: differs from an earlier run in the unknown column '{}'; call it "
+                        "'method' to compare them, or 'note' if they are repeats",
+                        row.place, base::shown(column)));
+      }
+  }
+
+ private:
+  using Texts = std::map<std::string, std::string>;
+  struct First {
+    std::vector<std::string> unread;
+    Texts texts;
+  };
+  static std::string cell(const Texts& texts, const std::string& column) {
+    return texts.contains(column) ? texts.at(column) : "";
+  }
+
+  std::map<std::tuple<std::string, int, Setup>, First> first_;
+};
+
+/// People write a method only in the first of its rows, but an empty cell may also be another one.
+void check_methods(const std::vector<Pilot>& pilots) {
+  const auto run = [&](bool named) {
+    return std::ranges::find_if(pilots, [&](const Pilot& pilot) {
+      return pilot.batch > 0 && pilot.method.empty() != named;
+    });
+  };
+  if (run(true) != pilots.end() && run(false) != pilots.end())
+    throw base::Error(base::Fault::input,
+                      run(false)->source + ": method is empty, unlike in other rows; fill it in");
 }
 
 void check_idle_power(const std::vector<Pilot>& pilots) {
@@ -100,6 +170,8 @@ Pilot pilot_in(const Cells& row) {
 std::vector<Pilot> pilots_in(std::string_view bytes, const std::string& name,
                              const tables::Notation& notation) {
   std::vector<Pilot> pilots;
+  RepeatCheck repeats;
+  constexpr std::size_t most_rows = 10'000;
   each_row({.bytes = bytes,
             .name = name,
             .layout = pilot_layout,
@@ -107,8 +179,15 @@ std::vector<Pilot> pilots_in(std::string_view bytes, const std::string& name,
             .notation = notation},
            [&](const Cells& row) {
              if (pilots.empty()) check_names(row.columns, name);
+             if (pilots.size() == most_rows)
+               throw base::Error(base::Fault::input,
+                                 fmt::format("{}: has more than {} pilot runs; "
+                                             "write a row for each run, not for each step",
+                                             name, std::size_t(most_rows)));
              pilots.push_back(pilot_in(row));
+             repeats.add(pilots.back(), row);
            });
+  check_methods(pilots);
   check_idle_power(pilots);
   return pilots;
 }

@@ -54,6 +54,14 @@ TEST(ProgramRun, CountsEvaluationsTowardsItsSteps) {
   EXPECT_NEAR(pilot.once.count(), 76 - 25 * 2.5, 1e-6);
 }
 
+TEST(ProgramRun, SpreadsRegularEvaluationsOverItsSteps) {
+  const Pilot pilot = std::get<Pilot>(told({.steps = 64, .evaluate_every = 16}));
+  EXPECT_NEAR(pilot.step.count(), 2 + 8. / 16, 1e-9);
+  EXPECT_NEAR(pilot.power.at(energy::Label::measured).value, (32 * 100 + 8 * 50) / 40., 1e-6);
+  ASSERT_EQ(pilot.quarters.size(), 4);
+  for (const base::Seconds quarter : pilot.quarters) EXPECT_NEAR(quarter.count(), 2, 1e-9);
+}
+
 TEST(ProgramRun, ThatWasCutShortEndsWithItsLastStep) {
   const Pilot pilot = std::get<Pilot>(told({.settings = {{"status", "124"}}}));
   EXPECT_NEAR(pilot.once.count(), 73 - 25 * 2.5, 1e-6);

@@ -105,7 +105,10 @@ Wanted wanted_of(const Request& request, const Planned& planned) {
   return wanted;
 }
 
-Question in_samples(Question question, const Known& known) {
+Question completed(Question question, const Request& request, const Known& known) {
+  const auto fewest = [](const Method& method) { return method.model.pilots().base_nodes; };
+  if (!request.nodes_given)
+    question.nodes = {fewest(*std::ranges::min_element(known.methods, {}, fewest))};
   if (!question.steps) return question;
   const bool limited = question.limits.global_batch != Limits().global_batch;
   if (!known.counted && (limited || !question.batches.empty()))

@@ -24,6 +24,7 @@ struct Request {
   std::optional<double> samples = {};      ///< none: those of the experiment
   std::optional<double> network = {};      ///< GB a second of a node
   std::optional<std::int64_t> steps = {};  ///< instead of samples
+  bool nodes_given = false;
 };
 
 /// What an experiment says of itself.
@@ -37,8 +38,9 @@ struct Planned {
 Question question_of(const Request& request, const Planned& planned);
 Wanted wanted_of(const Request& request, const Planned& planned);
 
-/// The question with its steps as samples. Throws Error{usage} if their size is not clear.
-Question in_samples(Question question, const Known& known);
+/// The question with what only the pilot runs tell: its nodes if none were given, and its steps as
+/// samples. Throws Error{usage} if the size of the steps is not clear.
+Question completed(Question question, const Request& request, const Known& known);
 
 /// Why nothing can be told, or why no run is left, in one line.
 std::string cannot_tell(const Unknown& unknown);

@@ -32,11 +32,14 @@ struct MadeUpRun {
   store::State state = store::State::done;
   double delay = 0;  ///< seconds that the last step takes longer; at most `end`
   store::Kind kind = store::Kind::run;
+  int evaluate_every = 0;  ///< steps, instead of once in the middle
 
   static constexpr double begin = 10, evaluation = 8, end = 3;
   static constexpr int slow = 5;
 
-  double length() const { return begin + steps * step + slow + evaluation + end; }
+  double length() const {
+    return begin + steps * step + slow + double(pauses().size()) * evaluation + end;
+  }
 
   /// Where it lies.
   std::filesystem::path write(const std::filesystem::path& folder) const {
@@ -76,16 +79,32 @@ struct MadeUpRun {
                          node};
     if (label == store::Label::modelled) source.formula = "made up";
     record.add(source);
-    const double pause = middle(), rest = begin + steps * step + slow + evaluation;
+    const std::vector<double> evaluations = pauses();
+    const double rest = length() - end;
     double joules = 0;
     std::vector<store::Reading> readings;
     for (int second = 0; second <= length(); ++second) {  // all that happens does so at one
       const double at = second;
       readings.push_back({.source = node, .seconds = base::Seconds(at), .value = joules});
-      const bool works = (at >= begin && at < pause) || (at >= pause + evaluation && at < rest);
+      bool works = at >= begin && at < rest;
+      for (const double pause : evaluations)
+        works = works && (at < pause || at >= pause + evaluation);
       joules += works ? watts : evaluation_watts;
     }
     record.add(std::span<const store::Reading>(readings));
+  }
+
+  bool evaluates_before(int number) const {
+    return evaluate_every > 0 ? number > 0 && number % evaluate_every == 0 : number == steps / 2;
+  }
+
+  /// When the evaluations begin.
+  std::vector<double> pauses() const {
+    std::vector<double> all;
+    for (int i = 0; i < steps; ++i)
+      if (evaluates_before(i))
+        all.push_back(begin + slow + i * step + double(all.size()) * evaluation);
+    return all;
   }
 
   double middle() const { return begin + slow + std::floor(steps / 2.0) * step; }
@@ -94,7 +113,7 @@ struct MadeUpRun {
     for (int rank = 0; rank < ranks; ++rank) {
       double at = begin;
       for (int i = 0; i < steps; ++i) {
-        if (i == steps / 2) {
+        if (evaluates_before(i)) {
           record.add(store::Phase{.rank = rank,
                                   .name = "evaluation",
                                   .begin = base::Seconds(at),

@@ -146,7 +146,8 @@ int plan_runs(const plan::Options& options) {
   if (const auto* unknown = std::get_if<plan::Unknown>(&pilots))
     return say_why(plan::cannot_tell(*unknown), launch::cannot_tell);
   const plan::Known& found = std::get<plan::Known>(pilots);
-  const plan::Answer answer = plan::answer_to(known.name, plan::in_samples(question, found), found);
+  const plan::Answer answer =
+      plan::answer_to(known.name, plan::completed(question, options.request, found), found);
   if (const auto unknown = plan::untold(answer))
     return say_why(plan::cannot_tell(*unknown), launch::cannot_tell);
   if (options.json) std::cout << plan::answer_json(answer, costs.starts(answer));

@@ -1,0 +1,30 @@
+#pragma once
+
+// The pilot runs of one method, with their repeats put together.
+
+#include <optional>
+#include <span>
+
+#include "analysis/plan/choices.h"
+#include "analysis/plan/pilot.h"
+
+namespace parajoule::plan {
+
+struct Pooling {
+  energy::Label label;
+  int base_nodes;                   ///< the fewest of any run
+  double no_cap;                    ///< the power limit that counts as none
+  std::optional<base::Watts> idle;  ///< of a node, if it was metered
+  int evaluations;                  ///< of the run that is planned
+};
+
+struct Pooled {
+  Pilots pilots;
+  Beside beside;
+};
+
+/// The runs on the base nodes must have a power with the label, and one of them no cap. Other runs
+/// must have no cap.
+Pooled pooled(std::span<const Pilot* const> runs, const Pooling& how);
+
+}  // namespace parajoule::plan
