@@ -417,5 +417,20 @@ class CourseTest(unittest.TestCase):
         self.assertEqual(self.loop.text, "")
 
 
+class SkippedBatches(unittest.TestCase):
+    def test_batches_without_a_backward_pass_of_their_own_get_a_warning(self) -> None:
+        for takes, said in ((1, []), (2, [steps.MAY_SKIP])):
+            loop, way = Loop(), Pass()
+            for _ in range(4):
+                for call in range(2):
+                    if call < takes:
+                        loop.take(way)
+                    loop.call()
+                loop.compute()
+                loop.update()
+            loop.told()
+            self.assertEqual(loop.said(), said)
+
+
 if __name__ == "__main__":
     unittest.main()

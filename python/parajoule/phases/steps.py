@@ -14,6 +14,8 @@ NO_INPUT = "samples are unknown: no model got a batch of tensors, and no DataLoa
 SEVERAL_CALLS = "samples are unknown: the model is called several times for one backward pass"
 NO_FIT = "samples are unknown: the model's input does not fit the DataLoader's batches"
 OTHER_ROWS = "samples are those of the DataLoader: the model's input has another number of rows"
+MAY_SKIP = ("samples are those of the DataLoader: several batches lead to one backward pass, and "
+            "those that the program skips count too")
 SHARED = "samples are unknown: with tensor parallelism, ranks share them"
 
 
@@ -124,6 +126,8 @@ class Steps:
         before, self._surplus = self._surplus, surplus if repeated else None
         if repeated and before is not None:
             self._surplus = 0
+            if step.loaded > every > 0:
+                self._say(MAY_SKIP)
             return self._by_loader(step, SEVERAL_CALLS), tokens + surplus + before
         if not rows:
             return self._by_loader(step, NO_INPUT), tokens
