@@ -20,7 +20,7 @@ import torch
 import transformers
 from accelerate import Accelerator, DistributedType
 from accelerate.state import AcceleratorState, GradientState
-from lightning.pytorch.callbacks import ModelCheckpoint
+from lightning.pytorch.callbacks import ModelCheckpoint, OnExceptionCheckpoint
 from lightning.pytorch.plugins import MixedPrecision
 from lightning.pytorch.strategies import FSDPStrategy
 from parajoule.torch import Method
@@ -125,7 +125,8 @@ class Regression(lightning.LightningModule):
 class Gan(lightning.LightningModule):
     def __init__(self):
         super().__init__()
-        self.critic, self.generator = network(), nn.Linear(4, 4)
+        self.critic = network()
+        self.generator = nn.Sequential(nn.Linear(4, 4), nn.BatchNorm1d(4))
         self.automatic_optimization = False
 
     def training_step(self, x):
@@ -217,10 +218,20 @@ def other_methods(rank):
 
 def lightning_edited(rank):
     """What the program changes in a checkpoint holds, as it does without a method."""
+    class Scaled(Regression):
+        def __init__(self):
+            super().__init__()
+            self.register_buffer("scale", torch.ones(()))
+
+        def training_step(self, x):
+            return loss_of(self.net, self.scale * x)
+
     edits = {"weights": lambda saved: saved["state_dict"]["net.0.weight"].mul_(0.5),
              "moments": lambda saved: saved["optimizer_states"].clear(),
+             "moment": lambda saved: saved["optimizer_states"][0]["state"][1]["exp_avg"].zero_(),
+             "buffer": lambda saved: saved["state_dict"]["scale"].fill_(7),
              "rate": lambda saved: saved["optimizer_states"][0]["param_groups"][0].update(lr=1e-3)}
-    fit("bsp", saver=ModelCheckpoint("first", "{epoch}"), max_epochs=1)
+    fit("bsp", Scaled(), saver=ModelCheckpoint("first", "{epoch}"), max_epochs=1)
     found, told = {}, {}
     for case, edit in edits.items():
         saved = torch.load("first/epoch=0.ckpt")
@@ -228,9 +239,23 @@ def lightning_edited(rank):
         torch.save(saved, f"{case}.ckpt")
         with warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always")
-            found[case] = [flat(fit(name, resume=f"{case}.ckpt")) for name in (None, "bsp")]
+            found[case] = [flat(fit(name, Scaled(), f"{case}.ckpt")) for name in (None, "bsp")]
         told[case] = any("the method starts anew" in str(each.message) for each in caught)
     return found, told
+
+
+def lightning_saved_on_exception(rank):
+    class Failing(Regression):
+        def training_step(self, x):
+            if self.global_step == 3:
+                raise ValueError("the program's own")
+            return super().training_step(x)
+
+    def moments(name):
+        error_of(fit, name, Failing(), saver=OnExceptionCheckpoint(str(name)))
+        return flat(torch.load(f"{name}/on_exception.ckpt")["optimizer_states"][0]["state"][0])
+
+    return {"moments": (moments(None), moments("bsp"))}
 
 
 def lightning_on_one_rank(rank):
@@ -292,7 +317,10 @@ class Lightning(Case):
         ((found, told),) = on_ranks(lightning_edited, count=1)
         for case, (wanted, weights) in found.items():
             self.assertEqual(weights, wanted, case)
-        self.assertEqual(told, {"weights": True, "moments": True, "rate": False})
+        self.assertEqual(told, {case: case != "rate" for case in found})
+
+    def test_a_checkpoint_after_an_exception_has_the_state_of_the_server(self):
+        self.assert_pairs_equal(on_ranks(lightning_saved_on_exception, count=1))
 
     def test_other_methods_clip_and_end_with_equal_weights(self):
         self.assertEqual(*on_ranks(other_methods))

@@ -110,6 +110,8 @@ class States(unittest.TestCase):
         for told, wrong in (("not from sampler.state_dict()", "state.pt"),
                             ("not from sampler.state_dict()", Run().method.state_dict()),
                             ("'seed' is missing", {"version": 1, "samples": 9}),
+                            ("its epoch is -1", {**state, "epoch": -1}),
+                            ("its epoch is 0.5", {**state, "epoch": 0.5}),
                             ("-3 of 9 samples", {**state, "taken": -3}),
                             ("10 of 9 samples", {**state, "taken": 10})):
             self.assertIn(told, error_of(sampler.load_state_dict, wrong))

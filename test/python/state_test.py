@@ -498,5 +498,23 @@ class State(unittest.TestCase):
         self.assertEqual(ranks.values(1, outlives), [0.0])
 
 
+def without_a_momentum(rank: int, name: str) -> str:
+    run = Run(name, {}, 0.9)
+    run.train(rank, 0, 2)
+    saved = run.method.state_dict()
+    del saved["others"].get("server", saved["others"])["optimizer"]["state"][0]
+    try:
+        run.method.load_state_dict(saved)
+    except ValueError as error:
+        return str(error)
+    return ""
+
+
+class OptimizerStates(unittest.TestCase):
+    def test_one_that_has_lost_a_tensor_is_refused(self) -> None:
+        for name in ("synchronous", "bsp"):
+            self.assertIn("lacks 30 of the values", ranks.values(1, without_a_momentum, name)[0])
+
+
 if __name__ == "__main__":
     unittest.main()

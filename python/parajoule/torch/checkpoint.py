@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Callable, ContextManager
 
+import torch
+
 from parajoule.torch import state, transfer, weights
 from parajoule.torch.start import throw_first
 from parajoule.torch.state import Parts
@@ -60,15 +62,33 @@ def load(parts: Parts, saved: Any) -> None:
 
 
 def is_outdated(parts: Parts, saved: Any) -> bool:
-    """Whether a framework has loaded other weights than the averaged ones in `saved`, or has left
-    out the optimizer's state. What is damaged is not: `load` refuses it."""
+    """Whether a framework has loaded other weights, buffers or optimizer state than it was shown
+    when `saved` was made. What is damaged is not outdated: `load` refuses it."""
     if not isinstance(saved, dict) or _damage(saved):
         return False
-    others = saved["states"][0]["others"]
-    then = others.get("server", {}).get("optimizer") or others.get("optimizer", {})
-    if then.get("state") and not getattr(parts.others["optimizer"], "state", True):
-        return True
-    return not weights.are_loaded(parts.training.replica.model, saved["averaged"]["tensors"])
+    return not (weights.are_loaded(parts.training.replica.model, saved["averaged"])
+                and _has_state(parts.others["optimizer"], saved["states"]))
+
+
+def _has_state(optimizer: Any, states: list[dict[str, Any]]) -> bool:
+    """Whether it has the servers' state or, without any, rank 0's. Servers number the parameters
+    in the same order, but leave out frozen ones."""
+    then: dict[int, Any] = {}
+    for each in states:
+        then.update(each["others"].get("server", {}).get("optimizer", {}).get("state", {}))
+    then = then or states[0]["others"].get("optimizer", {}).get("state", {})
+    old, new = ([found[key] for key in sorted(found, key=_number) if found[key]]
+                for found in (then, optimizer.state_dict().get("state", {})))
+    if len(old) != len(new):
+        return len(old) < len(new)
+    return all(weights.has_value(now.get(name), value) for before, now in zip(old, new)
+               if isinstance(before, dict) for name, value in before.items()
+               if isinstance(value, torch.Tensor))
+
+
+def _number(key: Any) -> int:
+    """Some optimizers also keep state under names."""
+    return key if isinstance(key, int) else -1
 
 
 _ADVICE = "rank 0 loads the checkpoint, and the others the same one or None"
@@ -122,7 +142,7 @@ def _restarted(parts: Parts, then: dict[str, Any]) -> dict[str, Any]:
     # A method that goes by the learning rates must not forget an earlier decay.
     kept = ("epochs", "entries", "entry_sizes") if traits.needs_rates else ("epochs",)
     return {**new, **{name: then[name] for name in kept}, "others": others, "steps": steps,
-            "all_steps": None}
+            "all_steps": None, "other_sizes": {**then.get("other_sizes", {}), "server": 0}}
 
 
 def _refusal(parts: Parts, then: dict[str, Any]) -> str | None:

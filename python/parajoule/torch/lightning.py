@@ -93,6 +93,8 @@ class MethodCallback(Callback):
         self._validation.close()
         if self._methods is not None:
             self._methods.release()
+            for method in self._methods.each:  # for OnExceptionCheckpoint, which comes next
+                method.salvage()
         self._methods = None
 
 

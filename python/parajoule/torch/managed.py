@@ -103,6 +103,9 @@ class ManagedMethod(Method):
         self._bypass.stop()
         self._wrappers.switch_on()
 
+    def salvage(self) -> None:
+        self._result.salvage()
+
     def checkpoint(self) -> dict[str, Any] | None:
         """Without frozen parameters, which are the framework's to save."""
         self._unfinished.kept = self._unfinished.steps
@@ -223,7 +226,9 @@ class Methods:
     def _current(self, saved: Any, place: str) -> list[Any] | None:
         """`saved`, if it belongs to what the framework has loaded."""
         if saved is None:
-            warn("the checkpoint has no state of the method, which starts anew from its weights")
+            empty = not any(getattr(method.optimizer, "state", True) for method in self.each)
+            warn("the checkpoint has no state of the method, which starts anew from its weights"
+                 + ("; the optimizer has no state either" if empty else ""))
             return None
         if not isinstance(saved, list) or not saved:
             raise ValueError(f"{place} is damaged: it has no list of the methods' checkpoints")

@@ -9,6 +9,7 @@ import torch
 
 from parajoule.torch import consensus, library, optimizers
 from parajoule.torch.checks import Checks
+from parajoule.torch.copies import copied
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.server_optimizer import ParameterStates
 from parajoule.torch.telling import warn
@@ -17,7 +18,7 @@ from parajoule.torch.training import Training
 
 class Result:
     """Joins the method's weights, those that the program has loaded, and the rest of the model.
-    All ranks call it together."""
+    All ranks call `shown` and `finish` together."""
 
     def __init__(self, ranks: Ranks, training: Training, optimizer: Any, checks: Checks) -> None:
         self._ranks, self._training, self._optimizer = ranks, training, optimizer
@@ -52,6 +53,17 @@ class Result:
         consensus.assign(self._checks.consensus.values(finite))
         self._checks.consensus.leave()
         _swap_states(self._optimizer, self._parameters, self._server_states())
+
+    def salvage(self) -> None:
+        """Gives the optimizer the state of the only server, if that is here. One rank may call it
+        alone, after a failure."""
+        server = self._training.background.server
+        if self._training.traits.servers != 1:
+            return
+        self._training.is_saved = True  # only rank 0's optimizer is written
+        if server is not None:
+            states = {key: dict(state) for key, state in server.optimizer_state().items()}
+            _swap_states(self._optimizer, self._parameters, copied(states))
 
     def _prepare(self) -> tuple[bool, set[int]]:
         """Whether this rank's weights are finite, and which of them the program has loaded."""

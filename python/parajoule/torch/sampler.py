@@ -157,18 +157,21 @@ class Sampler(torch.utils.data.Sampler):
         if state["samples"] != self._count:
             raise ValueError(f"the state is of a data set of {state['samples']} samples, but this "
                              f"one has {self._count}")
+        if not hasattr(state["epoch"], "__index__") or state["epoch"] < 0:
+            raise ValueError(f"the state is damaged: its epoch is {state['epoch']!r}")
         if state["taken"] not in range(self._count + 1):
             raise ValueError(f"the state is damaged: {state['taken']!r} of {self._count} samples "
                              "are taken")
-        position = Position(state["epoch"], state["taken"])
+        position = Position(int(state["epoch"]), int(state["taken"]))
         same = (state["seed"], state["shuffle"], position) == (
             self._seed, self._shuffle, self._tracker.position)
         self._seed, self._shuffle = state["seed"], state["shuffle"]
         if not same or self._shares.ends_at(position):  # else a loop under way may go on
             self._tracker.seek(position, loaded=True)
         if _mark(self._order(position.epoch)) != state["order"]:
-            raise ValueError("this version of PyTorch shuffles in another order than the one that "
-                             "saved the state; go on with that one until the epoch ends")
+            raise ValueError("the state's seed or epoch was edited, or this version of PyTorch "
+                             "shuffles in another order than the one that saved the state; then go "
+                             "on with that one until the epoch ends")
 
     def _compare_loop(self, start: Position) -> None:
         """With a Method, steps are compared instead, so one rank alone may look at the data."""

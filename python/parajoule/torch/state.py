@@ -5,6 +5,8 @@ from __future__ import annotations
 import functools
 from typing import Any, Callable, NamedTuple
 
+import torch
+
 from parajoule.torch import entries, library, weights
 from parajoule.torch.copies import copied, on_host
 from parajoule.torch.epochs import Epochs
@@ -44,13 +46,21 @@ def saved(parts: Parts, frozen: bool = True) -> dict[str, Any]:
         steps = parts.meetings.meet("state_dict()")
     training.run(library.SAVE)
     own = entries.saved(training.running)
+    others = {name: on_host(other.state_dict()) for name, other in parts.others.items()}
     return {"version": VERSION, "method": parts.name, "options": parts.options,
             "rank": parts.ranks.rank, "ranks": parts.ranks.count, "steps": parts.meetings.steps,
             "all_steps": steps, "run": parts.ranks.key, "steps_per_epoch": _steps_per_epoch(parts),
             "optimizer": type(parts.others["optimizer"]).__name__, "epochs": parts.epochs.state(),
             "entries": own, "entry_sizes": entries.sizes(own),
             **weights.saved(training.replica.model, frozen),
-            "others": {name: on_host(other.state_dict()) for name, other in parts.others.items()}}
+            "others": others, "other_sizes": {name: _size(each) for name, each in others.items()}}
+
+
+def _size(value: Any) -> int:
+    """The number of values in it."""
+    if isinstance(value, (dict, list, tuple)):
+        return sum(map(_size, value.values() if isinstance(value, dict) else value))
+    return int(value.numel()) if isinstance(value, torch.Tensor) else 1
 
 
 def _steps_per_epoch(parts: Parts) -> int:
@@ -65,10 +75,10 @@ def load(parts: Parts, state: Any) -> None:
     training.enter()
     throw_first(parts.ranks.told(damage(state) or _refusal(parts, state)))
     compare(parts, state)
-    loads = {name: functools.partial(_load_copy, other.load_state_dict, state["others"][name])
+    loads = {name: functools.partial(_load_other, other, state, name)
              for name, other in parts.others.items()}
     load_each(parts, {
-        **loads, "epochs": lambda: _load_copy(parts.epochs.load, state["epochs"]),
+        **loads, "epochs": lambda: parts.epochs.load(copied(state["epochs"])),
         "model": lambda: weights.load(training.replica.model, state)})
     parts.meetings.steps = state["steps"]
     entries.put(training.running, state["entries"])
@@ -87,8 +97,12 @@ def compare(parts: Parts, state: dict[str, Any]) -> None:
                              f"{other}; load states that the ranks have saved together")
 
 
-def _load_copy(take: Callable[[Any], Any], value: Any) -> None:
-    take(copied(value))
+def _load_other(other: Any, state: dict[str, Any], name: str) -> None:
+    """An optimizer would take a lost tensor for one that it has not made yet."""
+    other.load_state_dict(copied(state["others"][name]))
+    lost = state.get("other_sizes", {}).get(name, 0) - _size(state["others"][name])
+    if lost > 0:
+        raise ValueError(f"it is damaged, and lacks {lost} of the values that were saved")
 
 
 def load_each(parts: Parts, loads: dict[str, Callable[[], Any]]) -> None:

@@ -39,7 +39,7 @@ class Training:
         self._samples = 0
         self._changed = False  # gradients, by the program, before they are summed
         self._entered = False
-        self.is_saved = False  # by SAVE, since the last step
+        self.is_saved = False  # the program has been given its state since the last step
         self.background = Background(self.running)
         self._close = weakref.finalize(self, self.background.close) if traits.answers else None
         device = torch.device("cpu") if traits.answers else start.model.device

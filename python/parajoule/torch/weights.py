@@ -58,11 +58,22 @@ def load(model: Model, state: dict[str, Any]) -> None:
                 parameter.copy_(value)
 
 
-def are_loaded(model: Model, values: list[torch.Tensor]) -> bool:
-    """Whether the trained parameters have these values, rounded to their type."""
-    return [p.shape for p in model.parameters] == [each.shape for each in values] and all(
-        torch.allclose(p.detach().cpu(), value.to("cpu", p.dtype), rtol=0, atol=0, equal_nan=True)
-        for p, value in zip(model.parameters, values))
+def are_loaded(model: Model, state: dict[str, Any]) -> bool:
+    """Whether the trained parameters and the buffers have the values from `saved`."""
+    values, buffers = state["tensors"], state["buffers"]
+    return (len(values) == len(model.parameters) and all(map(has_value, model.parameters, values))
+            and all(has_value(layer._buffers[name], buffers[path])
+                    for path, (layer, name) in _places(model).items() if path in buffers))
+
+
+def has_value(tensor: Any, value: torch.Tensor) -> bool:
+    """Whether it equals the value, rounded to its type. Of sparse ones, only the shape counts."""
+    if not isinstance(tensor, torch.Tensor) or tensor.shape != value.shape:
+        return False
+    if tensor.layout != torch.strided or tensor.is_quantized:
+        return True
+    now, then = tensor.detach().cpu(), value.to("cpu", tensor.dtype)
+    return bool(((now == then) | now.isnan() & then.isnan()).all())
 
 
 def _fitted(layer: torch.nn.Module, name: str, path: str, value: torch.Tensor) -> torch.Tensor:
