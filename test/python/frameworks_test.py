@@ -403,11 +403,16 @@ def accelerate_resumed(rank):
             averaged = flat(first.net)
             first.accelerator.save_state(name)
         first.accelerator.save_model(first.model, f"{name}/alone")
+        own, schedule = first.method.checkpoint(), first.schedule.state_dict()
         first.end()
         second = Loop(name)
         second.accelerator.load_state(name)
         resumed = second.train(1).end()
         found[name] = Loop(name).train(2).end(), resumed
+        third = Loop(name)
+        third.schedule.load_state_dict(schedule)
+        third.method.load_state_dict(own)
+        found[f"{name} by hand"] = resumed, third.train(1).end()
         for folder in (name, f"{name}/alone"):
             found[f"{folder} saved"] = averaged, flat(
                 safetensors.torch.load_file(f"{folder}/model.safetensors"))

@@ -461,6 +461,35 @@ class Loops(Case):
         self.assert_warned(program, "synchronous", "loading on one rank")
         self.assert_warned(program, "bsp", "load weights on all ranks")
 
+    def test_a_dropped_gradient_holds_its_layer_or_is_a_warning(self) -> None:
+        def program(name: str) -> list[float]:
+            model = DDP(network())
+            optimizer = sgd(model, weight_decay=0.1)
+            stepper = optimizer if name == "DDP" else Method(name, model, optimizer)
+            backward(model, 0)
+            model.module[4].weight.grad = None
+            stepper.step()
+            if name != "DDP":
+                stepper.finish()
+            return weights(model)
+
+        self.assert_like_ddp(program)
+        self.assert_warned(program, "local_sgd", "4.weight was set to None")
+
+    def test_only_a_filter_with_its_text_hides_a_warning(self) -> None:
+        def program(text: str) -> list[str]:
+            warnings.filterwarnings("ignore", text)
+            model = network()
+            method = Method("synchronous", model, sgd(model))
+            backward(model, 0)
+            nn.utils.clip_grad_norm_(model.parameters(), 0.01)
+            return printed(lambda: (method.step(), method.finish()))
+
+        by_text, blanket = self.quietly(program, "gradients were changed", "")
+        self.assertEqual(by_text, [[], []])
+        for lines in blanket:
+            self.assert_line(lines, "parajoule: warning: gradients were changed")
+
     def test_a_moving_average_outside_of_the_model_is_a_warning(self) -> None:
         def program(name: str, inside: bool = False) -> list[float]:
             model = network()

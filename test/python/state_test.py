@@ -14,6 +14,7 @@ import warnings
 from typing import Any
 from unittest import mock
 
+import numpy
 import ranks
 import torch
 from parajoule.torch import Method, Sampler, meetings
@@ -510,7 +511,17 @@ def without_a_momentum(rank: int, name: str) -> str:
     return ""
 
 
+def saved_rate(_: int) -> Any:
+    run = Run("synchronous", {}, 0.9)
+    run.optimizer.param_groups[0]["lr"] = numpy.float64(0.25)
+    return run.method.state_dict()["others"]["optimizer"]["param_groups"][0]["lr"]
+
+
 class OptimizerStates(unittest.TestCase):
+    def test_a_rate_from_numpy_is_saved_as_a_plain_number(self) -> None:
+        (rate,) = ranks.values(1, saved_rate)
+        self.assertEqual((type(rate), rate), (float, 0.25))
+
     def test_one_that_has_lost_a_tensor_is_refused(self) -> None:
         for name in ("synchronous", "bsp"):
             self.assertIn("lacks 30 of the values", ranks.values(1, without_a_momentum, name)[0])

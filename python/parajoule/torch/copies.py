@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import copy
-from typing import Any, Callable
+import numbers
+from typing import Any, Callable, cast
 
 import torch
 
@@ -32,4 +33,6 @@ def _mapped(state: Any, change: Callable[[torch.Tensor], torch.Tensor]) -> Any:
         return made
     if type(state) in (list, tuple):
         return type(state)(_mapped(value, change) for value in state)
+    if type(state).__module__ == "numpy" and isinstance(state, numbers.Real):
+        return cast(Any, state).item()  # such as a rate; torch.load(weights_only=True) refuses it
     return copy.deepcopy(state)

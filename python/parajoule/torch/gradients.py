@@ -76,6 +76,13 @@ class Gradients:
         assert seen is not None, "a pass has begun"
         return self._taken() + [i for i, passes in enumerate(seen) if passes < self._passes]
 
+    def dropped(self) -> list[int]:
+        """The trained parameters whose gradient the program has set to None since a pass, unless
+        it has done so for all. Call it before `changed`."""
+        parameters = self._parameters
+        found = [i for i in self._left if parameters[i].grad is None and parameters[i].requires_grad]
+        return found if len(found) < len(self._left) else []
+
     def changed(self) -> bool:
         """Whether the program has changed or replaced one since the pass that added to it.
 

@@ -205,6 +205,16 @@ class Methods:
             found = [method.checkpoint() for method in self.each]
         return found if self._ranks.rank == 0 else None
 
+    def load_state_dict(self, saved: list[Any] | None) -> None:
+        """Resumes from `checkpoint()`, in a program that writes its own files."""
+        wrong = saved is not None and (not isinstance(saved, list) or len(saved) != len(self.each))
+        self.each[0].meet_to_load()
+        throw_first(self._ranks.told(
+            f"the state is not a checkpoint() of {len(self.each)} optimizers" if wrong else None))
+        with self.own_weights():
+            for method, own in zip(self.each, saved or itertools.repeat(None)):
+                method.load_state_dict(own)
+
     def load(self, read: Callable[[], Any], place: str) -> None:
         """Resumes, after the framework has loaded its own checkpoint. Only rank 0 calls `read`,
         which returns what `checkpoint` did, or None. `place` is where that is stored."""

@@ -24,6 +24,17 @@ def place_of_caller() -> tuple[str, int]:
     return frame.f_code.co_filename, frame.f_lineno
 
 
+def _is_hidden_by_chance(message: str) -> bool:
+    """Whether a filter ignores it, and none has its text."""
+    matching = [(action, text) for action, text, category, module, line in warnings.filters
+                if issubclass(UserWarning, category) and not module and not line
+                and (text is None or text.match(message))]
+    return bool(matching) and matching[0][0] == "ignore" and not any(text for _, text in matching)
+
+
 def warn(message: str, place: tuple[str, int] | None = None) -> None:
+    """Many scripts switch off all warnings, but ours say that the result is wrong."""
+    if _is_hidden_by_chance(message):
+        tell(f"warning: {message}")
     file, line = place or place_of_caller()
     warnings.warn_explicit(message, UserWarning, file, line, registry=_told)

@@ -82,6 +82,11 @@ class Training:
     def step(self, progress: library.Progress, closure: Closure | None) -> Any:
         """Returns the loss of the closure."""
         self._closure, self._loss, self._samples = closure, None, progress.samples
+        if closure is None and not self.traits.gradients_only:
+            for i in self.gradients.dropped()[:1]:
+                warn(f"the gradient of {self.replica.model.names[i]} was set to None, which "
+                     f"{self._name} takes for zero, so momentum and weight decay still move it; "
+                     "to hold it still, use requires_grad_(False)")
         changed = self.gradients.changed()  # before a closure, the program has only zeroed them
         self._changed = closure is None and (changed or self.gradients.changed_values())
         resumed = self.loaded.check_resumed()
