@@ -3,8 +3,9 @@
 
     PATH=build/release/bin:$PATH PYTHONPATH=python $(.ci/python-torch newest) bench/pytorch.py
 
-The ways take turns. Each line has the medians of the wall time and of a rank's processor time, and
-how far the trained weights are from those of DDP. The exit status is 1 if they are too far.
+The ways take turns in a shuffled order. Each line has the median step time, the median of the rounds'
+ratios to DDP with its 95 % interval, a rank's processor time, and how far the trained weights are from
+those of DDP. The exit status is 1 if they are too far.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from __future__ import annotations
 import argparse
 import itertools
 import pathlib
+import random
 import statistics
 import sys
 import time
@@ -27,7 +29,7 @@ from torch.nn.parallel import DistributedDataParallel
 sys.path.append(str(pathlib.Path(__file__).parents[1] / "test/python"))
 import ranks
 
-ROUNDS, STEPS, CLASSES = 20, 5, 10
+ROUNDS, STEPS, CLASSES = 60, 5, 10
 TOLERANCE = 1e-3  # of how far the weights have moved; with more than two ranks, sums round apart
 Step = Callable[[], object]
 
@@ -62,6 +64,7 @@ WAYS = [("DDP", "gloo"), ("loop", "gloo"), ("closure", "gloo"), ("loop", "shared
 class Result(NamedTuple):
     wall: float  # milliseconds a step
     processor: float
+    ratios: list[float]  # of each round to that of DDP
     apart: float  # distance from the weights of DDP, divided by how far those have moved
 
 
@@ -108,11 +111,14 @@ def timed(_: int, name: str) -> list[Result]:
     """Of each way."""
     models = [made(name) for _ in WAYS]
     steps = [step_of(model, MODELS[name][1], *way) for model, way in zip(models, WAYS, strict=True)]
-    rounds = [[one_round(step) for step in steps] for _ in range(ROUNDS)]
+    order = random.Random(0)  # equal on all ranks
+    rounds = [{i: one_round(steps[i]) for i in order.sample(range(len(steps)), len(steps))}
+              for _ in range(ROUNDS)]
     wanted = weights(models[0])
     moved = (wanted - weights(made(name))).norm()
     return [Result(statistics.median(times[i][0] for times in rounds),
                    statistics.median(times[i][1] for times in rounds),
+                   [times[i][0] / times[0][0] for times in rounds],
                    float((weights(model) - wanted).norm() / moved))
             for i, model in enumerate(models)]
 
@@ -121,9 +127,12 @@ def show(name: str, results: list[Result]) -> None:
     sizes = [p.numel() for p in made(name).parameters()]
     print(f"{name}: {sum(sizes)} parameters in {len(sizes)} tensors")
     ddp = results[0]
-    for way, (wall, used, apart) in zip(WAYS, results, strict=True):
-        print(f"  {', '.join(way):23} {wall:6.2f} ms ({wall / ddp.wall:.2f})   {used:6.2f} ms of a "
-              f"processor ({used / ddp.processor:.2f})   weights apart by {apart:.2g}")
+    outside = int(ROUNDS / 2 - ROUNDS ** 0.5) - 1  # ratios beyond each bound, by the sign test
+    for way, (wall, used, ratios, apart) in zip(WAYS, results, strict=True):
+        low, *_, high = sorted(ratios)[outside:-outside]
+        print(f"  {', '.join(way):23} {wall:6.2f} ms  {statistics.median(ratios):.2f} ({low:.2f} to "
+              f"{high:.2f})   {used:6.2f} ms of a processor ({used / ddp.processor:.2f})   weights "
+              f"apart by {apart:.2g}")
 
 
 def main() -> None:
