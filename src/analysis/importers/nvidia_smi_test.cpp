@@ -293,6 +293,13 @@ TEST(NvidiaSmi, TellsNodesApartThatWriteIntoOneFile) {
   EXPECT_THAT(setting_of(two_nodes("pstate", "P0"), "import.doubt"), HasSubstr("2 times as high"));
 }
 
+TEST(NvidiaSmiNames, HaveNoUnitOrZoneThatIsIgnored) {
+  const std::string rows = "\n2026/01/01 10:00:00.000, 100\n2026/01/01 10:00:01.000, 100\n";
+  EXPECT_EQ(read_text("timestamp [UTC], power.draw [W]" + rows).runs.size(), 1u);
+  for (const char* head : {"timestamp, power.draw [mW]", "timestamp [UTC+1], power.draw [W]"})
+    EXPECT_THROW(read_text(head + rows), base::Error) << head;
+}
+
 TEST(Rounds, ShowHowManyProgramsWroteALog) {
   base::Stream random{1};
   const auto writers = [&](const std::vector<double>& phases, double jitter) {

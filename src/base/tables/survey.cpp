@@ -47,6 +47,7 @@ class Surveyor {
     found_.typed = notation.typed;
     found_.from_1904 = notation.from_1904;
     found_.clean = !notation.typed;  // texts are in quotes, which not every reader takes away
+    check_names();
   }
 
   void row(std::string_view row, const Rows& rows) {
@@ -113,14 +114,33 @@ class Surveyor {
     bool more = true;
     for (std::size_t at = 0; more && at < head_.columns.size(); ++at) {
       more = take_cell(row, head_.separator, cell);
-      const Column& column = head_.columns[at];
-      if (column.holds != Holds::number) continue;
-      const auto one =
-          written_number("1 " + std::string(cell.text), DecimalMark::point, column.unit);
-      if (one && number_of(*one) != 1)
-        throw wrong(line_, fmt::format("the unit '{0}' is not {1}, which this column must have: "
-                                       "convert the numbers, or write {0} behind each of them",
-                                       base::shown(cell.text), column.unit));
+      check_unit(head_.columns[at], cell.text, line_);
+    }
+  }
+
+  void check_unit(const Column& column, std::string_view unit, std::size_t line) const {
+    if (column.holds != Holds::number) return;
+    const auto one = written_number("1 " + std::string(unit), DecimalMark::point, column.unit);
+    if (one && number_of(*one) != 1)
+      throw wrong(line, fmt::format("the unit '{0}' is not {1}, which this column must have: "
+                                    "convert the numbers, or move {0} behind each of them",
+                                    base::shown(unit), column.unit));
+  }
+
+  /// The readers of logs pass over what a name has in brackets, as in `power.draw [mW]`.
+  void check_names() const {
+    std::vector<std::string_view> names;
+    split(head_.names, layout_.separator, names);
+    for (std::size_t at = 0; at < std::min(names.size(), head_.columns.size()); ++at) {
+      const std::size_t open = names[at].find(" [");
+      if (open == names[at].npos) continue;
+      std::string_view inside = names[at].substr(open + 2);
+      inside = inside.substr(0, inside.find(']'));
+      check_unit(head_.columns[at], inside, head_.line);
+      if (head_.columns[at].holds == Holds::log_time && zone_of(inside) != 0)
+        throw wrong(head_.line, fmt::format("'{}': remove the brackets from the name, and give a "
+                                            "time zone with --zone",
+                                            base::shown(names[at])));
     }
   }
 
