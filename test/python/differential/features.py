@@ -34,9 +34,11 @@ ALL = (*MODEL, *OPTIMIZER, *WRAPPER, *LOOP, "gloo", "three_ranks")
 MAY_BE_TOLD = {"rates_differ": "learning rate", "communication_hook": "communication hook",
                "clip_by_hand": "method.clip()", "data_buffer": "buffer",
                "frozen_later": "still had a gradient"}
-# The other methods may also say that a server or a service cannot follow these.
+# The other methods may also say that a server or a service cannot follow these, or that
+# their own state was left out.
 MAY_BE_TOLD_BY_OTHERS = {"loaded": "between two steps", "clamped": "between two steps",
-                         "ignored_parameters": "a server updates the weights"}
+                         "ignored_parameters": "a server updates the weights",
+                         "restarted": "does not know of an earlier decay"}
 
 # With these, DDP adds in another order or divides at another point, so the last bits may differ.
 _ROUNDED = ("three_ranks", "sparse_embedding", "accumulation")
