@@ -192,7 +192,7 @@ def arguments(bench):
 def no_command(bench):
     """Nothing to run, and options that are none: status 2 and one line, nothing started."""
     for options in ([], ["--rate", "0"], ["--rate", "2khz"], ["--rate", "ten"], ["--idle", "-1s"],
-                    ["--idle", "1h"], ["--pue", "0.5"], ["--price", "nan"], ["--no-such"]):
+                    ["--idle", "1kg"], ["--pue", "0.5"], ["--price", "nan"], ["--no-such"]):
         command = [] if not options else ["touch", "started"]
         status, output, errors = bench.run(command, options)
         assert status == 2 and errors.count(b"\n") == 1, (options, errors)
