@@ -1,26 +1,20 @@
 # `parajoule report` on records of made-up runs, one case a test.
 find_program(PARAJOULE_PYTHON python3 REQUIRED)
 
-set(cases planted_wastes clean_run sensors_on_an_equal_footing unmetered_part methods_apart
+# report_cases(SCRIPT CASE...)
+function(report_cases script)
+  set(command ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script}.py)
+  add_test(NAME report.all_of_${script}_are_registered COMMAND ${command} --registered ${ARGN})
+  foreach(case IN LISTS ARGN)
+    add_test(NAME report.${case}
+      COMMAND ${command} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
+    set_tests_properties(report.${case} PROPERTIES LABELS report TIMEOUT 120)
+    left_to_asan(report.${case})
+  endforeach()
+endfunction()
+
+report_cases(report planted_wastes clean_run sensors_on_an_equal_footing unmetered_part methods_apart
   quality_on_the_way odd_records comparison commands_without_devices one_afternoon
   which_is_cheaper rehearsals predictions watching)
-
-set(report ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/report.py)
-add_test(NAME report.all_are_registered COMMAND ${report} --registered ${cases})
-foreach(case IN LISTS cases)
-  add_test(NAME report.${case}
-    COMMAND ${report} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
-  set_tests_properties(report.${case} PROPERTIES LABELS report TIMEOUT 120)
-  left_to_asan(report.${case})
-endforeach()
-
-# What a person reads on the page.
-set(cases partly_metered sweep_of_methods published_study names_stay_text long_names)
-set(reading ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/reading.py)
-add_test(NAME report.all_readings_are_registered COMMAND ${reading} --registered ${cases})
-foreach(case IN LISTS cases)
-  add_test(NAME report.${case}
-    COMMAND ${reading} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
-  set_tests_properties(report.${case} PROPERTIES LABELS report TIMEOUT 120)
-  left_to_asan(report.${case})
-endforeach()
+report_cases(reading partly_metered sweep_of_methods published_study names_stay_text long_names)
+report_cases(methods target_first servers older_records ended_at_the_target elastic one_run)

@@ -26,6 +26,7 @@ class Bench:
         self.program, self.folder = program, pathlib.Path(folder)
         self.folder.mkdir(parents=True)
         self.started = []
+        self.output = ""  # of the last report
 
     def run(self, *words):
         done = subprocess.run([self.program, *words], cwd=self.folder, capture_output=True,
@@ -34,7 +35,7 @@ class Bench:
 
     def report(self, *words):
         """The page as programs read it, by section."""
-        status, _, errors = self.run("report", *words, "-o", "page")
+        status, self.output, errors = self.run("report", *words, "-o", "page")
         assert status == 0, errors
         page = json.loads((self.folder / "page" / "report.json").read_text())
         schema = json.loads((ROOT / "docs" / "report.schema.json").read_text())
@@ -92,7 +93,8 @@ def planted_wastes(bench):
     # Without the delay the others wait less, and the slow rank computes less.
     true = 100 * (3 * 0.9 * share("exposed_communication") + 0.3 * share("forward") +
                   0.6 * share("backward")) / 3600
-    assert change == "Rank 2 was slowest in 100 % of the steps; try other cores for it.", change
+    assert change.startswith("The ranks wait for slower ones"), change
+    assert "Rank 2 on n0 is slow" in bench.output, bench.output
     assert abs(saved / true - 1) < 0.1, (saved, true)
 
 
@@ -313,9 +315,9 @@ def watching(bench):
     process = subprocess.Popen([bench.program, "report", "runs", "--watch", "-o", "page"],
                                cwd=bench.folder, stdout=subprocess.PIPE, text=True)
     bench.started.append(process)
-    assert "1 configuration:" in process.stdout.readline()
+    assert any("1 configuration:" in line for line in process.stdout)
     write(bench.folder / "runs", number=2, ranks=2)
-    assert "2 configurations" in process.stdout.readline()
+    assert any("2 configurations:" in line for line in process.stdout)
     page = bench.folder / "page" / "index.html"
     assert 'http-equiv="refresh"' in page.read_text()
     process.send_signal(signal.SIGINT)

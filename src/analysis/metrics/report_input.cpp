@@ -1,7 +1,6 @@
 #include "analysis/metrics/report_input.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <cstring>
 #include <fstream>
@@ -13,7 +12,10 @@
 
 #include <fmt/format.h>
 
+#include "analysis/metrics/earlier_records.h"
+#include "analysis/metrics/record_ranks.h"
 #include "analysis/metrics/report_point.h"
+#include "analysis/metrics/report_run.h"
 #include "analysis/metrics/report_traced.h"
 #include "analysis/metrics/run_series.h"
 #include "analysis/report/page.h"
@@ -29,34 +31,6 @@
 
 namespace parajoule::metrics {
 namespace {
-
-// The staleness in a record, for reports.
-
-/// From the settings `staleness.R.*`; none if it has no such setting.
-std::optional<report::RunStaleness> staleness_in(const store::Reader& record) {
-  constexpr std::string_view prefix = "staleness.";
-  std::map<int, report::RankStaleness> ranks;
-  for (const store::Setting& setting : record.rows<store::Setting>()) {
-    if (!setting.key.starts_with(prefix)) continue;
-    int rank = 0;
-    double value = NAN;
-    const char* const end = setting.key.data() + setting.key.size();
-    const auto read = std::from_chars(setting.key.data() + prefix.size(), end, rank);
-    std::from_chars(setting.value.data(), setting.value.data() + setting.value.size(), value);
-    if (read.ec != std::errc() || !std::isfinite(value)) continue;
-    const std::string_view name(read.ptr, end);
-    report::RankStaleness& row = ranks[rank];
-    row.rank = rank;
-    if (name == ".mean") row.mean = value;
-    if (name == ".max") row.most = value;
-    if (name == ".lead") row.lead = value;
-  }
-  if (ranks.empty()) return std::nullopt;
-  report::RunStaleness run{.run = fmt::format("{} ({})", record.run().name, record.run().id),
-                           .ranks = {}};
-  for (const auto& [rank, row] : ranks) run.ranks.push_back(row);
-  return run;
-}
 
 namespace fs = std::filesystem;
 using report::Point;
@@ -75,10 +49,12 @@ std::vector<std::string> series_names(const store::Reader& record) {
   return names;
 }
 
-/// What somebody could have set otherwise, of a run of ours.
+/// What somebody could have set otherwise, of a run of ours. Ranks and local batch are left to
+/// the columns, because servers and generations change them.
 std::map<std::string, std::string> settings_of(const store::Reader& record) {
   constexpr std::string_view told[] = {"default", "recipe", "file", "command line", "given"};
-  constexpr std::string_view apart[] = {"name", "records", "checkpoints", "seed", "prediction"};
+  constexpr std::string_view apart[] = {"name",       "records", "checkpoints",     "seed",
+                                        "prediction", "ranks",   "local_batch_size"};
   std::map<std::string, std::string> settings;
   for (const store::Setting& setting : record.rows<store::Setting>())
     if ((std::ranges::find(told, setting.origin) != std::end(told) &&
@@ -204,27 +180,59 @@ void add_commands(ReportInput& input) {
   }
 }
 
+const std::map<std::string, std::string>& settings_behind(const Point& row,
+                                                          const ReportInput& input) {
+  static const std::map<std::string, std::string> none;
+  const auto found = row.behind.empty() ? input.settings.end() : input.settings.find(row.behind[0]);
+  return found == input.settings.end() ? none : found->second;
+}
+
+/// A record has only the samples that were taken, and slow or lost ranks may skip some. Runs with
+/// the same data get the size of the one that took most.
+void equalise_data_sets(ReportInput& input) {
+  std::map<std::string, std::vector<Point*>> alike;
+  for (Point& row : input.rows) {
+    if (row.data.empty() || !row.data_set) continue;
+    std::string data =
+        fmt::format("{} {}", row.devices + row.servers, row.global_batch.value_or(0));
+    for (const auto& [key, value] : settings_behind(row, input))
+      if (key.starts_with("data") || key.starts_with(row.data + '.') || key == "steps" ||
+          key == "epochs")
+        data += fmt::format("\n{} {}", key, value);
+    alike[data].push_back(&row);
+  }
+  for (const auto& [data, rows] : alike) {
+    const auto most = std::ranges::max(rows, {}, &Point::data_set)->data_set;
+    for (Point* row : rows) row->data_set = most;
+  }
+}
+
+/// The settings in which runs of one configuration differ, by series. A method and a target change
+/// the configuration themselves, so they are compared over the whole series.
+std::map<std::string, std::set<std::string>> differing_keys(const ReportInput& input) {
+  std::map<std::string, std::set<std::string>> differ;
+  std::map<std::pair<std::string, std::string>, std::string> first;  // values, by scope and key
+  for (const Point& row : input.rows) {
+    const auto see = [&](const std::string& scope, const std::string& key,
+                         const std::string& value) {
+      if (first.try_emplace({scope, key}, value).first->second != value)
+        differ[row.series].insert(key);
+    };
+    const std::string configuration = report::anchor_of(row);
+    for (const auto& [key, value] : settings_behind(row, input))
+      see(key == "strategy" ? row.series : configuration, key, value);
+    see(row.series, "target_error", fmt::to_string(row.target.error.value_or(NAN)));
+    see(row.series, "target_loss", fmt::to_string(row.target.loss.value_or(NAN)));
+  }
+  return differ;
+}
+
 /// Runs that nothing tells apart but their settings get series of their own, named after these.
 void add_variants(ReportInput& input) {
-  std::map<std::string, std::vector<Point*>> alike;     // by configuration
-  std::map<std::string, std::set<std::string>> differ;  // keys, by series
-  for (Point& row : input.rows) alike[report::anchor_of(row)].push_back(&row);
-  const auto settings = [&](const Point& row) -> const auto& {
-    static const std::map<std::string, std::string> none;
-    const auto found =
-        row.behind.empty() ? input.settings.end() : input.settings.find(row.behind[0]);
-    return found == input.settings.end() ? none : found->second;
-  };
-  for (const auto& [configuration, rows] : alike)
-    for (const Point* row : rows)
-      for (const auto& [key, value] : settings(*row)) {
-        const auto& first = settings(*rows.front());
-        const auto there = first.find(key);
-        if (there != first.end() && there->second != value) differ[row->series].insert(key);
-      }
+  auto differ = differing_keys(input);
   for (Point& row : input.rows)
     for (const std::string& key : differ[row.series]) {
-      const auto& own = settings(row);
+      const auto& own = settings_behind(row, input);
       if (const auto value = own.find(key); value != own.end())
         row.variant += fmt::format(", {} {}", key, value->second);
     }
@@ -288,14 +296,17 @@ void keep_for_predictions(const store::Reader& record, ReportInput& input) {
 /// Whether a run is in no row, and why.
 bool is_left_out(const store::Reader& record, ReportInput& input) {
   const std::string who = "run " + run_name(record);
+  if (input.generations.contains(who)) return true;
   const store::Standing standing = record.standing();
   if (standing == store::Standing::done || record.setting("import.scope"))
     input.logs[run_name(record)] = log_of(record);
   std::string why;
   if (standing != store::Standing::done) {
     input.running += standing == store::Standing::running;
+    if (record.run().kind == store::Kind::run)
+      input.unfinished[who] = record.setting("strategy").value_or(record.run().name);
     why = fmt::format("{}, so it is left out", store::word_for(standing));
-  } else if (record.setting("continues")) {
+  } else if (record.setting("continues") && !is_elastic(record)) {
     why =
         "left out, because it is only the last part of a training (it continues an earlier record)";
   } else if (!input.counted.insert(record.setting("import.identity").value_or(record.run().id))
@@ -308,14 +319,37 @@ bool is_left_out(const store::Reader& record, ReportInput& input) {
   return !why.empty();
 }
 
+/// Adds the earlier generations of an elastic run. False if one is missing.
+bool add_generations(const store::Reader& last, ReportedRun& run, ReportInput& input) {
+  const auto missing = visit_earlier_records(last, [&](const store::Reader& record) {
+    prepend_generation(record, run);
+    const std::string who = "run " + run_name(record);
+    input.generations.insert(who);
+    input.unfinished.erase(who);
+    for (auto cause = input.left_out.begin(); cause != input.left_out.end();)
+      cause = std::erase(cause->second, who) > 0 && cause->second.empty()
+                  ? input.left_out.erase(cause)
+                  : std::next(cause);
+  });
+  if (missing)
+    input
+        .left_out[fmt::format(
+            "left out, because its earlier record {} cannot be read in its folder", *missing)]
+        .push_back("run " + run_name(last));
+  return !missing;
+}
+
 }  // namespace
 
 void add_record(const store::Reader& record, ReportInput& input) {
   keep_for_predictions(record, input);
   if (is_left_out(record, input)) return;
   const std::string who = "run " + run_name(record);
-  const auto [account, series] = account_with_series(record);
-  const Point run = point_of(record, account, series);
+  const RunWithSeries read = account_with_series(record);
+  const auto& [account, series] = read;
+  ReportedRun whole = reported_run(record, read);
+  if (!add_generations(record, whole, input)) return;
+  auto& [run, rows, uses, ranks] = whole;
   // Commands, and what other tools log, need not use any devices.
   const store::Kind kind = record.run().kind;
   const bool without = kind == store::Kind::measure ||
@@ -325,7 +359,10 @@ void add_record(const store::Reader& record, ReportInput& input) {
         .lacking[run.devices == 0 ? "the record does not say how many GPUs or ranks took part"
                                   : "duration unknown, so no device hours"]
         .push_back(who);
-  std::string configuration = report::anchor_of(run);
+  Point planned = run;
+  if (!run.data.empty())
+    planned.data_set.reset();  // the settings say it, and repeats may skip samples
+  std::string configuration = report::anchor_of(planned);
   const bool command = record.run().kind == store::Kind::measure;
   if (command)
     for (const auto& [key, text] : input.commands[run.behind.front()] = arguments_of(record))
@@ -334,7 +371,7 @@ void add_record(const store::Reader& record, ReportInput& input) {
       command ? std::map<std::string, std::string>() : settings_of(record);
   for (const auto& [key, value] : settings) configuration += '\n' + key + ' ' + value;
   const bool first = input.configurations.insert(configuration).second;
-  if (auto uses = uses_in(record, account, series)) {
+  if (uses) {
     uses->first = first;
     uses->configuration = configuration;
     input.uses.push_back(std::move(*uses));
@@ -346,10 +383,12 @@ void add_record(const store::Reader& record, ReportInput& input) {
         profile->run = fmt::format("{} × {} ({})", run.devices, run.hardware, record.run().id);
       input.profiles.push_back(std::move(*profile));
     }
-  if (auto stale = first ? staleness_in(record) : std::nullopt) input.staleness.push_back(*stale);
+  if (auto stale = staleness_in(record); first && !stale.empty())
+    input.staleness.push_back({ranks.front().run, std::move(stale)});
+  for (report::RunRanks& generation : ranks)
+    if (!generation.ranks.empty()) input.ranks.push_back(std::move(generation));
   tell_partial(account.whole.totals, who, input);
   if (const auto doubt = record.setting("import.doubt")) input.lacking[*doubt].push_back(who);
-  std::vector<Point> rows = with_energies(record, account, run);
   if (rows.empty()) {
     input.lacking["no energy"].push_back(who);
     rows.push_back(run);
@@ -383,6 +422,7 @@ void complete(ReportInput& input) {
   keep_rehearsals_apart(input);
   keep_one_label(input);
   keep_one_row_of_a_job(input);
+  equalise_data_sets(input);
   add_commands(input);
   add_variants(input);
   keep_hardware_apart(input);

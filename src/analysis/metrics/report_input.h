@@ -13,6 +13,7 @@
 #include "analysis/report/point.h"
 #include "analysis/report/predicted.h"
 #include "analysis/report/profile.h"
+#include "analysis/report/ranks.h"
 #include "analysis/report/staleness.h"
 #include "analysis/report/uses.h"
 #include "base/tables/notation.h"
@@ -29,11 +30,12 @@ struct ReportInput {
   std::vector<report::RunUses> uses = {};
   std::vector<report::Profiled> profiles = {};       ///< of the first run of some configurations
   std::vector<report::RunStaleness> staleness = {};  ///< likewise
-  std::vector<std::string> missing = {};             ///< lines of tables that could not be used
-  Causes left_out = {};                              ///< runs that are in no row
-  Causes lacking = {};                               ///< runs in a row that lacks a number
-  int running = 0;                                   ///< of those left out, runs that are going on
-  report::Predictions predictions = {};              ///< `plan/` finds them in the records below
+  std::vector<report::RunRanks> ranks = {};
+  std::vector<std::string> missing = {};  ///< lines of tables that could not be used
+  Causes left_out = {};                   ///< runs that are in no row
+  Causes lacking = {};                    ///< runs in a row that lacks a number
+  int running = 0;                        ///< of those left out, runs that are going on
+  report::Predictions predictions = {};   ///< `plan/` finds them in the records below
 
   /// Records by the ids of their runs, each once.
   using Records = std::map<std::string, std::filesystem::path>;
@@ -46,12 +48,14 @@ struct ReportInput {
   Logs logs = {};
   std::set<std::string> configurations = {};  ///< that a profile was looked for of
   std::set<std::string> counted = {};         ///< runs and tables: a copy is no repeat
+  std::set<std::string> generations = {};  ///< earlier records of the elastic runs that are counted
+  std::map<std::string, std::string> unfinished = {};  ///< methods of trainings left out, by run
 };
 
 /// A row for each label (measured, modelled, simulated) that the record has an energy of; one
 /// without energy if there is none. A run of a sweep stands in each regime that the sweep names.
-/// Leaves out a run that did not end as done, that is a part of a longer training, or that is there
-/// already.
+/// Leaves out a run that did not end as done, that was resumed, or that is there already. The last
+/// record of an elastic run brings the earlier ones with it.
 void add_record(const store::Reader& record, ReportInput& input);
 
 /// A record, a table of runs, a study, whatever they are called; or a folder: its records, and

@@ -1,11 +1,12 @@
 #include "analysis/metrics/report_point.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
+#include <map>
 
 #include <fmt/format.h>
 
+#include "analysis/metrics/record_ranks.h"
 #include "analysis/metrics/report_traced.h"
 #include "metering/measure/account.h"
 #include "runs/terminal/numbers.h"
@@ -17,11 +18,8 @@ using report::Measured;
 using report::Point;
 
 std::optional<double> number_in(const store::Reader& record, std::string_view key) {
-  const std::string text = record.setting(key).value_or("");
-  double number = 0;
-  const auto end = std::from_chars(text.data(), text.data() + text.size(), number).ptr;
-  if (text.empty() || end != text.data() + text.size() || !(number > 0)) return {};
-  return number;
+  const auto number = number_setting(record, key);
+  return number > 0.0 ? number : std::nullopt;
 }
 
 /// The kind of GPU, as its sensor names it, else the processors of the first node.
@@ -59,30 +57,49 @@ void add_work(const store::Stretch& work, double ranks_for_one, Point& point) {
   point.waiting = work.waited / (work.length() * work.devices);
 }
 
+/// The mean time of the ranks before their first phase of training.
+std::optional<double> start_up_hours(const store::Reader& record, const store::Stretch& work) {
+  if (work.devices == 0 || record.run().kind == store::Kind::rehearsal) return {};
+  std::map<int, base::Seconds> first;
+  for (const store::Phase& phase : record.rows<store::Phase>())
+    if (report::is_own_work(phase)) first.emplace(phase.rank, phase.begin);
+  if (first.empty()) return {};
+  base::Seconds sum(0);
+  for (const auto& [rank, begin] : first) sum += std::max(begin, work.begin) - work.begin;
+  return base::hours(sum) / double(first.size());
+}
+
 /// Quality at the end, and at each evaluation with what had been spent by then.
 void add_error(const store::Reader& record, const RunAccount& account, const NodeSeries& series,
                Point& point) {
-  const store::Score* best = nullptr;
-  for (const store::Score& score : account.summary.scores) {
-    if (score.set != "validation" || !std::isfinite(score.value)) continue;
-    if (!best || score.metric == "top1_error") best = &score;
-  }
-  if (!best) return;
-  const bool fraction = best->metric.ends_with("_error");
+  auto rows = record.rows<store::Epoch>();
+  std::erase_if(rows, [](const store::Epoch& row) {
+    return (row.set != "validation" && row.set != "interim") ||
+           !std::isfinite(row.numerator / row.denominator);
+  });
+  if (rows.empty()) return;
+  const auto top1 = std::ranges::find(rows, "top1_error", &store::Epoch::metric);
+  const std::string metric = (top1 == rows.end() ? rows.begin() : top1)->metric;
+  const bool fraction = metric.ends_with("_error");
   const double unit = fraction ? 100 : 1;
-  point.error = Measured{.mean = best->value * unit};
-  point.error_name = terminal::metric_name(best->metric) + (fraction ? ", %" : "");
+  point.error_name = terminal::metric_name(metric) + (fraction ? ", %" : "");
+  for (const store::Score& score : account.summary.scores)
+    if (score.set == "validation" && score.metric == metric && std::isfinite(score.value))
+      point.error = Measured{.mean = score.value * unit};
   const auto energy = energy_over_time(account, series);
-  if (!energy) return;
   const base::Seconds begin = account.summary.whole.begin;
-  std::vector<report::Evaluation> evaluations;
-  for (const store::Epoch& row : record.rows<store::Epoch>())
-    if (row.set == best->set && row.metric == best->metric &&
-        std::isfinite(row.numerator / row.denominator))
-      evaluations.push_back({base::hours(row.seconds - begin),
-                             base::kilowatt_hours(energy->between(begin, row.seconds)),
-                             unit * row.numerator / row.denominator});
-  if (!evaluations.empty()) point.evaluations = {std::move(evaluations)};
+  std::vector<report::Evaluation>& all = point.evaluations.emplace_back();
+  for (const store::Epoch& row : rows) {
+    const double hours = base::hours(row.seconds - begin);
+    if (all.empty() || all.back().wall_hours != hours)
+      all.push_back({.wall_hours = hours,
+                     .energy_kwh = energy
+                                       ? base::kilowatt_hours(energy->between(begin, row.seconds))
+                                       : std::nan(""),
+                     .start_up_hours = point.start_up_hours.value_or(NAN)});
+    if (row.metric == metric) all.back().error = unit * row.numerator / row.denominator;
+    if (row.metric == "loss") all.back().loss = row.numerator / row.denominator;
+  }
 }
 
 /// An imported row may be the mean of several runs.
@@ -157,15 +174,23 @@ Point point_of(const store::Reader& record, const RunAccount& account, const Nod
     const int accelerators = measure::account_of(record).accelerators;
     if (accelerators > 0 || work.devices == 0) point.devices = accelerators;
   }
+  const bool elastic = account.summary.run.kind == store::Kind::run && is_elastic(record);
+  // A generation can end before all its ranks have recorded a step.
+  if (elastic)
+    point.devices = int(std::min(number_in(record, "ranks").value_or(point.devices), 1e9));
   const double hours = point.devices * base::hours(work.length());
   if (hours > 0) point.device_hours = Measured{.mean = hours};
-  if (point.devices == 0 && work.length() > base::Seconds(0))
+  if ((point.devices == 0 || elastic) && work.length() > base::Seconds(0))
     point.wall = Measured{.mean = base::hours(work.length())};
   const double nodes = double(std::max<std::size_t>(record.rows<store::Node>().size(), 1));
   if (point.devices > 0) point.devices_per_node = std::ceil(point.devices / nodes);
   point.local_batch = number_in(record, "local_batch_size");
   point.global_batch = number_in(record, "global_batch_size");
-  point.epochs = number_in(record, "epochs");
+  point.data = record.setting("data").value_or("");
+  if (account.summary.run.kind == store::Kind::run)
+    point.target = {number_setting(record, "target_error"), number_setting(record, "target_loss")};
+  if (!point.target.is_set()) point.epochs = number_in(record, "epochs");
+  point.start_up_hours = start_up_hours(record, work);
   add_work(work, alike, point);
   // A rehearsal goes through a few steps, as many as its method needs, and not through the data.
   if (point.samples && point.epochs && point.label.empty())

@@ -66,6 +66,14 @@ std::optional<double> evaluation_of_training_set(const store::Reader& record) {
   return training / all;
 }
 
+/// Ranks that exchange in rounds or by a static schedule must take equally many steps.
+std::string unused_speeds(const store::Reader& record) {
+  const std::string method = record.setting("strategy").value_or("");
+  const bool in_step = record.setting(method + ".mode") == "rounds" ||
+                       record.setting(method + ".generator") == "static";
+  return !in_step && record.setting(method + ".speeds") == "[]" ? method + ".speeds" : "";
+}
+
 /// The label whose total the run is told by.
 std::optional<energy::Label> label_of(const energy::Totals& totals) {
   if (totals.measured) return energy::Label::measured;
@@ -132,16 +140,20 @@ std::optional<report::RunUses> uses_in(const store::Reader& record, const RunAcc
   auto energy = energy_over_time(account, series);
   const Told total = total_of(account.whole.totals);
   if (!energy || !(total.energy.value > 0)) return {};
-  const report::Traced traced{.run = name_of(record),
-                              .begin = account.summary.whole.begin,
-                              .end = account.summary.whole.end,
-                              .energy = std::move(*energy),
-                              .uncertainty = total.half_width / total.energy,
-                              .label = account.whole.totals.measured ? "measured" : "modelled",
-                              .phases = std::move(phases),
-                              .steps = std::move(steps),
-                              .evaluation_of_training_set = evaluation_of_training_set(record),
-                              .of_pytorch = measured_program};
+  const report::Traced traced{
+      .run = name_of(record),
+      .begin = account.summary.whole.begin,
+      .end = account.summary.whole.end,
+      .energy = std::move(*energy),
+      .uncertainty = total.half_width / total.energy,
+      .label = account.whole.totals.measured ? "measured" : "modelled",
+      .phases = std::move(phases),
+      .steps = std::move(steps),
+      .evaluation_of_training_set = evaluation_of_training_set(record),
+      .of_pytorch = measured_program,
+      .evaluates_within_epochs = record.setting("evaluate_every_steps").value_or("0") != "0",
+      .could_overlap = record.setting("overlap") == "none",
+      .unused_speeds = unused_speeds(record)};
   auto uses = report::uses_of(traced);
   if (!uses) return {};
   return report::RunUses{.run = traced.run,

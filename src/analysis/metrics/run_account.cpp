@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cmath>
 #include <map>
 #include <string_view>
 #include <utility>
 
+#include "analysis/metrics/record_ranks.h"
 #include "analysis/metrics/run_series.h"
 #include "metering/measure/account.h"
 #include "metering/measure/series.h"
@@ -141,13 +141,9 @@ RunWithSeries account_with_series(const store::Reader& record) {
 RunAccount account_of(const store::Reader& record) { return read(record).account; }
 
 std::optional<base::Joules> joules_setting(const store::Reader& record, const std::string& key) {
-  const std::string text = record.setting(key).value_or("");
-  double number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (text.empty() || error != std::errc() || end != text.data() + text.size() ||
-      !std::isfinite(number))
-    return {};
-  return base::Joules{number};
+  const auto number = number_setting(record, key);
+  if (!number) return {};
+  return base::Joules{*number};
 }
 
 std::optional<base::Joules> profile_energy(const store::Reader& record) {

@@ -33,7 +33,7 @@ std::vector<Group> epochs_of(std::span<const RunUses> runs, const std::string& u
 
 }  // namespace
 
-std::set<std::string> worth_changing(std::span<const RunUses> runs) {
+std::set<std::string> worth_changing(std::span<const RunUses> runs, int series) {
   std::set<std::string> asked;
   for (const RunUses& run : runs)
     for (const Suggestion& suggestion : run.uses.suggestions) asked.insert(suggestion.use);
@@ -47,7 +47,7 @@ std::set<std::string> worth_changing(std::span<const RunUses> runs) {
   std::set<std::string> worth;
   std::size_t at = 0;
   for (const std::string& use : asked)
-    if (adjusted[at++] < level) worth.insert(use);
+    if (adjusted[at++] * series < level) worth.insert(use);
   return worth;
 }
 

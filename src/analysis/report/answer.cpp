@@ -9,6 +9,7 @@
 #include "analysis/report/chance.h"
 #include "analysis/report/difference.h"
 #include "analysis/report/sections.h"
+#include "analysis/report/target.h"
 #include "analysis/report/words.h"
 #include "runs/terminal/energy_unit.h"
 
@@ -189,7 +190,7 @@ Sentences of_one(const Point& point, const std::string& device) {
   Sentences said = {fmt::format("{} took {}{}{}{}{}.", point.series, whole ? "" : "at least ",
                                 energy_in_prose(KilowattHours{point.energy_kwh->mean}), time, on,
                                 mean)};
-  if (const auto power = energy_per_device_hour(point); power && whole)
+  if (const auto power = energy_per_device_hour(point); power && whole && point.servers == 0)
     said.push_back(fmt::format("That is {} per {} hour.",
                                energy_in_prose(KilowattHours{power->value}), device));
   if (const auto gpus = point.kinds.find("gpu");
@@ -205,8 +206,11 @@ Sentences of_one(const Point& point, const std::string& device) {
 /// Of runs that nothing connects.
 Sentences of_strangers(const std::vector<Point>& once, const std::string& device) {
   std::vector<Point> metered;
-  for (const Point& point : once)
-    if (point.energy_kwh) metered.push_back(point);
+  const std::vector<Series> all = series_of(once);
+  const std::vector<std::string> names = short_names(all);
+  for (std::size_t i = 0; i < all.size(); ++i)
+    for (const Point& point : all[i].points)
+      if (point.energy_kwh) metered.emplace_back(point).series = names[i];
   if (metered.empty()) return {"None of these runs has an energy, only times."};
   if (metered.size() == 1)
     return {of_one(metered[0], device)[0], "The other runs have no energy to compare it with."};
@@ -283,6 +287,9 @@ Sentences of_all(const std::vector<Point>& once, const Relation& relation, const
 void add_answer(const Request& request, Page& page) {
   const auto once = distinct(request.points);
   if (once.empty()) return;
+  if (const auto cost = cost_to_target(request); cost && cost->asked)
+    page.answer = target_answer(*cost, request);
+  if (!page.answer.empty()) return;
   if (once.size() == 1) {
     page.answer = of_one(once[0], request.device);
     return;

@@ -4,7 +4,6 @@
 #include <cmath>
 #include <numeric>
 
-#include <boost/math/distributions/binomial.hpp>
 #include <boost/math/distributions/fisher_f.hpp>
 #include <boost/math/distributions/students_t.hpp>
 
@@ -67,16 +66,6 @@ std::optional<double> p_of_equal_means(std::span<const Sample> samples) {
   const boost::math::fisher_f distribution(more, degrees);
   const double f = (between / more) / (within / degrees);
   return boost::math::cdf(boost::math::complement(distribution, f));
-}
-
-bool is_often_slowest(int times, int steps, int ranks) {
-  constexpr double beyond_chance = 0.25;
-  if (ranks < 2 || steps < 1 || times < 1) return false;
-  const double alike = 1.0 / ranks;
-  if (double(times) / steps < alike + beyond_chance * (1 - alike)) return false;
-  const boost::math::binomial distribution(steps, alike);
-  const double p = boost::math::cdf(boost::math::complement(distribution, times - 1));
-  return ranks * p < level;
 }
 
 }  // namespace parajoule::report

@@ -33,10 +33,4 @@ std::optional<double> p_of_mean_above(std::span<const Group> groups, double limi
 /// without repeats, or of a single mean.
 std::optional<double> p_of_equal_means(std::span<const Sample> samples);
 
-/// Whether a rank that was the slowest so many times is slow by itself. If chance alone chose the
-/// slowest of each step, some rank would be it as often in fewer than 5 % of such runs (binomial
-/// test, times the number of ranks); and it is the slowest in a quarter more of the steps than
-/// chance makes it, which another place can mend.
-bool is_often_slowest(int times, int steps, int ranks);
-
 }  // namespace parajoule::report

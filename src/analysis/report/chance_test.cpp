@@ -67,24 +67,5 @@ TEST(Chance, EqualMeansAreHeldForDifferentInFiveOfAHundred) {
   EXPECT_GT(held_for_different(3, 0.1), 0.95);
 }
 
-TEST(Chance, NoRankIsBlamedForACoinToss) {
-  EXPECT_FALSE(is_often_slowest(53, 100, 2));
-  EXPECT_FALSE(is_often_slowest(5300, 10000, 2)) << "no chance, but nothing that helps either";
-  EXPECT_FALSE(is_often_slowest(3, 3, 2)) << "one in four such runs";
-  EXPECT_TRUE(is_often_slowest(53, 100, 8));
-  EXPECT_TRUE(is_often_slowest(90, 100, 2));
-  EXPECT_FALSE(is_often_slowest(0, 0, 4));
-  for (const int ranks : {2, 4, 16}) {
-    int blamed = 0;
-    for (int trial = 0; trial < trials; ++trial) {
-      base::Stream chance{4, std::uint64_t(ranks), std::uint64_t(trial)};
-      std::vector<int> slowest(std::size_t(ranks), 0);
-      for (int step = 0; step < 12; ++step) ++slowest[chance.below(std::uint64_t(ranks))];
-      blamed += is_often_slowest(std::ranges::max(slowest), 12, ranks);
-    }
-    EXPECT_LE(blamed, trials / 20) << ranks;
-  }
-}
-
 }  // namespace chance_test
 }  // namespace parajoule::report

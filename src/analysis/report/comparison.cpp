@@ -50,9 +50,15 @@ const std::map<std::string_view, Number>& numbers() {
   return all;
 }
 
-auto compared_configuration(const Point& point) {
-  return std::tuple(point.devices, point.local_batch, point.global_batch, point.data_set,
-                    point.epochs, point.label, point.variant);
+/// A run with servers is paired with one that has as many training ranks, or as many ranks in all.
+enum class Paired { by_training_ranks, by_all_ranks };
+
+auto compared_configuration(const Point& point, Paired paired) {
+  const bool all = paired == Paired::by_all_ranks && point.global_batch;
+  return std::tuple(point.devices + (all ? point.servers : 0),
+                    all ? 0 : point.local_batch.value_or(0), point.global_batch, point.data_set,
+                    point.epochs, point.label, point.variant, point.target.error,
+                    point.target.loss);
 }
 
 /// What one configuration gave on the first and on the second side.
@@ -98,12 +104,12 @@ void add_pairs(const Sides& sides, Number number, std::vector<Pair>& pairs) {
 }
 
 std::vector<Pair> pairs_of(const std::vector<Point>& first, const std::vector<Point>& second,
-                           Number number) {
-  std::map<decltype(compared_configuration(first[0])), Sides> all;
+                           Number number, Paired paired) {
+  std::map<decltype(compared_configuration(first[0], paired)), Sides> all;
   for (const Point& point : first)
-    if (number(point)) all[compared_configuration(point)][0].push_back(&point);
+    if (number(point)) all[compared_configuration(point, paired)][0].push_back(&point);
   for (const Point& point : second)
-    if (number(point)) all[compared_configuration(point)][1].push_back(&point);
+    if (number(point)) all[compared_configuration(point, paired)][1].push_back(&point);
   std::vector<Pair> pairs;
   for (const auto& [configuration, sides] : all) add_pairs(sides, number, pairs);
   return pairs;
@@ -183,7 +189,12 @@ Limit limit_of(std::string_view text) {
 
 Comparison compared(const std::vector<Point>& first, const std::vector<Point>& second,
                     std::string_view quantity) {
-  const std::vector<Pair> pairs = pairs_of(first, second, numbers().at(quantity));
+  const Number number = numbers().at(quantity);
+  std::vector<Pair> pairs = pairs_of(first, second, number, Paired::by_training_ranks);
+  if (std::ranges::any_of(first, &Point::servers) || std::ranges::any_of(second, &Point::servers))
+    if (auto more = pairs_of(first, second, number, Paired::by_all_ranks);
+        more.size() > pairs.size())
+      pairs = std::move(more);
   Comparison result = of_pairs(pairs, quantity);
   if (quantity == "error" && std::ranges::all_of(first, is_percentage) &&
       std::ranges::all_of(second, is_percentage))

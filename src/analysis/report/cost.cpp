@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "analysis/report/decimal.h"
 #include "analysis/report/sections.h"
+#include "analysis/report/target.h"
 
 namespace parajoule::report {
 namespace {
@@ -92,77 +92,6 @@ Figure front_of(const std::vector<Point>& once, const Unit& unit) {
   return figure;
 }
 
-/// What the repeats had taken when they first were as good as the target.
-struct Reached {
-  std::vector<double> minutes = {};
-  std::vector<double> energies = {};
-};
-
-Reached reached(const Point& point, double target) {
-  Reached found;
-  for (const auto& run : point.evaluations) {
-    const auto first = std::ranges::find_if(
-        run, [&](const Evaluation& evaluation) { return evaluation.error <= target; });
-    if (first == run.end()) continue;
-    found.minutes.push_back(60 * first->wall_hours);
-    found.energies.push_back(first->energy_kwh);
-  }
-  return found;
-}
-
-std::optional<Derived> mean_of(const std::vector<double>& values) {
-  const auto sample = sample_of(values);
-  if (!sample) return {};
-  return Derived{sample->mean, sample->mean / 20000, half_width(*sample)};
-}
-
-/// The worst that a configuration was at its best: the best target that all reach.
-std::optional<double> common_target(const std::vector<Point>& once) {
-  std::optional<double> target;
-  for (const Point& point : once)
-    for (const auto& run : point.evaluations) {
-      if (run.empty()) continue;
-      const double best = std::ranges::min_element(run, {}, &Evaluation::error)->error;
-      target = std::max(target.value_or(best), best);
-    }
-  return target;
-}
-
-void add_target(const Request& request, const std::vector<Point>& once, Section& section) {
-  const auto common = common_target(once);
-  if (!common) return;
-  const double target = request.target_error.value_or(*common);
-  const Unit &energy = request.units.energy, &time = request.units.time;
-  Table table{.id = "target",
-              .title = fmt::format("Time and energy until the error is {} or less",
-                                   supported(target, target / 2000)),
-              .columns = {{"series", "series"}}};
-  for (const Column& column : configuration_columns()) table.columns.push_back(column);
-  for (const Column& column : std::vector<Column>{{"repeats that reached it", "reached"},
-                                                  {"wall time, " + time.name, "wall_minutes", true},
-                                                  {"energy, " + energy.name, "energy_kwh", true}})
-    table.columns.push_back(column);
-  for (const Point& point : once) {
-    if (point.evaluations.empty()) continue;
-    std::vector<Cell> cells = {{point.series}};
-    for (Cell& cell : configuration_cells(point)) cells.push_back(std::move(cell));
-    const Reached found = reached(point, target);
-    cells.push_back({std::to_string(found.minutes.size())});
-    cells.push_back(cell_of(in(time, mean_of(found.minutes))));
-    cells.push_back(cell_of(in(energy, mean_of(found.energies))));
-    table.rows.push_back(std::move(cells));
-  }
-  table.notes = {fmt::format(
-      "Counted up to the end of the first epoch that reached the target ({}). {} Means are "
-      "over the runs that reached it.",
-      once.front().error_name.empty() ? "error" : once.front().error_name,
-      request.target_error
-          ? "The target was set with --target-error."
-          : "The target is the lowest error that all runs reached; --target-error sets another.")};
-  table.aside = table.rows.size() < 2 && !request.target_error;
-  section.parts.emplace_back(std::move(table));
-}
-
 }  // namespace
 
 void add_cost(const Request& request, Page& page) {
@@ -202,11 +131,14 @@ void add_cost(const Request& request, Page& page) {
   constexpr std::size_t fewest = 3;  // runs that a figure tells more of than a table
   std::size_t marks = 0;
   for (const Curve& curve : front.curves) marks += curve.line ? 0 : curve.marks.size();
-  front.aside = marks < fewest;
+  const auto cost = cost_to_target(request);
+  const bool first = cost && cost->asked;
+  front.aside = marks < fewest || first;  // the front does not know who missed the target
   section.parts.emplace_back(std::move(front));
   section.parts.emplace_back(std::move(table));
-  add_target(request, once, section);
-  page.sections.push_back(std::move(section));
+  if (cost) add_target(*cost, request, section);
+  if (first) section.title = "Which runs reach the target, and at what cost?";
+  page.sections.insert(first ? page.sections.begin() : page.sections.end(), std::move(section));
 }
 
 }  // namespace parajoule::report

@@ -169,6 +169,32 @@ std::string ranges_of(const Figure& figure) {
          ticks_of_few(figure);
 }
 
+/// Lines of one name have one entry in the key. Those of one colour and different names differ in
+/// their dashes.
+std::string style_of(const Figure& figure, std::size_t place) {
+  const Curve& curve = figure.curves[place];
+  std::size_t first = 0;
+  while (first < place && !(figure.curves[first].line && figure.curves[first].name == curve.name))
+    ++first;
+  const std::size_t number = curve.colour.value_or(first);
+  const char* colour = colours[number % std::size(colours)];
+  const int mark = marks[number % std::size(marks)];
+  const std::string title =
+      first < place ? "notitle" : "title " + in_quotes(key_name(curve.name, figure));
+  if (!curve.line)
+    return fmt::format("using 1:2:3 {} with yerrorbars lw 1.3 lc rgb '{}' pt {} ps 0.8", title,
+                       colour, mark);
+  if (!curve.solid)
+    return fmt::format("using 1:2 {} with lines lw 1.5 dt 2 lc rgb '{}'", title, colour);
+  std::set<std::string> alike;
+  for (std::size_t i = 0; i < first; ++i)
+    if (figure.curves[i].colour.value_or(i) % std::size(colours) == number % std::size(colours))
+      alike.insert(figure.curves[i].name);
+  return fmt::format("using 1:2 {} with {} lw 1.3{} lc rgb '{}'", title,
+                     curve.dots ? fmt::format("linespoints pt {} ps 0.4", mark) : "lines",
+                     alike.empty() ? "" : fmt::format(" dt {}", 2 + alike.size() % 4), colour);
+}
+
 /// Of more curves than there are pairs of a colour and a mark nobody could tell which is whose, and
 /// gnuplot takes minutes for thousands.
 bool can_be_drawn(const Figure& figure) {
@@ -258,21 +284,7 @@ std::string script_of(const Figure& figure, const std::string& terminal, const s
         rows += '\n';  // an empty line interrupts a curve
     if (rows.empty()) continue;
     text += fmt::format("$c{} << EOD\n{}EOD\n", i, rows);
-    // Lines of one name have one entry in the key, and so one colour.
-    std::size_t first = 0;
-    while (first < i && !(figure.curves[first].line && figure.curves[first].name == curve.name))
-      ++first;
-    const bool named = first < i;
-    const char* colour = colours[first % std::size(colours)];
-    plots +=
-        fmt::format("{} $c{} using 1:2{} {} with {} lc rgb '{}'", plots.empty() ? "plot" : ",", i,
-                    curve.line ? "" : ":3",
-                    named ? "notitle" : "title " + in_quotes(key_name(curve.name, figure)),
-                    !curve.line   ? "yerrorbars lw 1.3"
-                    : curve.solid ? (i < std::size(colours) ? "lines lw 1.3" : "lines lw 1.3 dt 3")
-                                  : "lines lw 1.5 dt 2",
-                    colour);
-    if (!curve.line) plots += fmt::format(" pt {} ps 0.8", marks[i % std::size(marks)]);
+    plots += fmt::format("{} $c{} {}", plots.empty() ? "plot" : ",", i, style_of(figure, i));
   }
   add_stretches(figure, text, plots);
   return text + plots + "\nunset output\n";

@@ -82,6 +82,7 @@ void write_json(const Page& page, std::ostream& out) {
   const Json all = {{"format", "parajoule report"},
                     {"version", 1},
                     {"title", page.title},
+                    {"answer", page.answer},
                     {"supported", supported},
                     {"not_supported", page.not_supported},
                     {"sections", std::move(sections)}};

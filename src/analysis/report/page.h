@@ -50,6 +50,8 @@ struct Curve {
   std::vector<Mark> marks;
   bool line = false;   ///< a line without marks, else marks with error bars
   bool solid = false;  ///< a line through what was seen; others, of models, are dashed
+  bool dots = false;   ///< a solid line shows its marks too
+  std::optional<std::size_t> colour = {};  ///< its number; none: by its place in the figure
 };
 
 /// A part of the x axis that is shaded.
@@ -107,6 +109,9 @@ struct Pages {
 /// For a person: in each column equal decimals, as many as its intervals deserve; columns without
 /// anything are left out, and what all rows have in common is said once.
 void tidy(Table& table);
+
+/// Puts a question mark for each interval that reaches below zero, in a table of positive numbers.
+void mark_vague_intervals(Table& table);
 
 /// Leaves out the columns, and the rows, in which there is nothing but zeros, and names them below.
 void leave_out_zeros(Table& table);

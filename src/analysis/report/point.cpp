@@ -17,8 +17,8 @@ namespace {
 /// Equal for repeats of a configuration. A mean over some of them would pass for one over all, so
 /// they must have the same numbers too.
 std::string key_of_repeats(const Point& point) {
-  std::string key = fmt::format("{}\n{}\n{}\n{}\n{}", point.series, point.hardware, point.label,
-                                point.error_name, point.devices);
+  std::string key = fmt::format("{}\n{}\n{}\n{}\n{} {}", point.series, point.hardware, point.label,
+                                point.error_name, point.devices, point.servers);
   for (const auto& number : {point.devices_per_node, point.local_batch, point.global_batch,
                              point.data_set, point.epochs})
     key += number ? fmt::format(" {}", *number) : " -";
@@ -85,6 +85,7 @@ Point mean_of(const std::vector<Point>& runs) {
     if (run.energy_kwh && run.device_hours)
       point.singles.push_back({run.energy_kwh->mean, run.device_hours->mean});
     if (run.error) point.errors.push_back(run.error->mean);
+    point.ranks_changed |= run.ranks_changed;
     if (run.bias) point.bias = std::max(point.bias.value_or(0), *run.bias);
     point.evaluations.insert(point.evaluations.end(), run.evaluations.begin(),
                              run.evaluations.end());
@@ -93,7 +94,8 @@ Point mean_of(const std::vector<Point>& runs) {
     point.*words = words_of(runs, words);
   add_kinds(runs, point);
   // The mean of what the repeats took, which may differ by a batch.
-  for (const auto number : {&Point::samples, &Point::passes, &Point::sent_bytes, &Point::waiting}) {
+  for (const auto number : {&Point::samples, &Point::passes, &Point::sent_bytes, &Point::waiting,
+                            &Point::start_up_hours}) {
     double sum = 0;
     for (const Point& run : runs) sum += (run.*number).value_or(std::nan(""));
     point.*number = std::isfinite(sum) ? std::optional(sum / double(runs.size())) : std::nullopt;

@@ -2,6 +2,7 @@
 
 // A configuration of a study with what its repeats gave: the rows all tables are made of.
 
+#include <cmath>
 #include <map>
 #include <optional>
 #include <string>
@@ -25,11 +26,22 @@ struct Single {
   double device_hours;
 };
 
-/// How good a run was at a moment, and what it had taken until then.
+/// How good a run was at a moment, and what it had taken until then. Unknown numbers are NaN.
 struct Evaluation {
   double wall_hours;
   double energy_kwh;
-  double error;
+  double error = NAN;
+  double loss = NAN;
+  double start_up_hours = NAN;  ///< a part of `wall_hours`
+};
+
+/// An evaluation reaches the target if it is at or below either value.
+struct Target {
+  std::optional<double> error = {};
+  std::optional<double> loss = {};
+
+  bool is_set() const { return error || loss; }
+  bool operator==(const Target&) const = default;
 };
 
 struct Point {
@@ -46,7 +58,7 @@ struct Point {
   std::optional<double> samples = {};   ///< taken in training, over all epochs
   std::optional<double> passes = {};    ///< forward and backward passes of all devices
   std::optional<double> epochs = {};
-  std::optional<double> sent_bytes = {};  ///< of all devices
+  std::optional<double> sent_bytes = {};  ///< of all ranks, with servers
   std::optional<double> waiting = {};     ///< the part of the time in which devices wait for others
   int repeats = 1;
   std::optional<Measured> energy_kwh = {};
@@ -65,6 +77,11 @@ struct Point {
   std::vector<std::vector<Evaluation>> evaluations = {};  ///< the same, in the order of time
   std::vector<std::string> seeds = {};                    ///< the different ones
   std::vector<std::string> behind = {};  ///< the records, or lines of a file, it is made of
+  int servers = 0;                       ///< ranks beside `devices`
+  std::string data = {};                 ///< the name of the data set
+  Target target = {};  ///< at which its runs end; they then have no `data_set` and no `epochs`
+  std::optional<double> start_up_hours = {};  ///< before the first step
+  bool ranks_changed = false;                 ///< in any repeat; `devices` are those at the start
 
   bool preliminary() const { return repeats < 2; }
   /// Without `devices_per_node`, none.

@@ -74,7 +74,7 @@ std::vector<Cell> row_of(const Profiled& run, const std::vector<double>& watts,
           {fluctuations ? fmt::format("{:.3g}", fluctuations->strongest_period) : "-"}};
 }
 
-Table table_of(Seconds window) {
+Table table_of(Seconds window, const std::string& watts) {
   return {
       .id = "profiles",
       .title = fmt::format("How much does power fluctuate? Means over {}", seconds_text(window)),
@@ -89,7 +89,8 @@ Table table_of(Seconds window) {
                   {"95th percentile", "quantile_95_watts"},
                   {"dips below half the median", "dips"},
                   {"strongest period, s", "strongest_period_seconds"}},
-      .notes = {"Watts per device. To compare runs, use the column `over the same window`: as "
+      .notes = {watts +
+                ". To compare runs, use the column `over the same window`: as "
                 "read, a sensor of instantaneous power fluctuates more than one that averages, "
                 "whatever the device does."}};
 }
@@ -171,13 +172,14 @@ Figure devices_of(const Profiled& run, std::size_t number, Seconds window) {
 }
 
 struct Figures {
+  std::string watts;
   Figure time{.id = "power-profiles",
               .title = "Power over time",
               .x = "seconds since the start",
-              .y = "W per device"};
+              .y = watts};
   Figure distribution{.id = "distribution",
                       .title = "Cumulative distribution of power",
-                      .x = "W per device",
+                      .x = watts,
                       .y = "% of the time"};
   Figure spectrum{.id = "spectrum",
                   .title = "How fast does power fluctuate?",
@@ -198,14 +200,17 @@ void add_profiles(const Request& request, Page& page) {
     if (run.end - run.begin >= double(fewest_windows) * least_window(run)) profiles.push_back(run);
   const auto names = names_by_run(request);
   Seconds window(0), longest(0);
+  // A server's power belongs to no training rank.
+  const bool whole = std::ranges::any_of(request.points, &Point::servers);
   for (Profiled& run : profiles) {
+    if (whole) run.devices = 1;
     run.run = name_in(names, run.run);
     window = std::max(window, least_window(run));
     longest = std::max(longest, run.end - run.begin);
   }
   const Seconds drawn = std::max(window, longest / most_windows);
-  Figures figures;
-  Table table = table_of(window);
+  Figures figures{whole ? "W of the whole run" : "W per device"};
+  Table table = table_of(window, figures.watts);
   for (const Profiled& run : profiles) {
     const auto all = watts_over(run, window), watts = known_of(all);
     if (watts.size() < fewest_windows) continue;
@@ -216,9 +221,7 @@ void add_profiles(const Request& request, Page& page) {
     figures.distribution.curves.push_back(distribution_of(run.run, watts));
     if (fluctuations) figures.spectrum.curves.push_back(spectrum_of(run.run, *fluctuations));
   }
-  if (table.rows.empty()) {
-    return page.sections.push_back(std::move(section));
-  }
+  if (table.rows.empty()) return page.sections.push_back(std::move(section));
   const std::size_t brief = request.profiles.size() - table.rows.size();
   section.say(fmt::format(
       "Power of {} in the first run of each configuration. All values are means over {}, the "

@@ -8,22 +8,34 @@
 namespace parajoule::report {
 namespace {
 
-auto configuration(const Point& point) {
-  return std::tie(point.devices, point.local_batch, point.global_batch, point.data_set,
-                  point.epochs, point.label);
+/// Equal work is equal data, epochs and global batch, however the ranks share it.
+bool do_equal_work(const Point& a, const Point& b) {
+  const auto work = [](const Point& point) {
+    return std::tie(point.global_batch, point.data_set, point.epochs, point.label);
+  };
+  if (work(a) != work(b) || (!a.data.empty() && !b.data.empty() && a.data != b.data)) return false;
+  if (a.global_batch && a.data_set && a.epochs) return true;
+  return a.devices == b.devices && a.local_batch == b.local_batch;  // all that is known of it
 }
 
+/// Series of several configurations are compared on equal numbers of ranks.
 bool share_a_configuration(const Series& a, const Series& b) {
+  const bool single = a.points.size() == 1 && b.points.size() == 1;
   return std::ranges::any_of(a.points, [&](const Point& one) {
-    return std::ranges::any_of(
-        b.points, [&](const Point& other) { return configuration(one) == configuration(other); });
+    return std::ranges::any_of(b.points, [&](const Point& other) {
+      return do_equal_work(one, other) &&
+             (single || one.devices == other.devices ||
+              one.devices + one.servers == other.devices + other.servers);
+    });
   });
 }
 
 bool comparable(const std::vector<Series>& all) {
   if (all.size() < 2) return false;
   for (const Series& series : all)
-    if (of_different_parts(all.front().points.front(), series.points.front())) return false;
+    if (series.points.front().target.is_set() ||
+        of_different_parts(all.front().points.front(), series.points.front()))
+      return false;
   const auto single = [](const Series& series) { return series.points.size() == 1; };
   // If only one of two runs has an energy, that is the result: times do not say which is cheaper.
   if (all.size() == 2 && std::ranges::all_of(all, single))

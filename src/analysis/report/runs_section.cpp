@@ -132,17 +132,62 @@ void explain_series(const Request& request, const std::vector<Series>& all, Tabl
         request.device));
 }
 
+/// What tells a configuration from the others of its series, after a comma.
+std::string name_within(const Series& series, const Point& point) {
+  if (series.points.size() == 1) return "";
+  const auto differs = [&](std::optional<double> Point::*number) {
+    return point.*number && std::ranges::any_of(series.points, [&](const Point& other) {
+             return other.devices == point.devices && other.local_batch == point.local_batch &&
+                    other.*number != point.*number;
+           });
+  };
+  std::string name = ", " + name_of(point);
+  if (differs(&Point::data_set)) name += fmt::format(", {:.0f} samples", *point.data_set);
+  if (differs(&Point::epochs)) name += fmt::format(", epochs {}", *point.epochs);
+  return name;
+}
+
+/// A server's power belongs to no training rank, so the power of whole runs is shown.
+void add_server_columns(const Request& request, const std::vector<Series>& all, Table& table) {
+  if (std::ranges::none_of(request.points, &Point::servers)) return;
+  std::ranges::find(table.columns, "kwh_per_device_hour", &Column::csv)->aside = true;
+  table.columns.push_back({"servers", "servers"});
+  table.columns.push_back({"power of the whole run, " + request.units.power.name, "whole_run_kw"});
+  auto row = table.rows.begin();
+  bool unknown = false;
+  for (const Series& series : all)
+    for (const Point& point : series.points) {
+      std::optional<Derived> power;
+      if (point.energy_kwh && point.wall_hours())
+        power = Derived{point.energy_kwh->mean / *point.wall_hours(), 0};
+      row->push_back({std::to_string(point.servers)});
+      (row++)->push_back(cell_of(in(request.units.power, power)));
+      unknown |= point.servers > 0 && !point.sent_bytes;
+    }
+  table.notes.push_back(fmt::format(
+      "Energy, power and traffic include the servers, which are not counted as {}s.{}",
+      request.device,
+      unknown ? " Traffic is left out where a record lacks what its servers sent." : ""));
+}
+
 }  // namespace
 
-std::map<std::string, std::string> names_by_run(const Request& request) {
+std::vector<NamedPoint> named_points(const Request& request) {
   const std::vector<Series> all = series_of(distinct(request.points));
   const std::vector<std::string> names = short_names(all);
-  std::map<std::string, std::string> found;
+  std::vector<NamedPoint> named;
   for (std::size_t i = 0; i < all.size(); ++i)
     for (const Point& point : all[i].points)
-      for (const std::string& record : point.behind)
-        found[record.substr(0, record.find(' '))] =
-            all[i].points.size() == 1 ? names[i] : fmt::format("{}, {}", names[i], name_of(point));
+      named.push_back({names[i] + name_within(all[i], point), names[i], point});
+  return named;
+}
+
+std::map<std::string, std::string> names_by_run(const Request& request,
+                                                std::string NamedPoint::*name) {
+  std::map<std::string, std::string> found;
+  for (const NamedPoint& named : named_points(request))
+    for (const std::string& record : named.point.behind)
+      found[record.substr(0, record.find(' '))] = named.*name;
   return found;
 }
 
@@ -185,6 +230,11 @@ void add_runs(const Request& request, Page& page) {
   const bool repeated =
       std::ranges::any_of(once, [](const Point& point) { return !point.preliminary(); });
   if (repeated) table.notes = {"± is half of the 95 % interval of the mean over the repeats."};
+  add_server_columns(request, all, table);
+  if (std::ranges::any_of(once, [](const Point& point) { return point.target.is_set(); }))
+    table.notes.emplace_back(
+        "Runs that end at a target take different numbers of samples, so these totals are not for "
+        "equal work.");
   if (request.relation.scaled) explain_series(request, all, table);
   Section section{.id = "runs", .title = "What did each run take?"};
   section.parts.emplace_back(std::move(table));

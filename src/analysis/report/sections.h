@@ -17,6 +17,8 @@
 namespace parajoule::report {
 
 void add_answer(const Request& request, Page& page);       // answer.cpp
+void add_caveats(const Request& request, Page& page);      // caveats.cpp
+void add_ranks(const Request& request, Page& page);        // ranks_section.cpp
 void add_runs(const Request& request, Page& page);         // runs_section.cpp
 void add_scaling(const Request& request, Page& page);      // scaling.cpp
 void add_energy_line(const Request& request, Page& page);  // energy_line.cpp
@@ -31,20 +33,27 @@ void add_staleness(const Request& request, Page& page);    // staleness_section.
 void add_uses(const Request& request, Page& page);         // uses_section.cpp
 void add_inputs(const Request& request, Page& page);       // inputs.cpp
 
-/// In the order of the page.
+/// In the order of the page. With a target, `add_cost` puts its section first.
 inline constexpr void (*sections[])(const Request&, Page&) = {
-    add_answer,  add_runs,        add_predictions, add_uses,       add_staleness,
-    add_scaling, add_energy_line, add_intensity,   add_node_model, add_hardware,
-    add_cost,    add_profiles,    add_coverage,    add_inputs};
+    add_answer,    add_caveats,  add_runs,        add_ranks,     add_predictions, add_uses,
+    add_staleness, add_scaling,  add_energy_line, add_intensity, add_node_model,  add_hardware,
+    add_cost,      add_profiles, add_coverage,    add_inputs};
 
 /// The columns that say which configuration a row is of.
 std::vector<Column> configuration_columns();
 std::vector<Cell> configuration_cells(const Point& point);
 
-/// What a table or a legend calls a run: by its series, and with devices and local batch, as in
-/// `a, 4 × 256`, where the series has several configurations. By the id that `Point::behind` begins
-/// with.
-std::map<std::string, std::string> names_by_run(const Request& request);
+/// What a table or a legend calls a configuration: by its series, and with devices and local batch,
+/// as in `a, 4 × 256`, where the series has several.
+struct NamedPoint {
+  std::string name;
+  std::string series;  ///< its short name
+  Point point;
+};
+std::vector<NamedPoint> named_points(const Request& request);
+/// One of these names for each run, by the id that `Point::behind` begins with.
+std::map<std::string, std::string> names_by_run(const Request& request,
+                                                std::string NamedPoint::*name = &NamedPoint::name);
 /// That of "resnet50 (abcdefgh)", which is its name beside its id; unchanged if nobody knows it.
 std::string name_in(const std::map<std::string, std::string>& names, const std::string& run);
 

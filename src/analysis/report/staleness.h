@@ -11,9 +11,10 @@ namespace parajoule::report {
 /// In changes of the weights by other ranks, between a gradient's snapshot and its update.
 struct RankStaleness {
   int rank = 0;
-  double mean = 0;
-  double most = 0;
-  std::optional<double> lead = {};  ///< with a server: steps ahead of the slowest rank, at most
+  std::optional<double> mean = {};  ///< none if all its gradients were dropped
+  std::optional<double> most = {};
+  std::optional<double> lead = {};     ///< with a server: steps ahead of the slowest rank, at most
+  std::optional<double> dropped = {};  ///< its gradients that a server did not use
 };
 
 struct RunStaleness {

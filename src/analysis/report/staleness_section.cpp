@@ -20,15 +20,17 @@ Table table_of(const Request& request) {
                           {"rank", "rank"},
                           {"mean staleness", "staleness_mean"},
                           {"highest staleness", "staleness_max"},
-                          {"most steps ahead", "lead_max"}}};
+                          {"most steps ahead", "lead_max"},
+                          {"dropped gradients", "dropped"}}};
   const auto names = names_by_run(request);
   for (const RunStaleness& run : request.staleness)
     for (const RankStaleness& rank : run.ranks)
       table.rows.push_back({{name_in(names, run.run)},
                             cell_of(std::optional<double>(rank.rank)),
-                            cell_of(rank.mean, half_unit),
-                            cell_of(std::optional(rank.most)),
-                            cell_of(rank.lead)});
+                            rank.mean ? cell_of(*rank.mean, half_unit) : Cell{"-"},
+                            cell_of(rank.most),
+                            cell_of(rank.lead),
+                            cell_of(rank.dropped)});
   table.notes = {
       "Staleness is the number of server updates or averages that changed the weights while a "
       "gradient was computed. Of repeated runs, the first is shown."};
@@ -48,11 +50,12 @@ void add_staleness(const Request& request, Page& page) {
   const RankStaleness rank = stalest_in(run);
   Section section{.id = "staleness", .title = "How stale were the gradients?"};
   section.say(
-      rank.mean == 0
+      rank.mean.value_or(0) == 0
           ? "No gradient was stale."
           : fmt::format("Rank {} of {} had the highest staleness: {:.2f} on average, and at "
                         "most {:.0f}.",
-                        rank.rank, name_in(names_by_run(request), run.run), rank.mean, rank.most));
+                        rank.rank, name_in(names_by_run(request), run.run), *rank.mean,
+                        rank.most.value_or(0)));
   Table table = table_of(request);
   if (table.aside) section.say("The staleness of each rank is in staleness.csv.");
   section.parts.emplace_back(std::move(table));

@@ -35,6 +35,9 @@ void put_devices_first(Table& table) {
 void make_readable(Table& table, const std::string& device) {
   for (Column& column : table.columns)
     if (column.heading == "devices") column.heading = device + "s";
+  if (table.id == "runs" || table.id == "target" || table.id.starts_with("scaling-") ||
+      table.id.starts_with("figures-"))
+    mark_vague_intervals(table);
   tidy(table);
   if (table.id == "runs") put_devices_first(table);
   if (table.id.starts_with("uses")) leave_out_zeros(table);
@@ -52,6 +55,28 @@ void make_readable(Figure& figure, const std::string& device) {
 
 void make_readable(Paragraph& paragraph, const std::string& device) {
   call_devices(paragraph.text, device);
+}
+
+/// Gives each series one colour in all figures, by whichever name they call it. The configurations
+/// of a single series get one each.
+void assign_colours(const Request& request, Page& page) {
+  std::map<std::string, std::size_t> colours;
+  for (const Point& point : request.points) colours.emplace(point.series, colours.size());
+  const bool single = colours.size() == 1;
+  std::size_t used = single ? 0 : colours.size();
+  for (const auto& [name, series, point] : named_points(request))
+    colours.emplace(name, single ? used++ : colours[point.series]);
+  for (Section& section : page.sections)
+    for (auto& part : section.parts) {
+      auto* figure = std::get_if<Figure>(&part);
+      const auto known = [&](const Curve& curve) { return colours.contains(curve.name); };
+      if (!figure || std::ranges::none_of(figure->curves, known)) continue;
+      std::map<std::string, std::size_t> others;
+      for (Curve& curve : figure->curves)
+        curve.colour = known(curve)
+                           ? colours[curve.name]
+                           : others.emplace(curve.name, used + others.size()).first->second;
+    }
 }
 
 Page page_of(const Request& request) {
@@ -77,6 +102,7 @@ Pages study_pages(Request request) {
   pages.kept = page_of(request);
   request.units = fitting_units(request.points);
   pages.shown = page_of(request);
+  assign_colours(request, pages.shown);
   for (Section& section : pages.shown.sections)
     for (auto& part : section.parts)
       std::visit([&](auto& one) { make_readable(one, request.device); }, part);

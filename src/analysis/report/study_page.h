@@ -2,6 +2,7 @@
 
 // The page of a study: every question with its table, figure and answer.
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -10,6 +11,7 @@
 #include "analysis/report/point.h"
 #include "analysis/report/predicted.h"
 #include "analysis/report/profile.h"
+#include "analysis/report/ranks.h"
 #include "analysis/report/relation.h"
 #include "analysis/report/staleness.h"
 #include "analysis/report/units.h"
@@ -37,8 +39,10 @@ struct Request {
   std::vector<Profiled> profiles = {};       ///< of some of them
   Predictions predictions = {};              ///< of some of them, too
   std::vector<RunStaleness> staleness = {};  ///< of the first run of some configurations
+  std::vector<RunRanks> ranks = {};
+  std::map<std::string, int> unfinished = {};  ///< trainings that are left out, by method
   Assumptions assumed = {};
-  std::optional<double> target_error = {};  ///< none: the worst that a configuration ended with
+  Target target = {};       ///< overrides that of the runs
   bool population = false;  ///< show deviations as the population's, under that name
 
   // What follows from these: `study_pages` fills it.

@@ -77,6 +77,22 @@ bool is_zero(const Cell& cell) {
 
 }  // namespace
 
+void mark_vague_intervals(Table& table) {
+  bool any = false;
+  for (auto& row : table.rows)
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      Cell& cell = row[i];
+      if (table.columns[i].aside || cell.spread.empty() || !cell.number) continue;
+      if (cell.number->value <= 0 || cell.number->half_width <= cell.number->value) continue;
+      cell.spread = "?";
+      cell.number->half_width.reset();
+      any = true;
+    }
+  if (any)
+    table.notes.emplace_back(
+        "± ? means that the runs are too few for their scatter: the interval reaches below zero.");
+}
+
 void leave_out_zeros(Table& table) {
   std::string names;
   const auto name = [&](const std::string& text) { names += (names.empty() ? "" : ", ") + text; };

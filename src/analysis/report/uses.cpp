@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "analysis/report/chance.h"
+#include "analysis/report/ranks.h"
 
 namespace parajoule::report {
 namespace {
@@ -38,64 +38,73 @@ Spent spent_by(const Traced& run, const std::set<int>& ranks) {
   return spent;
 }
 
-/// Time that ranks waited because another was slow.
-struct Stragglers {
-  Seconds waited{0};          ///< of all ranks, beyond the one that waits least
-  Seconds delay{0};           ///< of the run: the most that any waited so, step by step
-  Seconds all{0};             ///< waited for whatever reason
-  std::optional<int> rank{};  ///< that is slow by itself, and not by chance
-  double share = 0;           ///< of the steps in which it is the slowest
+struct RankTimes {
+  Seconds own{0};
+  Seconds waited{0};
 };
 
-Stragglers stragglers_of(const std::vector<store::Step>& rows, const std::set<int>& ranks) {
-  std::map<std::int64_t, std::vector<const store::Step*>> steps;
-  for (const store::Step& row : rows)
-    if (ranks.contains(row.rank)) steps[row.step].push_back(&row);
-  Stragglers found;
-  std::map<int, int> slowest;  // how often each rank waits least
-  int together = 0;
-  for (const auto& [step, all] : steps) {
-    for (const store::Step* row : all) found.all += row->waited;
-    if (all.size() < ranks.size() || all.size() < 2) continue;
-    const auto by_wait = [](const store::Step* row) { return row->waited; };
-    const store::Step* least = *std::ranges::min_element(all, {}, by_wait);
-    const store::Step* most = *std::ranges::max_element(all, {}, by_wait);
-    for (const store::Step* row : all) found.waited += row->waited - least->waited;
-    found.delay += most->waited - least->waited;
-    ++slowest[least->rank];
-    ++together;
+/// The time that ranks waited while the slowest was still at work.
+Seconds waited_for_slowest(const std::map<int, RankTimes>& ranks) {
+  Seconds longest(0), waited(0);
+  for (const auto& [rank, times] : ranks) longest = std::max(longest, times.own);
+  for (const auto& [rank, times] : ranks) waited += std::min(times.waited, longest - times.own);
+  return waited;
+}
+
+/// The part of all waiting that is due to slower ranks. Single steps show ranks that are slow in
+/// turn; the whole run shows one that is always slow, however seldom the method waits for it.
+double part_of_stragglers(const Traced& run, const std::set<int>& ranks) {
+  std::map<int, RankTimes> whole;
+  for (const store::Phase& phase : run.phases) {
+    if (!ranks.contains(phase.rank)) continue;
+    if (is_own_work(phase)) whole[phase.rank].own += phase.end - phase.begin;
+    if (phase.name == "exposed_communication") whole[phase.rank].waited += phase.end - phase.begin;
   }
-  const auto most = std::ranges::max_element(slowest, {}, [](auto& each) { return each.second; });
-  if (most == slowest.end() || !is_often_slowest(most->second, together, int(ranks.size())))
-    return found;
-  found.rank = most->first;
-  found.share = double(most->second) / together;
-  return found;
+  std::map<std::int64_t, std::vector<const store::Step*>> steps;
+  for (const store::Step& row : run.steps)
+    if (ranks.contains(row.rank)) steps[row.step].push_back(&row);
+  std::map<int, Seconds> ended;
+  Seconds in_steps(0), all(0);
+  for (const auto& [step, rows] : steps) {
+    const Seconds least = std::ranges::min(rows, {}, &store::Step::waited)->waited;
+    std::map<int, RankTimes> times;
+    for (const store::Step* row : rows) {
+      Seconds& before = ended.emplace(row->rank, run.begin).first->second;
+      times[row->rank] = {row->seconds - before - row->waited, row->waited - least};
+      before = row->seconds;
+    }
+    in_steps += waited_for_slowest(times);
+  }
+  for (const auto& [rank, times] : whole) all += times.waited;
+  return all > Seconds(0) ? std::min(1.0, std::max(in_steps, waited_for_slowest(whole)) / all) : 0;
 }
 
 /// What to do about a use; empty if no setting changes it.
-std::string change_for(const std::string& use, bool training_set, const Stragglers& late) {
-  if (use == "evaluation" && training_set)
+std::string change_for(const std::string& use, const Traced& run) {
+  if (use == "evaluation" && run.evaluation_of_training_set)
     return "The training set is evaluated after every epoch; evaluate_training_set = false turns "
            "that off.";
+  if (use == "evaluation" && run.evaluates_within_epochs)
+    return "Evaluation takes long; try a larger evaluate_every_steps.";
   if (use == "evaluation")
     return "Evaluation takes long; try a larger evaluation_batch_size, or longer epochs.";
   if (use == "data wait") return "The ranks wait for data; try more loader_threads.";
+  if (use == "exposed communication" && run.could_overlap)
+    return "The ranks wait for communication; try overlap = \"layer\", or a method that exchanges "
+           "less often.";
   if (use == "exposed communication")
-    return "The ranks wait for communication; try a method that exchanges less often, or "
-           "overlap = \"layer\" if the method is synchronous.";
+    return "The ranks wait for communication; try to exchange less often, or a faster network.";
   if (use == "checkpoints")
     return "Writing checkpoints takes long; try a larger checkpoint_every_steps.";
   if (use != "waiting for stragglers") return {};
-  if (late.rank)
-    return fmt::format("Rank {} was slowest in {:.0f} % of the steps; try other cores for it.",
-                       *late.rank, 100 * late.share);
-  return "The ranks wait for each other, in each step for another one; try a method that exchanges "
-         "less often.";
+  if (!run.unused_speeds.empty())
+    return fmt::format("The ranks wait for slower ones; try {} = \"auto\".", run.unused_speeds);
+  return "The ranks wait for slower ones; try devices of equal speed, or a method that gives slow "
+         "ranks fewer samples.";
 }
 
 /// The same for a program that trains with PyTorch.
-std::string change_in_pytorch(const std::string& use, const Stragglers& late) {
+std::string change_in_pytorch(const std::string& use, const Traced& run) {
   if (use == "evaluation")
     return "Evaluation takes long; try a larger batch size for it, or evaluate less often.";
   if (use == "data wait") return "The ranks wait for data; try more num_workers in the DataLoader.";
@@ -103,14 +112,14 @@ std::string change_in_pytorch(const std::string& use, const Stragglers& late) {
     return "The ranks wait for communication; try several batches for each update within "
            "no_sync(), or a method that exchanges less often.";
   if (use == "checkpoints") return "Writing checkpoints takes long; try to write them less often.";
-  return change_for(use, false, late);
+  return change_for(use, run);
 }
 
-void add_suggestions(Uses& uses, const Traced& run, const Stragglers& late) {
+void add_suggestions(Uses& uses, const Traced& run) {
   const auto& training_set = run.evaluation_of_training_set;
   for (const Use& use : uses.uses) {
-    std::string change = run.of_pytorch ? change_in_pytorch(use.name, late)
-                                        : change_for(use.name, training_set.has_value(), late);
+    std::string change =
+        run.of_pytorch ? change_in_pytorch(use.name, run) : change_for(use.name, run);
     if (change.empty()) continue;
     const Joules saving =
         *use.if_removed * (use.name == "evaluation" ? training_set.value_or(1) : 1);
@@ -165,29 +174,40 @@ std::optional<Uses> uses_of(const Traced& run) {
 
   Spent spent = spent_by(run, ranks);
   const Joules exposed = spent.phases["exposed_communication"];
-  const Stragglers late = stragglers_of(run.steps, ranks);
-  const double part = late.all.count() > 0 ? late.waited / late.all : 0;
-  const Joules waiting = exposed * part;
-  // Without the slowest rank's delay every rank would have been that much shorter, its own time
-  // too.
-  const double for_all =
-      late.waited.count() > 0 ? double(ranks.size()) * (late.delay / late.waited) : 1;
-  uses.uses = {{"useful training",
-                spent.phases["forward"] + spent.phases["backward"] + spent.phases["update"]}};
+  const Joules waiting = exposed * part_of_stragglers(run, ranks);
+  const Joules useful = spent.phases["forward"] + spent.phases["backward"] + spent.phases["update"];
+  // The slow rank would also compute less, by as long as each of the others waits for it.
+  const Joules slowness = std::min(useful, waiting * (1 / std::max(1.0, double(ranks.size()) - 1)));
+  uses.uses = {{"useful training", useful}};
   const auto add = [&](const char* name, Joules energy) {
     uses.uses.push_back({name, energy, energy});
   };
   add("evaluation", spent.phases["evaluation"]);
   add("data wait", spent.phases["data_wait"]);
   add("exposed communication", exposed - waiting);
-  uses.uses.push_back({"waiting for stragglers", waiting, waiting * for_all});
+  uses.uses.push_back({"waiting for stragglers", waiting, waiting + slowness});
   add("checkpoints", spent.phases["checkpoint"]);
   add("start-up", spent.start);
   Joules named = {};
   for (const Use& use : uses.uses) named += use.energy;
   uses.uses.push_back({"idle and other", uses.total - named});
-  add_suggestions(uses, run, late);
+  add_suggestions(uses, run);
   return uses;
+}
+
+Uses& Uses::operator+=(const Uses& other) {
+  total += other.total;
+  for (std::size_t i = 0; i < uses.size(); ++i) {
+    uses[i].energy += other.uses[i].energy;
+    if (uses[i].if_removed) *uses[i].if_removed += *other.uses[i].if_removed;
+  }
+  for (Suggestion& own : suggestions) {
+    const Suggestion& same = *std::ranges::find(other.suggestions, own.use, &Suggestion::use);
+    own.saving += same.saving;
+    own.half_width += same.half_width;
+  }
+  std::ranges::stable_sort(suggestions, std::greater<>(), &Suggestion::saving);
+  return *this;
 }
 
 Savings savings_of(const Uses& uses) {

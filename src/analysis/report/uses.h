@@ -27,6 +27,10 @@ struct Traced {
   /// evaluated.
   std::optional<double> evaluation_of_training_set = {};
   bool of_pytorch = false;  ///< a program of somebody's own, whose settings have other names
+  bool evaluates_within_epochs = false;
+  bool could_overlap = false;  ///< its method can overlap communication, but did not
+  std::string unused_speeds =
+      {};  ///< the key by which its method could give slow ranks fewer samples
 };
 
 struct Use {
@@ -48,11 +52,15 @@ struct Uses {
   base::Joules total;
   std::vector<Use> uses;                     ///< their sum is `total`
   std::vector<Suggestion> suggestions = {};  ///< for uses that a setting changes, largest first
+
+  /// Adds another part of the same run.
+  Uses& operator+=(const Uses& other);
 };
 
 /// The energy of each moment is shared equally by the ranks that train, and each rank's share goes
-/// to the phase it is in. Waiting for stragglers is what a rank waits in a step beyond the one that
-/// waits least. None without ranks or energy.
+/// to the phase it is in. Waiting for stragglers is what a rank waits while another one needs
+/// longer for its own work. All savings together are at most the total. None without ranks or
+/// energy.
 std::optional<Uses> uses_of(const Traced& run);
 
 /// The part of a run's energy, or of a stretch of it, that each suggestion would save, by its use.

@@ -96,39 +96,68 @@ Table by_configuration(const Request& request) {
   return table;
 }
 
-/// What one change would spare in all runs that it was suggested for.
+/// What one change would save in a mean run of one series.
 struct Change {
-  std::string what;
-  base::Joules saving = {};
-  base::Joules half_width = {};  ///< biases are common, so they add
-  int runs = 0;
+  std::string series;
+  Suggestion mean;
+  base::Joules total = {};
 };
 
-/// The largest first.
-std::vector<Change> changes_of(const std::vector<RunUses>& runs,
-                               const std::set<std::string>& worth) {
-  std::map<std::string, Change> found;
-  for (const RunUses& run : runs)
-    for (const Suggestion& suggestion : run.uses.suggestions) {
-      if (!worth.contains(suggestion.use)) continue;
-      Change& change = found[suggestion.use];
-      change.what = suggestion.change;
-      change.saving += suggestion.saving;
-      change.half_width += suggestion.half_width;
-      ++change.runs;
-    }
+Change mean_change(const std::string& series, const std::vector<RunUses>& runs,
+                   const std::string& use) {
+  Change change{series, {use, "", {}, {}}};
+  const double share = 1 / double(runs.size());
+  for (const RunUses& run : runs) {
+    const Suggestion& own = *std::ranges::find(run.uses.suggestions, use, &Suggestion::use);
+    change.mean.change = own.change;
+    change.mean.saving += own.saving * share;
+    change.total += run.uses.total * share;
+  }
+  return change;
+}
+
+/// Each series is judged by its own runs. The largest saving comes first.
+std::vector<Change> changes_of(const std::map<std::string, std::vector<RunUses>>& all) {
   std::vector<Change> changes;
-  for (auto& [use, change] : found) changes.push_back(std::move(change));
-  std::ranges::stable_sort(changes, std::greater<>(), &Change::saving);
-  if (changes.size() > most_changes) changes.resize(most_changes);
+  for (const auto& [series, runs] : all)
+    for (const std::string& use : worth_changing(runs, int(all.size())))
+      changes.push_back(mean_change(series, runs, use));
+  std::ranges::stable_sort(changes, std::greater<>(),
+                           [](const Change& one) { return one.mean.saving; });
   return changes;
 }
 
-std::string text_of(const Change& change, base::Joules total, const Unit& unit) {
-  const auto number = [&](base::Joules energy) { return in(unit, base::kilowatt_hours(energy)); };
-  return fmt::format("That could save {} of {} {}",
-                     supported(number(change.saving), 0, number(change.half_width)),
-                     to_digits(number(total), 3), unit.name);
+Table advice_table(const std::vector<Change>& changes) {
+  Table table{.id = "advice",
+              .title = "What could be saved in a run",
+              .columns = {{"run", "run"},
+                          {.heading = "used for", .csv = "use", .aside = true},
+                          {"at most, Wh", "saving_wh"},
+                          {"of, Wh", "wh"},
+                          {"how", "change"}}};
+  for (const auto& [series, mean, total] : changes)
+    table.rows.push_back(
+        {{series}, {mean.use}, wh(mean.saving, total), wh(total, total), {mean.change}});
+  std::ranges::stable_sort(table.rows, {}, [](const auto& row) { return row[0].text; });
+  return table;
+}
+
+/// One sentence for each of the largest changes, with the series that it helps.
+void advise(const std::vector<Change>& changes, std::size_t series, const Unit& unit, Page& page) {
+  const auto number = [&](base::Joules energy) {
+    return to_digits(in(unit, base::kilowatt_hours(energy)), 2);
+  };
+  std::vector<std::string> order;
+  std::map<std::string, std::vector<std::string>> savings;
+  for (const auto& [name, mean, total] : changes) {
+    if (!savings.contains(mean.change)) order.push_back(mean.change);
+    savings[mean.change].push_back(fmt::format("{} of {} {}{}", number(mean.saving), number(total),
+                                               unit.name, series > 1 ? " with " + name : ""));
+  }
+  order.resize(std::min(order.size(), most_changes));
+  for (const std::string& change : order)
+    page.supported.push_back(
+        fmt::format("{} A run could save up to {}.", change, list_text(savings[change])));
 }
 
 }  // namespace
@@ -136,25 +165,29 @@ std::string text_of(const Change& change, base::Joules total, const Unit& unit) 
 void add_uses(const Request& request, Page& page) {
   if (request.uses.empty()) return;
   Section section{.id = "uses", .title = "Where did the energy go?"};
-  const std::set<std::string> worth = worth_changing(request.uses);
-  base::Joules total = {};
-  for (const RunUses& run : request.uses) total += run.uses.total;
-  for (const Change& change : changes_of(request.uses, worth))
-    page.supported.push_back(
-        fmt::format("{} {}.", change.what, text_of(change, total, request.units.energy)));
+  const auto series = names_by_run(request, &NamedPoint::series);
+  std::map<std::string, std::vector<RunUses>> by_series;
+  for (const RunUses& run : request.uses) by_series[name_in(series, run.run)].push_back(run);
+  const std::vector<Change> changes = changes_of(by_series);
+  advise(changes, by_series.size(), request.units.energy, page);
+  std::map<std::string, std::set<std::string>> worth;
+  for (const Change& change : changes) worth[change.series].insert(change.mean.use);
   section.parts.emplace_back(all_runs(request.uses));
   const bool single = request.uses.size() == 1;
   if (!single) section.parts.emplace_back(by_configuration(request));
   std::size_t shown = 0;
   for (const RunUses& run : request.uses)
     if (run.first && shown < most_runs) {
-      Table table = table_of(run, shown++, worth);
+      Table table = table_of(run, shown++, worth[name_in(series, run.run)]);
       table.aside = !single;
       section.parts.emplace_back(std::move(table));
     }
   section.say(
       "The power at each moment is divided equally among the ranks that train, and each part is "
       "assigned to the phase that its rank is in.");
+  Table advice = advice_table(changes);
+  advice.aside = by_series.size() == 1 || changes.empty();
+  section.parts.emplace_back(std::move(advice));
   page.sections.push_back(std::move(section));
 }
 

@@ -110,14 +110,18 @@ TEST(Uses, NameWhatAPyTorchProgramCanChange) {
   EXPECT_THAT(largest(*uses_of(run)).change, HasSubstr("num_workers"));
 }
 
-TEST(Uses, NameTheSlowRank) {
+TEST(Uses, NameWaitingForASlowRank) {
   const Shape slow = {.forward = 0.6, .backward = 1.2}, quick = {.wait = 0.92};
   const auto found = uses_of(run_of({quick, quick, slow, quick}));
   EXPECT_EQ(largest(*found).use, "waiting for stragglers");
-  EXPECT_THAT(largest(*found).change,
-              HasSubstr("Rank 2 was slowest in 100 % of the steps; try other cores for it."));
+  EXPECT_THAT(largest(*found).change, HasSubstr("The ranks wait for slower ones"));
   // Were it as quick as the others, each step would be 0.9 s shorter for all.
   EXPECT_NEAR(largest(*found).saving.value / (300 * 50 * 0.9), 1, 0.1);
+}
+
+TEST(Uses, DoNotBlameStragglersForASlowLink) {
+  const auto found = uses_of(run_of({{.wait = 1}, {.wait = 3}}));
+  EXPECT_NEAR(savings_of(*found).at("waiting for stragglers"), 0, 1e-9);
 }
 
 TEST(Uses, OfEachEpochAreThoseOfTheRun) {

@@ -36,4 +36,16 @@ std::string range_text(double least, double most) {
   return low == high ? low : low + " to " + high;
 }
 
+std::string list_text(std::vector<std::string> items) {
+  constexpr std::size_t most = 6;
+  if (items.size() > most) {
+    items[most - 1] = fmt::format("{} more", items.size() - most + 1);
+    items.resize(most);
+  }
+  std::string text;
+  for (std::size_t i = 0; i < items.size(); ++i)
+    text += (i == 0 ? "" : i + 1 == items.size() ? " and " : ", ") + items[i];
+  return text;
+}
+
 }  // namespace parajoule::report

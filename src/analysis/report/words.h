@@ -3,6 +3,7 @@
 // Numbers as a sentence tells them.
 
 #include <string>
+#include <vector>
 
 #include "runs/terminal/numbers.h"
 
@@ -22,5 +23,8 @@ std::string p_cell(double p);
 
 /// "0.26 to 0.48": two digits of the smaller; one number where both are the same.
 std::string range_text(double least, double most);
+
+/// "a, b and c"; a long list ends with "and 4 more".
+std::string list_text(std::vector<std::string> items);
 
 }  // namespace parajoule::report

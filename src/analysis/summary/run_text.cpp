@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
+#include "analysis/metrics/record_ranks.h"
 #include "analysis/metrics/run_account.h"
 #include "analysis/summary/beside.h"
 #include "analysis/summary/measure_parts.h"
@@ -15,6 +18,36 @@
 #include "metering/store/reader.h"
 
 namespace parajoule::summary {
+namespace {
+
+/// A row for each rank, and a column for each number that the method has.
+std::string staleness_text(const store::Reader& record, terminal::Look look) {
+  using report::RankStaleness;
+  const std::vector<RankStaleness> ranks = metrics::staleness_in(record);
+  if (ranks.empty()) return {};
+  std::vector<terminal::Table::Column> columns = {{.heading = "rank"}};
+  std::vector<std::optional<double> RankStaleness::*> numbers;
+  for (const auto& [heading, number] : {std::pair{"mean", &RankStaleness::mean},
+                                        {"highest", &RankStaleness::most},
+                                        {"most steps ahead", &RankStaleness::lead},
+                                        {"dropped gradients", &RankStaleness::dropped}}) {
+    if (!(std::ranges::max(ranks, {}, number).*number)) continue;
+    columns.push_back({.heading = heading, .align = terminal::Table::Align::right});
+    numbers.push_back(number);
+  }
+  terminal::Table table(columns);
+  for (const RankStaleness& rank : ranks) {
+    std::vector<std::string> cells = {std::to_string(rank.rank)};
+    for (const auto number : numbers) {
+      const int decimals = number == &RankStaleness::mean ? 2 : 0;
+      cells.push_back(rank.*number ? fmt::format("{:.{}f}", *(rank.*number), decimals) : "-");
+    }
+    table.add(cells);
+  }
+  return table.text(look);
+}
+
+}  // namespace
 
 std::string run_text(const std::filesystem::path& file, terminal::Look look, std::size_t columns) {
   const store::Reader record(file);
@@ -27,6 +60,7 @@ std::string run_text(const std::filesystem::path& file, terminal::Look look, std
   if (record.run().kind == store::Kind::rehearsal) return rehearsal_summary(record, again, look);
   const metrics::RunAccount account = metrics::account_of(record);
   return summary_text(account, again, look) +
+         section("staleness of gradients", staleness_text(record, look), look) +
          section("energy by both definitions", beside_text(record, account, look), look) +
          section("whole training", whole_training_text(whole_training(record), look), look) +
          section("trained weights", lines_text(checkpoint_of(record)), look);

@@ -2,15 +2,13 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <set>
 
 #include <fmt/format.h>
 
+#include "analysis/metrics/earlier_records.h"
 #include "analysis/metrics/run_account.h"
 #include "analysis/summary/energy_text.h"
 #include "analysis/summary/summary.h"
-#include "base/error.h"
-#include "metering/store/folder.h"
 #include "metering/store/reader.h"
 #include "runs/launch/run_folder.h"
 #include "runs/terminal/numbers.h"
@@ -20,8 +18,6 @@ namespace {
 
 namespace fs = std::filesystem;
 using Align = terminal::Table::Align;
-
-constexpr std::string_view earlier = "continues";
 
 WholeTraining::Start start_of(const store::Reader& record) {
   const metrics::RunAccount account = metrics::account_of(record);
@@ -47,21 +43,10 @@ energy::Totals WholeTraining::totals() const {
 }
 
 std::optional<WholeTraining> whole_training(const store::Reader& record) {
-  std::optional<std::string> before = record.setting(earlier);
-  if (!before) return {};
+  if (!record.setting("continues")) return {};
   WholeTraining training{.starts = {start_of(record)}};
-  std::set<std::string> seen = {record.run().id};
-  const fs::path folder = record.path().parent_path();
-  while (before && seen.insert(*before).second) {
-    try {
-      const store::Reader found(store::find_record(folder, *before));
-      training.starts.push_back(start_of(found));
-      before = found.setting(earlier);
-    } catch (const base::Error&) {
-      training.missing = before;
-      break;
-    }
-  }
+  training.missing = metrics::visit_earlier_records(
+      record, [&](const store::Reader& earlier) { training.starts.push_back(start_of(earlier)); });
   std::ranges::reverse(training.starts);
   return training;
 }

@@ -37,6 +37,7 @@ struct ReportArguments {
   NotationArguments notation = {};
   double bias = 0;
   double target_error = 0;  ///< none given
+  double target_loss = 0;   ///< none given
   bool population = false;
   bool watch = false;
 };
@@ -58,13 +59,16 @@ report::Request request_of(const ReportArguments& arguments, metrics::ReportInpu
                           .profiles = std::move(input.profiles),
                           .predictions = std::move(input.predictions),
                           .staleness = std::move(input.staleness),
+                          .ranks = std::move(input.ranks),
                           .assumed = arguments.assumed,
                           .population = arguments.population};
-  if (arguments.target_error > 0) request.target_error = arguments.target_error;
+  if (arguments.target_error > 0) request.target.error = arguments.target_error;
+  if (arguments.target_loss > 0) request.target.loss = arguments.target_loss;
+  for (const auto& [run, method] : input.unfinished) ++request.unfinished[method];
   return request;
 }
 
-/// Gives the line that is said of it.
+/// Writes the page, and returns the lines for the terminal.
 std::string make(const ReportArguments& arguments, int refresh_seconds) {
   metrics::ReportInput input{.notation = notation_of(arguments.notation)};
   for (const std::string& path : arguments.inputs) add_path(path, input);
@@ -75,9 +79,12 @@ std::string make(const ReportArguments& arguments, int refresh_seconds) {
   const std::size_t missing = request.missing.size(), count = request.points.size();
   report::Pages pages = report::study_pages(std::move(request));
   pages.shown.refresh_seconds = refresh_seconds;
+  std::string said;
+  for (const std::string& sentence : pages.shown.answer)
+    said += base::without_controls(sentence) + '\n';
   const std::string left_out = report::write_page(std::move(pages), arguments.to);
-  std::string said = fmt::format("{} configuration{}: {}\n", count, count == 1 ? "" : "s",
-                                 (std::filesystem::path(arguments.to) / "index.html").string());
+  said += fmt::format("{} configuration{}: {}\n", count, count == 1 ? "" : "s",
+                      (std::filesystem::path(arguments.to) / "index.html").string());
   if (running > 0)
     said += fmt::format("{} not ended yet\n",
                         running == 1 ? "1 run has" : fmt::format("{} runs have", running));
@@ -182,10 +189,19 @@ void add_band(CLI::App& app, const std::string& name, report::Band& band, const 
       ->type_name("LOW:HIGH");
 }
 
+void add_target_options(CLI::App& command, ReportArguments& arguments) {
+  const auto add = [&](const std::string& name, double& value, const std::string& help) {
+    command.add_option(name, value, help)->check(terminal::within(1e-9, 1e9))->type_name("X");
+  };
+  add("--target-error", arguments.target_error,
+      "compare the time and energy to this top-1 error in percent (default: the runs' own target, "
+      "else the lowest that all reach)");
+  add("--target-loss", arguments.target_loss, "the same for a validation loss");
+}
+
 }  // namespace
 
 void add_report(CLI::App& app, Chosen& chosen) {
-  constexpr double least_error = 1e-9;
   const auto arguments = std::make_shared<ReportArguments>();
   CLI::App* command =
       app.add_subcommand("report", "make one page of tables and figures from recorded runs");
@@ -209,12 +225,7 @@ void add_report(CLI::App& app, Chosen& chosen) {
       ->type_name("X");
   command->add_flag("--population-deviation", arguments->population,
                     "divide by n in standard deviations, as Huber et al. do, not by n - 1");
-  command
-      ->add_option("--target-error", arguments->target_error,
-                   "compare the energy that runs need to this top-1 error in percent (default: the "
-                   "lowest that all reach)")
-      ->check(terminal::within(least_error, 1e9))
-      ->type_name("X");
+  add_target_options(*command, *arguments);
   add_notation(*command, arguments->notation);
   command->add_flag("--watch", arguments->watch,
                     "make the page again whenever a run ends, until interrupted");

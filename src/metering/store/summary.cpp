@@ -110,7 +110,9 @@ std::optional<base::Seconds> settled_at(const Steps& steps, std::int64_t left_ou
 Summary summarise(const Reader& record,
                   const std::optional<std::pair<base::Seconds, base::Seconds>>& metered) {
   const Steps steps(record.rows<Step>());
-  const std::vector<Epoch> epochs = record.rows<Epoch>();
+  std::vector<Epoch> epochs = record.rows<Epoch>();
+  // An evaluation within an epoch is no result of it.
+  std::erase_if(epochs, [](const Epoch& row) { return row.set == "interim"; });
   std::set<std::int64_t> evaluated;
   for (const Epoch& row : epochs) evaluated.insert(row.epoch);
 

@@ -1,0 +1,27 @@
+#include "analysis/metrics/earlier_records.h"
+
+#include <set>
+
+#include "base/error.h"
+#include "metering/store/folder.h"
+
+namespace parajoule::metrics {
+
+std::optional<std::string> visit_earlier_records(
+    const store::Reader& record, const std::function<void(const store::Reader&)>& visit) {
+  const auto folder = record.path().has_parent_path() ? record.path().parent_path() : ".";
+  std::set<std::string> seen = {record.run().id};
+  std::optional<std::string> before = record.setting("continues");
+  while (before && seen.insert(*before).second) {
+    try {
+      const store::Reader found(store::find_record(folder, *before));
+      visit(found);
+      before = found.setting("continues");
+    } catch (const base::Error&) {
+      return before;
+    }
+  }
+  return {};
+}
+
+}  // namespace parajoule::metrics

@@ -1,0 +1,103 @@
+#include "analysis/metrics/record_ranks.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <map>
+#include <set>
+
+#include <fmt/format.h>
+
+namespace parajoule::metrics {
+namespace {
+
+constexpr double most_ranks = 1e6;  // a damaged record may claim any number
+
+int count_setting(const store::Reader& record, const std::string& key, int otherwise) {
+  const auto number = number_setting(record, key);
+  return number && *number >= 0 && *number <= most_ranks ? int(*number) : otherwise;
+}
+
+/// Servers are the last ranks, and take no steps. An elastic run has none, but may lose a rank
+/// before its first step.
+void add_servers(const store::Reader& record, std::map<int, report::RankWork>& ranks) {
+  if (is_elastic(record)) return;
+  const int last_training = ranks.rbegin()->first;
+  for (int rank = count_setting(record, "ranks", 0) - 1; rank > std::max(last_training, 0); --rank)
+    ranks[rank] = {.rank = rank,
+                   .server = true,
+                   .sent_bytes = number_setting(record, fmt::format("rank.{}.sent_bytes", rank))};
+}
+
+/// Older records of trainings do not say on which of several nodes a rank ran.
+void add_hosts(const store::Reader& record, report::RunRanks& run) {
+  const bool program = record.run().kind == store::Kind::measure;
+  const auto nodes = record.rows<store::Node>();
+  for (report::RankWork& rank : run.ranks) {
+    const std::string key = fmt::format("{}.{}.", program ? "process" : "rank", rank.rank);
+    if (program) rank.rank = count_setting(record, key + "rank", rank.rank);
+    if (!program && nodes.size() > 1 && !record.setting(key + "node")) continue;
+    const auto node =
+        std::ranges::find(nodes, count_setting(record, key + "node", 0), &store::Node::node);
+    if (node == nodes.end()) continue;
+    rank.host = node->host;
+    rank.network = record.setting(fmt::format("node.{}.network", node->node)).value_or("");
+  }
+  for (const store::Node& node : nodes)
+    if (std::ranges::count(run.ranks, node.host, &report::RankWork::host) == 0)
+      run.other_hosts.push_back(node.host);
+}
+
+}  // namespace
+
+std::optional<double> number_setting(const store::Reader& record, std::string_view key) {
+  const std::string text = record.setting(key).value_or("");
+  double number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc() || end != text.data() + text.size() || !std::isfinite(number)) return {};
+  return number;
+}
+
+bool is_elastic(const store::Reader& record) { return record.setting("elastic") == "true"; }
+
+report::RunRanks ranks_in(const store::Reader& record) {
+  report::RunRanks run{.run = fmt::format("{} ({})", record.run().name, record.run().id),
+                       .ranks = {},
+                       .transport = record.setting("transport").value_or("")};
+  const store::Kind kind = record.run().kind;
+  if (kind != store::Kind::run && kind != store::Kind::measure) return run;
+  auto steps = record.rows<store::Step>();
+  if (steps.empty()) return run;
+  run.per_step = kind == store::Kind::measure && !std::ranges::all_of(steps, &store::Step::samples);
+  if (run.per_step)
+    for (store::Step& step : steps) step.samples = 1;
+  auto ranks = report::work_by_rank(record.rows<store::Phase>(), steps);
+  if (kind == store::Kind::run) add_servers(record, ranks);
+  for (auto& [number, rank] : ranks) {
+    rank.speed = number_setting(record, fmt::format("speed.{}", number));
+    run.ranks.push_back(std::move(rank));
+  }
+  add_hosts(record, run);
+  return run;
+}
+
+std::vector<report::RankStaleness> staleness_in(const store::Reader& record) {
+  constexpr std::string_view prefix = "staleness.";
+  std::set<int> numbers;
+  for (const auto& [key, value, origin] : record.rows<store::Setting>())
+    if (int rank = 0;
+        key.starts_with(prefix) &&
+        std::from_chars(key.data() + prefix.size(), key.data() + key.size(), rank).ec ==
+            std::errc())
+      numbers.insert(rank);
+  std::vector<report::RankStaleness> ranks;
+  for (const int rank : numbers) {
+    const auto number = [&](std::string_view name) {
+      return number_setting(record, fmt::format("{}{}.{}", prefix, rank, name));
+    };
+    ranks.push_back({rank, number("mean"), number("max"), number("lead"), number("dropped")});
+  }
+  return ranks;
+}
+
+}  // namespace parajoule::metrics

@@ -1,0 +1,26 @@
+#pragma once
+
+// What a record says about each of its ranks.
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "analysis/report/ranks.h"
+#include "analysis/report/staleness.h"
+#include "metering/store/reader.h"
+
+namespace parajoule::metrics {
+
+/// None if the setting is missing or is no finite number.
+std::optional<double> number_setting(const store::Reader& record, std::string_view key);
+
+bool is_elastic(const store::Reader& record);
+
+/// The ranks of a training or a measured program, with its servers. It has none without steps.
+report::RunRanks ranks_in(const store::Reader& record);
+
+/// The settings `staleness.R.*`, in the order of the ranks.
+std::vector<report::RankStaleness> staleness_in(const store::Reader& record);
+
+}  // namespace parajoule::metrics
