@@ -8,6 +8,7 @@
 import contextlib
 import json
 import math
+import os
 import pathlib
 import re
 import sqlite3
@@ -132,12 +133,12 @@ def elastic(bench):
     settings = {"elastic": "true", "epochs": 2}
     _, whole = training(bench, "local_sgd", [(1, 13, "validation", 20)], settings=settings)
     first, before = training(bench, "local_sgd", [(0, 8, "validation", 40)], seed=1, epochs=1, number=1,
-                             change="UPDATE run SET state = 'stopped'", settings=settings)
+                             change="UPDATE run SET state = 'stopped'", begin=3.05, settings=settings)
     _, after = training(bench, "local_sgd", [(1, 7, "validation", 20)], {"continues": first.stem[-8:]},
                         seed=1, epochs=1, steps=4, ranks=2, number=2, settings=settings)
     page, sections = bench.report("runs", "--target-error", "22")
     said, = page["answer"]
-    assert "in both runs, in 14.2 s" in said, said  # 13 s, and 8.4 + 7 s
+    assert "in both runs, in 14.2 s" in said, said  # 13 s; 8.4 s to the last reading + 7 s
     assert "could not be used" not in bench.output, bench.output
     row, = table(sections["runs"], "runs")
     assert (row["devices"], row["dataset_samples"]) == (3, 300), row
@@ -168,4 +169,6 @@ CASES = {function.__name__: function for function in (
 
 
 if __name__ == "__main__":
+    if sys.argv[-1] != "target_first":
+        os.environ["PATH"] = ""  # gnuplot is slow, and the other cases look at no figure
     cases.run(CASES, Bench, sys.argv[1:])
