@@ -5,7 +5,8 @@ part(trainer SEQUENTIAL FILES measured_machine.cpp reporting.cpp
   USES trainer_meeting energy simulate virtual_time terminal
   TESTS measured_machine_test.cpp reporting_test.cpp)
 if(TARGET comm_cluster)
-  part(trainer_contact SEQUENTIAL FILES contact.cpp USES comm_cluster launch TESTS contact_test.cpp)
+  part(trainer_contact SEQUENTIAL FILES contact.cpp contact_slurm.cpp USES comm_cluster launch
+    TESTS contact_test.cpp)
 endif()
 if(PARAJOULE_TRAIN)
   # Both are compiled, so that neither can break unnoticed.

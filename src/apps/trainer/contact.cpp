@@ -45,7 +45,8 @@ std::string job_of(const launch::Place& place, const base::Environment& environm
   return "";
 }
 
-std::string host_of(const launch::Place& place, const base::Environment& environment) {
+std::string host_of(const launch::Place& place, const base::Environment& environment,
+                    const SlurmQueries& slurm) {
   if (const auto host = environment("MASTER_ADDR")) return *host;
   const auto several = [&](std::string_view name) {
     return environment(name).value_or("1") != "1";
@@ -54,8 +55,10 @@ std::string host_of(const launch::Place& place, const base::Environment& environ
   const bool by_srun = place.starter == "srun" && several("SLURM_STEP_NUM_NODES");
   const bool by_mpirun = environment("OMPI_COMM_WORLD_LOCAL_SIZE").value_or(ranks) != ranks;
   if (!by_srun && !by_mpirun) return "127.0.0.1";
+  if (by_srun && environment("SLURM_DISTRIBUTION").value_or("").starts_with("arbitrary"))
+    return address_of_node(node_of_first_task(job_of(place, environment), slurm), slurm);
   if (const auto list = environment(by_srun ? "SLURM_STEP_NODELIST" : "SLURM_JOB_NODELIST"))
-    return first_host(*list);
+    return address_of_node(first_host(*list), slurm);
   throw base::Error(base::Fault::environment,
                     fmt::format("{} started ranks on several machines, but does not say where rank "
                                 "0 is; set MASTER_ADDR to its address for all ranks",
@@ -86,8 +89,9 @@ comm::Contact with_secret(comm::Contact contact, const base::Environment& enviro
 
 }  // namespace
 
-comm::Contact contact_of(const launch::Place& place, const base::Environment& environment) {
-  return with_secret({.host = host_of(place, environment),
+comm::Contact contact_of(const launch::Place& place, const base::Environment& environment,
+                         const SlurmQueries& slurm) {
+  return with_secret({.host = host_of(place, environment, slurm),
                       .port = port_of(place, environment),
                       .listen = environment("PARAJOULE_LISTEN").value_or(""),
                       .rank = place.rank,

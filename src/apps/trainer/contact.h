@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "apps/trainer/contact_slurm.h"
 #include "base/environment.h"
 #include "parallel/comm/rendezvous/contact.h"
 #include "runs/launch/surroundings.h"
@@ -13,7 +14,8 @@ namespace parajoule::trainer {
 
 /// Of a rank that starts with the others. Throws Error{environment} that names the variable that is
 /// wrong or missing.
-comm::Contact contact_of(const launch::Place& place, const base::Environment& environment);
+comm::Contact contact_of(const launch::Place& place, const base::Environment& environment,
+                         const SlurmQueries& slurm = real_slurm());
 
 /// Of one that joins the run at `endpoint`, "HOST:PORT". Throws Error{usage} if that is none.
 comm::Contact contact_to_join(std::string_view endpoint, const base::Environment& environment);

@@ -24,13 +24,27 @@ base::Environment with(Variables variables) {
   };
 }
 
+/// A cluster on which only the names that begin with "n" resolve.
+SlurmQueries cluster() {
+  using Words = std::vector<std::string>;
+  const auto output_of = [](const Words& words) -> std::string {
+    if (words == Words{"sattach", "--layout", "7.0"})
+      return "Job step layout:\n\t4 tasks, 2 nodes (n[08-09])\n\n"
+             "\tNode 0 (n08), 3 task(s): 1 2 3\n\tNode 1 (n09), 1 task(s): 0\n";
+    if (words == Words{"scontrol", "show", "node", "cloud1"})
+      return "NodeName=cloud1 Arch=x86_64\n   NodeAddr=192.0.2.5 NodeHostName=vm5\n";
+    return "";
+  };
+  return {[](const std::string& name) { return name.starts_with('n'); }, output_of};
+}
+
 /// Where the ranks meet, or why they cannot.
 std::string where(Variables variables, Variables more = {}) {
   more.merge(variables);
   try {
     const auto environment = with(more);
     const auto contact =
-        contact_of(launch::place_in(environment).value_or(launch::Place{}), environment);
+        contact_of(launch::place_in(environment).value_or(launch::Place{}), environment, cluster());
     return comm::endpoint_text(contact.host, contact.port);
   } catch (const base::Error& error) {
     return error.what();
@@ -49,10 +63,23 @@ TEST(Contact, IsTheMastersUnlessTorchrunListensThere) {
   EXPECT_THAT(where(started, {{"RANK", "2"}}), HasSubstr("must be from 0 to 1"));
 }
 
+const Variables step = {{"SLURM_PROCID", "3"},         {"SLURM_JOB_ID", "7"},
+                        {"SLURM_STEP_ID", "0"},        {"SLURM_STEP_NUM_TASKS", "4"},
+                        {"SLURM_STEP_NUM_NODES", "2"}, {"SLURM_STEP_NODELIST", "n[08-09]"}};
+
+TEST(Contact, OfSrunFollowsAnArbitraryDistribution) {
+  EXPECT_THAT(where(step, {{"SLURM_DISTRIBUTION", "arbitrary"}}), StartsWith("n09:2"));
+  EXPECT_THAT(where(step, {{"SLURM_DISTRIBUTION", "arbitrary"}, {"SLURM_STEP_ID", "1"}}),
+              HasSubstr("set MASTER_ADDR"));
+}
+
+TEST(Contact, OfSrunIsTheNodeAddrIfTheNameDoesNotResolve) {
+  EXPECT_THAT(where(step, {{"SLURM_STEP_NODELIST", "cloud[1-2]"}}), StartsWith("192.0.2.5:2"));
+  EXPECT_THAT(where(step, {{"SLURM_STEP_NODELIST", "cloud[2-3]"}}),
+              HasSubstr("cloud2 does not resolve"));
+}
+
 TEST(Contact, OfSrunIsOnItsFirstNodeAndDiffersFromStepToStep) {
-  const Variables step = {{"SLURM_PROCID", "3"},         {"SLURM_JOB_ID", "7"},
-                          {"SLURM_STEP_ID", "0"},        {"SLURM_STEP_NUM_TASKS", "4"},
-                          {"SLURM_STEP_NUM_NODES", "2"}, {"SLURM_STEP_NODELIST", "n[08-09]"}};
   EXPECT_THAT(where(step), StartsWith("n08:2"));
   EXPECT_EQ(where(step, {{"SLURM_PROCID", "0"}}), where(step));
   EXPECT_NE(where(step, {{"SLURM_STEP_ID", "1"}}), where(step));
