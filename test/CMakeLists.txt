@@ -86,6 +86,7 @@ add_subdirectory(methods)
 add_subdirectory(measure)
 add_subdirectory(python)
 add_subdirectory(cluster)  # with the Python that python/ has chosen
+add_subdirectory(hosts)
 add_subdirectory(compatibility)  # likewise
 add_subdirectory(report)
 add_subdirectory(slurm)

@@ -15,11 +15,14 @@ part(cli
   TESTS doctor_test.cpp measure_test.cpp other_meters_test.cpp 
     runs_test.cpp sensors_test.cpp sweep_test.cpp)
 
+# A whole sweep, for bin/parajoule and parajoule-hosts.
+part(cli_sweep FILES sweep_placement.cpp sweep_study.cpp USES cli)
+
 # bin/parajoule: neither torch nor MPI.
 add_executable(parajoule data.cpp doctor.cpp forecast.cpp import.cpp machine.cpp main.cpp measure.cpp
   models.cpp plan.cpp plan_pilots.cpp rehearsal_request.cpp rehearse.cpp report.cpp
   sensors.cpp serve.cpp sweep.cpp trace.cpp train.cpp inference.cpp)
-target_link_libraries(parajoule cli simulate)
+target_link_libraries(parajoule cli cli_sweep simulate)
 usual_headers(parajoule)
 light(parajoule)
 target_compile_definitions(parajoule PRIVATE PARAJOULE_VERSION="${PROJECT_VERSION}")

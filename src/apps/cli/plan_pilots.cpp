@@ -163,7 +163,16 @@ class Pilots {
     std::error_code failed;
     fs::create_directories(own.folder, failed);
     const launch::SweepLock lock(own.folder, signals);
-    return run_here(own, experiment_of(own), program, signals);
+    if (!own.slurm || own.slurm->mpi.empty() || !base::environment("SLURM_JOB_ID"))
+      return run_here(own, experiment_of(own), program, signals);
+    // The pilot runs communicate as the planned run will.
+    const auto as_step = [&](const study::Run& run) {
+      launch::Command command = train_command(own, run);
+      const auto srun = study::step_words(*own.slurm, ranks_of(run));
+      command.words.insert(command.words.begin(), srun.begin(), srun.end());
+      return run_for(run, command, signals);
+    };
+    return run_in_turn(own, experiment_of(own), program, {signals, as_step});
   }
 
   /// As many as take the time of a pilot run.
@@ -247,6 +256,10 @@ fs::path pilots_folder(const study::Study& study) {
 }
 
 std::optional<int> run_pilots(const study::Study& study, const PilotRuns& wanted) {
+  if (!study.hosts.empty() && !wanted.here)
+    throw base::Error(base::Fault::usage,
+                      "pilot runs cannot be made on a list of hosts; add --here for this machine, "
+                      "or run the study with `parajoule sweep` and name its records with --pilots");
   const Pilots pilots(study, wanted);
   if (!study.slurm || wanted.here) return pilots.run();
   if (pilots.all_done()) return {};

@@ -1,205 +1,108 @@
-// parajoule sweep: the runs of a study, here or on a cluster, until all are done.
+// parajoule sweep: the runs of a study, here, on a list of hosts or on a cluster.
 
-#include <algorithm>
 #include <iostream>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include <CLI/App.hpp>
 #include <CLI/Config.hpp>
 #include <CLI/Formatter.hpp>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
-#include <unistd.h>
 
-#include "analysis/summary/energy_text.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/sweep_ask.h"
-#include "apps/cli/sweep_here.h"
-#include "apps/cli/sweep_jobs.h"
-#include "apps/cli/sweep_record.h"
+#include "apps/cli/sweep_placement.h"
+#include "apps/cli/sweep_study.h"
 #include "base/error.h"
-#include "base/plain_file.h"
-#include "base/public_names.h"
-#include "runs/launch/difference.h"
 #include "runs/launch/exit_status.h"
-#include "runs/launch/signals.h"
-#include "runs/launch/sweep_lock.h"
-#include "runs/study/program.h"
-#include "runs/study/study.h"
-#include "runs/terminal/table.h"
+#include "runs/launch/surroundings.h"
+#include "runs/study/hosts.h"
 
 namespace parajoule::cli {
 namespace {
 
-// A study as a person sees it before it runs.
-
-struct Row {
-  const study::Run* run = nullptr;
-  int runs = 0;
-  int done = 0;
-};
-
-/// In the order of the study, not in that of the runs.
-std::map<std::size_t, Row> rows_of(const study::Program& program) {
-  std::map<std::size_t, Row> rows;
-  for (const study::Run& run : program.runs) {
-    Row& row = rows[run.configuration];
-    row.run = &run;
-    ++row.runs;
-    if (run.record) ++row.done;
-  }
-  return rows;
-}
-
-std::vector<std::string> keys_of(const study::Program& program) {
-  std::vector<std::string> keys;
-  for (const study::Run& run : program.runs)
-    for (const study::Assignment& said : run.point.set)
-      if (std::ranges::find(keys, said.key) == keys.end()) keys.push_back(said.key);
-  return keys;
-}
-
-std::string configurations_text(const study::Program& program, terminal::Look look) {
-  const auto keys = keys_of(program);
-  std::vector<terminal::Table::Column> columns = {{.heading = "regime", .most = 40}};
-  for (const std::string& key : keys)
-    columns.push_back(
-        {.heading = base::public_name(key), .align = terminal::Table::Align::right, .most = 24});
-  columns.push_back({.heading = "runs", .align = terminal::Table::Align::right});
-  columns.push_back({.heading = "done", .align = terminal::Table::Align::right});
-  terminal::Table table(columns);
-  for (const auto& [number, row] : rows_of(program)) {
-    std::vector<std::string> cells = {fmt::format("{}", fmt::join(row.run->point.series, "; "))};
-    for (const std::string& key : keys) {
-      const auto said = std::ranges::find(row.run->point.set, key, &study::Assignment::key);
-      cells.push_back(said == row.run->point.set.end() ? "-" : said->value);
-    }
-    cells.push_back(fmt::format("{}", row.runs));
-    cells.push_back(fmt::format("{}", row.done));
-    table.add(cells);
-  }
-  return table.text(look);
-}
-
-std::string refused_text(const study::Program& program) {
-  std::string text;
-  for (const study::Point& point : program.refused)
-    text += summary::indented(
-        fmt::format("cannot be run: {}: {}", study::spoken(point.set), point.refused));
-  return text;
-}
-
-std::string earlier_text(const study::Program& program) {
-  std::string text;
-  for (const study::Earlier& earlier : program.earlier) {
-    const study::Difference& changed = earlier.changed;
-    const bool one = earlier.runs.size() == 1;
-    const std::string why =
-        changed.key.empty()
-            ? fmt::format("{} settings that are no longer in the study", one ? "has" : "have")
-            : fmt::format("had {}, but the study now has {} and runs {} again",
-                          launch::setting_text(changed.key, changed.here),
-                          launch::setting_text(changed.key, changed.there), one ? "it" : "them");
-    text += summary::indented(fmt::format(
-        "{} earlier run{} {}; {} kept, but left out of the study's report", earlier.runs.size(),
-        one ? "" : "s", why, one ? "its record is" : "their records are"));
-  }
-  return text;
-}
-
-/// A line for each configuration with how many of its runs are done, what cannot be run and why,
-/// and which earlier runs are not of the study any more.
-std::string study_text(const study::Study& study, const study::Program& program,
-                       terminal::Look look) {
-  const auto done =
-      std::ranges::count_if(program.runs, [](const study::Run& run) { return bool(run.record); });
-  std::string text = fmt::format("{}: {} runs in {}, {} done\n", terminal::shown(study.name),
-                                 program.runs.size(), study.folder.string(), done);
-  if (!program.runs.empty()) text += '\n' + configurations_text(program, look);
-  for (const std::string& more : {refused_text(program), earlier_text(program)})
-    if (!more.empty()) text += '\n' + more;
-  return text;
-}
-
-namespace fs = std::filesystem;
-
-struct SweepArguments {
-  std::string file;
-  bool dry_run = false;
+struct SweepArguments : SweepRequest {
   bool here = false;
+  std::vector<std::string> hosts;
+  bool ssh = false;
+  std::string join;
+  std::string as;
 };
 
-struct Planned {
-  std::string experiment;  ///< the text that the runs vary
-  study::Program program;
-};
-
-/// Writes nothing.
-Planned plan(const study::Study& study) {
-  constexpr std::size_t most_of_experiment = 1 << 20;
-  const auto points = study::points_of(study);
-  const auto answers = examined(study, points);
-  return {.experiment = study.experiment_text.empty()
-                            ? base::plain_text(study.experiment, most_of_experiment)
-                            : study.experiment_text,
-          .program = study::program(study, points, answers, study::runs_in(study.folder))};
+[[noreturn]] void refuse_sweep(const std::string& why) {
+  throw base::Error(base::Fault::usage, why);
 }
 
-/// Runs may have ended without us, and a changed study has others in its regimes.
-void bring_up_to_date(const study::Study& study, study::Program& program) {
-  for (const study::Run& run : program.runs) {
-    if (!run.folder.empty()) study::keep_again(run);
-    if (run.record) tidy(study, run);
+/// Hosts talk over TLS, which this program does not link: apps/hosts/main.cpp.
+[[noreturn]] void become_host(std::vector<std::string> words) {
+  words.insert(words.begin(), libexec_program("parajoule-hosts"));
+  launch::become({.words = words});
+}
+
+/// The place of this process, if a launcher has started one sweep on each host.
+std::optional<launch::Place> place_among_hosts(const SweepArguments& arguments) {
+  auto place = launch::place_in(base::environment);
+  if (!place || place->ranks == 1) return {};
+  if (place->starter != "torchrun" && place->starter != "WORLD_SIZE")
+    refuse_sweep(
+        fmt::format("a sweep starts its ranks itself; start it once, without {}", place->starter));
+  if (arguments.here || arguments.ssh || !arguments.hosts.empty() || !arguments.join.empty())
+    refuse_sweep(
+        "RANK and WORLD_SIZE already say where the study runs; unset them to use --here, --hosts, "
+        "--ssh or --join");
+  return place;
+}
+
+void choose_hosts(const SweepArguments& arguments, const std::optional<launch::Place>& place,
+                  study::Study& study) {
+  if (const std::string why = study::objection_to_hosts(arguments.hosts); !why.empty())
+    refuse_sweep("--hosts: " + why);
+  if (place && (study.slurm || !study.hosts.empty()))
+    std::cerr << fmt::format("parajoule: {} hosts, as started by {}, instead of the study's {}\n",
+                             place->ranks, place->starter, study.slurm ? "[slurm]" : "hosts");
+  if (arguments.here || place || !arguments.hosts.empty()) {
+    study.slurm.reset();
+    study.hosts = arguments.hosts;
   }
-  for (study::Earlier& earlier : program.earlier)
-    for (study::Run& run : earlier.runs) {
-      run.point.series.clear();
-      study::keep_again(run);
-    }
+  for (int rank = 0; place && rank < place->ranks; ++rank)
+    study.hosts.push_back(launched_host(rank));
+  if (arguments.ssh && study.hosts.empty())
+    refuse_sweep("--ssh needs --hosts, or `hosts` in the study");
+  if (!study.hosts.empty() && (study.idle > base::Seconds(0) || study.cool_to_celsius))
+    refuse_sweep(fmt::format("{}: {} would measure only the first host; leave the key out",
+                             arguments.file,
+                             study.cool_to_celsius ? "cool_to_celsius" : "idle_seconds"));
 }
 
-void make_folder(const study::Study& study) {
-  std::error_code failed;
-  fs::create_directories(study.folder, failed);
-  if (failed)
-    throw base::Error(base::Fault::environment,
-                      fmt::format("folder = {}: {}", study.folder.string(), failed.message()));
+void check_combination(const SweepArguments& arguments) {
+  const bool on_hosts = arguments.ssh || !arguments.hosts.empty();
+  const bool leads = on_hosts || arguments.here || arguments.dry_run || !arguments.file.empty();
+  if (arguments.here && on_hosts) refuse_sweep("--here does not go with --hosts or --ssh");
+  if (arguments.join.empty() && !arguments.as.empty()) refuse_sweep("--as needs --join");
+  if (!arguments.join.empty() && leads)
+    refuse_sweep("--join takes only --as; give the study and its options to the first host");
 }
 
 int sweep(const SweepArguments& arguments) {
+  check_combination(arguments);
+  const auto place = place_among_hosts(arguments);
+  if (!arguments.join.empty()) become_host({"join", arguments.join, arguments.as});
+  if (place && place->rank > 0) {
+    if (arguments.dry_run) return launch::done;
+    become_host({"join", "", launched_host(place->rank)});
+  }
+  if (arguments.file.empty()) refuse_sweep("sweep needs a study file, or --join");
   study::Study study = study::read_study(arguments.file);
-  if (arguments.here) study.slurm.reset();
-  const std::int64_t runs = study::count_runs(study);
+  choose_hosts(arguments, place, study);
+  if (!study.hosts.empty() && !arguments.dry_run) {
+    std::vector<std::string> words = {arguments.ssh ? "ssh" : "await", arguments.file};
+    words.insert(words.end(), study.hosts.begin(), study.hosts.end());
+    become_host(words);
+  }
   launch::Signals signals;
-  std::optional<launch::SweepLock> lock;
-  if (!arguments.dry_run) {
-    make_folder(study);
-    lock.emplace(study.folder, signals);
-  }
-  constexpr std::int64_t quickly_checked = 50;
-  if (runs > quickly_checked)
-    std::cerr << fmt::format("parajoule: {} runs; checking which of them are possible\n", runs)
-              << std::flush;
-  Planned planned = plan(study);
-  study::Program& program = planned.program;
-  std::cout << study_text(study, program, terminal::look_of(STDOUT_FILENO)) << '\n' << std::flush;
-  if (program.runs.empty())
-    throw base::Error(base::Fault::usage, arguments.file + ": none of its runs can be started");
-  if (study.slurm) choose_mpi(*study.slurm);
-  if (arguments.dry_run) {
-    if (study.slurm) std::cout << scripts_text(study, program);
-    return launch::done;
-  }
-  bring_up_to_date(study, program);
-  const int status = study.slurm ? submit(study, planned.experiment, program)
-                                 : run_here(study, planned.experiment, program, signals);
-  if (status == launch::done && !study.slurm)
-    std::cout << fmt::format("all runs are done; to see the results: parajoule report {} -o page\n",
-                             arguments.file);
-  return status;
+  return sweep_study(study, arguments, {signals});
 }
 
 }  // namespace
@@ -208,14 +111,28 @@ void add_sweep(CLI::App& app, Chosen& chosen) {
   const auto arguments = std::make_shared<SweepArguments>();
   CLI::App* command =
       app.add_subcommand("sweep", "run a study: many trainings from one file, resumable");
-  command->add_option("study", arguments->file, "study file: docs/study.md")
-      ->required()
-      ->type_name("FILE");
+  command->add_option("study", arguments->file, "study file: docs/study.md")->type_name("FILE");
   command->add_flag(
       "--dry-run", arguments->dry_run,
       "show the runs, those that cannot be run, and the scripts for Slurm; start nothing");
   command->add_flag("--here", arguments->here,
-                    "run on this machine, even if the study has a table [slurm]");
+                    "run on this machine, even if the study has hosts or a table [slurm]");
+  command
+      ->add_option("--hosts", arguments->hosts,
+                   "share each run among these machines; this one comes first")
+      ->type_name("A,B,...")
+      ->delimiter(',')
+      ->allow_extra_args(false);
+  command->add_flag("--ssh", arguments->ssh,
+                    "start `parajoule sweep --join` on the other hosts with ssh");
+  command
+      ->add_option("--join", arguments->join,
+                   "be one of the other hosts of the study that runs on HOST")
+      ->type_name("HOST[:PORT]");
+  command
+      ->add_option("--as", arguments->as,
+                   "this machine in the list of hosts; default: by its address or name")
+      ->type_name("HOST");
   command->footer(
       "Finished runs are never repeated: after an interrupt or a crash start the same command "
       "again to\ncontinue. If the study has changed, it runs only what is new.");

@@ -41,6 +41,17 @@ std::vector<study::Examined> ask(const std::vector<std::string>& question,
 
 }  // namespace
 
+std::string main_program() {
+  const std::filesystem::path own = launch::own_program();
+  if (own.filename() != "parajoule-hosts") return own;
+  return own.parent_path().parent_path().parent_path() / "bin" / "parajoule";
+}
+
+std::string libexec_program(const std::string& name) {
+  return std::filesystem::path(main_program()).parent_path().parent_path() / "libexec" /
+         "parajoule" / name;
+}
+
 std::string assignment(const study::Assignment& said) {
   return fmt::format("{}={}", said.key, said.value);
 }
@@ -48,7 +59,7 @@ std::string assignment(const study::Assignment& said) {
 std::vector<study::Examined> examined(const study::Study& study,
                                       const std::vector<study::Point>& points) {
   constexpr std::size_t at_once = 500;  // a command line has an end
-  std::vector<std::string> question = {launch::train_program()};
+  std::vector<std::string> question = {libexec_program("parajoule-train")};
   if (!study.experiment_text.empty()) question.emplace_back("--table=experiment");
   for (const study::Assignment& said : study.set) question.push_back("--set=" + assignment(said));
   const study::Questions questions(points);

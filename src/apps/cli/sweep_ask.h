@@ -15,6 +15,11 @@ namespace parajoule::cli {
 std::vector<study::Examined> examined(const study::Study& study,
                                       const std::vector<study::Point>& points);
 
+/// The paths of `bin/parajoule` and of a program in `libexec/parajoule`. A sweep runs in the
+/// former, or in `parajoule-hosts`.
+std::string main_program();
+std::string libexec_program(const std::string& name);
+
 /// `key=value`.
 std::string assignment(const study::Assignment& said);
 

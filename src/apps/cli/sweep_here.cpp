@@ -22,8 +22,12 @@ namespace {
 class Sweep {
  public:
   Sweep(const study::Study& study, const std::string& experiment, std::vector<study::Run>& runs,
-        launch::Signals& signals)
-      : study_(study), experiment_(experiment), runs_(runs), signals_(signals) {
+        const RunStarter& starter)
+      : study_(study),
+        experiment_(experiment),
+        runs_(runs),
+        signals_(starter.signals),
+        train_(starter.train) {
     if (study.cool_to_celsius) thermometers_.emplace();
     for (const study::Run& run : runs_) {
       known_.push_back({.configuration = run.configuration, .cost = {}});
@@ -44,7 +48,7 @@ class Sweep {
     study::Run& run = runs_[i];
     if (run.folder.empty()) study::keep(run, study_.folder, experiment_);
     Ran ran{.asked = !ready(i)};
-    if (!ran.asked) ran = run_for(run, train_command(study_, run), signals_);
+    if (!ran.asked) ran = train_ ? train_(run) : run_for(run, train_command(study_, run), signals_);
     warm_ = true;
     if (ran.status == launch::stopped || (ran.asked && !finished(i))) {
       say(i, "stopped; start the same command again to continue");
@@ -128,6 +132,7 @@ class Sweep {
   const std::string& experiment_;
   std::vector<study::Run>& runs_;
   launch::Signals& signals_;
+  TrainRun train_;
   std::optional<Thermometers> thermometers_;
   std::vector<Known> known_;
   bool warm_ = false;          ///< something has run
@@ -138,7 +143,12 @@ class Sweep {
 
 int run_here(const study::Study& study, const std::string& experiment, study::Program& program,
              launch::Signals& signals) {
-  return Sweep(study, experiment, program.runs, signals).run();
+  return run_in_turn(study, experiment, program, {signals});
+}
+
+int run_in_turn(const study::Study& study, const std::string& experiment, study::Program& program,
+                const RunStarter& starter) {
+  return Sweep(study, experiment, program.runs, starter).run();
 }
 
 }  // namespace parajoule::cli

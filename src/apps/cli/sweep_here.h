@@ -1,9 +1,11 @@
 #pragma once
 
-// The runs of a study on this machine, one after the other.
+// The runs of a study without a queue, one after the other.
 
+#include <functional>
 #include <string>
 
+#include "apps/cli/sweep_run.h"
 #include "runs/launch/signals.h"
 #include "runs/study/program.h"
 #include "runs/study/study.h"
@@ -14,5 +16,17 @@ namespace parajoule::cli {
 /// first that failed. `experiment`: the text they vary.
 int run_here(const study::Study& study, const std::string& experiment, study::Program& program,
              launch::Signals& signals);
+
+/// Trains one run, which has its folder, to its end.
+using TrainRun = std::function<Ran(const study::Run&)>;
+
+struct RunStarter {
+  launch::Signals& signals;
+  TrainRun train = {};  ///< empty: `parajoule train` on this machine
+};
+
+/// Like `run_here`, with another way to start a run.
+int run_in_turn(const study::Study& study, const std::string& experiment, study::Program& program,
+                const RunStarter& starter);
 
 }  // namespace parajoule::cli

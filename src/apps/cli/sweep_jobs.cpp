@@ -26,18 +26,14 @@ namespace {
 
 namespace fs = std::filesystem;
 
-std::int64_t ranks_of(const study::Run& run) {
-  const auto ranks = run.settings.find("ranks");
-  return ranks == run.settings.end() ? 1 : std::stoll(ranks->second.value);
-}
-
 study::Job job_of(const study::Study& study, const study::Run& run) {
   study::Job job{.study = study.name,
                  .start_in = fs::current_path(),
                  .folder = fs::absolute(run.folder),
                  .ranks = ranks_of(run),
                  .train = base::shell_command(train_command(study, run).words),
-                 .resume = study.resume};
+                 .resume = study.resume,
+                 .elastic = is_elastic(run)};
   if (study.idle > base::Seconds(0)) job.idle = base::shell_command(idle_command(study, run).words);
   return job;
 }
@@ -50,7 +46,8 @@ struct Submission {
   fs::path script(const study::Study& study) const {
     if (!array) return jobs.front().folder / "job";
     const std::string from = array->first > 0 ? fmt::format("-from-{}", array->first) : "";
-    return study.folder / fmt::format("array-of-{}-ranks{}", array->ranks, from);
+    return study.folder / fmt::format("array-of-{}-{}ranks{}", array->ranks,
+                                      array->elastic ? "elastic-" : "", from);
   }
 };
 

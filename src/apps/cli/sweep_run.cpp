@@ -15,57 +15,51 @@
 #include "runs/terminal/table.h"
 
 namespace parajoule::cli {
-namespace {
 
-/// What the training says: all of it in a file, the last line in a terminal.
-class Output {
- public:
-  explicit Output(const std::filesystem::path& file)
-      : file_(file, std::ios::binary | std::ios::app),
-        columns_(terminal::standard_output().columns()) {}
-  ~Output() {
-    if (drawn_) base::write_all(STDOUT_FILENO, "\r\x1b[K");
+RunOutput::RunOutput(const study::Run& run)
+    : file_(run.folder / "output", std::ios::binary | std::ios::app),
+      columns_(terminal::standard_output().columns()) {}
+
+RunOutput::~RunOutput() {
+  if (drawn_) base::write_all(STDOUT_FILENO, "\r\x1b[K");
+}
+
+terminal::Screen RunOutput::screen() {
+  return {.write = [this](std::string_view text) { return show(text); },
+          .warn =
+              [this](std::string_view text) {
+                last_warning_ = base::trimmed(text);
+                show(text);
+              },
+          .columns = [] { return std::nullopt; },
+          .now = terminal::standard_output().now};
+}
+
+bool RunOutput::show(std::string_view text) {
+  file_ << text << std::flush;
+  const std::string line =
+      terminal::cut(terminal::shown(base::trimmed(text)), columns_.value_or(1) - 1);
+  if (columns_ && !line.empty()) {
+    base::write_all(STDOUT_FILENO, "\r\x1b[K" + line);
+    drawn_ = true;
   }
-  Output(const Output&) = delete;
-  Output& operator=(const Output&) = delete;
+  return true;
+}
 
-  terminal::Screen screen() {
-    return {.write = [this](std::string_view text) { return show(text); },
-            .warn =
-                [this](std::string_view text) {
-                  last_warning_ = base::trimmed(text);
-                  show(text);
-                },
-            .columns = [] { return std::nullopt; },
-            .now = terminal::standard_output().now};
-  }
+std::int64_t ranks_of(const study::Run& run) {
+  const auto ranks = run.settings.find("ranks");
+  return ranks == run.settings.end() ? 1 : std::stoll(ranks->second.value);
+}
 
-  const std::string& last_warning() const { return last_warning_; }
-
- private:
-  bool show(std::string_view text) {
-    file_ << text << std::flush;
-    const std::string line =
-        terminal::cut(terminal::shown(base::trimmed(text)), columns_.value_or(1) - 1);
-    if (columns_ && !line.empty()) {
-      base::write_all(STDOUT_FILENO, "\r\x1b[K" + line);
-      drawn_ = true;
-    }
-    return true;
-  }
-
-  std::ofstream file_;
-  std::optional<std::size_t> columns_;
-  std::string last_warning_;
-  bool drawn_ = false;
-};
-
-}  // namespace
+bool is_elastic(const study::Run& run) {
+  const auto elastic = run.settings.find("elastic");
+  return elastic != run.settings.end() && elastic->second.value == "true";
+}
 
 std::filesystem::path checkpoints_of(const study::Run& run) { return run.folder / "checkpoints"; }
 
 launch::Command train_command(const study::Study& study, const study::Run& run) {
-  launch::Command command{.words = {launch::own_program(), "train"}};
+  launch::Command command{.words = {main_program(), "train"}};
   if (!study.resume) command.words.push_back("--fresh");
   std::vector<study::Assignment> set = run.set;
   set.push_back({"name", run.study});
@@ -77,7 +71,7 @@ launch::Command train_command(const study::Study& study, const study::Run& run) 
 }
 
 Ran run_for(const study::Run& run, const launch::Command& command, launch::Signals& signals) {
-  Output output(run.folder / "output");
+  RunOutput output(run);
   terminal::Live live(output.screen());
   const base::Seconds begin = output.screen().now();
   const launch::Ended ended = launch::run_ranks(

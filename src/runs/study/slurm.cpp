@@ -37,11 +37,14 @@ std::string without_percent(const fs::path& path) {
   return text;
 }
 
-void add_size(const Slurm& slurm, std::int64_t ranks, Header& header) {
+std::string size_options(const Slurm& slurm, std::int64_t ranks) {
   const std::int64_t on_a_node = std::min(ranks, slurm.ranks_per_node);
   const std::int64_t nodes = (ranks + on_a_node - 1) / on_a_node;
-  header.add_if(
-      true, fmt::format("--nodes={} --ntasks={} --ntasks-per-node={}", nodes, ranks, on_a_node));
+  return fmt::format("--nodes={} --ntasks={} --ntasks-per-node={}", nodes, ranks, on_a_node);
+}
+
+void add_size(const Slurm& slurm, std::int64_t ranks, Header& header) {
+  header.add_if(true, size_options(slurm, ranks));
   header.add_if(slurm.cores_per_rank > 0, fmt::format("--cpus-per-task={}", slurm.cores_per_rank));
   header.add_if(slurm.exclusive, "--exclusive");
 }
@@ -51,6 +54,7 @@ void add_wishes(const Slurm& slurm, const Job& job, Header& header) {
   header.add("exclude", slurm.exclude);
   header.add_if(slurm.minutes > 0, fmt::format("--time={}", slurm.minutes));
   header.add_if(job.resume, fmt::format("--signal=USR1@{} --requeue", slurm.stop_seconds));
+  header.add_if(job.elastic, "--no-kill");
   header.add_if(!slurm.options.empty(), slurm.options);
 }
 
@@ -61,6 +65,10 @@ std::string srun(const Slurm& slurm) {
   return text;
 }
 
+std::string mpi_option(const Slurm& slurm) {
+  return slurm.mpi.empty() ? "" : " --mpi=" + base::shell_word(slurm.mpi);
+}
+
 std::string body(const Slurm& slurm, const Job& job) {
   std::string text;
   if (!slurm.setup.empty()) text += slurm.setup + (slurm.setup.ends_with('\n') ? "" : "\n");
@@ -68,8 +76,10 @@ std::string body(const Slurm& slurm, const Job& job) {
     text += fmt::format("{} --ntasks-per-node=1 --ntasks=\"$SLURM_JOB_NUM_NODES\" {}\n",
                         srun(slurm), *job.idle);
   if (job.starts_ranks) return text + fmt::format("exec {}\n", job.train);
-  const std::string mpi = slurm.mpi.empty() ? "" : " --mpi=" + base::shell_word(slurm.mpi);
-  const std::string train = fmt::format("{}{} {}\n", srun(slurm), mpi, job.train);
+  // srun(1): --no-kill is for a node that fails, --kill-on-bad-exit for a task.
+  const std::string_view survive = job.elastic ? " --no-kill --kill-on-bad-exit=0" : "";
+  const std::string train =
+      fmt::format("{}{}{} {}\n", srun(slurm), mpi_option(slurm), survive, job.train);
   if (!job.resume) return text + train;
   return text + "trap 'exit 75' TERM  # cancelled: do not requeue\n" + train +
          "status=$?\n"
@@ -94,6 +104,10 @@ constexpr char from = '+';
 
 }  // namespace
 
+std::vector<std::string> step_words(const Slurm& slurm, std::int64_t ranks) {
+  return base::shell_words(srun(slurm) + mpi_option(slurm) + ' ' + size_options(slurm, ranks));
+}
+
 std::string job_script(const Slurm& slurm, const Job& job) {
   Header header;
   header.add("job-name", fmt::format("{}-{}", job.study, job.folder.filename().string()));
@@ -107,7 +121,9 @@ std::string job_script(const Slurm& slurm, const Job& job) {
 }
 
 ArrayPart part_of(const Job& job, int max_array_size) {
-  return {.ranks = job.ranks, .first = number_of(job) / max_array_size * max_array_size};
+  return {.ranks = job.ranks,
+          .first = number_of(job) / max_array_size * max_array_size,
+          .elastic = job.elastic};
 }
 
 // slurm.conf(5): "MaxArraySize: the maximum job array task index value will be one less than

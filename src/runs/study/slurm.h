@@ -24,7 +24,11 @@ struct Job {
   std::string train;                     ///< a shell command, once a rank
   bool resume = false;                   ///< a run that was stopped goes on as the same job
   bool starts_ranks = false;             ///< `train` is started once and sees to its ranks itself
+  bool elastic = false;                  ///< the run goes on if a task or a node fails
 };
+
+/// The words before a command that start it as `ranks` tasks, in a job that may be larger.
+std::vector<std::string> step_words(const Slurm& slurm, std::int64_t ranks);
 
 /// What sbatch is given for one run.
 std::string job_script(const Slurm& slurm, const Job& job);
@@ -34,6 +38,7 @@ std::string job_script(const Slurm& slurm, const Job& job);
 struct ArrayPart {
   std::int64_t ranks = 1;
   int first = 0;
+  bool elastic = false;
   auto operator<=>(const ArrayPart&) const = default;
 };
 ArrayPart part_of(const Job& job, int max_array_size);

@@ -24,6 +24,22 @@ Job job(int number, std::int64_t ranks) {
           .train = "parajoule train x.toml"};
 }
 
+TEST(JobScript, LetsAnElasticRunSurviveATaskAndANode) {
+  Job elastic = job(7, 4);
+  elastic.elastic = true;
+  EXPECT_THAT(
+      job_script({}, elastic),
+      HasSubstr("#SBATCH --no-kill\n\nsrun --no-kill --kill-on-bad-exit=0 parajoule train"));
+  EXPECT_THAT(array_script({}, {elastic}), HasSubstr("#SBATCH --no-kill\n"));
+  EXPECT_NE(part_of(elastic, 1001), part_of(job(8, 4), 1001));
+}
+
+TEST(JobStep, TakesOnlyTheNodesThatItNeeds) {
+  EXPECT_THAT(step_words({.ranks_per_node = 4, .cores_per_rank = 3, .mpi = "none"}, 4),
+              ElementsAre("srun", "--cpus-per-task=3", "--mpi=none", "--nodes=1", "--ntasks=4",
+                          "--ntasks-per-node=4"));
+}
+
 TEST(JobScript, AsksForWhatTheStudySays) {
   const Slurm slurm{.partition = "accelerated",
                     .exclude = "n[01-03],n07",

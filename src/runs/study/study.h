@@ -72,6 +72,8 @@ struct Study {
   bool resume = false;  ///< an interrupted run goes on from its checkpoint, else it begins anew
   bool keep_checkpoints = false;
   std::optional<Slurm> slurm = {};  ///< none: the runs are this machine's
+  std::vector<std::string> hosts =
+      {};  ///< share each run, without Slurm; this machine is the first
 };
 
 /// Throws Error{usage}, one line that names file, line and key.

@@ -19,6 +19,7 @@
 #include "base/settings.h"
 #include "base/text.h"
 #include "base/toml.h"
+#include "runs/study/hosts.h"
 #include "runs/study/study.h"
 
 namespace parajoule::study {
@@ -66,7 +67,7 @@ const std::vector<Option> of_slurm = {
     {"options", Kind::word, "", "more of sbatch"},
     {"setup", Kind::word, "", "shell lines before a run"}};
 
-constexpr std::array tables = {"experiment", "set", "axes", "regimes", "slurm"};
+constexpr std::array tables = {"experiment", "set", "axes", "regimes", "slurm", "hosts"};
 
 /// A key with its value.
 struct Entry {
@@ -112,6 +113,7 @@ class Reader {
   void read_axes(const toml::table& table, const std::string& before, Study& study) const;
   void read_regime(const std::string& name, const toml::table& table, Study& study) const;
   Slurm read_slurm(const toml::table& table) const;
+  void read_hosts(const toml::node& node, Study& study) const;
   void check_axes(const toml::table& file, const Study& study) const;
 
   fs::path path_;
@@ -275,6 +277,16 @@ Slurm Reader::read_slurm(const toml::table& all) const {
           .setup = read.word("setup")};
 }
 
+void Reader::read_hosts(const toml::node& node, Study& study) const {
+  const toml::array* names = node.as_array();
+  if (!names || !names->is_homogeneous(toml::node_type::string))
+    throw wrong(node, R"(hosts: must be a list of names or addresses: hosts = ["a", "b"])");
+  for (const toml::node& name : *names) study.hosts.push_back(name.as_string()->get());
+  if (const std::string why = objection_to_hosts(study.hosts); !why.empty())
+    throw wrong(node, "hosts: " + why);
+  if (study.slurm) throw wrong(node, "hosts: a study has either hosts or a table [slurm]");
+}
+
 /// What regimes and seeds set cannot be an axis, or set for all.
 void Reader::check_axes(const toml::table& file, const Study& study) const {
   std::set<std::string, std::less<>> taken;
@@ -331,6 +343,7 @@ Study Reader::read(const toml::table& file) const {
     for (const auto& [name, regime] : in_order(table(*node, "regimes")))
       read_regime(name, table(*regime, name), study);
   if (const auto* node = file.get("slurm")) study.slurm = read_slurm(table(*node, "slurm"));
+  if (const auto* node = file.get("hosts")) read_hosts(*node, study);
   check_axes(file, study);
   return study;
 }

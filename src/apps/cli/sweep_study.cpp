@@ -1,0 +1,197 @@
+#include "apps/cli/sweep_study.h"
+
+#include <algorithm>
+#include <iostream>
+#include <map>
+#include <optional>
+#include <string>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <unistd.h>
+
+#include "analysis/summary/energy_text.h"
+#include "apps/cli/sweep_ask.h"
+#include "apps/cli/sweep_here.h"
+#include "apps/cli/sweep_jobs.h"
+#include "apps/cli/sweep_placement.h"
+#include "apps/cli/sweep_record.h"
+#include "base/error.h"
+#include "base/plain_file.h"
+#include "base/public_names.h"
+#include "runs/launch/difference.h"
+#include "runs/launch/exit_status.h"
+#include "runs/launch/signals.h"
+#include "runs/launch/sweep_lock.h"
+#include "runs/study/program.h"
+#include "runs/study/study.h"
+#include "runs/terminal/table.h"
+
+namespace parajoule::cli {
+namespace {
+
+// A study as a person sees it before it runs.
+
+struct Row {
+  const study::Run* run = nullptr;
+  int runs = 0;
+  int done = 0;
+};
+
+/// In the order of the study, not in that of the runs.
+std::map<std::size_t, Row> rows_of(const study::Program& program) {
+  std::map<std::size_t, Row> rows;
+  for (const study::Run& run : program.runs) {
+    Row& row = rows[run.configuration];
+    row.run = &run;
+    ++row.runs;
+    if (run.record) ++row.done;
+  }
+  return rows;
+}
+
+std::vector<std::string> keys_of(const study::Program& program) {
+  std::vector<std::string> keys;
+  for (const study::Run& run : program.runs)
+    for (const study::Assignment& said : run.point.set)
+      if (std::ranges::find(keys, said.key) == keys.end()) keys.push_back(said.key);
+  return keys;
+}
+
+std::string configurations_text(const study::Program& program, terminal::Look look) {
+  const auto keys = keys_of(program);
+  std::vector<terminal::Table::Column> columns = {{.heading = "regime", .most = 40}};
+  for (const std::string& key : keys)
+    columns.push_back(
+        {.heading = base::public_name(key), .align = terminal::Table::Align::right, .most = 24});
+  columns.push_back({.heading = "runs", .align = terminal::Table::Align::right});
+  columns.push_back({.heading = "done", .align = terminal::Table::Align::right});
+  terminal::Table table(columns);
+  for (const auto& [number, row] : rows_of(program)) {
+    std::vector<std::string> cells = {fmt::format("{}", fmt::join(row.run->point.series, "; "))};
+    for (const std::string& key : keys) {
+      const auto said = std::ranges::find(row.run->point.set, key, &study::Assignment::key);
+      cells.push_back(said == row.run->point.set.end() ? "-" : said->value);
+    }
+    cells.push_back(fmt::format("{}", row.runs));
+    cells.push_back(fmt::format("{}", row.done));
+    table.add(cells);
+  }
+  return table.text(look);
+}
+
+std::string refused_text(const study::Program& program) {
+  std::string text;
+  for (const study::Point& point : program.refused)
+    text += summary::indented(
+        fmt::format("cannot be run: {}: {}", study::spoken(point.set), point.refused));
+  return text;
+}
+
+std::string earlier_text(const study::Program& program) {
+  std::string text;
+  for (const study::Earlier& earlier : program.earlier) {
+    const study::Difference& changed = earlier.changed;
+    const bool one = earlier.runs.size() == 1;
+    const std::string why =
+        changed.key.empty()
+            ? fmt::format("{} settings that are no longer in the study", one ? "has" : "have")
+            : fmt::format("had {}, but the study now has {} and runs {} again",
+                          launch::setting_text(changed.key, changed.here),
+                          launch::setting_text(changed.key, changed.there), one ? "it" : "them");
+    text += summary::indented(fmt::format(
+        "{} earlier run{} {}; {} kept, but left out of the study's report", earlier.runs.size(),
+        one ? "" : "s", why, one ? "its record is" : "their records are"));
+  }
+  return text;
+}
+
+/// A line for each configuration with how many of its runs are done, what cannot be run and why,
+/// and which earlier runs are not of the study any more.
+std::string study_text(const study::Study& study, const study::Program& program,
+                       terminal::Look look) {
+  const auto done =
+      std::ranges::count_if(program.runs, [](const study::Run& run) { return bool(run.record); });
+  std::string text = fmt::format("{}: {} runs in {}, {} done\n", terminal::shown(study.name),
+                                 program.runs.size(), study.folder.string(), done);
+  if (!program.runs.empty()) text += '\n' + configurations_text(program, look);
+  for (const std::string& more :
+       {placements_text(study, program), refused_text(program), earlier_text(program)})
+    if (!more.empty()) text += '\n' + more;
+  return text;
+}
+
+namespace fs = std::filesystem;
+
+struct Planned {
+  std::string experiment;  ///< the text that the runs vary
+  study::Program program;
+};
+
+/// Writes nothing.
+Planned plan(const study::Study& study) {
+  constexpr std::size_t most_of_experiment = 1 << 20;
+  const std::string experiment = study.experiment_text.empty()
+                                     ? base::plain_text(study.experiment, most_of_experiment)
+                                     : study.experiment_text;
+  auto points = study::points_of(study);
+  if (!study.hosts.empty()) fill_hosts(study, experiment, points);
+  const auto answers = examined(study, points);
+  return {.experiment = experiment,
+          .program = study::program(study, points, answers, study::runs_in(study.folder))};
+}
+
+/// Runs may have ended without us, and a changed study has others in its regimes.
+void bring_up_to_date(const study::Study& study, study::Program& program) {
+  for (const study::Run& run : program.runs) {
+    if (!run.folder.empty()) study::keep_again(run);
+    if (run.record) tidy(study, run);
+  }
+  for (study::Earlier& earlier : program.earlier)
+    for (study::Run& run : earlier.runs) {
+      run.point.series.clear();
+      study::keep_again(run);
+    }
+}
+
+void make_folder(const study::Study& study) {
+  std::error_code failed;
+  fs::create_directories(study.folder, failed);
+  if (failed)
+    throw base::Error(base::Fault::environment,
+                      fmt::format("folder = {}: {}", study.folder.string(), failed.message()));
+}
+
+}  // namespace
+
+int sweep_study(study::Study study, const SweepRequest& request, const RunStarter& starter) {
+  const std::int64_t runs = study::count_runs(study);
+  std::optional<launch::SweepLock> lock;
+  if (!request.dry_run) {
+    make_folder(study);
+    lock.emplace(study.folder, starter.signals);
+  }
+  constexpr std::int64_t quickly_checked = 50;
+  if (runs > quickly_checked)
+    std::cerr << fmt::format("parajoule: {} runs; checking which of them are possible\n", runs)
+              << std::flush;
+  Planned planned = plan(study);
+  study::Program& program = planned.program;
+  std::cout << study_text(study, program, terminal::look_of(STDOUT_FILENO)) << '\n' << std::flush;
+  if (program.runs.empty())
+    throw base::Error(base::Fault::usage, request.file + ": none of its runs can be started");
+  if (study.slurm) choose_mpi(*study.slurm);
+  if (request.dry_run) {
+    if (study.slurm) std::cout << scripts_text(study, program);
+    return launch::done;
+  }
+  bring_up_to_date(study, program);
+  const int status = study.slurm ? submit(study, planned.experiment, program)
+                                 : run_in_turn(study, planned.experiment, program, starter);
+  if (status == launch::done && !study.slurm)
+    std::cout << fmt::format("all runs are done; to see the results: parajoule report {} -o page\n",
+                             request.file);
+  return status;
+}
+
+}  // namespace parajoule::cli

@@ -1,0 +1,12 @@
+# libexec/parajoule/parajoule-hosts: OpenSSL, but neither torch nor MPI. Its tests are in test/hosts.
+if(NOT PARAJOULE_TRAIN)
+  return()
+endif()
+add_executable(parajoule-hosts addresses.cpp agent.cpp host_set.cpp hosted_run.cpp main.cpp
+  processes.cpp)
+target_link_libraries(parajoule-hosts cli_sweep trainer_contact)
+usual_headers(parajoule-hosts)
+add_dependencies(parajoule-train parajoule-hosts)
+set_target_properties(parajoule-hosts PROPERTIES
+  RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/libexec/parajoule)
+install(TARGETS parajoule-hosts DESTINATION libexec/parajoule)
