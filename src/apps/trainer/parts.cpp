@@ -65,6 +65,12 @@ void check_settings(const experiment::Experiment& experiment) {
                .give_up = experiment.give_up,
                .ranks_per_node = experiment.ranks_per_node});
   nn::precision(experiment.precision);
+  if (experiment.target_error &&
+      nn::model(experiment.model.name).usual.output != nn::Output::classes)
+    throw base::Error(base::Fault::usage,
+                      fmt::format("target_error = {}: {} does not classify, so it has no top-1 "
+                                  "error; use target_loss",
+                                  *experiment.target_error, experiment.model.name));
   make_rate(experiment);
   make_optimizer(experiment.optimizer);
   if (!experiment.start_from.empty())

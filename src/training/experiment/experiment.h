@@ -61,6 +61,10 @@ struct Experiment {
   double learning_rate = 0.1;          ///< at the reference batch size
   std::int64_t reference_batch_size = 64;  ///< linear scaling: rate x GBS / reference
 
+  std::optional<std::int64_t> evaluate_every_steps;  ///< in addition to the end of each epoch
+  std::optional<double> target_error;  ///< percent; training ends when either target is reached
+  std::optional<double> target_loss;
+
   std::string precision = "float32";  ///< float64, float32, bfloat16, float16
   Buffers buffers = Buffers::mean;
   std::int64_t settling_steps = 0;  ///< left out of the second set of numbers

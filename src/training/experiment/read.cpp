@@ -106,6 +106,9 @@ void take_top(Experiment& e, const base::Settings& top) {
   e.evaluation_batch_size = top.whole("evaluation_batch_size");
   e.evaluate_training_set = top.flag("evaluate_training_set");
   e.augment_validation = top.flag("augment_validation");
+  e.evaluate_every_steps = whole_if_given(top, "evaluate_every_steps");
+  if (top.entries().contains("target_error")) e.target_error = top.number("target_error");
+  if (top.entries().contains("target_loss")) e.target_loss = top.number("target_loss");
   e.learning_rate = top.number("learning_rate");
   e.precision = top.word("precision");
   e.settling_steps = top.whole("settling_steps");

@@ -1,6 +1,6 @@
 #pragma once
 
-// The evaluation at the end of an epoch, and what follows from it.
+// The evaluations at the end of an epoch and within it, and what follows from them.
 
 #include <optional>
 
@@ -10,7 +10,12 @@
 namespace parajoule::train {
 
 /// Collective. Evaluates, records and shows the metrics, keeps the weights in `best` if they are,
-/// and moves on to the next epoch. Returns false if a stop has interrupted it.
+/// and moves on to the next epoch, or to the end if the target is reached. Returns false if a stop
+/// has interrupted it.
 bool evaluate_epoch(Training& run, std::optional<Best>& best);
+
+/// Collective. Records the validation metrics as the set `interim` and leaves the training as it
+/// is, unless they reach the target: then they count as those of the last epoch.
+bool evaluate_within_epoch(Training& run, std::optional<Best>& best);
 
 }  // namespace parajoule::train

@@ -10,7 +10,7 @@
 
 namespace parajoule::train {
 
-enum class Meeting : std::uint8_t { checkpoint, evaluation, stop };
+enum class Meeting : std::uint8_t { checkpoint, interim, evaluation, stop };
 
 /// Collective. Servers count no steps: rank 0 tells them `why` and where training stands.
 inline Meeting tell_servers(Training& run, Meeting why) {

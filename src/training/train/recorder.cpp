@@ -112,6 +112,8 @@ void Recorder::start_meter(const experiment::Experiment& experiment, const Hardw
   if (place_.owner)
     if (std::string missing = meter::gpus_out_of_reach(place_.gpu_files); !missing.empty())
       add_note(store::Severity::warning, std::move(missing));
+  stream_.waiting().settings.push_back(
+      {fmt::format("rank.{}.node", group_.rank()), fmt::to_string(place_.node), "found"});
   // Nobody's readings may come before the rows that say what they are of.
   stream_.drain();
   group_.barrier();

@@ -22,13 +22,18 @@ Meeting Steps::take() {
   const std::int64_t every = run_.experiment.checkpoint_every_steps;
   std::int64_t end = at_.steps - at_.step + steps_of_epoch_;
   end = std::min(end, run_.experiment.steps.value_or(end));
-  if (every > 0) end = std::min(end, at_.steps - at_.steps % every + every);
+  const std::int64_t last = end;
+  const std::int64_t between_evaluations = run_.experiment.evaluate_every_steps.value_or(0);
+  for (const std::int64_t period : {every, between_evaluations})
+    if (period > 0) end = std::min(end, at_.steps - at_.steps % period + period);
   checkpoint_ = false;
-  while (at_.steps < end && !stop_ && !checkpoint_) {
+  while (at_.steps < end && !stop_ && !checkpoint_ && !interim_) {
     take_stretch(end - at_.steps);
     if (every > 0 && at_.steps % every == 0) checkpoint_ = true;
+    interim_ = between_evaluations > 0 && at_.steps % between_evaluations == 0 && at_.steps < last;
   }
   if (!stop_ && checkpoint_ && at_.step < steps_of_epoch_) return Meeting::checkpoint;
+  if (!stop_ && std::exchange(interim_, false)) return Meeting::interim;
   if (reading_) end_epoch();
   if (stop_) return Meeting::stop;
   // After a checkpoint at the end of an epoch, the next call takes no step and evaluates.

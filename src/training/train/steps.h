@@ -44,6 +44,7 @@ class Steps {
   std::int64_t steps_of_epoch_ = 0;
   bool reading_ = false;                    ///< The loader reads this epoch's batches.
   bool stop_ = false, checkpoint_ = false;  ///< this rank's wishes; after a meeting, those of all
+  bool interim_ = false;                    ///< An evaluation within the epoch is due.
   base::Seconds stepped_ = monotonic_now();
   Pace pace_;
   base::Seconds waited_{0};  ///< exposed communication until the last step

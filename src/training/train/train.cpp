@@ -37,6 +37,9 @@ void loop(Training& run, Elasticity& elasticity) {
       case Meeting::checkpoint:
         save_checkpoint(run, Checkpoints::Need::later);
         break;
+      case Meeting::interim:
+        if (!evaluate_within_epoch(run, best)) return;
+        break;
       case Meeting::evaluation:
         if (!evaluate_epoch(run, best) || (!run.done() && anyone_stops(run))) return;
         break;
@@ -70,7 +73,20 @@ void record_staleness(Training& run) {
                            fmt::format("{:.6g}", value));
 }
 
+/// Collective. Servers have no steps in the record, so their traffic is a setting.
+void record_server_traffic(Training& run) {
+  if (run.job.all_train()) return;
+  std::vector<double> sent(std::size_t(run.control.size()));
+  sent[std::size_t(run.control.rank())] = double(run.job.group.traffic().bytes);
+  run.control.all_reduce(base::Vector(std::span(sent)));
+  for (int rank = 0; rank < run.control.size(); ++rank)
+    if (run.job.rounds.steps[std::size_t(rank)] == 0)
+      run.recorder.found(fmt::format("rank.{}.sent_bytes", rank),
+                         fmt::format("{:.0f}", sent[std::size_t(rank)]));
+}
+
 Outcome conclude(Training& run, bool elastic) {
+  record_server_traffic(run);
   run.nan.see_last_weights(run.at.steps);
   if (run.done()) run.job.finish();
   save_checkpoint(run, Checkpoints::Need::now);
