@@ -98,7 +98,8 @@ std::string change_for(const std::string& use, const Traced& run) {
     return "Writing checkpoints takes long; try a larger checkpoint_every_steps.";
   if (use != "waiting for stragglers") return {};
   if (!run.unused_speeds.empty())
-    return fmt::format("The ranks wait for slower ones; try {} = \"auto\".", run.unused_speeds);
+    return fmt::format("The ranks wait for slower ones; try to set {} to their relative speeds.",
+                       run.unused_speeds);
   return "The ranks wait for slower ones; try devices of equal speed, or a method that gives slow "
          "ranks fewer samples.";
 }
