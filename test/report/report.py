@@ -315,9 +315,10 @@ def watching(bench):
     process = subprocess.Popen([bench.program, "report", "runs", "--watch", "-o", "page"],
                                cwd=bench.folder, stdout=subprocess.PIPE, text=True)
     bench.started.append(process)
-    assert any("1 configuration:" in line for line in process.stdout)
+    updates = (line for line in process.stdout if "index.html" in line)
+    assert "1 configuration:" in next(updates)
     write(bench.folder / "runs", number=2, ranks=2)
-    assert any("2 configurations:" in line for line in process.stdout)
+    assert "2 configurations:" in next(updates)
     page = bench.folder / "page" / "index.html"
     assert 'http-equiv="refresh"' in page.read_text()
     process.send_signal(signal.SIGINT)
