@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A step with each compression on two hosts: trained, simulated, by Method and by PyTorch's hooks.
 
-    bench/two_hosts.sh --itself bench/compression.py BUILD --python PYTHON [--rounds 3] [--steps 15]
+    bench/two_hosts.sh --burst 256kb --itself bench/compression.py BUILD --python PYTHON
 
 An MLP with 10 million weights, 32 samples on each rank, SGD with momentum. PYTHON has PyTorch 2.4
 or later. The simulation gets a calibration, and the time of a pass in the run that it predicts.

@@ -3,8 +3,10 @@
 # namespaces of this machine, joined by a pair of virtual interfaces that a token bucket slows down.
 # Both are taken down again, however it ends.
 #
-#   bench/two_hosts.sh [--ranks-per-host N] [--rate 1gbit|none] [--itself] PROGRAM [ARGUMENT...]
+#   bench/two_hosts.sh [--ranks-per-host N] [--rate 1gbit|none] [--burst 32kb] [--itself] PROGRAM...
 #
+# --burst: the size of the bucket. So many bytes pass at once, which flatters small messages. Below
+# 64kb, the ranks' cores have to cut large messages into packets, which is a network card's work.
 # --itself: the program calls mpirun, as `parajoule train` does; else this script does.
 # Ranks of both share this machine's name and memory: PARAJOULE_NODE tells them apart.
 set -euo pipefail
@@ -16,6 +18,7 @@ refuse() {
 
 ranks=1
 rate=1gbit
+burst=32kb
 mpirun=(mpirun -q)
 while [[ ${1:-} == --* ]]; do
   if [[ $1 == --itself ]]; then
@@ -27,7 +30,8 @@ while [[ ${1:-} == --* ]]; do
   case $1 in
     --ranks-per-host) ranks=$2 ;;
     --rate) rate=$2 ;;
-    *) refuse "$1 is not known: --ranks-per-host N, --rate 1gbit, --itself" 2 ;;
+    --burst) burst=$2 ;;
+    *) refuse "$1 is not known: --ranks-per-host N, --rate 1gbit, --burst 32kb, --itself" 2 ;;
   esac
   shift 2
 done
@@ -60,7 +64,7 @@ for side in "$left 1" "$right 2"; do
   ip -n "$name" address add "10.99.0.$number/24" dev "$name"
   ip -n "$name" link set lo up
   ip -n "$name" link set "$name" up
-  [[ $rate == none ]] || tc -n "$name" qdisc add dev "$name" root tbf rate "$rate" burst 32kb latency 20ms
+  [[ $rate == none ]] || tc -n "$name" qdisc add dev "$name" root tbf rate "$rate" burst "$burst" latency 20ms
 done
 
 # In place of ssh: a shell in the other namespace. The first word is the host.
