@@ -64,7 +64,7 @@ inline std::vector<Case> cases_in(const std::string& path) {
     if (!line.empty() && line.front() != '#') cases.push_back(case_in(line));
   for (const methods::Entry& method : methods::methods()) {
     const bool stands = std::ranges::find(cases, method.name, &Case::method) != cases.end();
-    if (!stands) cases.push_back(case_in(std::string(method.name)));
+    if (!stands && !method.splits()) cases.push_back(case_in(std::string(method.name)));
   }
   return cases;
 }

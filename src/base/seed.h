@@ -24,6 +24,8 @@ class Stream {
   static constexpr result_type min() { return 0; }
   static constexpr result_type max() { return std::numeric_limits<result_type>::max(); }
   result_type operator()() { return mix(state_ += golden); }
+  /// Skips so many numbers at once. `uniform` takes one, `normal` two.
+  void discard(std::uint64_t count) { state_ += count * golden; }
 
   /// Uniform in [0, 1), 53 bits.
   double uniform() { return double((*this)() >> 11) * 0x1.0p-53; }

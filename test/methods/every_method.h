@@ -67,6 +67,8 @@ inline std::vector<Case> methods_of_equals(int ranks) {
                  .settings = {{"start", std::string("repeat")}, {"warmup_steps", one}}});
   all.push_back({.method = "pipe_sgd", .settings = {{"codec", std::string("scale8")}}});
   all.push_back({.method = "hierarchical_parallel_sgd", .settings = {{"period", three}}});
+  for (const std::int64_t stage : {1, 2, 3})
+    all.push_back({.method = "zero", .settings = {{"stage", stage}}});
   all.push_back({.method = "delayed_averaging"});
   all.push_back({.method = "cocod_sgd", .settings = {{"period", three}}});
   all.push_back({.method = "local_sgd", .settings = {{"period", three}}});

@@ -65,8 +65,11 @@ void run_rank(const Case& each, comm::Communicator& everyone, const trace::Clock
     trainers += parts.back().trains.has_value();
   }
   const methods::Role& own = parts[std::size_t(group.rank())];
-  trace::Worker worker(group, each.problem, {.trainer = own.trains, .trainers = trainers},
-                       {.clock = clock, .epochs = 2});
+  const trace::Role role{.trainer = own.trains, .trainers = trainers};
+  trace::Worker worker(group, each.problem, role,
+                       {.clock = clock,
+                        .epochs = 2,
+                        .holding = trace::holding_of(method, settings, each.problem, role)});
   methods::Driver driver(method.make(group, settings), worker, own);
   driver.train([&] {
     double largest = 0;

@@ -114,6 +114,34 @@ std::vector<std::int64_t> shape_of_weights(const layout::LayerProfile& layer) {
   return shape;
 }
 
+/// A layer without parameters belongs to the block before it.
+std::vector<layout::Block> blocks_of(const layout::Profile& profile) {
+  std::vector<layout::Block> blocks;
+  for (const layout::LayerProfile& layer : profile.layers) {
+    if (layer.parameters == 0) continue;
+    const std::size_t begin = blocks.empty() ? 0 : blocks.back().range.end;
+    layout::Block block{.range = {begin, begin + std::size_t(layer.parameters)},
+                        .tied = layer.tied};
+    if (layer.joined && !blocks.empty()) {
+      blocks.back() = {.range = {blocks.back().range.begin, block.range.end},
+                       .tied = blocks.back().tied || block.tied};
+      continue;
+    }
+    const std::vector<std::int64_t> matrix = shape_of_weights(layer);
+    const bool linear = !layer.tied && matrix.size() == 2 &&
+                        layer.shape == std::vector{matrix[0]} &&
+                        layer.forward_flops == 2 * matrix[0] * matrix[1];
+    // A profile may leave out layers, such as a pooling between two linear ones.
+    if (linear && (blocks.empty() || !blocks.back().linear() ||
+                   blocks.back().outputs == std::size_t(matrix[1]))) {
+      block.outputs = std::size_t(matrix[0]);
+      block.inputs = std::size_t(matrix[1]);
+    }
+    blocks.push_back(block);
+  }
+  return blocks;
+}
+
 }  // namespace
 
 layout::Layout layout_of(const layout::Profile& profile) {
@@ -131,6 +159,7 @@ layout::Layout layout_of(const layout::Profile& profile) {
   }
   int order = int(layout.parameters.size());
   for (layout::Parameter& parameter : layout.parameters) parameter.backward = --order;
+  layout.blocks = blocks_of(profile);
   return layout;
 }
 

@@ -18,7 +18,9 @@ layout::Profile profile_of(base::TomlTable file) {
                               .shape = layer.wholes("shape"),
                               .forward_flops = layer.whole("forward_flops", 0),
                               .backward_flops = layer.whole("backward_flops", 0),
-                              .activation_bytes = layer.whole("activation_bytes", 0)});
+                              .activation_bytes = layer.whole("activation_bytes", 0),
+                              .joined = layer.flag_or("joined", false),
+                              .tied = layer.flag_or("tied", false)});
     layer.finish();
   }
   file.finish();
@@ -38,9 +40,10 @@ std::string written(const layout::Profile& profile, const std::string& name,
   for (const layout::LayerProfile& layer : profile.layers)
     text += fmt::format(
         "  {{name = \"{}\", parameters = {}, shape = [{}], forward_flops = {}, "
-        "backward_flops = {}, activation_bytes = {}}},\n",
+        "backward_flops = {}, activation_bytes = {}{}{}}},\n",
         layer.name, layer.parameters, fmt::join(layer.shape, ", "), layer.forward_flops,
-        layer.backward_flops, layer.activation_bytes);
+        layer.backward_flops, layer.activation_bytes, layer.joined ? ", joined = true" : "",
+        layer.tied ? ", tied = true" : "");
   return text + "]\n";
 }
 

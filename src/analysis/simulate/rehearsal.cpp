@@ -89,7 +89,10 @@ class Run {
   std::int64_t training() const { return training_; }
 
   void rank(comm::Communicator& group, const Plan& plan) {
-    Worker worker(world_, group, plan);
+    const methods::Placement placement{group.rank(), group.size(),
+                                       plan.local_batch_size * plan.ranks_that_train};
+    Worker worker(world_, group, plan,
+                  methods::holding_of(method_, rehearsal_.options, plan.layout, placement));
     methods::Driver driver(method_.make(group, rehearsal_.options), worker,
                            roles_[std::size_t(group.rank())]);
     driver.train([&] { take_steps(driver, worker, group.rank()); });

@@ -2,16 +2,19 @@
 
 #include <algorithm>
 
+#include "analysis/simulate/blocks.h"
 #include "base/error.h"
 
 namespace parajoule::simulate {
 
-Worker::Worker(virtual_time::World& world, comm::Communicator& group, const Plan& plan)
+Worker::Worker(virtual_time::World& world, comm::Communicator& group, const Plan& plan,
+               methods::Holding holding)
     : world_(world),
       group_(group),
       plan_(plan),
-      weights_(spare()),
-      gradients_(spare()),
+      held_(std::move(holding), plan.layout, group, plan.element),
+      bytes_held_(double(2 * std::max(held_.own.weights.bytes(), held_.replica.weights.bytes()) +
+                         held_.buffered * base::bytes_of(plan.element))),
       buffers_(group.allocate(plan.element, plan.layout.buffer_count())) {
   begin_step(0);
 }
@@ -54,6 +57,11 @@ void Worker::compute_gradients(methods::PassHooks& watch) {
     world_.spend(slower * layer.backward, "backward");
     if (layer.range.size() > 0) watch.ready(layer.range);
   }
+}
+
+methods::Blocks& Worker::blocks() {
+  if (!blocks_) blocks_ = std::make_unique<Blocks>(*this, held_, plan_, world_, group_);
+  return *blocks_;
 }
 
 void Worker::update(base::Vector weights, base::Vector, base::Range range, double) {

@@ -8,6 +8,7 @@
 
 #include "analysis/simulate/plan.h"
 #include "parallel/comm/communicator.h"
+#include "parallel/methods/blocks.h"
 #include "parallel/methods/worker.h"
 #include "parallel/virtual_time/world.h"
 
@@ -16,17 +17,19 @@ namespace parajoule::simulate {
 /// Passes and updates take the time of the plan. Losses are zero, and so is all that is read.
 class Worker final : public methods::Worker {
  public:
-  /// All three outlive it.
-  Worker(virtual_time::World& world, comm::Communicator& group, const Plan& plan);
+  /// The first three outlive it.
+  Worker(virtual_time::World& world, comm::Communicator& group, const Plan& plan,
+         methods::Holding holding);
 
-  base::Vector weights() override { return weights_; }
-  base::Vector gradients() override { return gradients_; }
+  base::Vector weights() override { return held_.own.weights; }
+  base::Vector gradients() override { return held_.own.gradients; }
   base::Vector buffers() override { return buffers_; }
   const layout::Layout& layout() const override { return plan_.layout; }
   base::Vector spare() override;
   using methods::Worker::compute_gradients;
   using methods::Worker::update;
   void compute_gradients(methods::PassHooks& watch) override;
+  methods::Blocks& blocks() override;
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   std::optional<double> momentum() const override { return plan_.momentum; }
@@ -50,8 +53,10 @@ class Worker final : public methods::Worker {
   virtual_time::World& world_;
   comm::Communicator& group_;
   const Plan& plan_;
-  double bytes_held_ = 0;
-  base::Vector weights_, gradients_, buffers_, losses_;
+  methods::Held held_;
+  double bytes_held_;
+  std::unique_ptr<methods::Blocks> blocks_;
+  base::Vector buffers_, losses_;
   methods::Progress progress_;
   base::Seconds loaded_{0};                  ///< when the loader had the last batch that was taken
   std::array<base::Seconds, 2> taken_ = {};  ///< when the last batches were, the earliest first

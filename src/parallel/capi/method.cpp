@@ -63,9 +63,10 @@ void* piece_of(std::span<std::byte> piece, uint64_t* bytes) {
 }  // namespace
 
 const char* parajoule_method_name(int32_t number) {
-  const auto methods = methods::methods();
   // Names are literals of the catalog, so they end with a zero.
-  return std::size_t(number) < methods.size() ? methods[std::size_t(number)].name.data() : nullptr;
+  for (const methods::Entry& method : methods::methods())
+    if (!method.splits() && number-- == 0) return method.name.data();
+  return nullptr;
 }
 
 const char* parajoule_method_refusal(const parajoule_setup* setup) {

@@ -162,6 +162,11 @@ parajoule_traits Setup::traits() const {
 }
 
 void check(const Setup& setup) {
+  if (setup.method.splits())
+    refuse(fmt::format(
+        "{}: splits the model, which only `parajoule train` does; in PyTorch, use FSDP2 "
+        "(torch.distributed.fsdp.fully_shard) and meter it with `parajoule measure --torch`",
+        setup.method.name));
   for (const methods::Need& need : setup.stated.needs) check(setup, need);
   const int ranks = setup.trainers;
   const std::vector<methods::Role> parts = parts_of(setup);

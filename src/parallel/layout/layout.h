@@ -30,10 +30,27 @@ struct Buffer {
   base::Range range;  ///< where it lies in buffers
 };
 
+/// A part of the model with one input, one output and at least one parameter. The model is a chain
+/// of them.
+struct Block {
+  base::Range range;  ///< of its parameters
+  bool tied = false;  ///< A later block uses these parameters too.
+  /// A linear block has only a matrix of outputs x inputs and perhaps a bias after it, and each
+  /// output depends on one row. Both numbers are 0 for other blocks.
+  std::size_t inputs = 0, outputs = 0;
+
+  bool linear() const { return outputs > 0; }
+  /// The rows of a linear block's strip that has so many parameters.
+  std::size_t rows_in(std::size_t parameters) const {
+    return parameters / (range.size() / outputs);
+  }
+};
+
 /// Parameters lie in the order of their ranges, without gaps.
 struct Layout {
   std::vector<Parameter> parameters;
   std::vector<Buffer> buffers;
+  std::vector<Block> blocks = {};  ///< none if the worker cannot run single blocks
   std::size_t parameter_count() const {
     return parameters.empty() ? 0 : parameters.back().range.end;
   }

@@ -17,6 +17,8 @@ struct LayerProfile {
   std::int64_t forward_flops = 0;
   std::int64_t backward_flops = 0;    ///< twice the forward ones; once where no input needs them
   std::int64_t activation_bytes = 0;  ///< of the output, which the backward pass needs
+  bool joined = false;                ///< It is in the same block as the layer before.
+  bool tied = false;                  ///< A later block uses its parameters too.
 };
 
 /// The layers in the order of the forward pass.

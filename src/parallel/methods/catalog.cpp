@@ -36,7 +36,9 @@
   METHOD(hierarchical_adpsgd) \
   METHOD(sgp) \
   METHOD(noloco) \
-  METHOD(prague)
+  METHOD(prague) \
+  METHOD(zero) \
+  METHOD(hybrid)
 // clang-format on
 
 namespace parajoule::methods {

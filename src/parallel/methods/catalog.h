@@ -17,6 +17,9 @@
 
 namespace parajoule::methods {
 
+struct Holding;  // holding.h
+struct Placement;
+
 /// What one rank does in a method.
 struct Role {
   std::optional<int> trains;  ///< its number among the ranks that train; none: it serves
@@ -83,6 +86,12 @@ struct Traits {
   bool gradients_only = false;
   /// The gradient vector is overwritten before the worker is asked to fill it.
   bool scratch_gradients = false;
+  /// Between two steps, each rank's weights are those to evaluate.
+  bool one_model = false;
+  /// The optimizer gets parts or sums of several steps' gradients, whose norm says nothing.
+  bool accumulates = false;
+  /// An outer optimizer takes any change of the weights for a gradient.
+  bool outer_optimizer = false;
 };
 
 /// A choice that several methods can offer. Experiments make it beside the method, as in
@@ -109,7 +118,10 @@ struct Entry {
       [](const base::Settings&, std::optional<double>) {};
   /// The regimes of a method that changes its behaviour during a run. Null: it has only one.
   std::vector<Regime> (*regimes)(const base::Settings&, const Course&) = nullptr;
+  /// What a rank holds under a method that splits the model. Null: each holds all of it.
+  Holding (*holding)(const layout::Layout&, const Placement&, const base::Settings&) = nullptr;
 
+  bool splits() const { return holding != nullptr; }
   base::Settings defaults() const { return {name, options, {}}; }
   bool offers(std::string_view addon) const;
   /// The options without those of the addons.

@@ -26,6 +26,11 @@ void Driver::evaluation_weights(base::Vector weights, base::Vector buffers) {
   method_->evaluation_weights(worker_, weights, buffers);
 }
 
+base::Vector Driver::forward() {
+  pause();
+  return method_->forward(worker_);
+}
+
 void Driver::save(base::Archive& archive) {
   pause();
   method_->save(archive);

@@ -41,6 +41,7 @@ class Driver {
 
   // These are collective, and pause first.
   void evaluation_weights(base::Vector weights, base::Vector buffers);
+  base::Vector forward();
   void save(base::Archive& archive);
   void finish();
 

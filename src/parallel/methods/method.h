@@ -38,6 +38,10 @@ class Method {
     buffers.copy(worker.buffers());
   }
 
+  /// Collective, and only of methods that split the model: the model's output for the worker's
+  /// batch, which may be empty. Evaluation uses it, since no rank may have all weights.
+  virtual base::Vector forward(Worker&) { return {}; }
+
   /// Waits for what is under way and stores it, does not apply it.
   virtual void save(base::Archive&) {}
   virtual void load(const base::Archive&) {}

@@ -4,6 +4,10 @@
 
 namespace parajoule::methods {
 
+Blocks& Worker::blocks() {
+  throw base::Error(base::Fault::usage, "this method splits the model, which has no blocks here");
+}
+
 base::Vector Worker::losses() {
   throw base::Error(base::Fault::usage,
                     "this method chooses samples by their losses, and the losses of single samples "

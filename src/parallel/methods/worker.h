@@ -13,6 +13,8 @@
 
 namespace parajoule::methods {
 
+class Blocks;  // blocks.h
+
 /// Told what happens inside one pass, for methods that act there. Empty by default.
 class PassHooks {
  public:
@@ -40,13 +42,19 @@ struct Progress {
   std::uint64_t seed = 0;      ///< of the run: for what all ranks draw alike
   /// Of a trace that scripts it: the rank to exchange with in this step, instead of a random one.
   std::optional<int> partner = {};
+
+  /// This rank's weight in the mean gradient of the step.
+  double share() const {
+    return samples_of_all == 0 ? 0 : double(samples) / double(samples_of_all);
+  }
 };
 
 class Worker {
  public:
   virtual ~Worker() = default;
 
-  /// This rank's replica, end to end. Their memory comes from the communicator.
+  /// This rank's replica, end to end; of a split model, the weights and gradients of its shard.
+  /// Their memory comes from the communicator. The layout is always the whole model's.
   virtual base::Vector weights() = 0;
   virtual base::Vector gradients() = 0;
   virtual base::Vector buffers() = 0;
@@ -62,6 +70,9 @@ class Worker {
     compute_gradients(nothing);
   }
   virtual void compute_gradients(PassHooks& watch) = 0;
+
+  /// The same passes block by block. Throws Error{usage} where the model cannot be split.
+  virtual Blocks& blocks();
 
   /// The optimizer's step: moves `weights()` by `gradients()`.
   void update() { update(weights(), gradients()); }

@@ -105,9 +105,9 @@ std::vector<Entry> table() {
       {"adamw", "Adam with decoupled weight decay, which acts on the weights directly",
        "Loshchilov, Hutter, ICLR 2019, arXiv:1711.05101", moments("0.01"), make_adamw},
       {"lars", "SGD for large batches; each layer's learning rate is scaled by its norm",
-       "You, Gitman, Ginsburg, arXiv:1708.03888", of_lars(), make_lars},
+       "You, Gitman, Ginsburg, arXiv:1708.03888", of_lars(), make_lars, true},
       {"lamb", "AdamW for large batches; each layer's step is scaled by its norm",
-       "You et al., ICLR 2020, arXiv:1904.00962", of_lamb(), make_lamb},
+       "You et al., ICLR 2020, arXiv:1904.00962", of_lamb(), make_lamb, true},
   };
 }
 

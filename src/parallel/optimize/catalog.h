@@ -21,6 +21,7 @@ struct Entry {
   std::vector<base::Option> options;
   /// Throws Error{usage} for settings that exclude each other.
   std::unique_ptr<Optimizer> (*make)(const base::Settings&, const layout::Layout&, const Memory&);
+  bool layerwise = false;  ///< It needs the norm of each whole parameter.
 };
 
 std::span<const Entry> optimizers();

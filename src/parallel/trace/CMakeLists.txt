@@ -1,5 +1,5 @@
 part(trace SEQUENTIAL
-  FILES clock.cpp example.cpp pass.cpp problem.cpp problem_file.cpp samples.cpp trace.cpp
+  FILES blocks.cpp clock.cpp example.cpp pass.cpp problem.cpp problem_file.cpp samples.cpp trace.cpp
     turns.cpp virtual.cpp worker.cpp
   USES base comm optimize layout virtual_time methods
   TESTS pass_test.cpp problem_test.cpp samples_test.cpp turns_test.cpp worker_test.cpp)

@@ -109,6 +109,12 @@ layout::Layout layout_of(const Problem& problem) {
                                  .range = {begin, begin + count},
                                  .kind = bias ? layout::Kind::bias : layout::Kind::matrix,
                                  .backward = int(shapes.size() - 1 - i)});
+    layout::Block block{.range = {begin, begin + count}};
+    if (std::holds_alternative<LinearNetwork>(problem.objective)) {
+      block.outputs = std::size_t(shape[0]);
+      block.inputs = std::size_t(shape[1]);
+    }
+    layout.blocks.push_back(block);
     begin += count;
   }
   if (!problem.buffers.empty()) {

@@ -65,6 +65,8 @@ class Tracing {
     if (run_.before_finish) run_.before_finish(*driver_, *worker_);
     driver_->finish();
     write_down({});
+    if (run_.method.splits())
+      for (Line& line : lines_) world_.all_reduce(base::Vector(std::span(line.weights)));
     return std::move(lines_);
   }
 
@@ -73,12 +75,14 @@ class Tracing {
 
   void make() {
     auto method = run_.method.make(world_, run_.settings);
+    const Role role{.trainer = part().trains, .trainers = parts_.trainers};
     worker_ = std::make_unique<Worker>(
-        world_, run_.problem, Role{.trainer = part().trains, .trainers = parts_.trainers},
+        world_, run_.problem, role,
         Worker::Options{.clock = clock_,
                         .optimizer = run_.optimizer,
                         .epochs = epochs(),
-                        .served = [this](std::int64_t updates) { write_down(updates); }});
+                        .served = [this](std::int64_t updates) { write_down(updates); },
+                        .holding = holding_of(run_.method, run_.settings, run_.problem, role)});
     driver_.emplace(std::move(method), *worker_, part());
   }
 
@@ -182,6 +186,7 @@ void check(const Run& run, const comm::Nodes& nodes) {
   const Parts all = parts(run, nodes);
   const methods::Rounds rounds = methods::rounds_of(all.of);
   check_ranks(run.problem, all.trainers, ranks);
+  holding_of(run.method, run.settings, run.problem, {0, all.trainers});
   run.method.check_optimizer(run.settings,
                              run.optimizer ? std::nullopt : std::optional(run.problem.momentum));
   if (run.problem.events.empty()) return;

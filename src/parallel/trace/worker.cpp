@@ -10,6 +10,7 @@
 
 #include "base/error.h"
 #include "parallel/optimize/catalog.h"
+#include "parallel/trace/blocks.h"
 #include "parallel/trace/pass.h"
 #include "parallel/trace/samples.h"
 
@@ -29,6 +30,15 @@ std::span<double> part(base::Vector vector, base::Range range) {
 
 }  // namespace
 
+methods::Holding holding_of(const methods::Entry& method, const base::Settings& settings,
+                            const Problem& problem, Role role) {
+  std::int64_t batch = 0;
+  for (int trainer = 0; trainer < role.trainers; ++trainer)
+    batch += samples_of(problem, trainer, 0);
+  return methods::holding_of(method, settings, layout_of(problem),
+                             {role.trainer.value_or(0), role.trainers, batch});
+}
+
 Worker::Worker(comm::Communicator& group, const Problem& problem, Role role)
     : Worker(group, problem, role, Options()) {}
 
@@ -38,18 +48,24 @@ Worker::Worker(comm::Communicator& group, const Problem& problem, Role role, Opt
       role_(role),
       options_(std::move(options)),
       layout_(layout_of(problem)),
-      weights_(group.allocate(base::Element::float64, layout_.parameter_count())),
-      gradients_(group.allocate(base::Element::float64, layout_.parameter_count())),
+      held_(options_.holding.value_or(methods::whole_model(layout_)), layout_, group,
+            base::Element::float64),
+      weights_(held_.replica.weights),
+      gradients_(held_.replica.gradients),
       buffers_(group.allocate(base::Element::float64, layout_.buffer_count())) {
   const int row = role_.trainer.value_or(0);
-  std::ranges::copy(of_rank(problem.start, row), weights_.as<double>().begin());
+  for (const layout::Piece& piece : layout::pieces_of(layout_, held_.shard))
+    std::ranges::copy(
+        std::span(of_rank(problem.start, row)).subspan(piece.whole.begin, piece.whole.size()),
+        part(held_.own.weights, piece.stored).begin());
   if (!problem.buffers.empty())
     std::ranges::copy(of_rank(problem.buffers, row), buffers_.as<double>().begin());
   const optimize::Memory memory = [this](std::size_t count) {
     return base::Vector(std::span(state_.emplace_back(count)));
   };
-  optimizer_ = options_.optimizer ? options_.optimizer(layout_, memory)
-                                  : sgd(problem.momentum, layout_, memory);
+  const layout::Layout own = held_.split() ? layout::layout_of(layout_, held_.shard) : layout_;
+  optimizer_ =
+      options_.optimizer ? options_.optimizer(own, memory) : sgd(problem.momentum, own, memory);
   begin_step(0);
 }
 
@@ -98,6 +114,13 @@ void Worker::compute_gradients(methods::PassHooks& watch) {
   forward(*pass, watch);
   keep_losses();
   backward(*pass, watch);
+}
+
+methods::Blocks& Worker::blocks() {
+  if (!blocks_)
+    blocks_ =
+        std::make_unique<Blocks>(*this, held_, problem_, options_.clock, role_.trainer.value());
+  return *blocks_;
 }
 
 void Worker::forward(Pass& pass, methods::PassHooks& watch) {
@@ -179,7 +202,7 @@ std::optional<double> Worker::momentum() const {
 }
 
 void Worker::save(base::Archive& archive) const {
-  archive.put("weights", weights_);
+  archive.put("weights", held_.own.weights);
   archive.put("buffers", buffers_);
   base::Archive state;
   optimizer_->save(state);
@@ -190,7 +213,7 @@ void Worker::save(base::Archive& archive) const {
 }
 
 void Worker::load(const base::Archive& archive) {
-  archive.get("weights", weights_);
+  archive.get("weights", held_.own.weights);
   archive.get("buffers", buffers_);
   optimizer_->load(archive.part("optimizer"));
   if (archive.holds("losses")) archive.get("losses", losses());
@@ -199,8 +222,10 @@ void Worker::load(const base::Archive& archive) {
 }
 
 Row Worker::current_weights() const {
-  const auto weights = weights_.as<double>();
-  return {weights.begin(), weights.end()};
+  Row whole(layout_.parameter_count());
+  for (const layout::Piece& piece : layout::pieces_of(layout_, held_.shard))
+    std::ranges::copy(part(held_.own.weights, piece.stored), &whole[piece.whole.begin]);
+  return whole;
 }
 
 }  // namespace parajoule::trace

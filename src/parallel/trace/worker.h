@@ -12,6 +12,7 @@
 
 #include "base/archive.h"
 #include "parallel/comm/communicator.h"
+#include "parallel/methods/blocks.h"
 #include "parallel/methods/worker.h"
 #include "parallel/optimize/optimizer.h"
 #include "parallel/trace/clock.h"
@@ -31,6 +32,10 @@ struct Role {
 using MakeOptimizer = std::function<std::unique_ptr<optimize::Optimizer>(const layout::Layout&,
                                                                          const optimize::Memory&)>;
 
+/// The first step's samples count as the batch size.
+methods::Holding holding_of(const methods::Entry& method, const base::Settings& settings,
+                            const Problem& problem, Role role);
+
 /// The time of a pass is spent in its backward half, evenly over the layers. A rank that serves
 /// begins with the weights of the first that trains and has no samples.
 class Worker final : public methods::Worker {
@@ -41,6 +46,7 @@ class Worker final : public methods::Worker {
     std::int64_t epochs = 0;       ///< of the whole run; 0: not known
     /// Told after each update of a rank that serves.
     std::function<void(std::int64_t updates)> served = {};
+    std::optional<methods::Holding> holding = {};  ///< none: the whole model
   };
   /// `group` and `problem` outlive the worker.
   Worker(comm::Communicator& group, const Problem& problem, Role role);
@@ -51,14 +57,15 @@ class Worker final : public methods::Worker {
   /// After `begin_step`.
   void give_partner(std::optional<int> rank) { progress_.partner = rank; }
 
-  base::Vector weights() override { return weights_; }
-  base::Vector gradients() override { return gradients_; }
+  base::Vector weights() override { return held_.own.weights; }
+  base::Vector gradients() override { return held_.own.gradients; }
   base::Vector buffers() override { return buffers_; }
   const layout::Layout& layout() const override { return layout_; }
   base::Vector spare() override;
   /// A change of the weights between the forward and the backward half is Error{bug}: a model would
   /// silently compute wrong gradients.
   void compute_gradients(methods::PassHooks& watch) override;
+  methods::Blocks& blocks() override;
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   /// None for an optimizer that is not the problem's own.
@@ -76,6 +83,7 @@ class Worker final : public methods::Worker {
   void save(base::Archive& archive) const;
   void load(const base::Archive& archive);
 
+  /// As long as the whole model, with zeros where other ranks own the weights.
   Row current_weights() const;
 
  private:
@@ -91,7 +99,9 @@ class Worker final : public methods::Worker {
   Role role_;
   Options options_;
   layout::Layout layout_;
-  base::Vector weights_, gradients_, buffers_;
+  methods::Held held_;
+  base::Vector weights_, gradients_, buffers_;  ///< of the replica
+  std::unique_ptr<methods::Blocks> blocks_;
   std::list<Row> state_;  ///< of the optimizer
   std::unique_ptr<optimize::Optimizer> optimizer_;
   methods::Progress progress_;

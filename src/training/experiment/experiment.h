@@ -59,6 +59,7 @@ struct Experiment {
   bool augment_validation = false;     ///< random views in validation too, as the study did
   double learning_rate = 0.1;          ///< at the reference batch size
   std::int64_t reference_batch_size = 64;  ///< linear scaling: rate x GBS / reference
+  std::optional<double> clip_norm;         ///< of the whole model's gradient
 
   std::optional<std::int64_t> evaluate_every_steps;  ///< in addition to the end of each epoch
   std::optional<double> target_error;  ///< percent; training ends when either target is reached

@@ -45,6 +45,11 @@ base::Settings method_settings(const Collected& collected, const std::string& st
 
 void check_optimizer(const std::string& strategy, const base::Settings& options,
                      const std::string& optimizer, const base::Settings& settings) {
+  if (methods::method(strategy).splits() && optimize::optimizer(optimizer).layerwise)
+    throw base::Error(base::Fault::usage,
+                      fmt::format("optimizer = {}: needs the norm of each whole parameter, and {} "
+                                  "shards them; use sgd, adam or adamw, or another method",
+                                  optimizer, strategy));
   const std::optional<double> momentum = optimize::momentum(settings);
   try {
     methods::method(strategy).check_optimizer(options, momentum);

@@ -110,6 +110,9 @@ void take_top(Experiment& e, const base::Settings& top) {
   if (top.entries().contains("target_error")) e.target_error = top.number("target_error");
   if (top.entries().contains("target_loss")) e.target_loss = top.number("target_loss");
   e.learning_rate = top.number("learning_rate");
+  if (top.entries().contains("clip_norm")) e.clip_norm = top.number("clip_norm");
+  if (e.clip_norm == 0.0)
+    throw wrong("clip_norm = 0: must be above 0; leave it out for no clipping");
   e.precision = top.word("precision");
   e.settling_steps = top.whole("settling_steps");
   e.checkpoint_every_steps = top.whole("checkpoint_every_steps");

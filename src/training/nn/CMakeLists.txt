@@ -13,7 +13,7 @@ set_source_files_properties(channel_loops.cpp gelu.cpp PROPERTIES
   COMPILE_OPTIONS $<$<CONFIG:Release>:-O3>)
 
 part(nn
-  FILES afno.cpp archived.cpp backend.cpp batch_norm.cpp blocks.cpp catalog.cpp channel_loops.cpp
+  FILES afno.cpp archived.cpp backend.cpp batch_norm.cpp blocks.cpp body.cpp catalog.cpp chain.cpp channel_loops.cpp
     cifar_resnet.cpp forecast.cpp fourcastnet.cpp gelu.cpp gradients.cpp initialise.cpp landing.cpp layers.cpp
     linear.cpp loss_scale.cpp mlp.cpp net.cpp ${parts} precision.cpp profile.cpp replica.cpp
     resnet.cpp spectrum.cpp task.cpp tokens.cpp

@@ -43,10 +43,10 @@ AfnoFilter::AfnoFilter(const Options& o)
   const Modes modes = afno_modes(o.height, o.width, o.fraction, o.published_modes);
   modes_ = std::int64_t(modes.rows.size()) * modes.columns;
   const std::int64_t block = o.depth / o.blocks, hidden = block * o.hidden_factor;
-  w1_ = register_parameter("w1", torch::zeros({2, o.blocks, block, hidden}));
-  b1_ = register_parameter("b1", torch::zeros({2, o.blocks, hidden}));
-  w2_ = register_parameter("w2", torch::zeros({2, o.blocks, hidden, block}));
-  b2_ = register_parameter("b2", torch::zeros({2, o.blocks, block}));
+  w1_ = register_parameter("w1", lazy_zeros({2, o.blocks, block, hidden}));
+  b1_ = register_parameter("b1", lazy_zeros({2, o.blocks, hidden}));
+  w2_ = register_parameter("w2", lazy_zeros({2, o.blocks, hidden, block}));
+  b2_ = register_parameter("b2", lazy_zeros({2, o.blocks, block}));
 }
 
 at::Tensor AfnoFilter::compute(const at::Tensor& input) {

@@ -9,7 +9,13 @@
 
 #include <torch/torch.h>
 
+#include "training/nn/net.h"
+
 namespace parajoule::nn {
+
+/// Zeros that take no memory until they are written. A parameter is made of them, so that a net
+/// costs nothing before it is bound.
+at::Tensor lazy_zeros(at::IntArrayRef shape);
 
 /// From what the first values of a parameter are drawn: around `mean`. A deviation of 0 gives the
 /// mean itself.
@@ -49,7 +55,21 @@ class Layer : public torch::nn::Module {
 /// so that the backward pass finishes their gradients in the reverse order.
 class Body : public torch::nn::Module {
  public:
-  virtual at::Tensor forward(at::Tensor input) = 0;
+  /// A block must not write to its input. See layout::Block for the kinds; the block before a
+  /// linear one ends with a row for each sample.
+  struct Block {
+    using Forward = std::function<at::Tensor(at::Tensor)>;
+    enum class Kind : std::uint8_t { plain, linear, tied };
+    Forward forward;
+    Kind kind;
+    std::size_t parameters;  ///< tensors in this block and those before it
+  };
+
+  /// Runs the blocks one after the other.
+  virtual at::Tensor forward(at::Tensor input);
+  /// Whether `forward` does nothing else. If not, the whole model counts as one block.
+  virtual bool is_chain() const { return !blocks_.empty(); }
+  const std::vector<Block>& blocks() const { return blocks_; }
 
   /// Whether an input without memory (on the device `meta`) goes through all layers.
   virtual bool shaped_without_values() const { return false; }
@@ -57,6 +77,17 @@ class Body : public torch::nn::Module {
   /// Parameters that the output never depends on, on purpose: their gradients are zero, and nobody
   /// is told.
   virtual std::vector<std::string> unused() const { return {}; }
+
+  Noise noise;
+
+ protected:
+  /// The new block has the parameters that were registered since the last one.
+  void add_block(Block::Forward forward, Block::Kind kind = Block::Kind::plain);
+  /// Appends an operation without parameters to the last block.
+  void extend_block(Block::Forward more);
+
+ private:
+  std::vector<Block> blocks_;
 };
 
 }  // namespace parajoule::nn

@@ -13,17 +13,16 @@ class SmallImages final : public Body {
     first_ = register_module("conv1", std::make_shared<Convolution>(Convolution::Options{
                                           .in = channels, .out = resnet.width}));
     norm_ = register_module("bn1", std::make_shared<Norm>(norm_of(resnet.norm, resnet.width)));
+    add_block([this](const at::Tensor& x) {
+      return norm_->forward(first_->forward(x), Activation::relu);
+    });
     std::int64_t in = resnet.width;
     for (int stage = 0; stage < 3; ++stage) in = add(resnet, stage, in);
+    extend_block([](const at::Tensor& x) { return x.mean({2, 3}); });
     const Linear::Options last = {
         .in = in, .out = classes, .deviation = resnet.classifier_deviation};
     last_ = register_module("fc", std::make_shared<Linear>(last));
-  }
-
-  at::Tensor forward(at::Tensor x) override {
-    x = norm_->forward(first_->forward(x), Activation::relu);
-    for (const auto& block : blocks_) x = block->forward(x);
-    return last_->forward(x.mean({2, 3}));
+    add_block([this](const at::Tensor& x) { return last_->forward(x); }, Block::Kind::linear);
   }
 
  private:
@@ -39,7 +38,8 @@ class SmallImages final : public Body {
                                        .norm = resnet.norm,
                                        .last_gamma = resnet.last_gamma,
                                        .shortcut = resnet.shortcut};
-      blocks_.push_back(folder->register_module(std::to_string(i), basic_block(options)));
+      const auto block = folder->register_module(std::to_string(i), basic_block(options));
+      add_block([block](const at::Tensor& x) { return block->forward(x); });
       in = width;
     }
     return in;
@@ -47,7 +47,6 @@ class SmallImages final : public Body {
 
   std::shared_ptr<Convolution> first_;
   std::shared_ptr<Norm> norm_;
-  std::vector<std::shared_ptr<Residual>> blocks_;
   std::shared_ptr<Linear> last_;
 };
 

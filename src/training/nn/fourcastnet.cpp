@@ -51,6 +51,7 @@ class FourCastNetBody final : public Body {
     auto folder = register_module("patch_embed", std::make_shared<torch::nn::Module>());
     patches_ = folder->register_module("proj", std::make_shared<PatchEmbedding>(first));
     positions_ = register_module("pos_embed", std::make_shared<Positions>(height * width, o.width));
+    add_block([this](const at::Tensor& x) { return positions_->forward(patches_->forward(x)); });
     const AfnoFilter::Options filter = {
         .height = height,
         .width = width,
@@ -62,23 +63,26 @@ class FourCastNetBody final : public Body {
         .published_modes = o.modes == FourCastNet::ModesKept::published,
         .skip = o.filter_skip};
     auto blocks = register_module("blocks", std::make_shared<torch::nn::Module>());
-    for (std::int64_t i = 0; i < o.depth; ++i)
-      blocks_.push_back(blocks->register_module(
-          std::to_string(i), std::make_shared<AfnoBlock>(filter, o.width * o.mlp_ratio)));
+    for (std::int64_t i = 0; i < o.depth; ++i) {
+      const auto block = blocks->register_module(
+          std::to_string(i), std::make_shared<AfnoBlock>(filter, o.width * o.mlp_ratio));
+      add_block([block](const at::Tensor& x) { return block->forward(x); });
+    }
     norm_ = register_module("norm", std::make_shared<LayerNorm>(o.width));
     const Projection::Options head = {
         .in = o.width, .out = fields * o.patch * o.patch, .bias = Projection::Bias::none};
     head_ = register_module("head", std::make_shared<Projection>(head));
+    add_block([this](const at::Tensor& x) {
+      return joined_patches(head_->forward(norm_applied_ ? norm_->forward(x) : norm_->pass(x)),
+                            patch_);
+    });
   }
 
   at::Tensor forward(at::Tensor fields) override {
-    at::Tensor x = positions_->forward(patches_->forward(fields));
-    for (const auto& block : blocks_) x = block->forward(x);
-    x = norm_applied_ ? norm_->forward(x) : norm_->pass(x);
-    x = joined_patches(head_->forward(x), patch_);
-    return tendency_ ? fields + x : x;
+    return tendency_ ? fields + Body::forward(fields) : Body::forward(fields);
   }
 
+  bool is_chain() const override { return !tendency_; }
   bool shaped_without_values() const override { return true; }
 
   std::vector<std::string> unused() const override {
@@ -92,7 +96,6 @@ class FourCastNetBody final : public Body {
   bool tendency_;
   std::shared_ptr<PatchEmbedding> patches_;
   std::shared_ptr<Positions> positions_;
-  std::vector<std::shared_ptr<AfnoBlock>> blocks_;
   std::shared_ptr<LayerNorm> norm_;
   std::shared_ptr<Projection> head_;
 };

@@ -1,5 +1,6 @@
 #include "training/nn/initialise.h"
 
+#include <algorithm>
 #include <cmath>
 
 #include "base/error.h"
@@ -10,41 +11,70 @@ namespace parajoule::nn {
 
 namespace {
 
-void draw(at::Tensor& parameter, const Initial& initial, base::Stream stream) {
-  at::Tensor values = torch::full(parameter.sizes(), initial.mean, at::kDouble);
-  if (initial.deviation != 0) {
-    double* const value = values.data_ptr<double>();
-    const bool uniform = initial.spread == Initial::Spread::uniform;
-    const double most = initial.deviation * std::sqrt(3.0);
-    for (std::int64_t i = 0; i < values.numel(); ++i) {
-      value[i] += uniform ? stream.uniform(-most, most) : initial.deviation * stream.normal();
-    }
-  }
-  parameter.copy_(values);
+std::vector<Initial> initials_of(Net& net) {
+  std::vector<Initial> all;
+  for (const auto& module : net.body().modules(false))
+    if (const auto* layer = dynamic_cast<Layer*>(module.get()))
+      std::ranges::copy(layer->initials(), std::back_inserter(all));
+  base::ensure(all.size() == net.body().parameters().size(),
+               "a layer says how its parameters begin");
+  return all;
 }
 
-void reset_statistics(Layer& layer) {
-  for (auto& buffer : layer.named_buffers(false)) {
-    buffer.value().fill_(buffer.key() == "running_var" ? 1 : 0);
-  }
+double first_value(const Initial& initial, base::Stream stream, std::size_t element) {
+  if (initial.deviation == 0) return initial.mean;
+  const bool uniform = initial.spread == Initial::Spread::uniform;
+  stream.discard(uniform ? element : 2 * element);
+  const double most = initial.deviation * std::sqrt(3.0);
+  return initial.mean +
+         (uniform ? stream.uniform(-most, most) : initial.deviation * stream.normal());
+}
+
+/// The index, as the layer counts, of the element that lies at `offset` in a parameter's memory.
+std::size_t element_at(std::size_t offset, const std::vector<std::int64_t>& shape, Order order) {
+  if (order == Order::contiguous || shape.size() != 4) return offset;
+  const auto channels = std::size_t(shape[1]), pixels = std::size_t(shape[2] * shape[3]);
+  const std::size_t within = offset % (channels * pixels);
+  return offset - within + within % channels * pixels + within / channels;
+}
+
+void reset_statistics(Net& net) {
+  for (auto& buffer : net.body().named_buffers())
+    buffer.value().fill_(buffer.key().ends_with("running_var") ? 1 : 0);
 }
 
 }  // namespace
 
 void initialise(Net& net, std::uint64_t seed) {
   const torch::NoGradGuard no_grad;
-  std::uint64_t number = 0;
-  for (const auto& module : net.body().modules(false)) {
-    auto* const layer = dynamic_cast<Layer*>(module.get());
-    if (layer == nullptr) continue;
-    const std::vector<Initial> initials = layer->initials();
-    auto parameters = layer->parameters(false);
-    base::ensure(initials.size() == parameters.size(), "a layer says how its parameters begin");
-    for (std::size_t i = 0; i < initials.size(); ++i) {
-      draw(parameters[i], initials[i], base::stream(seed, base::Purpose::weights, number++));
-    }
-    reset_statistics(*layer);
+  const std::vector<Initial> initials = initials_of(net);
+  const std::vector<at::Tensor> parameters = net.body().parameters();
+  for (std::size_t p = 0; p < parameters.size(); ++p) {
+    const base::Stream stream = base::stream(seed, base::Purpose::weights, p);
+    const at::Tensor drawn = torch::empty(parameters[p].sizes(), at::kDouble);
+    const std::span values(drawn.data_ptr<double>(), std::size_t(drawn.numel()));
+    for (std::size_t i = 0; i < values.size(); ++i) values[i] = first_value(initials[p], stream, i);
+    parameters[p].copy_(drawn);
   }
+  reset_statistics(net);
+}
+
+void initialise(Net& net, std::uint64_t seed, const layout::Layout& layout,
+                const layout::Shard& shard, base::Vector weights) {
+  const std::vector<Initial> initials = initials_of(net);
+  const auto draw = [&]<class T>(std::span<T> values) {
+    for (const auto& [p, whole, stored] : layout::pieces_of(layout, shard)) {
+      const layout::Parameter& parameter = layout.parameters[p];
+      const base::Stream stream = base::stream(seed, base::Purpose::weights, p);
+      std::size_t offset = whole.begin - parameter.range.begin;
+      for (T& value : values.subspan(stored.begin, stored.size()))
+        value = float(
+            first_value(initials[p], stream, element_at(offset++, parameter.shape, net.order())));
+    }
+  };
+  weights.element() == base::Element::float64 ? draw(weights.as<double>())
+                                              : draw(weights.as<float>());
+  reset_statistics(net);
 }
 
 }  // namespace parajoule::nn

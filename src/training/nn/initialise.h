@@ -4,6 +4,7 @@
 
 #include <cstdint>
 
+#include "parallel/layout/shard.h"
 #include "training/nn/net.h"
 
 namespace parajoule::nn {
@@ -14,5 +15,10 @@ namespace parajoule::nn {
 /// elements counted as the layer sees them: equal seeds give equal weights on every rank, in every
 /// memory order, and up to rounding in every precision.
 void initialise(Net& net, std::uint64_t seed);
+
+/// Draws the same values, but only those of `shard`, and into `weights`. They are rounded to
+/// float32, so that a run begins alike in every precision.
+void initialise(Net& net, std::uint64_t seed, const layout::Layout& layout,
+                const layout::Shard& shard, base::Vector weights);
 
 }  // namespace parajoule::nn

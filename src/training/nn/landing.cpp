@@ -28,7 +28,7 @@ void Landing::end() {
 void Landing::give_up() { land(at::zeros({}, place_.options())); }
 
 at::Tensor Landing::claim() {
-  if (claimed_) return {};
+  if (claimed_ || landed_) return {};
   claimed_ = true;
   return place_;
 }
@@ -40,6 +40,10 @@ torch::autograd::variable_list Landing::apply(torch::autograd::variable_list&& g
 
 void Landing::land(const at::Tensor& gradient) {
   const torch::NoGradGuard no_grad;
+  if (landed_) {
+    place_.add_(gradient, 1 / scale_);
+    return;
+  }
   if (gradient.data_ptr() != place_.data_ptr()) place_.copy_(gradient);
   if (scale_ != 1) place_.mul_(1 / scale_);
   landed_ = true;

@@ -16,7 +16,7 @@ namespace parajoule::nn {
 /// Stands in a graph where libtorch would put its own accumulator: writes the gradient into its
 /// place in the replica, overwriting what is there, so that no pass over the memory is spent on
 /// zeros and sums. A parameter that is used twice is no exception: the engine adds the parts up
-/// before they land.
+/// before they land. If the pass goes block by block, the later part is added here.
 class Landing final : public torch::autograd::Node {
  public:
   using Ready = std::function<void(base::Range)>;

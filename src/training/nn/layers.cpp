@@ -8,7 +8,7 @@ namespace parajoule::nn {
 
 Convolution::Convolution(const Options& options) : options_(options) {
   const std::int64_t kernel = options.kernel;
-  weight_ = register_parameter("weight", torch::zeros({options.out, options.in, kernel, kernel}));
+  weight_ = register_parameter("weight", lazy_zeros({options.out, options.in, kernel, kernel}));
 }
 
 at::Tensor Convolution::forward(const at::Tensor& input) {
@@ -33,8 +33,8 @@ std::int64_t Convolution::multiply_adds(const at::Tensor& output) const {
 }
 
 Linear::Linear(const Options& options) : options_(options) {
-  weight_ = register_parameter("weight", torch::zeros({options.out, options.in}));
-  bias_ = register_parameter("bias", torch::zeros(options.out));
+  weight_ = register_parameter("weight", lazy_zeros({options.out, options.in}));
+  bias_ = register_parameter("bias", lazy_zeros(options.out));
 }
 
 at::Tensor Linear::forward(const at::Tensor& input) {
@@ -54,8 +54,8 @@ std::int64_t Linear::multiply_adds(const at::Tensor& output) const {
 
 Norm::Norm(const Options& options) : options_(options) {
   const std::int64_t channels = options.channels;
-  values_.gamma = register_parameter("weight", torch::zeros(channels));
-  values_.beta = register_parameter("bias", torch::zeros(channels));
+  values_.gamma = register_parameter("weight", lazy_zeros(channels));
+  values_.beta = register_parameter("bias", lazy_zeros(channels));
   if (options.kind == Kind::group) return;
   values_.running_mean = register_buffer("running_mean", torch::zeros(channels));
   values_.running_variance = register_buffer("running_var", torch::ones(channels));

@@ -18,19 +18,13 @@ class Mlp final : public Body {
     add({.in = in, .out = classes});
   }
 
-  at::Tensor forward(at::Tensor x) override {
-    x = x.flatten(1);
-    for (const auto& layer : layers_) x = layer->forward(x);
-    return x;
-  }
-
  private:
   void add(const Linear::Options& options) {
-    const std::string name = "layer" + std::to_string(layers_.size() + 1);
-    layers_.push_back(register_module(name, std::make_shared<Linear>(options)));
+    const std::string name = "layer" + std::to_string(blocks().size() + 1);
+    const auto layer = register_module(name, std::make_shared<Linear>(options));
+    add_block([layer](const at::Tensor& x) { return layer->forward(x.flatten(1)); },
+              Block::Kind::linear);
   }
-
-  std::vector<std::shared_ptr<Linear>> layers_;
 };
 
 }  // namespace

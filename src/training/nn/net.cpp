@@ -35,7 +35,7 @@ class Turns {
 Net::Net(std::shared_ptr<Body> body, Input input, Order order)
     : body_(std::move(body)), input_(input), order_(order) {}
 
-at::Tensor Net::forward(const at::Tensor& input) {
+at::Tensor Net::prepared(const at::Tensor& input) const {
   const bool fits = input.dim() == 4 && input.size(1) == input_.channels &&
                     input.size(2) == input_.height && input.size(3) == input_.width;
   if (!fits) {
@@ -46,16 +46,18 @@ at::Tensor Net::forward(const at::Tensor& input) {
                     input_.channels, input_.height, input_.width, fmt::join(input.sizes(), ", ")));
   }
   const bool channels_last = order_ == Order::channels_last;
-  return body_->forward(input.to(body_->parameters().front().scalar_type())
-                            .contiguous(channels_last ? at::MemoryFormat::ChannelsLast
-                                                      : at::MemoryFormat::Contiguous));
+  return input.to(body_->parameters().front().scalar_type())
+      .contiguous(channels_last ? at::MemoryFormat::ChannelsLast : at::MemoryFormat::Contiguous);
 }
+
+at::Tensor Net::forward(const at::Tensor& input) { return body_->forward(prepared(input)); }
 
 at::Tensor Net::forward(const at::Tensor& input, const std::function<void(int)>& before) {
   const Turns turns(*body_, before);
   return forward(input);
 }
 
+void Net::set_noise(const Noise& noise) { body_->noise = noise; }
 void Net::train() { body_->train(); }
 void Net::evaluate() { body_->eval(); }
 

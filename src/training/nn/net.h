@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 
 #include <ATen/core/Tensor.h>
 
@@ -23,6 +24,13 @@ struct Input {
 /// one pixel side by side, which the kernels of processors prefer.
 enum class Order : std::uint8_t { contiguous, channels_last };
 
+/// What decides the random numbers of a training pass, so that they do not depend on the ranks.
+struct Noise {
+  std::uint64_t seed = 0;
+  std::int64_t step = 0;
+  std::span<const std::int64_t> samples = {};  ///< the number of each in the data set
+};
+
 /// A model with its weights. Made by the catalog with all weights zero; `initialise` draws them.
 class Net {
  public:
@@ -33,6 +41,11 @@ class Net {
   at::Tensor forward(const at::Tensor& input);
   /// The same; `before` is told the number of each layer, from 0, when its turn comes.
   at::Tensor forward(const at::Tensor& input, const std::function<void(int layer)>& before);
+
+  /// The input as the first block takes it. Throws as `forward`.
+  at::Tensor prepared(const at::Tensor& input) const;
+  /// The samples must outlive the next forward pass.
+  void set_noise(const Noise& noise);
 
   void train();     ///< normalisation uses the batch's statistics and updates the running ones
   void evaluate();  ///< normalisation uses the running statistics

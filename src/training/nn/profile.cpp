@@ -1,6 +1,7 @@
 #include "training/nn/profile.h"
 
 #include "training/nn/body.h"
+#include "training/nn/replica.h"
 
 namespace parajoule::nn {
 
@@ -16,6 +17,17 @@ layout::LayerProfile profile(Layer& layer, const at::Tensor& input, const at::Te
   profile.backward_flops = (input.requires_grad() ? 2 : 1) * profile.forward_flops;
   profile.activation_bytes = output.numel() / output.size(0) * std::int64_t(output.element_size());
   return profile;
+}
+
+void mark_blocks(layout::Profile& profile, const std::vector<layout::Block>& blocks) {
+  auto block = blocks.begin();
+  std::size_t offset = 0;
+  for (layout::LayerProfile& layer : profile.layers) {
+    if (layer.parameters > 0 && offset == block->range.end && block + 1 != blocks.end()) ++block;
+    layer.joined = offset != block->range.begin;
+    layer.tied = block->tied;
+    offset += std::size_t(layer.parameters);
+  }
 }
 
 }  // namespace
@@ -40,6 +52,7 @@ layout::Profile profile_of(Net& net) {
   for (const auto& module : modules) {
     if (auto* layer = dynamic_cast<Layer*>(module.value().get())) layer->watch({});
   }
+  mark_blocks(result, layout_of(net).blocks);
   return result;
 }
 

@@ -43,15 +43,6 @@ std::vector<std::int64_t> strides_of(at::IntArrayRef shape, Order order) {
   return strides;
 }
 
-/// `values` as a tensor of this shape, without a copy; the memory must outlive it. A shape of four
-/// dimensions (B, C, H, W) lies as (B, H, W, C) in memory if the order says so.
-at::Tensor view(base::Vector values, at::IntArrayRef shape, Order order = Order::contiguous) {
-  base::ensure(values.place() == base::Place::host, "tensors are views of host memory");
-  base::ensure(c10::multiply_integers(shape) == std::int64_t(values.count()),
-               "a view has as many elements as its memory");
-  return at::from_blob(values.data(), shape, strides_of(shape, order), type_of(values.element()));
-}
-
 enum class Values : std::uint8_t { move, take };
 
 /// A one-dimensional scale belongs to a normalisation, and so does the shift beside it.
@@ -79,6 +70,13 @@ void attach(at::Tensor& tensor, const at::Tensor& place, Values values) {
   tensor.set_data(place);
 }
 
+void attach_buffers(Net& net, base::Vector buffers, Values values) {
+  std::size_t end = 0;
+  for (at::Tensor& tensor : net.body().buffers())
+    if (tensor.is_floating_point())
+      attach(tensor, view(buffers[next(end, tensor)], tensor.sizes()), values);
+}
+
 void attach(Net& net, const Replica& replica, Values values) {
   const layout::Layout layout = layout_of(net);
   base::ensure(replica.weights.count() == layout.parameter_count() &&
@@ -92,15 +90,42 @@ void attach(Net& net, const Replica& replica, Values values) {
                                 ? at::Tensor()
                                 : view(replica.gradients[range], shape, net.order());
   }
-  auto buffer = layout.buffers.begin();
-  for (at::Tensor& tensor : net.body().buffers()) {
-    if (!tensor.is_floating_point()) continue;
-    attach(tensor, view(replica.buffers[buffer->range], buffer->shape), values);
-    ++buffer;
+  attach_buffers(net, replica.buffers, values);
+}
+
+std::vector<layout::Block> blocks_of(const Body& body, const layout::Layout& layout) {
+  if (!body.is_chain()) return {{.range = {0, layout.parameter_count()}}};
+  std::vector<layout::Block> blocks;
+  std::size_t first = 0;
+  for (const Body::Block& block : body.blocks()) {
+    base::ensure(block.parameters > first, "a block has parameters");
+    const layout::Parameter& front = layout.parameters[std::exchange(first, block.parameters)];
+    const bool linear = block.kind == Body::Block::Kind::linear;
+    blocks.push_back({.range = {front.range.begin, layout.parameters[first - 1].range.end},
+                      .tied = block.kind == Body::Block::Kind::tied,
+                      .inputs = linear ? std::size_t(front.shape[1]) : 0,
+                      .outputs = linear ? std::size_t(front.shape[0]) : 0});
   }
+  base::ensure(first == layout.parameters.size(), "every parameter is in a block");
+  return blocks;
 }
 
 }  // namespace
+
+at::Tensor view(base::Vector values, at::IntArrayRef shape, Order order) {
+  base::ensure(values.place() == base::Place::host, "tensors are views of host memory");
+  base::ensure(c10::multiply_integers(shape) == std::int64_t(values.count()),
+               "a view has as many elements as its memory");
+  return at::from_blob(values.data(), shape, strides_of(shape, order), type_of(values.element()));
+}
+
+base::Vector memory_of(const at::Tensor& dense) {
+  using enum base::Element;
+  for (const base::Element element : {float32, float64, float16, bfloat16, int64, byte})
+    if (type_of(element) == dense.scalar_type())
+      return {dense.data_ptr(), std::size_t(dense.numel()), element};
+  throw base::Error(base::Fault::bug, "a tensor has a type that vectors lack");
+}
 
 layout::Layout layout_of(Net& net) {
   layout::Layout layout;
@@ -123,10 +148,12 @@ layout::Layout layout_of(Net& net) {
   }
   int place = int(layout.parameters.size());
   for (layout::Parameter& parameter : layout.parameters) parameter.backward = --place;
+  layout.blocks = blocks_of(net.body(), layout);
   return layout;
 }
 
 void bind(Net& net, const Replica& replica) { attach(net, replica, Values::move); }
 void bind_to_values(Net& net, const Replica& replica) { attach(net, replica, Values::take); }
+void bind_buffers(Net& net, base::Vector buffers) { attach_buffers(net, buffers, Values::take); }
 
 }  // namespace parajoule::nn

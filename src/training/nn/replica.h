@@ -27,5 +27,13 @@ void bind(Net& net, const Replica& replica);
 
 /// The same without moving values: the net takes those that `replica` holds.
 void bind_to_values(Net& net, const Replica& replica);
+/// The same for the running statistics alone.
+void bind_buffers(Net& net, base::Vector buffers);
+
+/// `values` as a tensor of this shape, without a copy; the memory must outlive it. A shape of four
+/// dimensions (B, C, H, W) lies as (B, H, W, C) in memory if the order says so.
+at::Tensor view(base::Vector values, at::IntArrayRef shape, Order order = Order::contiguous);
+/// The elements of a tensor without gaps, as they lie in memory.
+base::Vector memory_of(const at::Tensor& dense);
 
 }  // namespace parajoule::nn

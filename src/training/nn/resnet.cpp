@@ -17,18 +17,17 @@ class Images final : public Body {
     if (pooled_) first = {.in = channels, .out = resnet.width, .kernel = 7, .stride = 2};
     first_ = register_module("conv1", std::make_shared<Convolution>(first));
     norm_ = register_module("bn1", std::make_shared<Norm>(norm_of(resnet.norm, resnet.width)));
+    add_block([this](const at::Tensor& x) {
+      return norm_->forward(first_->forward(x), Activation::relu);
+    });
+    if (pooled_) extend_block([](const at::Tensor& x) { return at::max_pool2d(x, 3, 2, 1); });
     std::int64_t in = resnet.width;
     for (int stage = 0; stage < 4; ++stage) in = add(resnet, stage, in);
+    extend_block([](const at::Tensor& x) { return x.mean({2, 3}); });
     const Linear::Options last = {
         .in = in, .out = classes, .deviation = resnet.classifier_deviation};
     last_ = register_module("fc", std::make_shared<Linear>(last));
-  }
-
-  at::Tensor forward(at::Tensor x) override {
-    x = norm_->forward(first_->forward(x), Activation::relu);
-    if (pooled_) x = at::max_pool2d(x, 3, 2, 1);
-    for (const auto& block : blocks_) x = block->forward(x);
-    return last_->forward(x.mean({2, 3}));
+    add_block([this](const at::Tensor& x) { return last_->forward(x); }, Block::Kind::linear);
   }
 
  private:
@@ -44,8 +43,9 @@ class Images final : public Body {
                                        .stride = i == 0 && stage > 0 ? 2 : 1,
                                        .norm = resnet.norm,
                                        .last_gamma = resnet.last_gamma};
-      blocks_.push_back(folder->register_module(
-          std::to_string(i), basic ? basic_block(options) : bottleneck_block(options)));
+      const auto block = folder->register_module(
+          std::to_string(i), basic ? basic_block(options) : bottleneck_block(options));
+      add_block([block](const at::Tensor& x) { return block->forward(x); });
       in = basic ? width : 4 * width;
     }
     return in;
@@ -54,7 +54,6 @@ class Images final : public Body {
   bool pooled_;
   std::shared_ptr<Convolution> first_;
   std::shared_ptr<Norm> norm_;
-  std::vector<std::shared_ptr<Residual>> blocks_;
   std::shared_ptr<Linear> last_;
 };
 

@@ -20,8 +20,8 @@ at::Tensor TokenLayer::forward(const at::Tensor& input) {
 
 PatchEmbedding::PatchEmbedding(const Options& options) : options_(options) {
   const auto& [in, out, patch] = options;
-  weight_ = register_parameter("weight", torch::zeros({out, in, patch, patch}));
-  bias_ = register_parameter("bias", torch::zeros(out));
+  weight_ = register_parameter("weight", lazy_zeros({out, in, patch, patch}));
+  bias_ = register_parameter("bias", lazy_zeros(out));
 }
 
 std::vector<std::int64_t> PatchEmbedding::shape_of(const at::Tensor& input) const {
@@ -51,7 +51,7 @@ std::int64_t PatchEmbedding::multiply_adds(const at::Tensor& output) const {
 }
 
 Positions::Positions(std::int64_t tokens, std::int64_t depth) {
-  weight_ = register_parameter("weight", torch::zeros({1, tokens, depth}));
+  weight_ = register_parameter("weight", lazy_zeros({1, tokens, depth}));
 }
 
 at::Tensor Positions::compute(const at::Tensor& input) {
@@ -61,8 +61,8 @@ at::Tensor Positions::compute(const at::Tensor& input) {
 std::vector<Initial> Positions::initials() const { return {{.deviation = published_deviation}}; }
 
 LayerNorm::LayerNorm(std::int64_t depth) {
-  weight_ = register_parameter("weight", torch::zeros(depth));
-  bias_ = register_parameter("bias", torch::zeros(depth));
+  weight_ = register_parameter("weight", lazy_zeros(depth));
+  bias_ = register_parameter("bias", lazy_zeros(depth));
 }
 
 at::Tensor LayerNorm::compute(const at::Tensor& input) {
@@ -73,9 +73,9 @@ at::Tensor LayerNorm::compute(const at::Tensor& input) {
 std::vector<Initial> LayerNorm::initials() const { return {{.mean = 1}, {}}; }
 
 Projection::Projection(const Options& options) : options_(options) {
-  weight_ = register_parameter("weight", torch::zeros({options.out, options.in}));
+  weight_ = register_parameter("weight", lazy_zeros({options.out, options.in}));
   if (options.bias == Bias::none) return;
-  bias_ = register_parameter("bias", torch::zeros(options.out));
+  bias_ = register_parameter("bias", lazy_zeros(options.out));
 }
 
 std::vector<std::int64_t> Projection::shape_of(const at::Tensor& input) const {

@@ -25,8 +25,8 @@ std::optional<Scores> evaluate_set(Training& run, const std::string& set,
     return run.asked_to_stop();
   };
   const auto taken = [&](const data::Loader::Batch& batch) { run.recorder.damage(batch); };
-  auto scores = run.job.evaluation(dataset, run.at.epoch)
-                    .run(run.job.evaluated, {.interrupted = interrupted, .taken = taken});
+  auto scores =
+      run.job.evaluate(dataset, run.at.epoch, {.interrupted = interrupted, .taken = taken});
   if (scores && scores->front().denominator == 0)
     end_together(
         run.control, run.control.rank() == 0, base::Fault::input,

@@ -6,7 +6,8 @@
 
 namespace parajoule::train {
 
-std::optional<std::vector<nn::Score>> Evaluation::run(nn::Net& net, const Between& between) {
+std::optional<std::vector<nn::Score>> Evaluation::run(nn::Net& net, const Between& between,
+                                                      const nn::Task::Forward& split) {
   const torch::NoGradGuard no_gradients;
   const nn::Lowered lowered(options_.precision);
   net.evaluate();
@@ -21,12 +22,22 @@ std::optional<std::vector<nn::Score>> Evaluation::run(nn::Net& net, const Betwee
       dataset_,
       data::evaluation_pass(dataset_.size(), options_.chunk_size, group_.rank(), group_.size()),
       options);
+  const nn::Task::Forward whole = [&](const at::Tensor& inputs) { return net.forward(inputs); };
+  const auto interrupted = [&] {
+    const double own = between.interrupted();
+    return (sums.back() = split ? group_.maximum(own) : own) > 0;
+  };
   // Asked once more than there are chunks: a rank that was dealt none is asked too.
-  while (sums.back() = between.interrupted(), sums.back() == 0 && loader.remaining() > 0) {
-    const auto batch = loader.take();
-    between.taken(batch);
+  for (std::int64_t chunk = split ? 0 : group_.rank(); !interrupted() && chunk < chunks;
+       chunk += group_.size()) {
+    data::Loader::Batch batch{};
+    if (loader.remaining() > 0) between.taken(batch = loader.take());
     const std::size_t begin = std::size_t(batch.number) * metrics * 2;
-    add_chunk(net, batch, base::Vector(std::span(sums))[{begin, begin + metrics * 2}]);
+    if (batch.count > 0)
+      add_chunk(net.input(), split ? split : whole, batch,
+                base::Vector(std::span(sums))[{begin, begin + metrics * 2}]);
+    else if (split)
+      split({});
   }
   group_.all_reduce(base::Vector(std::span(sums)));
   if (sums.back() > 0) return std::nullopt;
@@ -40,13 +51,11 @@ std::optional<std::vector<nn::Score>> Evaluation::run(nn::Net& net, const Betwee
   return total;
 }
 
-void Evaluation::add_chunk(nn::Net& net, const data::Loader::Batch& batch,
-                           base::Vector sums) const {
-  if (batch.count == 0) return;
+void Evaluation::add_chunk(const nn::Input& input, const nn::Task::Forward& forward,
+                           const data::Loader::Batch& batch, base::Vector sums) const {
   const BatchTensors made =
-      tensors(batch, options_.view.axes, net.input(), nn::element_of(options_.precision));
-  const at::Tensor outputs =
-      task_.outputs(made.inputs, [&](const at::Tensor& inputs) { return net.forward(inputs); });
+      tensors(batch, options_.view.axes, input, nn::element_of(options_.precision));
+  const at::Tensor outputs = task_.outputs(made.inputs, forward);
   const auto scores =
       task_.scores({.inputs = made.inputs, .outputs = outputs, .targets = made.targets});
   const auto numbers = sums.as<double>();

@@ -38,11 +38,15 @@ class Evaluation {
     std::function<void(const data::Loader::Batch&)> taken;  ///< told of each batch that is read
   };
 
-  /// For each metric of the task the sum over all samples, equal on all ranks.
-  std::optional<std::vector<nn::Score>> run(nn::Net& net, const Between& between);
+  /// For each metric of the task the sum over all samples, equal on all ranks. `split` replaces the
+  /// net's forward pass if no rank has all weights. All ranks call it together; one without samples
+  /// passes an undefined tensor.
+  std::optional<std::vector<nn::Score>> run(nn::Net& net, const Between& between,
+                                            const nn::Task::Forward& split = {});
 
  private:
-  void add_chunk(nn::Net& net, const data::Loader::Batch& batch, base::Vector sums) const;
+  void add_chunk(const nn::Input& input, const nn::Task::Forward& forward,
+                 const data::Loader::Batch& batch, base::Vector sums) const;
 
   comm::Communicator& group_;
   const data::Dataset& dataset_;

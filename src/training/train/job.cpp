@@ -8,8 +8,10 @@
 #include "base/error.h"
 #include "parallel/methods/own_pace.h"
 #include "parallel/optimize/catalog.h"
+#include "training/data/following.h"
 #include "training/data/subset.h"
 #include "training/nn/archived.h"
+#include "training/nn/body.h"
 #include "training/nn/catalog.h"
 #include "training/nn/initialise.h"
 #include "training/nn/precision.h"
@@ -42,14 +44,13 @@ std::vector<int> trainers_of(const experiment::Experiment& experiment,
   return trainers;
 }
 
-nn::Net initialised(nn::Net net, std::uint64_t seed) {
-  nn::initialise(net, seed);
-  return net;
-}
-
-nn::Replica bound(nn::Net& net, nn::Replica replica) {
-  nn::bind(net, replica);
-  return replica;
+/// The method binds the blocks of a rank that holds only its shard.
+nn::Replica bound(nn::Net& net, const methods::Held& held, base::Vector buffers) {
+  if (held.kind == methods::Holding::Kind::shard)
+    nn::bind_buffers(net, buffers);
+  else
+    nn::bind_to_values(net, {held.replica.weights, held.replica.gradients, buffers});
+  return {held.own.weights, held.own.gradients, buffers};
 }
 
 }  // namespace
@@ -70,6 +71,27 @@ nn::Net make_net(const experiment::Experiment& experiment, const data::Dataset& 
             int(dataset.outputs()));
 }
 
+methods::Holding holding_of(const experiment::Experiment& experiment, nn::Net& net,
+                            const data::Dataset& dataset, int rank, int ranks) {
+  const methods::Entry& method = methods::method(experiment.strategy.name);
+  methods::Holding holding =
+      methods::holding_of(method, experiment.strategy.settings, nn::layout_of(net),
+                          {rank, ranks, experiment.global_batch_size});
+  if (holding.kind != methods::Holding::Kind::shard) return holding;
+  const auto refuse = [&](std::string_view why) {
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("method = {}: runs each block of the model once, in a chain, but {}; use zero "
+                    "with stage = 1, or a method that does not split the model",
+                    method.name, why));
+  };
+  if (!net.body().is_chain()) refuse("this model also adds its input to its output");
+  if (const auto* weather = dynamic_cast<const data::Following*>(&dataset.whole());
+      weather && weather->steps() > 1)
+    refuse("this loss runs the model for several steps");
+  return holding;
+}
+
 Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
     : experiment(experiment),
       fault(InjectedFault::of_environment(world.rank())),
@@ -87,17 +109,20 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
       loss_scale(precision),
       element(nn::element_of(precision)),
       task(task_of(*training)),
-      net(initialised(make_net(experiment, *training), experiment.seed)),
+      net(make_net(experiment, *training)),
       evaluated(make_net(experiment, *training)),
       axes(net.order() == nn::Order::channels_last ? data::Axes::channels_last
                                                    : data::Axes::channels_first),
       layout(nn::layout_of(net)),
-      replica(bound(net, allocate_replica(world, layout, element))),
-      copies{.weights = world.allocate(element, layout.parameter_count()),
+      held(holding_of(experiment, net, *training, world.rank(), world.size()), layout, world,
+           element),
+      replica(bound(net, held, world.allocate(element, layout.buffer_count()))),
+      copies{.weights = traits.one_model ? replica.weights
+                                         : world.allocate(element, replica.weights.count()),
              .gradients = {},
              .buffers = world.allocate(element, layout.buffer_count())},
       optimizer(optimize::optimizer(experiment.optimizer.name)
-                    .make(experiment.optimizer.settings, layout,
+                    .make(experiment.optimizer.settings, layout::layout_of(layout, held.shard),
                           [this](std::size_t count) { return optimizer_memory(count); })),
       rate(experiment.schedule.name, experiment.schedule.settings,
            {.learning_rate = experiment.learning_rate,
@@ -107,7 +132,8 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
             .samples = training->size()}),
       worker({.group = group,
               .net = net,
-              .replica = replica,
+              .held = held,
+              .buffers = replica.buffers,
               .layout = layout,
               .task = *task,
               .optimizer = *optimizer,
@@ -118,11 +144,15 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
               .on_no_gradient = experiment.on_no_gradient,
               .loss_scale = loss_scale,
               .batches = batches,
-              .samples = training->size()}),
+              .samples = training->size(),
+              .clip_norm = experiment.clip_norm,
+              .clips_own_gradient =
+                  traits.accumulates || traits.serving == methods::Serving::updates}),
       driver(method.make(group, experiment.strategy.settings), worker, part) {
   base::ensure(trainers.front() == 0, "rank 0 tells what is shared: it trains");
   data::need_alike(*training, *validation);
-  nn::bind(evaluated, copies);
+  nn::initialise(net, experiment.seed, layout, held.shard, replica.weights);
+  if (!held.split()) nn::bind_to_values(evaluated, copies);
 }
 
 base::Vector Job::optimizer_memory(std::size_t count) {
@@ -169,17 +199,26 @@ void Job::begin_epoch(const data::Shards& shards, std::int64_t epoch, std::int64
                 training_options(epoch));
 }
 
-Evaluation Job::evaluation(const data::Dataset& dataset, std::int64_t epoch) {
+std::optional<std::vector<nn::Score>> Job::evaluate(const data::Dataset& dataset,
+                                                    std::int64_t epoch,
+                                                    const Evaluation::Between& between) {
   data::View view = experiment.augment_validation ? data::View::training(experiment.seed, epoch)
                                                   : data::View::evaluation();
   view.axes = axes;
-  return {group,
-          dataset,
-          *task,
-          {.chunk_size = experiment.evaluation_batch_size,
-           .view = view,
-           .precision = precision,
-           .loader = loader_options()}};
+  Evaluation evaluation{group,
+                        dataset,
+                        *task,
+                        {.chunk_size = experiment.evaluation_batch_size,
+                         .view = view,
+                         .precision = precision,
+                         .loader = loader_options()}};
+  if (!held.split()) return evaluation.run(evaluated, between);
+  nn::bind_buffers(net, copies.buffers);
+  auto scores = evaluation.run(net, between, [this](const at::Tensor& inputs) {
+    return worker.blocks().evaluate(driver, inputs);
+  });
+  nn::bind_buffers(net, replica.buffers);
+  return scores;
 }
 
 nn::Net& Job::fill_evaluated() {

@@ -41,6 +41,10 @@ std::unique_ptr<data::Dataset> open_data(const experiment::Experiment& experimen
 /// The experiment's model for such samples, with all weights zero.
 nn::Net make_net(const experiment::Experiment& experiment, const data::Dataset& dataset);
 
+/// What a rank holds of `net`. Throws Error{usage} if the method cannot split this model or task.
+methods::Holding holding_of(const experiment::Experiment& experiment, nn::Net& net,
+                            const data::Dataset& dataset, int rank, int ranks);
+
 class Job {
  public:
   /// Opens the data, makes the model with its first weights, and gives it memory of `group`.
@@ -60,8 +64,9 @@ class Job {
   /// The same with the augmentation of `epoch`.
   data::Loader::Options training_options(std::int64_t epoch) const;
 
-  /// Of the training or the validation set, as the experiment wants it looked at.
-  Evaluation evaluation(const data::Dataset& dataset, std::int64_t epoch);
+  /// Collective, after `fill_evaluated`. The scores of the training or the validation set.
+  std::optional<std::vector<nn::Score>> evaluate(const data::Dataset& dataset, std::int64_t epoch,
+                                                 const Evaluation::Between& between);
 
   /// Collective. The net that is evaluated: a second one, bound to copies that the method fills,
   /// with the running statistics that the experiment's policy chooses.
@@ -95,8 +100,10 @@ class Job {
   std::unique_ptr<nn::Task> task;
   nn::Net net, evaluated;
   data::Axes axes;
-  layout::Layout layout;
-  nn::Replica replica, copies;
+  layout::Layout layout;  ///< of the whole model
+  methods::Held held;
+  nn::Replica replica;  ///< the weights and gradients of `held.shard`, and all buffers
+  nn::Replica copies;   ///< the same to evaluate; the weights may be those of `replica`
   std::deque<std::vector<double>>
       optimizer_blocks;  ///< its state: of this rank alone, never summed
   std::unique_ptr<optimize::Optimizer> optimizer;

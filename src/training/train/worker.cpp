@@ -1,5 +1,6 @@
 #include "training/train/worker.h"
 
+#include <cmath>
 #include <functional>
 #include <limits>
 #include <utility>
@@ -37,8 +38,11 @@ BatchTensors tensors(const data::Loader::Batch& batch, data::Axes axes, const nn
   return {inputs, fields.to(inputs.scalar_type())};
 }
 
-ModelWorker::ModelWorker(Parts parts)
-    : parts_(std::move(parts)), backward_(parts_.net, parts_.replica) {}
+ModelWorker::ModelWorker(Parts parts) : parts_(std::move(parts)), blocks_(*this) {
+  if (const methods::Parameters& replica = parts_.held.replica; !replica.weights.empty())
+    backward_ = std::make_unique<nn::Gradients>(
+        parts_.net, nn::Replica{replica.weights, replica.gradients, parts_.buffers});
+}
 
 base::Vector ModelWorker::spare() {
   return parts_.group.allocate(weights().element(), weights().count());
@@ -107,24 +111,38 @@ void ModelWorker::load(const base::Archive& archive) {
 void ModelWorker::compute_gradients(methods::PassHooks& watch) {
   passes_ = true;
   if (progress_.samples == 0) {
-    gradients().fill(0);
-    watch.ready({0, gradients().count()});
-    return;
+    parts_.held.replica.gradients.fill(0);
+  } else if (parts_.clip_norm && parts_.clips_own_gradient) {
+    methods::PassHooks not_yet;
+    backward(forward(watch), not_yet);
+    const auto span = parts_.phases.enter(Phase::backward);
+    clip(gradients());
+  } else {
+    return backward(forward(watch), watch);
   }
-  backward(forward(watch), watch);
+  watch.ready({0, layout().parameter_count()});
+}
+
+void ModelWorker::begin_pass() {
+  passes_ = true;
+  parts_.fault.reach(FaultPlace::forward, progress_.step);
+  parts_.net.train();
 }
 
 at::Tensor ModelWorker::forward(methods::PassHooks& watch) {
   const auto span = parts_.phases.enter(Phase::forward);
-  parts_.fault.reach(FaultPlace::forward, progress_.step);
+  begin_pass();
   const nn::Lowered lowered(parts_.precision);
-  parts_.net.train();
+  parts_.net.set_noise({progress_.seed, progress_.step, indices_});
   // Who watches is told once of each layer, however often the task asks the net.
   std::function<void(int)> before = [&](int layer) { watch.before_forward(layer); };
-  const at::Tensor outputs = parts_.task.outputs(inputs_, [&](const at::Tensor& inputs) {
+  return loss_of(parts_.task.outputs(inputs_, [&](const at::Tensor& inputs) {
     const auto told = std::exchange(before, {});
     return told ? parts_.net.forward(inputs, told) : parts_.net.forward(inputs);
-  });
+  }));
+}
+
+at::Tensor ModelWorker::loss_of(const at::Tensor& outputs) {
   at::Tensor loss = parts_.task.loss(outputs, targets_);
   loss_sum_ = loss.item<double>() * double(progress_.samples);
   keep_losses(outputs);
@@ -138,12 +156,12 @@ at::Tensor ModelWorker::forward(methods::PassHooks& watch) {
 
 void ModelWorker::backward(const at::Tensor& loss, methods::PassHooks& watch) {
   const auto span = parts_.phases.enter(Phase::backward);
-  const auto without = backward_.backward(
-      loss, [&](base::Range range) { watch.ready(range); }, parts_.loss_scale.scale());
-  if (!without.empty() && parts_.on_no_gradient == experiment::OnNoGradient::abort) refuse(without);
+  check_gradients(backward_->backward(
+      loss, [&](base::Range range) { watch.ready(range); }, parts_.loss_scale.scale()));
 }
 
-void ModelWorker::refuse(const std::vector<std::string>& without_gradient) const {
+void ModelWorker::check_gradients(const std::vector<std::string>& without_gradient) const {
+  if (without_gradient.empty() || parts_.on_no_gradient != experiment::OnNoGradient::abort) return;
   throw base::Error(
       base::Fault::input,
       fmt::format("the loss does not depend on the parameter{} {}: take {} out of the "
@@ -162,11 +180,27 @@ void ModelWorker::update(base::Vector weights, base::Vector gradients, base::Ran
   if (takes_step(gradients)) parts_.optimizer.step(weights, gradients, range, learning_rate);
 }
 
+double ModelWorker::of_whole_model(double own) {
+  return parts_.held.split() ? parts_.group.all_reduce(own) : own;
+}
+
+/// The small term is that of PyTorch's clip_grad_norm_. A gradient that is not finite stays so.
+void ModelWorker::clip(base::Vector gradients) {
+  const double norm = std::sqrt(of_whole_model(gradients.dot(gradients))) + 1e-6;
+  if (norm > parts_.clip_norm.value()) gradients.scale(*parts_.clip_norm / norm);
+}
+
 bool ModelWorker::takes_step(base::Vector gradients) {
   // Once a step and from all ranges, whichever is updated first. Gradients that were summed are
   // equal on all ranks to the last bit, and so is what is decided from them; a rank that updates
   // alone decides alone.
-  if (!decided_) decided_ = parts_.loss_scale.proceed(parts_.loss_scale.check(gradients));
+  if (!decided_) {
+    const bool overflow =
+        parts_.precision == nn::Precision::float16 &&
+        of_whole_model(parts_.loss_scale.check(gradients) == nn::Overflow::found) > 0;
+    decided_ = parts_.loss_scale.proceed(overflow ? nn::Overflow::found : nn::Overflow::none);
+    if (parts_.clip_norm && !parts_.clips_own_gradient && !overflow) clip(gradients);
+  }
   return *decided_ == nn::LossScale::Step::take;
 }
 

@@ -21,6 +21,7 @@
 #include "training/nn/task.h"
 #include "training/train/batches.h"
 #include "training/train/fault.h"
+#include "training/train/model_blocks.h"
 #include "training/train/phases.h"
 
 namespace parajoule::train {
@@ -34,9 +35,10 @@ class ModelWorker final : public methods::Worker {
  public:
   struct Parts {
     comm::Communicator& group;
-    nn::Net& net;  ///< bound to `replica`
-    nn::Replica replica;
-    layout::Layout layout;
+    nn::Net& net;  ///< bound to the replica, if the rank holds one
+    const methods::Held& held;
+    base::Vector buffers;
+    const layout::Layout& layout;
     const nn::Task& task;
     optimize::Optimizer& optimizer;
     std::optional<double> momentum;  ///< of the optimizer, see methods::Worker
@@ -47,6 +49,9 @@ class ModelWorker final : public methods::Worker {
     nn::LossScale& loss_scale;
     Batches& batches;
     std::int64_t samples = 0;  ///< in the training set
+    std::optional<double> clip_norm = {};
+    /// Each rank clips its own gradient after the pass. Otherwise the optimizer's is clipped.
+    bool clips_own_gradient = false;
   };
   explicit ModelWorker(Parts parts);
 
@@ -68,12 +73,13 @@ class ModelWorker final : public methods::Worker {
   double loss_sum() const { return loss_sum_; }
   std::optional<double> wrong() const { return wrong_; }
 
-  base::Vector weights() override { return parts_.replica.weights; }
-  base::Vector gradients() override { return parts_.replica.gradients; }
-  base::Vector buffers() override { return parts_.replica.buffers; }
+  base::Vector weights() override { return parts_.held.own.weights; }
+  base::Vector gradients() override { return parts_.held.own.gradients; }
+  base::Vector buffers() override { return parts_.buffers; }
   const layout::Layout& layout() const override { return parts_.layout; }
   base::Vector spare() override;
   void compute_gradients(methods::PassHooks& watch) override;
+  ModelBlocks& blocks() override { return blocks_; }
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   std::optional<double> momentum() const override { return parts_.momentum; }
@@ -87,15 +93,22 @@ class ModelWorker final : public methods::Worker {
   using methods::Worker::update;
 
  private:
+  friend ModelBlocks;
+
   void take(const data::Loader::Batch& batch);
   void keep_losses(const at::Tensor& outputs);
+  void begin_pass();
+  at::Tensor loss_of(const at::Tensor& outputs);
   at::Tensor forward(methods::PassHooks& watch);
   void backward(const at::Tensor& loss, methods::PassHooks& watch);
-  void refuse(const std::vector<std::string>& without_gradient) const;
+  void check_gradients(const std::vector<std::string>& without_gradient) const;
+  double of_whole_model(double own);
+  void clip(base::Vector gradients);
   bool takes_step(base::Vector gradients);
 
   Parts parts_;
-  nn::Gradients backward_;
+  std::unique_ptr<nn::Gradients> backward_;  ///< of the replica
+  ModelBlocks blocks_;
   methods::Progress progress_;
   at::Tensor inputs_;
   at::Tensor targets_;

@@ -113,7 +113,8 @@ Traits traits(const Settings& settings) {
           .drift = usual_drift,
           .round = settings.whole("period"),
           .fences = true,
-          .elastic = true};
+          .elastic = true,
+          .outer_optimizer = true};
 }
 
 }  // namespace

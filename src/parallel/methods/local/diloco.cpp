@@ -99,7 +99,11 @@ Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& setting
 }
 
 Traits traits(const Settings& settings) {
-  return {.pace = Pace::common, .drift = 1, .round = settings.whole("period"), .elastic = true};
+  return {.pace = Pace::common,
+          .drift = 1,
+          .round = settings.whole("period"),
+          .elastic = true,
+          .outer_optimizer = true};
 }
 
 }  // namespace

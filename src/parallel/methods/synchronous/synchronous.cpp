@@ -28,10 +28,7 @@ class Synchronous final : public Method {
 };
 
 void Synchronous::step(Worker& worker) {
-  const Progress progress = worker.progress();
-  const double share =
-      progress.samples_of_all == 0 ? 0 : double(progress.samples) / progress.samples_of_all;
-  gradients_.compute_gradients(worker, share);
+  gradients_.compute_gradients(worker, worker.progress().share());
   worker.update();
 }
 
@@ -59,7 +56,8 @@ Traits traits(const Settings& settings) {
   return {.pace = Pace::common,
           .drift = 1,
           .gradients_only = !compresses(settings),
-          .scratch_gradients = Cut(settings).kind == Cut::Kind::by_times};
+          .scratch_gradients = Cut(settings).kind == Cut::Kind::by_times,
+          .one_model = true};
 }
 
 }  // namespace

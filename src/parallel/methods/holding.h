@@ -1,0 +1,54 @@
+#pragma once
+
+// What a rank holds of the model under a method.
+
+#include <cstddef>
+#include <cstdint>
+
+#include "parallel/layout/shard.h"
+#include "parallel/methods/catalog.h"
+
+namespace parajoule::methods {
+
+struct Placement {
+  int rank = 0;
+  int ranks = 1;
+  std::int64_t global_batch_size = 1;
+};
+
+struct Holding {
+  enum class Kind : std::uint8_t {
+    replica,           ///< the whole model
+    shard_of_replica,  ///< whole weights and gradients, and the optimizer's state for one range
+    shard,             ///< only the shard; the method gathers each block for its pass
+  };
+  Kind kind = Kind::replica;
+  /// The parameters that this rank updates and saves. In a split model, each has one owner.
+  layout::Shard shard = {};
+  std::size_t buffered = 0;  ///< elements in the method's buffers for blocks
+  int model_parallel = 1;    ///< ranks that compute one linear layer together
+
+  bool split() const { return kind != Kind::replica; }
+};
+
+Holding whole_model(const layout::Layout& model);
+
+/// Throws Error{usage} if the method cannot split this model so.
+Holding holding_of(const Entry& method, const base::Settings& settings, const layout::Layout& model,
+                   const Placement& placement);
+
+struct Parameters {
+  base::Vector weights = {};
+  base::Vector gradients = {};
+};
+
+/// A holding with its memory, which comes from the communicator.
+struct Held : Holding {
+  Held(Holding holding, const layout::Layout& model, comm::Communicator& group,
+       base::Element element);
+
+  Parameters own;      ///< of the shard
+  Parameters replica;  ///< contains `own`; empty if the rank holds only its shard
+};
+
+}  // namespace parajoule::methods

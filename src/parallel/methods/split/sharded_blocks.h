@@ -1,0 +1,83 @@
+#pragma once
+
+// Passes through blocks whose parameters are sharded: an all-gather of the weights before a block's
+// pass, and a reduce-scatter of its gradients afterwards. Both overlap the other blocks' passes.
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <vector>
+
+#include "parallel/methods/blocks.h"
+#include "parallel/methods/worker.h"
+
+namespace parajoule::methods {
+
+/// One rank's plan for all blocks.
+struct Sharding {
+  struct Unit {
+    layout::Shard parameters;  ///< that the rank computes with: the block, or a strip of it
+    int owners;                ///< Each of so many ranks owns one slice of them.
+    int slice;                 ///< this rank's
+    bool tied;
+
+    base::Range own() const { return layout::even_part(parameters.count(), owners, slice); }
+  };
+  /// `two`: blocks take turns in two buffers. A tied block has its own in either case.
+  enum class Buffers : std::uint8_t { two, per_block };
+
+  std::vector<Unit> units;
+  Buffers weights;
+  Buffers gradients;
+
+  /// Every block is sharded over all ranks.
+  static std::vector<Unit> whole_blocks(const layout::Layout& model, int rank, int ranks);
+  Holding holding() const;
+  std::size_t buffer_of(std::size_t block, Buffers buffers) const;
+  std::vector<std::size_t> buffer_sizes(Buffers buffers) const;
+};
+
+/// All owners of a block make the same calls, also those without samples.
+class ShardedBlocks {
+ public:
+  /// `owners` gives a block's communicator, which outlives this.
+  ShardedBlocks(Worker& worker, const Sharding& sharding, comm::Communicator& memory,
+                const std::function<comm::Communicator&(int block)>& owners);
+
+  int count() const { return int(blocks_.size()); }
+
+  /// Both return an empty vector if this rank has no samples or no rows to compute. Its gradients
+  /// count `factor` times in the sum.
+  base::Vector forward(int block, Samples samples, base::Vector input);
+  base::Vector backward(int block, base::Vector gradient, double factor = 1);
+
+  /// Waits for all gradients and takes the optimizer's step on this rank's shard.
+  void update();
+
+ private:
+  struct Block;
+  struct Buffer {
+    base::Vector memory;
+    const Block* holds = nullptr;
+    comm::Request request = {};
+  };
+  struct Block {
+    comm::Communicator* owners;
+    Buffer* weights;
+    Buffer* gradients;
+    Parameters gathered;
+    base::Range slice;  ///< of `gathered`
+    Parameters own;     ///< the same slice in the worker's shard
+    bool computed = false;
+  };
+
+  void start_gather(int block);
+  static void collect(Buffer& gradients);
+
+  Worker& worker_;
+  bool keeps_weights_;
+  std::vector<Buffer> weights_, gradients_;
+  std::vector<Block> blocks_;
+};
+
+}  // namespace parajoule::methods

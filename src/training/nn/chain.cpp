@@ -1,0 +1,69 @@
+#include "training/nn/chain.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "training/nn/body.h"
+#include "training/nn/landing.h"
+#include "training/nn/replica.h"
+
+namespace parajoule::nn {
+
+Chain::Chain(Net& net, const layout::Layout& layout)
+    : net_(net), layout_(layout), parameters_(net.body().parameters()) {
+  std::size_t end = 0;
+  for (const layout::Block& block : layout.blocks) {
+    const std::size_t begin = end;
+    while (end < parameters_.size() && layout.parameters[end].range.end <= block.range.end) ++end;
+    links_.push_back({.parameters = {begin, end}});
+  }
+}
+
+void Chain::bind(int block, base::Vector weights, base::Vector gradients) {
+  const layout::Block& whole = layout_.blocks[std::size_t(block)];
+  Link& link = links_[std::size_t(block)];
+  link.landings.clear();
+  base::Range range;
+  for (std::size_t i = link.parameters.begin; i < link.parameters.end; ++i) {
+    std::vector<std::int64_t> shape = layout_.parameters[i].shape;
+    if (whole.linear()) shape.front() = std::int64_t(whole.rows_in(weights.count()));
+    range = {range.end, range.end + std::size_t(c10::multiply_integers(shape))};
+    parameters_[i].set_data(view(weights[range], shape, net_.order()));
+    if (gradients.empty()) continue;
+    link.landings.push_back(std::make_shared<Landing>(
+        parameters_[i], view(gradients[range], shape, net_.order()), layout_.parameters[i]));
+    torch::autograd::impl::set_grad_accumulator(parameters_[i], link.landings.back());
+  }
+}
+
+at::Tensor Chain::forward(int block, const at::Tensor& input, double scale) {
+  const auto compute = [&](const at::Tensor& x) {
+    Body& body = net_.body();
+    return body.is_chain() ? body.blocks()[std::size_t(block)].forward(x) : body.forward(x);
+  };
+  if (!torch::GradMode::is_enabled()) return compute(input);
+  Link& link = links_[std::size_t(block)];
+  // Gradients may land from here on, because a later block may use these parameters too.
+  static const Landing::Ready nobody;
+  for (const auto& landing : link.landings) landing->begin(nobody, scale);
+  link.input = input.detach().requires_grad_(block > 0);
+  link.output = compute(link.input);
+  return link.output.detach();
+}
+
+at::Tensor Chain::backward(int block, const at::Tensor& gradient,
+                           std::vector<std::string>& missing) {
+  Link& link = links_[std::size_t(block)];
+  const at::Tensor output = std::exchange(link.output, at::Tensor());
+  output.backward(gradient.to(output.scalar_type()));
+  for (std::size_t i = 0; i < link.landings.size(); ++i) {
+    link.landings[i]->end();
+    if (link.landings[i]->landed()) continue;
+    link.landings[i]->give_up();
+    const std::string& name = layout_.parameters[link.parameters.begin + i].name;
+    if (std::ranges::count(net_.body().unused(), name) == 0) missing.push_back(name);
+  }
+  return std::exchange(link.input, at::Tensor()).grad();
+}
+
+}  // namespace parajoule::nn
