@@ -48,7 +48,8 @@ class _Setup(ctypes.Structure):
 class Traits(ctypes.Structure):
     _fields_ = [("answers", _Int), ("own_pace", _Int), ("counts_samples", _Int), ("servers", _Int),
                 ("servers_update", _Int), ("server", _Int), ("fences", _Int),
-                ("needs_rates", _Int), ("gradients_only", _Int), ("scratch_gradients", _Int)]
+                ("needs_rates", _Int), ("gradients_only", _Int), ("scratch_gradients", _Int),
+                ("outer_optimizer", _Int)]
 
 
 class Progress(ctypes.Structure):

@@ -40,7 +40,7 @@ class Training:
         self._samples = 0
         self._changed = False  # gradients, by the program, before they are summed
         self._entered = False
-        self._guards_outer_step = "outer_momentum=" in library.options(start.setup)
+        self._guards_outer_step = bool(traits.outer_optimizer)
         self.is_saved = False  # the program has been given its state since the last step
         self.background = Background(self.running)
         self._close = weakref.finalize(self, self.background.close) if traits.answers else None

@@ -140,6 +140,7 @@ typedef struct parajoule_traits {
   int32_t needs_rates;    /* it must have seen every learning rate since the start of training */
   int32_t gradients_only; /* as in methods::Traits. It needs no PARAJOULE_EVALUATE */
   int32_t scratch_gradients;
+  int32_t outer_optimizer;
 } parajoule_traits;
 
 /* methods::Progress, of the step that begins. */

@@ -155,7 +155,8 @@ parajoule_traits Setup::traits() const {
       .needs_rates =
           std::ranges::count(stated.needs, methods::Need::Kind::rates, &methods::Need::kind) > 0,
       .gradients_only = stated.gradients_only,
-      .scratch_gradients = stated.scratch_gradients};
+      .scratch_gradients = stated.scratch_gradients,
+      .outer_optimizer = stated.outer_optimizer};
   for (int server = 0; server < servers; ++server)
     if (process_of(trainers + server) == place.rank) traits.server = server;
   return traits;
