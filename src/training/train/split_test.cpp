@@ -1,0 +1,173 @@
+// Split models against whole ones, and clipping under every method.
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include "training/nn/profile.h"
+#include "training/testing/small_run.h"
+
+namespace parajoule::train {
+namespace split_test {
+
+using testing::HasSubstr;
+using Wholes = std::vector<std::int64_t>;
+
+class Split : public Train {
+ protected:
+  /// An epoch ends with a batch of one sample. Most steps are clipped.
+  experiment::Experiment small(const std::string& optimizer = "sgd") const {
+    experiment::Experiment made = experiment("split");
+    made.model = choice(nn::model("mlp"), {{"hidden", Wholes{13, 7, 11}}});
+    made.data = small_pictures();
+    if (optimizer != "sgd") {
+      made.optimizer = choice(optimize::optimizer(optimizer));
+      made.learning_rate = 1e-3;
+    }
+    made.global_batch_size = made.reference_batch_size = 83;
+    made.evaluation_batch_size = 9;
+    made.epochs = 5;
+    made.clip_norm = 0.5;
+    return made;
+  }
+
+  Result fresh(const experiment::Experiment& made, int ranks) const {
+    fs::remove_all(made.folder);
+    return run(made, ranks);
+  }
+
+  static std::vector<double> flat(const Result& result) {
+    base::Archive archive;
+    archive.entries().insert(result.weights.begin(), result.weights.end());
+    std::vector<double> all;
+    for (const auto& [name, entry] : result.weights) {
+      const std::size_t count = entry.bytes.size() / base::bytes_of(entry.element);
+      std::vector<double> memory(count);
+      const base::Vector stored(memory.data(), count, entry.element);
+      archive.get(name, stored, entry.shape);
+      all.resize(all.size() + count);
+      base::Vector(std::span(all).last(count)).cast(stored);
+    }
+    return all;
+  }
+
+  static std::vector<double> difference(const Result& one, const Result& other) {
+    std::vector<double> values = flat(one), others = flat(other);
+    EXPECT_FALSE(values.empty());
+    base::Vector(std::span(values)).add(base::Vector(std::span(others)), -1);
+    return values;
+  }
+
+  static double distance(const Result& one, const Result& other) {
+    const std::vector<double> values = difference(one, other);
+    return std::sqrt(std::inner_product(values.begin(), values.end(), values.begin(), 0.0));
+  }
+
+  void expect_equal(const Result& wanted, experiment::Experiment made, int ranks,
+                    const char* method, const Wholes& options, double tolerance) const {
+    const methods::Entry& entry = methods::method(method);
+    for (const std::int64_t option : options) {
+      SCOPED_TRACE(fmt::format("{} {} on {}, {}, {}", method, option, ranks, made.optimizer.name,
+                               made.precision));
+      made.strategy = choice(entry, {{std::string(entry.options[0].name), option}});
+      const Result found = fresh(made, ranks);
+      std::vector<double> apart = difference(found, wanted);
+      EXPECT_LE(base::Vector(std::span(apart)).largest_magnitude(), tolerance);
+      ASSERT_EQ(found.metrics.size(), wanted.metrics.size());
+      for (std::size_t i = 0; i < found.metrics.size(); ++i) {
+        if (found.metrics[i].metric != "loss") continue;
+        EXPECT_NEAR(found.metrics[i].numerator / wanted.metrics[i].numerator, 1,
+                    std::max(tolerance, 1e-6));
+      }
+    }
+  }
+
+  void expect_every_split_equal(const Result& wanted, const experiment::Experiment& made, int ranks,
+                                double tolerance) const {
+    expect_equal(wanted, made, ranks, "zero", {1, 2, 3}, tolerance);
+    for (int groups = 1; groups <= ranks; ++groups)
+      if (ranks % groups == 0) expect_equal(wanted, made, ranks, "hybrid", {groups}, tolerance);
+  }
+};
+
+TEST_F(Split, EqualsOneProcess) {
+  for (const auto& [precision, tolerance] : {std::pair{"float64", 1e-12}, {"float32", 1e-6}})
+    for (const char* optimizer : {"sgd", "adamw"}) {
+      experiment::Experiment made = small(optimizer);
+      made.precision = precision;
+      const Result alone = fresh(made, 1);
+      for (const int ranks : {2, 3, 4, 8}) expect_every_split_equal(alone, made, ranks, tolerance);
+    }
+  expect_every_split_equal(fresh(small("adam"), 1), small("adam"), 3, 1e-12);
+}
+
+TEST_F(Split, HasTheBatchStatisticsOfSynchronous) {
+  experiment::Experiment made = small();
+  made.model = choice(nn::model("resnet20"), {{"width", std::int64_t(2)}});
+  made.global_batch_size = made.reference_batch_size = 9;
+  made.steps = 3;
+  expect_every_split_equal(fresh(made, 2), made, 2, 1e-12);
+}
+
+TEST_F(Split, RunsFourCastNetOrSaysWhyNot) {
+  const auto weather = [&](const std::string& target, std::int64_t steps) {
+    experiment::Experiment made = small();
+    made.model = choice(nn::model("fourcastnet"), {{"patch", std::int64_t(4)},
+                                                   {"width", std::int64_t(8)},
+                                                   {"depth", std::int64_t(2)},
+                                                   {"blocks", std::int64_t(2)},
+                                                   {"target", target}});
+    made.data = choice(data::kind("storm"), {{"steps", steps}});
+    made.global_batch_size = made.reference_batch_size = 4;
+    made.steps = 2;
+    return made;
+  };
+  expect_equal(fresh(weather("direct", 1), 1), weather("direct", 1), 3, "zero", {3}, 1e-12);
+  for (experiment::Experiment made : {weather("tendency", 1), weather("direct", 2)}) {
+    expect_equal(fresh(made, 1), made, 3, "zero", {1}, 1e-12);
+    made.strategy = choice(methods::method("zero"));
+    EXPECT_THAT([&] { fresh(made, 1); },
+                testing::ThrowsMessage<base::Error>(HasSubstr("use zero with stage = 1")));
+  }
+}
+
+// F-4 of Das et al.: 1.5 x 12 x 12 operations for each byte, whatever the channels.
+TEST(Balance, OfAConvolutionDependsOnItsOutputAlone) {
+  const nn::Model& model = nn::model("resnet20");
+  nn::Net net = model.make(choice(model).settings, {3, 24, 24}, 10);
+  int seen = 0;
+  for (const layout::Profile profile = nn::profile_of(net); const auto& layer : profile.layers) {
+    if (layer.forward_flops == 0 || layer.shape.back() != 12) continue;
+    EXPECT_EQ(layer.forward_flops + layer.backward_flops, layer.parameters * 4 * 216) << layer.name;
+    ++seen;
+  }
+  EXPECT_GE(seen, 6);
+}
+
+using Clipping = Split;
+
+TEST_F(Clipping, LimitsTheStepOfEveryMethod) {
+  experiment::Experiment made = small();
+  made.optimizer = choice(optimize::optimizer("sgd"), {{"momentum", 0.0}});
+  made.steps = 1;
+  made.clip_norm = 1e-300;
+  const Result start = fresh(made, 1);
+  made.clip_norm = 1e-4;
+  const double step = made.learning_rate * 1e-4;
+  EXPECT_NEAR(distance(fresh(made, 3), start) / step, 1, 1e-5);
+  made.steps = 3;
+  for (const methods::Entry& method : methods::methods()) {
+    made.strategy = choice(method);
+    EXPECT_LT(distance(fresh(made, 3), start), 3 * 3 * step) << method.name;
+  }
+}
+
+TEST_F(Clipping, LeavesSmallGradientsAlone) {
+  experiment::Experiment made = small();
+  made.clip_norm = 1e6;
+  const Result clipped = fresh(made, 2);
+  made.clip_norm.reset();
+  EXPECT_EQ(distance(fresh(made, 2), clipped), 0);
+  EXPECT_GT(distance(fresh(small(), 2), clipped), 0.01);
+}
+
+}  // namespace split_test
+}  // namespace parajoule::train
