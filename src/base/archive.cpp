@@ -22,6 +22,12 @@ std::vector<std::int64_t> shape_of(Vector values, const std::vector<std::int64_t
   return given;
 }
 
+std::size_t bytes_for(Element element, const std::vector<std::int64_t>& shape) {
+  std::size_t bytes = bytes_of(element);
+  for (const std::int64_t extent : shape) bytes *= std::size_t(extent);
+  return bytes;
+}
+
 /// These bytes as what `values` can be copied to and from, wherever they are.
 Vector on_host(std::vector<std::byte>& bytes, Vector values) {
   return {bytes.data(), values.count(), values.element(), Place::host, values.operations()};
@@ -40,10 +46,66 @@ T only(std::string_view name, const Archive& archive) {
 
 }  // namespace
 
+std::size_t Archive::Entry::size() const {
+  return source ? bytes_for(element, shape) : bytes.size();
+}
+
+void Archive::Entry::read(std::size_t offset, std::span<std::byte> to) const {
+  ensure(offset <= size() && to.size() <= size() - offset, "what is read lies in its entry");
+  if (to.empty()) return;
+  if (source)
+    source(offset, to);
+  else
+    std::memcpy(to.data(), bytes.data() + offset, to.size());
+}
+
+void Archive::Entry::for_each_chunk(const std::function<void(std::span<std::byte>)>& visit) const {
+  std::vector<std::byte> chunk;
+  for (std::size_t offset = 0; offset < size(); offset += chunk_bytes) {
+    chunk.resize(std::min(chunk_bytes, size() - offset));
+    read(offset, chunk);
+    visit(chunk);
+  }
+}
+
+Archive::Entry Archive::Entry::owning() const {
+  Entry copy{element, shape, std::vector<std::byte>(size())};
+  read(0, copy.bytes);
+  return copy;
+}
+
+bool Archive::Entry::operator==(const Entry& other) const {
+  return element == other.element && shape == other.shape && owning().bytes == other.owning().bytes;
+}
+
+Archive Archive::borrowing() {
+  Archive archive;
+  archive.borrows_ = true;
+  return archive;
+}
+
+Archive Archive::owning() const {
+  Archive copy;
+  for (const auto& [name, entry] : entries_) copy.put(name, entry.owning());
+  return copy;
+}
+
 void Archive::put(std::string_view name, Vector values, std::vector<std::int64_t> shape) {
   ensure(values.place() != Place::nowhere, "what is archived has elements");
   Entry entry{values.element(), shape_of(values, shape), std::vector<std::byte>(values.bytes())};
   if (!values.empty()) on_host(entry.bytes, values).copy(values);
+  put(name, std::move(entry));
+}
+
+void Archive::lend(std::string_view name, Vector values, std::vector<std::int64_t> shape) {
+  if (!borrows_ || values.place() != Place::host) return put(name, values, std::move(shape));
+  const auto source = [values](std::size_t offset, std::span<std::byte> to) {
+    std::memcpy(to.data(), static_cast<const std::byte*>(values.data()) + offset, to.size());
+  };
+  put(name, Entry{values.element(), shape_of(values, shape), {}, source});
+}
+
+void Archive::put(std::string_view name, Entry entry) {
   const bool fresh = entries_.emplace(std::string(name), std::move(entry)).second;
   if (!fresh) ensure(false, fmt::format("'{}' is stored once", name));
 }
@@ -68,19 +130,12 @@ void Archive::put(std::string_view name, std::span<const std::int64_t> values) {
 void Archive::get(std::string_view name, Vector values,
                   const std::vector<std::int64_t>& shape) const {
   ensure(values.place() != Place::nowhere, "what is read from an archive has a place");
-  const Entry& entry = at(name);
-  const std::vector<std::int64_t> wanted = shape_of(values, shape);
-  if (entry.element != values.element() || entry.shape != wanted ||
-      entry.bytes.size() != values.bytes())
-    throw Error(Fault::input, fmt::format("checkpoint: '{}' has {}, but {} is expected; resume "
-                                          "with the settings it was written with",
-                                          name, described(entry.element, entry.shape),
-                                          described(values.element(), wanted)));
+  const Entry& entry = at(name, values.element(), shape_of(values, shape));
   if (values.empty()) return;
   if (values.place() == Place::host) {
-    std::memcpy(values.data(), entry.bytes.data(), values.bytes());
+    entry.read(0, {static_cast<std::byte*>(values.data()), values.bytes()});
   } else {
-    std::vector<std::byte> bytes = entry.bytes;
+    std::vector<std::byte> bytes = entry.owning().bytes;
     values.copy(on_host(bytes, values));
   }
 }
@@ -93,13 +148,13 @@ std::string Archive::text(std::string_view name) const {
   if (entry.element != Element::byte)
     throw Error(Fault::input, fmt::format("checkpoint: '{}' has {}, but text is expected", name,
                                           described(entry.element, entry.shape)));
-  std::string text(entry.bytes.size(), ' ');
-  std::ranges::transform(entry.bytes, text.begin(), [](std::byte byte) { return char(byte); });
+  std::string text(entry.size(), ' ');
+  entry.read(0, std::as_writable_bytes(std::span(text)));
   return text;
 }
 
 std::vector<std::int64_t> Archive::wholes(std::string_view name) const {
-  std::vector<std::int64_t> values(at(name).bytes.size() / sizeof(std::int64_t));
+  std::vector<std::int64_t> values(at(name).size() / sizeof(std::int64_t));
   get(name, Vector(std::span(values)));
   return values;
 }
@@ -114,11 +169,7 @@ Archive Archive::part(std::string_view prefix) const {
 }
 
 void Archive::nest(std::string_view prefix, const Archive& part) {
-  for (const auto& [name, entry] : part.entries_) {
-    const std::string nested = fmt::format("{}.{}", prefix, name);
-    const bool fresh = entries_.emplace(nested, entry).second;
-    if (!fresh) ensure(false, fmt::format("'{}' is stored once", nested));
-  }
+  for (const auto& [name, entry] : part.entries_) put(fmt::format("{}.{}", prefix, name), entry);
 }
 
 const Archive::Entry& Archive::at(std::string_view name) const {
@@ -129,6 +180,18 @@ const Archive::Entry& Archive::at(std::string_view name) const {
                             "with",
                             name));
   return found->second;
+}
+
+const Archive::Entry& Archive::at(std::string_view name, Element element,
+                                  const std::vector<std::int64_t>& shape) const {
+  const Entry& entry = at(name);
+  if (entry.element == element && entry.shape == shape && entry.size() == bytes_for(element, shape))
+    return entry;
+  throw Error(
+      Fault::input,
+      fmt::format("checkpoint: '{}' has {}, but {} is expected; resume with the settings it "
+                  "was written with",
+                  name, described(entry.element, entry.shape), described(element, shape)));
 }
 
 }  // namespace parajoule::base

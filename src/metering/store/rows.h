@@ -121,5 +121,6 @@ inline constexpr std::string_view metering_cost = "metering took ";
 inline constexpr std::string_view skipped_sample = "bad sample skipped: ";
 inline constexpr std::string_view replaced_sample = "bad sample replaced by sample ";
 inline constexpr std::string_view mended_damage = "damage mended: ";  ///< then how many times
+inline constexpr std::string_view peak_memory = "peak memory: ";      ///< then the rank's bytes
 
 }  // namespace parajoule::store

@@ -105,6 +105,14 @@ std::optional<base::Seconds> settled_at(const Steps& steps, std::int64_t left_ou
   return went_on ? at : std::nullopt;
 }
 
+std::map<int, std::int64_t> peaks_in(const Reader& record) {
+  std::map<int, std::int64_t> peaks;
+  for (const Note& note : record.rows<Note>())
+    if (note.rank && note.text.starts_with(peak_memory))
+      peaks[*note.rank] = whole_number(note.text.substr(peak_memory.size()));
+  return peaks;
+}
+
 }  // namespace
 
 Summary summarise(const Reader& record,
@@ -123,6 +131,7 @@ Summary summarise(const Reader& record,
                   .whole = spanning(record, metered ? *metered : record.metered()),
                   .settled = {},
                   .settling_steps = whole_number(record.setting("settling_steps"))};
+  summary.peak_bytes = peaks_in(record);
   add_steps(steps, 0, summary.whole);
   const std::vector<Phase> spans = record.rows<Phase>();
   add_shares(spans, steps, summary.whole);

@@ -4,6 +4,7 @@
 // Energies are added by `cli/`, which also sees the meter's accounting.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -52,6 +53,7 @@ struct Summary {
   /// not get beyond them.
   std::optional<Stretch> settled;
   std::int64_t settling_steps = 0;
+  std::map<int, std::int64_t> peak_bytes = {};  ///< resident memory, by rank
 };
 
 /// Throws Error{input} as `Reader` does. Who has gone through the readings knows already when the

@@ -92,6 +92,8 @@ struct Traits {
   bool accumulates = false;
   /// An outer optimizer takes any change of the weights for a gradient.
   bool outer_optimizer = false;
+  /// A rank that trains keeps at least this many further vectors of the weights' size.
+  int spares = 0;
 };
 
 /// A choice that several methods can offer. Experiments make it beside the method, as in

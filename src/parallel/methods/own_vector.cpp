@@ -17,7 +17,7 @@ void OwnVector::make(base::Vector vector) {
 }
 
 void OwnVector::save(base::Archive& archive, std::string_view name) const {
-  if (made_) archive.put(name, vector_);
+  if (made_) archive.lend(name, vector_);
   if (loaded_) archive.entries().emplace(std::string(name), *loaded_);
 }
 

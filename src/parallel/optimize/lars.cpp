@@ -56,7 +56,7 @@ class Lars final : public Optimizer {
       step_layer(weights, gradients, layer, rate);
   }
 
-  void save(base::Archive& archive) const override { archive.put("velocity", velocity_); }
+  void save(base::Archive& archive) const override { archive.lend("velocity", velocity_); }
   void load(const base::Archive& archive) override { archive.get("velocity", velocity_); }
 
  private:

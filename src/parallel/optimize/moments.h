@@ -21,8 +21,8 @@ struct Moments {
       : first(memory(parameters)), second(memory(parameters)), steps(parameters) {}
 
   void save(base::Archive& archive) const {
-    archive.put("first_moment", first);
-    archive.put("second_moment", second);
+    archive.lend("first_moment", first);
+    archive.lend("second_moment", second);
     steps.save(archive);
   }
   void load(const base::Archive& archive) {

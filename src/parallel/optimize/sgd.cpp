@@ -85,7 +85,7 @@ class Sgd final : public Optimizer {
   }
 
   void save(base::Archive& archive) const override {
-    if (momentum_ != 0) archive.put("velocity", velocity_);
+    if (momentum_ != 0) archive.lend("velocity", velocity_);
   }
   void load(const base::Archive& archive) override {
     if (momentum_ != 0) archive.get("velocity", velocity_);

@@ -96,7 +96,7 @@ void Oldsgd::save(base::Archive& archive) {
 
 void Oldsgd::load(const base::Archive& archive) {
   const auto bytes_of = [&](const char* name) {
-    return archive.holds(name) ? archive.entries().at(name).bytes.size() : 0;
+    return archive.holds(name) ? archive.entries().at(name).size() : 0;
   };
   // Of another number of ranks: these begin a new round, with the same weights.
   if (bytes_of("received") != mixing_.neighbours.size() * bytes_of("sent")) return;

@@ -245,7 +245,7 @@ void CoarseSparse::load(const base::Archive& archive) {
   downcast_->load(archive);
   residual_.load(archive, "residual");
   const auto stored = archive.entries().find("important");
-  important_.resize(stored == archive.entries().end() ? 0 : stored->second.bytes.size());
+  important_.resize(stored == archive.entries().end() ? 0 : stored->second.size());
   archive.get("important", Vector(std::as_writable_bytes(std::span(important_))));
 }
 
