@@ -105,5 +105,14 @@ TEST(LocalSgd, EvaluatesTheMeanOfTheReplicas) {
   for (const Row& row : found.evaluated) expect_near(row, wanted, 1e-14, name);
 }
 
+TEST(LocalSgd, EvaluatesEqualReplicasWithoutSendingThem) {
+  Case asked = with_period(4, varied(2, 1000), 2, 4);
+  const auto of_training = run(asked).traffic[0].bytes;
+  asked.evaluate = true;
+  const Outcome found = run(asked);
+  EXPECT_EQ(found.evaluated, found.weights.back());
+  EXPECT_LT(found.traffic[0].bytes, of_training + 100);
+}
+
 }  // namespace local_sgd_test
 }  // namespace parajoule::method_tests

@@ -30,7 +30,6 @@ class Diloco final : public Replicated {
   void step(Worker& worker) override;
   bool next_step_is_local() const override { return (steps_ + 1) % period_ != 0; }
   bool apart() const override { return steps_ % period_ != 0; }
-  void evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) override;
   void save(base::Archive& archive) override;
   void load(const base::Archive& archive) override;
 
@@ -68,13 +67,6 @@ void Diloco::outer_step(Worker& worker) {
   outer_->add(difference, -outer_rate_);
   worker.weights().copy(*outer_);
   group_.mean(worker.buffers());
-}
-
-/// After an outer step the replicas are equal, and an uncompressed mean would be sent in vain.
-void Diloco::evaluation_weights(Worker& worker, base::Vector weights, base::Vector buffers) {
-  weights.copy(worker.weights());
-  buffers.copy(worker.buffers());
-  if (group_.maximum(double(apart())) > 0) average(weights, buffers);
 }
 
 void Diloco::save(base::Archive& archive) {
