@@ -162,7 +162,8 @@ def keys(program: pathlib.Path) -> Iterator[str]:
         elif found := re.match(r"Default `\"(\w+)\"`", line):
             yield f"experiment: {choice} is {found[1]} if left out"
         # Up to 0.2.0, the second column has the type.
-        elif found := re.match(r"\| `(\w+)` \| (?:[\w ]+ \| )?(?:`(.*?)`)? ?\| (.*) \|$", line):
+        elif found := (re.match(r"\| `(\w+)` \| (?:[\w ]+ \| )?(?:`(.*?)`)? ?\| (.*) \|$", line)
+                       or re.match(r"- `(\w+)=(.*?)`: (.*)$", line)):
             allowed = re.search(r"; one of ([\w, ]+)$", found[3])
             yield from key(found[1], found[2], allowed[1].split(", ") if allowed else [])
         elif found := re.match(r"As for `(\w+)`: (.*)", line):

@@ -145,14 +145,18 @@ std::string cell(std::string text) {
   return text;
 }
 
-std::string rows(std::span<const base::Option> options) {
+std::string meaning_of(const base::Option& option) {
   using Kind = base::Option::Kind;
+  const bool whole = option.kind == Kind::whole || option.kind == Kind::wholes;
+  return help_of(option) + (whole ? " (integer)" : "");
+}
+
+std::string rows(std::span<const base::Option> options) {
   std::string text = "\n| key | default | meaning |\n|---|---|---|\n";
   for (const base::Option& option : options) {
     const std::string fallback = left_out(option) ? "" : fmt::format("`{}`", value_text(option));
-    const bool whole = option.kind == Kind::whole || option.kind == Kind::wholes;
-    text += fmt::format("| `{}` | {} | {}{} |\n", base::public_name(option.name), fallback,
-                        cell(help_of(option)), whole ? " (integer)" : "");
+    text += fmt::format("| `{}` | {} | {} |\n", base::public_name(option.name), fallback,
+                        cell(meaning_of(option)));
   }
   return text;
 }
@@ -183,21 +187,22 @@ bool same_table(const Alternative& a, const Alternative& b) {
   return !a.options.empty() && std::ranges::equal(a.options, b.options, same);
 }
 
-/// The options of `entry`: a table of the new ones, and the defaults of those explained `earlier`.
+/// The options of `entry`: a list of the new ones, and the defaults of those explained `earlier`.
 std::string options_text(const Alternative& entry, std::span<const Alternative> earlier) {
-  std::vector<base::Option> own;
+  std::string own;
   std::map<std::string_view, std::vector<std::string>> shared;
   for (const base::Option& option : entry.options) {
     const auto first = std::ranges::find_if(earlier, [&](const Alternative& other) {
       return std::ranges::any_of(other.options, std::bind_front(same_meaning, option));
     });
+    const std::string set =
+        fmt::format("`{}={}`", base::public_name(option.name), value_text(option));
     if (first == earlier.end())
-      own.push_back(option);
+      own += fmt::format("- {}: {}\n", set, meaning_of(option));
     else
-      shared[first->name].push_back(
-          fmt::format("`{}={}`", base::public_name(option.name), value_text(option)));
+      shared[first->name].push_back(set);
   }
-  std::string text = own.empty() ? "" : rows(own);
+  std::string text = own.empty() ? "" : "\nOptions:\n\n" + own;
   for (const auto& [name, defaults] : shared)
     text += fmt::format("\nAs for `{}`: {}\n", name, fmt::join(defaults, ", "));
   return text;
