@@ -94,10 +94,10 @@ Outcome outcome_of(const Case& wanted, comm::Communicator& world, const trace::C
   Row evaluated;
   if (wanted.evaluate)
     setting.run.before_finish = [&](methods::Driver& driver, trace::Worker& worker) {
-      const base::Vector weights = worker.spare()[{0, worker.weights().count()}];
+      const base::Vector weights = worker.spare();
       const base::Vector buffers =
           world.allocate(base::Element::float64, worker.layout().buffer_count());
-      driver.evaluation_weights(weights, buffers);
+      driver.evaluation_weights(weights[{0, worker.weights().count()}], buffers);
       evaluated = loaded(weights);
     };
   trace::check(setting.run, world.nodes());

@@ -24,7 +24,7 @@ import tempfile
 RANKS = 4
 REFERENCE = "synchronous"
 # Those that are synchronous SGD in another order of work: the error must be its error.
-EQUAL = {"synchronous", "lsgd", "bsp"}
+EQUAL = {"synchronous", "lsgd", "bsp", "zero", "hybrid"}
 MARGIN_EQUAL, MARGIN = 0.5, 1.5  # points of top-1 error
 # What a method needs here that its defaults do not give: DASO is synchronous within one node.
 OPTIONS = {"diloco": {"diloco.period": 20, "diloco.outer_momentum": 0.5},
@@ -62,7 +62,9 @@ GOOD_FOR = {
     "hierarchical_adpsgd": "unequal nodes with several devices each",
     "sgp": "many ranks on Ethernet",
     "noloco": "very slow links, such as between sites",
-    "prague": "unequal devices, with faster mixing than pairs"}
+    "prague": "unequal devices, with faster mixing than pairs",
+    "zero": "models that do not fit on one rank",
+    "hybrid": "large linear layers with small batches"}
 
 Outcome = collections.namedtuple(
     "Outcome", "error first_loss last_loss seconds bytes_a_step exposed memory busy watt_hours")

@@ -36,8 +36,11 @@ class Rank {
       if (roles_.emplace_back(entry_.role(rank, world.size(), world.nodes(), settings_)).trains)
         trainers.push_back(rank);
     trainers_ = int(trainers.size());
-    worker_.emplace(world, made.problem, trace::Role{role().trains, trainers_},
-                    trace::Worker::Options{.epochs = all_steps / 4});
+    const trace::Role place{role().trains, trainers_};
+    worker_.emplace(world, made.problem, place,
+                    trace::Worker::Options{
+                        .epochs = all_steps / 4,
+                        .holding = trace::holding_of(entry_, settings_, made.problem, place)});
     driver_.emplace(entry_.make(world, settings_), *worker_, role());
     if (!role().trains) return;
     together_ = world.group(trainers);

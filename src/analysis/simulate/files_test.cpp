@@ -290,7 +290,7 @@ TEST(Profile, RefusesAKeyThatIsNotKnown) {
             "p.toml");
       }),
       "p.toml:5: layers[0].flops: unknown key; known: name, parameters, shape, forward_flops, "
-      "backward_flops, activation_bytes");
+      "backward_flops, activation_bytes, joined, tied");
 }
 
 TEST(LayerTimes, AreTheLongerOfOperationsAndMemory) {

@@ -117,6 +117,7 @@ void Worker::compute_gradients(methods::PassHooks& watch) {
 }
 
 methods::Blocks& Worker::blocks() {
+  base::ensure(held_.split(), "a method that splits the model has its holding");
   if (!blocks_)
     blocks_ =
         std::make_unique<Blocks>(*this, held_, problem_, options_.clock, role_.trainer.value());

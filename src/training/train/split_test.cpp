@@ -115,7 +115,7 @@ TEST_F(Split, RunsFourCastNetOrSaysWhyNot) {
                                                    {"depth", std::int64_t(2)},
                                                    {"blocks", std::int64_t(2)},
                                                    {"target", target}});
-    made.data = choice(data::kind("storm"), {{"steps", steps}});
+    made.data = choice(data::kind("storm"), {{"ahead", steps}});
     made.global_batch_size = made.reference_batch_size = 4;
     made.steps = 2;
     return made;
