@@ -2,6 +2,8 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include <torch/version.h>
+
 #include "training/nn/profile.h"
 #include "training/testing/small_run.h"
 
@@ -106,6 +108,48 @@ TEST_F(Split, HasTheBatchStatisticsOfSynchronous) {
   made.steps = 3;
   expect_every_split_equal(fresh(made, 2), made, 2, 1e-12);
 }
+
+TEST_F(Split, VggWithDropoutEqualsOneProcess) {
+  experiment::Experiment made = small();
+  made.model =
+      choice(nn::model("vgg11"), {{"width", std::int64_t(2)}, {"hidden", std::int64_t(19)}});
+  made.global_batch_size = made.reference_batch_size = 7;
+  made.steps = 3;
+  expect_every_split_equal(fresh(made, 1), made, 4, 1e-12);
+}
+
+TEST_F(Split, DecoderWithTiedEmbeddingAndDropoutEqualsOneProcess) {
+  std::string text;
+  for (int i = 0; i < 40; ++i) text += fmt::format("{} squared is {}. ", i, i * i);
+  std::ofstream(folder_ / "text") << text;
+  experiment::Experiment made = small();
+  made.model = choice(nn::model("gpt2"), {{"layers", std::int64_t(3)},
+                                          {"width", std::int64_t(10)},
+                                          {"heads", std::int64_t(2)},
+                                          {"context", std::int64_t(7)}});
+  made.data = choice(data::kind("text"), {{"path", (folder_ / "text").string()}});
+  made.global_batch_size = made.reference_batch_size = 2;
+  for (const auto& [precision, tolerance] : {std::pair{"float64", 1e-12}, {"float32", 1e-6}}) {
+    made.precision = precision;
+    const Result alone = fresh(made, 1);
+    expect_equal(alone, made, 3, "zero", {1, 2, 3}, tolerance);
+    expect_equal(alone, made, 2, "hybrid", {0}, tolerance);
+  }
+}
+
+#if TORCH_VERSION_MAJOR >= 2
+// With one sample on a rank, the first loss scales overflow in some blocks and not in others.
+TEST_F(Split, AllRanksSkipAStepThatOverflowsInOneShard) {
+  experiment::Experiment made = small();
+  made.precision = "float16";
+  made.clip_norm.reset();
+  made.global_batch_size = made.reference_batch_size = 4;
+  const Result whole = fresh(made, 4);
+  ASSERT_LT(read_archive(*train::weights_in(made.folder, Wanted::last)).number("loss_scale.scale"),
+            65536);
+  expect_equal(whole, made, 4, "zero", {1, 2, 3}, 1e-6);
+}
+#endif
 
 TEST_F(Split, RunsFourCastNetOrSaysWhyNot) {
   const auto weather = [&](const std::string& target, std::int64_t steps) {
