@@ -7,9 +7,12 @@
     read_checkpoint.py FILE     prints the names, types and shapes of what a checkpoint holds
 """
 
+import math
+import os
 import struct
 import sys
 import zlib
+from typing import Any
 
 TYPES = ["float32", "float64", "float16", "bfloat16", "int64", "uint8"]
 
@@ -39,15 +42,48 @@ def entries(path):
     return found
 
 
+def array_of(entry: tuple[str, tuple[int, ...], bytes]) -> Any:
+    import numpy
+    kind, shape, data = entry
+    return numpy.frombuffer(data, numpy.dtype(kind).newbyteorder("<")).reshape(shape).astype(kind)
+
+
+def arrays_below(found: dict[str, Any], prefix: str) -> dict[str, Any]:
+    return {name[len(prefix):]: array_of(entry) for name, entry in found.items()
+            if name.startswith(prefix)}
+
+
+def joined_shards(path: str, found: dict[str, Any]) -> dict[str, Any]:
+    """The parameters of a split model, from the files of its ranks beside `path`."""
+    import numpy
+    split = arrays_below(found, "split.")
+    stem = os.path.join(os.path.dirname(path), os.path.basename(split["stem"].tobytes().decode()))
+    flat = numpy.empty(split["count"], split["vectors.weights"].dtype)
+    for rank, (length, checksum) in enumerate(array_of(found["checkpoint.parts"])):
+        part = f"{stem}.rank{rank}.ckpt"
+        with open(part, "rb") as file:
+            file.seek(length - 4)
+            if file.read(5) != struct.pack("<I", checksum):
+                raise ValueError(f"{part}: damaged, or not the file that {path} lists")
+        shard = array_of(entries(part)["shard.weights"])
+        for begin, end in split[f"shards.{rank}"].reshape(-1, 2):
+            flat[begin:end], shard = shard[:end - begin], shard[end - begin:]
+    parameters = {}
+    for name, (begin, *shape) in arrays_below(found, "split.parameters.").items():
+        values = flat[begin:begin + math.prod(shape)]
+        if len(shape) == 4 and split["channels_last"][0]:
+            values = values.reshape(shape[0], -1, shape[1]).transpose(0, 2, 1).copy()
+        parameters[name] = values.reshape(shape)
+    return parameters
+
+
 def weights(path):
     """Weights and running statistics that were evaluated, called as torchvision calls them."""
     found = entries(path)
     # Where ranks differ, the weights that are evaluated are none of theirs.
     prefix = "evaluated." if any(name.startswith("evaluated.") for name in found) else "model."
-    import numpy
-    return {name[len(prefix):]: numpy.frombuffer(data, numpy.dtype(kind).newbyteorder("<"))
-            .reshape(shape).astype(kind)
-            for name, (kind, shape, data) in found.items() if name.startswith(prefix)}
+    shards = joined_shards(path, found) if "split.count" in found else {}
+    return {**arrays_below(found, prefix), **shards}
 
 
 if __name__ == "__main__":

@@ -136,6 +136,15 @@ class Inference(unittest.TestCase):
             self.command("train", settings)
             self.expect_as_pytorch("pets/val", settings)
 
+    def test_a_split_model_is_read_from_its_shards(self) -> None:
+        settings = [*IMAGES, *CROP, "model=resnet20", "resnet20.width=3", "precision=float64",
+                    "method=zero", "ranks=2", "local_batch_size=3", "keep_best=true"]
+        self.command("train", settings)
+        self.expect_as_pytorch("pets/val", settings)
+        shard, = self.folder.glob("**/best.*.rank1.ckpt")
+        shutil.copy(*self.folder.glob("**/best.*.rank0.ckpt"), shard)
+        self.assertRaisesRegex(ValueError, shard.name, weights, shard.parent / "best.ckpt")
+
     def test_augmented_validation_of_a_run_that_steps_ended(self) -> None:
         # Projections of so few channels also need the workaround in nn::Convolution.
         settings = [*IMAGES, *CROP, "model=resnet20", "resnet20.width=2", "epochs=5", "steps=2",

@@ -2,7 +2,7 @@ if(PARAJOULE_PROGRAM)  # the libraries for other programs read no such files
   set(toml toml.cpp toml_table.cpp)
 endif()
 # Compiled one by one, so that a library for other programs links only those that it calls.
-set(system descriptor.cpp isolated.cpp process.cpp shared_library.cpp)
+set(system archive_views.cpp descriptor.cpp isolated.cpp process.cpp shared_library.cpp)
 set_source_files_properties(${system} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 part(base FAST SEQUENTIAL
   FILES archive.cpp disguise.cpp encoding.cpp environment.cpp error.cpp host_cast.cpp host_elements.cpp host_operations.cpp

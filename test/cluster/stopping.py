@@ -22,7 +22,8 @@ from running import START_SECONDS, Bench, Record
 
 ANNOUNCED = "stopping after the current step"
 # With other methods, a slow rank must first catch up with the leading one.
-NOBODY_CATCHES_UP = {"synchronous", "bsp", "lsgd", "pipe_sgd", "asp", "easgd", "adpsgd", "prague"}
+NOBODY_CATCHES_UP = {"synchronous", "bsp", "lsgd", "pipe_sgd", "asp", "easgd", "adpsgd", "prague",
+                     "zero", "hybrid"}
 
 
 class Hosts(Cluster):

@@ -243,6 +243,40 @@ def full_disk_at_a_checkpoint(bench):
     assert not checkpoint.differences(bench.newest_checkpoint(), reference(bench, ()))
 
 
+def full_disk_at_a_shard(*settings):
+    """One rank's disk fills up. The set before stays whole, and the run goes on from it."""
+    def case(bench):
+        undisturbed = reference(bench, settings).with_suffix(".rank1.ckpt")
+        room = undisturbed.stat().st_size * 5 // 2
+        run = bench.run(settings=settings, environment=full_disk(".rank1.ckpt", room))
+        run.ended_with(ENVIRONMENT, "rank 1: ", ".rank1.ckpt", "No space left")
+        assert len(list(bench.folder.glob("checkpoints/*/*.ckpt*"))) == 2 * 3
+        bench.run(settings=settings).ended_with(DONE, "resumed after step 14")
+        resumed = bench.newest_checkpoint().with_suffix(".rank1.ckpt")
+        assert not checkpoint.differences(resumed, undisturbed)
+    return case
+
+
+def split_changes(bench):
+    """A split run that lost a rank says where it resumes, and does so under another method."""
+    run = bench.run(fault="rank=1 step=16 kind=kill_forward", settings=["method=zero"])
+    run.ended_with(RANK_DIED, "split model", f"/{bench.newest_checkpoint().name}")
+    bench.run(settings=["compression=half"]).ended_with(DONE, "starting from scratch")
+    run = bench.run(settings=["overlap=lazy"]).ended_with(DONE, "resumed after step 14")
+    run.ended_with(DONE, "each rank needs about")
+    assert run.table_line("rank 1").endswith(" MB")
+
+
+def too_large(bench):
+    """A model beyond a limit is refused before the start, and the method that is named trains."""
+    settings = [f"mlp.hidden={[1000] * 40}", "ranks=4", "steps=1", "learning_rate=1e-4"]
+    limited = ["prlimit", f"--as={4 << 30}", bench.program, "train", str(bench.file)]
+    bench.run(command=limited, settings=settings).ended_with(
+        ENVIRONMENT, "ulimit -v", "method = zero would fit with ranks = 4")
+    nothing_is_left(bench)
+    bench.run(command=limited, settings=[*settings, "method=zero"]).ended_with(DONE)
+
+
 def full_disk_at_the_record(bench):
     """What was recorded before stays readable."""
     run = bench.run(environment=full_disk(".db", 120_000), settings=["epochs=60"])
@@ -378,6 +412,8 @@ METHODS = {
     "pipe_sgd": ("pipe_sgd.width=3",),
     "local_sgd": ("local_sgd.period=4",),
     "oldsgd": ("oldsgd.period=4",),
+    "zero": (),
+    "hybrid": ("hybrid.groups=1",),
 }
 
 
@@ -438,6 +474,10 @@ CASES = {
         *(stops(signal.SIGUSR1, "forward", *settings) for settings in SUMS_AND_OVERLAPS)),
     "kill_lsgd_server": server_dies("strategy=lsgd", *METHODS["lsgd"]),
     "full_disk_at_a_checkpoint": full_disk_at_a_checkpoint,
+    "full_disk_at_a_shard": all_of(full_disk_at_a_shard("method=zero"),
+                                   full_disk_at_a_shard("method=hybrid", *METHODS["hybrid"])),
+    "split_changes": split_changes,
+    "too_large": too_large,
     "full_disk_at_the_record": full_disk_at_the_record,
     "srun_singletons": srun_singletons,
     "refused_before_the_start": refused_before_the_start,

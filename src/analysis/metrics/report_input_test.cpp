@@ -73,6 +73,28 @@ TEST(ReportInput, BringsTheStalenessOfEachRankToThePage) {
                                                  ".* 10 \\| +3.25 \\| +7 \\| +4 \\|"));
 }
 
+TEST(ReportInput, ShowsTheHighestPeakOfMemoryBesideThroughput) {
+  const store::TemporaryFolder folder;
+  store::Record record(store::options_in(folder));
+  const base::Seconds end(2);
+  for (const auto& [rank, text] :
+       {std::pair(0, "peak memory: 345000000 bytes"), {1, "peak memory: 123000000 bytes"}}) {
+    record.add(store::Step{rank, 0, end, 250, 1, 0, base::Seconds(0)});
+    record.add(store::Note{end, rank, store::Severity::note, text});
+  }
+  const store::Example example;
+  record.add(example.node);
+  record.add(example.package);
+  record.add(std::vector<store::Reading>{{0, base::Seconds(0), 0}, {0, end, 200}});
+  record.finish(store::State::done);
+  ReportInput input;
+  add_path(folder.path(), input);
+  complete(input);
+  std::ostringstream page;
+  report::write_markdown(report::study_pages({.points = report::grouped(input.rows)}).shown, page);
+  EXPECT_THAT(page.str(), testing::ContainsRegex(" 250[.0]* \\| +345 \\|"));
+}
+
 TEST(ReportInput, HasASeriesForEachCommandOfAProgram) {
   const store::TemporaryFolder folder;
   for (const char* rate : {"0.1", "0.2"})

@@ -62,6 +62,7 @@ void prepend(const Point& before, Point& point) {
   if (point.energy_kwh && !before.energy_kwh && before.samples)
     point.partial.emplace_back("a generation has no such energy");
   if (point.samples && point.epochs) point.data_set = std::round(*point.samples / *point.epochs);
+  point.peak_bytes = std::max(point.peak_bytes, before.peak_bytes);
   point.devices = before.devices;
   point.devices_per_node = before.devices_per_node;
   point.local_batch = before.local_batch;

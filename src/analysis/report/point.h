@@ -59,6 +59,7 @@ struct Point {
   std::optional<double> passes = {};    ///< forward and backward passes of all devices
   std::optional<double> epochs = {};
   std::optional<double> sent_bytes = {};  ///< of all ranks, with servers
+  std::optional<double> peak_bytes = {};  ///< resident memory of the rank that had most
   std::optional<double> waiting = {};     ///< the part of the time in which devices wait for others
   int repeats = 1;
   std::optional<Measured> energy_kwh = {};

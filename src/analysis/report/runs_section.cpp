@@ -170,6 +170,20 @@ void add_server_columns(const Request& request, const std::vector<Series>& all, 
       unknown ? " Traffic is left out where a record lacks what its servers sent." : ""));
 }
 
+void add_memory_columns(const Request& request, const std::vector<Series>& all, Table& table) {
+  const auto has_peak = [](const Point& point) { return point.peak_bytes.has_value(); };
+  if (std::ranges::none_of(request.points, has_peak)) return;
+  table.columns.push_back({"samples/s", "samples_per_second"});
+  table.columns.push_back({"peak memory of a rank, MB", "peak_memory_megabytes"});
+  auto row = table.rows.begin();
+  for (const Series& series : all)
+    for (const Point& point : series.points) {
+      const double seconds = 3600 * point.wall_hours().value_or(0);
+      row->push_back(point.samples && seconds > 0 ? cell_of(*point.samples / seconds) : Cell{"-"});
+      (row++)->push_back(point.peak_bytes ? cell_of(*point.peak_bytes / 1e6, 0.5) : Cell{"-"});
+    }
+}
+
 }  // namespace
 
 std::vector<NamedPoint> named_points(const Request& request) {
@@ -231,6 +245,7 @@ void add_runs(const Request& request, Page& page) {
       std::ranges::any_of(once, [](const Point& point) { return !point.preliminary(); });
   if (repeated) table.notes = {"± is half of the 95 % interval of the mean over the repeats."};
   add_server_columns(request, all, table);
+  add_memory_columns(request, all, table);
   if (std::ranges::any_of(once, [](const Point& point) { return point.target.is_set(); }))
     table.notes.emplace_back(
         "Runs that end at a target take different numbers of samples, so these totals are not for "

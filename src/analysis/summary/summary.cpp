@@ -140,6 +140,23 @@ std::string notes_text(const std::vector<store::Note>& notes, std::size_t most) 
   return text;
 }
 
+/// Of many ranks, only those with the least and the most are shown.
+std::string memory_text(const std::map<int, std::int64_t>& peaks, terminal::Look look) {
+  constexpr std::size_t most_ranks = 8;
+  const auto [least, most] =
+      std::ranges::minmax_element(peaks, {}, [](const auto& peak) { return peak.second; });
+  terminal::Table table({{}, {.align = Align::right}});
+  for (const auto& [rank, bytes] : peaks) {
+    const std::string amount = terminal::amount(double(bytes), "B");
+    if (peaks.size() <= most_ranks)
+      table.add({fmt::format("rank {}", rank), amount});
+    else if (rank == least->first || rank == most->first)
+      table.add(
+          {fmt::format("rank {} ({})", rank, rank == most->first ? "most" : "least"), amount});
+  }
+  return table.text(look);
+}
+
 std::string bad_samples_text(const metrics::BadSamples& bad, terminal::Look look) {
   terminal::Table table({{}, {.align = Align::right}});
   const auto add = [&](std::string_view what, std::int64_t count) {
@@ -222,6 +239,7 @@ std::string summary_text(const metrics::RunAccount& account, std::string_view sh
       section("by the rules of the study (Huber et al.)", study_text(account.study, look), look);
   text += section("share of the time of all ranks", compared(account, share_lines(work)).text(look),
                   look);
+  text += section("peak memory, measured", memory_text(account.summary.peak_bytes, look), look);
   text += section("bad samples", bad_samples_text(account.bad_samples, look), look);
   text += section("warnings and errors", notes_text(account.notes, most_notes), look);
   return text;

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "apps/trainer/commands.h"
@@ -12,7 +14,12 @@ launch::LaunchFacts check(const RankOptions& options) {
   const experiment::Experiment experiment = read_experiment(request, vocabulary());
   const int on_a_node = launch::most_on_a_node(base::environment, experiment.ranks);
   experiment::check_ranks_on_node(experiment, on_a_node);
-  make_parts(experiment);
+  train::MemoryPlan memory = make_parts(experiment);
+  // Ranks that mpirun places look at their own nodes.
+  if (!launch::needs_mpirun({.ranks = experiment.ranks, .ranks_on_node = on_a_node})) {
+    const int sharing = std::min(on_a_node, experiment.ranks_per_node.value_or(on_a_node));
+    memory.require_fit(train::memory_limits({sharing, on_a_node}), on_a_node);
+  }
   cli::named_meters(options.meters);
   make_folders(experiment);
   const launch::RunFolder folder =
@@ -33,6 +40,7 @@ launch::LaunchFacts check(const RankOptions& options) {
   if (std::string unused = rehearsals_alone(request); !unused.empty())
     facts.remarks.push_back(std::move(unused));
   if (!folder.remark.empty()) facts.remarks.push_back(folder.remark);
+  facts.remarks.push_back(memory.text());
   return facts;
 }
 

@@ -14,6 +14,7 @@
 #include "runs/launch/surroundings.h"
 #include "training/data/subset.h"
 #include "training/experiment/keys.h"
+#include "training/train/job.h"
 
 namespace parajoule::trainer {
 namespace {
@@ -32,10 +33,10 @@ class Made {
     const std::int64_t samples = data::part_of(data.training->size(), experiment.data_fraction);
     experiment::check_samples(experiment, samples);
     data::part_of(data.validation->size(), experiment.data_fraction);
-    once(models_, name_of(experiment.model) + of_data, [&] {
-      make_model(experiment.model, *data.training);
-      return true;
-    });
+    nn::Net net = once(models_, name_of(experiment.model) + of_data,
+                       [&] { return make_model(experiment.model, *data.training); });
+    if (methods::method(experiment.strategy.name).splits())
+      train::holding_of(experiment, net, *data.training, 0, experiment.ranks);
     return samples;
   }
 
@@ -71,7 +72,7 @@ class Made {
   }
 
   std::map<std::string, Found<DataSets>> data_;
-  std::map<std::string, Found<bool>> models_;
+  std::map<std::string, Found<nn::Net>> models_;
 };
 
 study::Examined examine(experiment::Request request, const std::string& point, Made& made) {

@@ -1,9 +1,13 @@
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "apps/trainer/rank.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/methods/synchronous/overlap.h"
 #include "training/experiment/keys.h"
+#include "training/experiment/method_settings.h"
 
 namespace parajoule::trainer {
 namespace {
@@ -25,12 +29,28 @@ std::string settings_without(experiment::Key::Role role, const experiment::Exper
   return text;
 }
 
+/// Whether nothing differs but how the model is split, or that it is.
+bool only_another_split(const std::string& now, const std::vector<launch::Difference>& changed) {
+  const auto method = std::ranges::find(changed, "strategy", &launch::Difference::key);
+  const std::string& then = method == changed.end() ? now : method->here;
+  if (!experiment::equals_one_process(then) || !experiment::equals_one_process(now)) return false;
+  if (!methods::method(then).splits() && !methods::method(now).splits()) return false;
+  return std::ranges::all_of(changed, [&](const launch::Difference& each) {
+    const std::string table = each.key.substr(0, each.key.find('.'));
+    // The method that splits lacks this key.
+    if (table == "compression") return each.here == "none" || each.there == "none";
+    return table == "strategy" || table == then || table == now || table == "overlap" ||
+           std::ranges::count(methods::overlaps(), table, &methods::Overlap::name) > 0;
+  });
+}
+
 }  // namespace
 
 launch::RunIdentity identity_of(const experiment::Experiment& experiment) {
   return {.name = experiment.name,
           .settings = settings_without(experiment::Key::resumes, experiment),
-          .usual = settings_without(experiment::Key::resumes, experiment, Which::unset)};
+          .usual = settings_without(experiment::Key::resumes, experiment, Which::unset),
+          .tolerates = std::bind_front(only_another_split, experiment.strategy.name)};
 }
 
 std::string common_settings(const experiment::Experiment& experiment) {

@@ -53,11 +53,12 @@ void make_rate(const experiment::Experiment& experiment) {
 
 }  // namespace
 
-void make_parts(const experiment::Experiment& experiment) {
+train::MemoryPlan make_parts(const experiment::Experiment& experiment) {
   check_settings(experiment);
   const DataSets data = open_data_sets(experiment);
   experiment::check_samples(experiment, data.training->size());
-  make_model(experiment.model, *data.training);
+  return {experiment, make_model(experiment.model, *data.training), *data.training,
+          data.validation->size()};
 }
 
 void check_settings(const experiment::Experiment& experiment) {
@@ -84,7 +85,7 @@ DataSets open_data_sets(const experiment::Experiment& experiment) {
   return data;
 }
 
-void make_model(const experiment::Choice& model, const data::Dataset& training) {
+nn::Net make_model(const experiment::Choice& model, const data::Dataset& training) {
   const data::Shape shape = training.shape();
   const nn::Model& known = nn::model(model.name);
   const bool classes = training.target().element == base::Element::int64;
@@ -95,7 +96,8 @@ void make_model(const experiment::Choice& model, const data::Dataset& training) 
         fmt::format("model = {}: its output is {}, but the data set has {}; choose a model for {}: "
                     "parajoule models",
                     known.name, nn::word(known.usual.output), nn::word(wanted), nn::word(wanted)));
-  known.make(model.settings, {shape.channels, shape.height, shape.width}, int(training.outputs()));
+  return known.make(model.settings, {shape.channels, shape.height, shape.width},
+                    int(training.outputs()));
 }
 
 fs::path found_weights(const std::string& meant, const fs::path& checkpoints,

@@ -10,6 +10,7 @@
 #include "runs/launch/blas.h"
 #include "training/data/dataset.h"
 #include "training/experiment/experiment.h"
+#include "training/train/memory_need.h"
 #include "training/train/weights.h"
 
 namespace parajoule::trainer {
@@ -22,7 +23,7 @@ std::filesystem::path found_weights(const std::string& meant,
 
 /// Opens what is to be learnt from, and makes what is to learn it and all that goes with it. Throws
 /// base::Error with the reason why training could not.
-void make_parts(const experiment::Experiment& experiment);
+train::MemoryPlan make_parts(const experiment::Experiment& experiment);
 
 /// Its parts, of which the data set and the model take time.
 void check_settings(const experiment::Experiment& experiment);
@@ -30,7 +31,7 @@ struct DataSets {
   std::unique_ptr<data::Dataset> training, validation;
 };
 DataSets open_data_sets(const experiment::Experiment& experiment);
-void make_model(const experiment::Choice& model, const data::Dataset& training);
+nn::Net make_model(const experiment::Choice& model, const data::Dataset& training);
 
 /// Makes the folders that the run will write to. Throws Error{environment} that names the key.
 void make_folders(const experiment::Experiment& experiment);

@@ -22,6 +22,7 @@
 #include "apps/trainer/reporting.h"
 #include "apps/trainer/vocabulary.h"
 #include "base/error.h"
+#include "base/plain_file.h"
 #include "metering/meter/machine.h"
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/comm/rendezvous/cluster.h"
@@ -46,6 +47,17 @@ base::Error busy(const std::filesystem::path& folder) {
 
 void say(std::string_view line) {
   if (!line.empty()) std::cerr << fmt::format("parajoule: {}\n", line) << std::flush;
+}
+
+/// Collective. Containers see their groups under equal names, but have namespaces of their own.
+train::Neighbours neighbours_in(comm::Communicator& world) {
+  const std::vector<int> nodes = world.nodes().node;
+  const int node = nodes[std::size_t(world.rank())];
+  std::error_code unknown;
+  const std::string group = fmt::format(
+      "{} {} {}", node, std::filesystem::read_symlink("/proc/self/ns/cgroup", unknown).string(),
+      base::text_if_any("/proc/self/cgroup"));
+  return {int(std::ranges::count(nodes, node)), ranks_with(world, group)};
 }
 
 /// This process as one rank: what it knows before and after it has met the others.
@@ -213,7 +225,7 @@ class Rank {
     load(welcome.ranks);
     if (unread_) std::rethrow_exception(unread_);
     need_same(welcome.settings);
-    make_parts(experiment_);
+    make_parts(experiment_).require_fit(train::memory_limits({}), 1);
     make_folders(experiment_);
   }
 
@@ -271,6 +283,19 @@ class Rank {
           fmt::format("{}: the file was changed while the run was starting; start it again",
                       options_.request.path));
     });
+    if (place_ && place_->mpi) check_parts(world);
+  }
+
+  /// Returns the line about memory, on the rank that has to print it.
+  std::string check_parts(comm::Communicator& world) {
+    const train::Neighbours neighbours = neighbours_in(world);
+    std::string line;
+    together(world, [&] {
+      train::MemoryPlan memory = make_parts(experiment_);
+      memory.require_fit(train::memory_limits(neighbours), neighbours.on_node);
+      if (rank_ == 0 && !options_.folder) line = memory.text();
+    });
+    return line;
   }
 
   void meet_again(comm::Communicator& world) {
@@ -290,11 +315,12 @@ class Rank {
 
   /// What the launcher does for the ranks it starts; those of srun and mpirun do it together.
   void begin(comm::Communicator& world) {
-    together(world, [this] { make_parts(experiment_); });
+    const std::string memory = check_parts(world);
     const std::string first = from_first(world, common_settings(experiment_));
     together(world, [&] { need_same(first); });
     agree_on_folder(world);
     together(world, [this] { open_note(); });
+    say(memory);
   }
 
   /// Hosts need not share the run's folder, and rank 0 may be on one that is new to the run.

@@ -214,10 +214,13 @@ LaunchFacts facts_in(std::string_view text) {
   return facts;
 }
 
+bool needs_mpirun(const LaunchFacts& facts) {
+  return facts.ranks_on_node < facts.ranks ||
+         (open_mpi_places_ranks() && is_installed(std::string(mpirun)));
+}
+
 Command starter(const LaunchFacts& facts, const std::vector<std::string>& program) {
-  if (facts.ranks_on_node < facts.ranks ||
-      (open_mpi_places_ranks() && is_installed(std::string(mpirun))))
-    return mpirun_starter(facts, program);
+  if (needs_mpirun(facts)) return mpirun_starter(facts, program);
   Command command{.words = {}, .environment = facts.environment};
   if (facts.ranks > 1) {
     command.words = {train_program(), fmt::format("--spawn={}", facts.ranks)};

@@ -33,6 +33,9 @@ struct LaunchFacts {
 std::string written(const LaunchFacts& facts);
 LaunchFacts facts_in(std::string_view text);
 
+/// Whether the ranks may run on other machines than this one.
+bool needs_mpirun(const LaunchFacts& facts);
+
 /// The command that starts the ranks: the program itself for one rank, `parajoule-train --spawn`
 /// for those of one machine, and mpirun if a job or a hostfile gives them several.
 Command starter(const LaunchFacts& facts, const std::vector<std::string>& program);

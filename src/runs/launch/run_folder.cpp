@@ -123,7 +123,7 @@ std::string way_back(const fs::path& run, const std::vector<Difference>& changed
 /// changed by mistake, or it has not quite ended.
 std::string left_behind(const fs::path& checkpoints, const RunIdentity& identity) {
   for (const fs::path& run : runs_of(identity.name, checkpoints)) {
-    const bool same = same_run(run, identity);
+    const bool same = same_run(run, {identity.name, identity.settings, identity.usual});
     if (came_to_its_end(run))
       return same ? "training again: this experiment has been trained before, its weights are in " +
                         run.string()
@@ -200,7 +200,9 @@ RunFolder choose_run_folder(const fs::path& checkpoints, const RunIdentity& iden
 
 bool same_run(const fs::path& run_folder, const RunIdentity& identity) {
   const std::string stored = base::text_if_any(run_folder / identity_file);
-  return !stored.empty() && stored == as_stored(stored, identity.settings, identity.usual);
+  if (stored.empty()) return false;
+  const std::string now = as_stored(stored, identity.settings, identity.usual);
+  return stored == now || (identity.tolerates && identity.tolerates(differences(stored, now)));
 }
 
 void remove_if_nothing_began(const fs::path& run_folder) {

@@ -4,10 +4,13 @@
 // the same experiment again goes on with a run that did not end; two at once get a folder each.
 
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "runs/launch/difference.h"
 
 namespace parajoule::launch {
 
@@ -16,6 +19,8 @@ struct RunIdentity {
   std::string name;        ///< of the experiment
   std::string settings;    ///< all that decides what is computed, a line each
   std::string usual = {};  ///< those of them that nobody set
+  /// Whether a run goes on although these settings differ; `here` are the stored ones.
+  std::function<bool(const std::vector<Difference>&)> tolerates = {};
 };
 
 enum class Begin { resume_if_possible, afresh };
@@ -38,7 +43,7 @@ std::optional<std::filesystem::path> unfinished_run(const std::filesystem::path&
 /// Makes the folder of a run on this host, unless it is there. Throws as `choose_run_folder`.
 void make_run_folder(const std::filesystem::path& folder, const RunIdentity& identity);
 
-/// Whether the folder is that of such a run.
+/// Whether the folder is that of such a run, or differs only in what it tolerates.
 bool same_run(const std::filesystem::path& run_folder, const RunIdentity& identity);
 
 /// Removes the folder of a start that failed, if it holds no checkpoint: nothing could go on there,

@@ -97,4 +97,11 @@ void check_elastic(const std::string& strategy, const base::Settings& settings, 
                                 strategy, fmt::join(able, ", ")));
 }
 
+bool equals_one_process(const std::string& strategy) {
+  return std::ranges::any_of(methods::methods(), [&](const methods::Entry& method) {
+    return method.name == strategy &&
+           (method.splits() || method.traits(method.defaults()).gradients_only);
+  });
+}
+
 }  // namespace parajoule::experiment

@@ -24,4 +24,8 @@ void check_precision(const std::string& strategy, const base::Settings& settings
 /// settings fit only these `ranks`.
 void check_elastic(const std::string& strategy, const base::Settings& settings, int ranks);
 
+/// Whether this method, without a compression, takes the steps of one process and keeps no state. A
+/// run can change between such methods. False for an unknown name.
+bool equals_one_process(const std::string& strategy);
+
 }  // namespace parajoule::experiment

@@ -4,8 +4,10 @@
 #include <utility>
 #include <vector>
 
+#include "base/archive_views.h"
 #include "base/error.h"
 #include "training/nn/body.h"
+#include "training/nn/replica.h"
 
 namespace parajoule::nn {
 
@@ -14,41 +16,66 @@ namespace {
 using Named = std::vector<std::pair<std::string, at::Tensor>>;
 
 Named values_of(Net& net) {
-  Named values;
-  for (const auto& item : net.body().named_parameters()) {
-    values.emplace_back(item.key(), item.value().detach());
-  }
+  Named values = net.body().named_parameters().pairs();
   for (const auto& item : net.body().named_buffers()) values.emplace_back(item.key(), item.value());
   return values;
 }
 
-base::Element element_of(const at::Tensor& tensor) {
-  if (tensor.scalar_type() == at::kDouble) return base::Element::float64;
-  if (tensor.scalar_type() == at::kLong) return base::Element::int64;
-  base::ensure(tensor.scalar_type() == at::kFloat, "values are float32, float64 or int64");
-  return base::Element::float32;
+bool lies_channels_last(const at::Tensor& tensor) {
+  if (tensor.is_contiguous()) return false;
+  base::ensure(tensor.is_contiguous(at::MemoryFormat::ChannelsLast), "values lie without gaps");
+  return true;
 }
 
-base::Vector elements(const at::Tensor& contiguous) {
-  return {contiguous.data_ptr(), std::size_t(contiguous.numel()), element_of(contiguous)};
+base::Archive lend_all(const Named& values) {
+  base::Archive archive = base::Archive::borrowing();
+  for (const auto& [name, tensor] : values) {
+    archive.lend(name, memory_of(tensor), tensor.sizes().vec());
+    base::Archive::Entry& entry = archive.entries().at(name);
+    if (lies_channels_last(tensor)) entry = base::from_channels_last(entry);
+  }
+  return archive;
+}
+
+void load_all(const Named& values, const base::Archive& archive) {
+  const base::Archive wanted = lend_all(values);
+  for (const auto& [name, tensor] : values)
+    archive.at(name, wanted.at(name).element, wanted.at(name).shape);
+  for (const auto& [name, tensor] : values) {
+    const std::span memory(static_cast<std::byte*>(tensor.data_ptr()), tensor.nbytes());
+    if (lies_channels_last(tensor))
+      base::to_channels_last(archive.at(name)).read(0, memory);
+    else
+      archive.at(name).read(0, memory);
+  }
 }
 
 }  // namespace
 
 void save(Net& net, base::Archive& archive) {
-  for (const auto& [name, tensor] : values_of(net)) {
-    archive.put(name, elements(tensor.contiguous()), tensor.sizes().vec());
-  }
+  const base::Archive lent = lend(net);
+  for (const auto& [name, entry] : lent.entries()) archive.put(name, entry.owning());
 }
 
-void load(Net& net, const base::Archive& archive) {
-  const Named values = values_of(net);
-  std::vector<at::Tensor> stored;
-  for (const auto& [name, tensor] : values) {
-    stored.push_back(at::empty(tensor.sizes(), tensor.options()));
-    archive.get(name, elements(stored.back()), tensor.sizes().vec());
+base::Archive lend(Net& net) { return lend_all(values_of(net)); }
+base::Archive lend_buffers(Net& net) { return lend_all(net.body().named_buffers().pairs()); }
+
+void load(Net& net, const base::Archive& archive) { load_all(values_of(net), archive); }
+
+void load_buffers(Net& net, const base::Archive& archive) {
+  load_all(net.body().named_buffers().pairs(), archive);
+}
+
+base::Archive::Entry flat_weights(const base::Archive& archive, const layout::Layout& layout,
+                                  Order order, base::Element element) {
+  std::vector<base::Excerpt> excerpts;
+  for (const layout::Parameter& parameter : layout.parameters) {
+    const base::Archive::Entry& entry = archive.at(parameter.name, element, parameter.shape);
+    excerpts.push_back({order == Order::channels_last ? base::to_channels_last(entry) : entry,
+                        {0, parameter.range.size()},
+                        parameter.range.begin});
   }
-  for (std::size_t i = 0; i < values.size(); ++i) values[i].second.copy_(stored[i]);
+  return base::assembled(element, layout.parameter_count(), std::move(excerpts));
 }
 
 }  // namespace parajoule::nn

@@ -94,8 +94,13 @@ class Train : public testing::Test {
   }
 
   static std::map<std::string, base::Archive::Entry> weights_in(const fs::path& folder) {
-    const auto archive = read_archive(train::weights_in(folder, Wanted::last).value());
-    const auto entries = archive.part("model").entries();
+    const fs::path file = train::weights_in(folder, Wanted::last).value();
+    auto entries = read_archive(file).part("model").entries();
+    // As for a whole model, this leaves out the running statistics in which ranks differ.
+    if (const Weights weights = read_weights(file); weights.split)
+      for (const auto names = read_archive(file).part("split.parameters");
+           const auto& [name, place] : names.entries())
+        entries.emplace(name, weights.values.at(name).owning());
     return {entries.begin(), entries.end()};
   }
 

@@ -5,8 +5,8 @@ set_source_files_properties(../testing/failing_disk.cpp PROPERTIES SKIP_UNITY_BU
 part(train_state
   FILES agreement.cpp bad_samples.cpp checkpoint.cpp checkpoint_file.cpp checkpoint_header.cpp
     earlier_record.cpp fault.cpp merged_phases.cpp nan_guard.cpp pace.cpp phases.cpp place.cpp recorder.cpp rows.cpp
-    stop.cpp weights.cpp handover.cpp
-  USES base comm energy launch measure meter store LINKS ZLIB::ZLIB
+    stop.cpp weights.cpp handover.cpp broadcast.cpp checkpoint_shards.cpp memory_limits.cpp
+  USES base comm energy launch layout measure meter store LINKS ZLIB::ZLIB
   TESTS agreement_test.cpp bad_samples_test.cpp checkpoint_file_test.cpp checkpoint_test.cpp
     earlier_record_test.cpp ../testing/failing_disk.cpp fault_test.cpp merged_phases_test.cpp pace_test.cpp phases_test.cpp
     place_test.cpp recorder_test.cpp rows_test.cpp stop_test.cpp weights_test.cpp
@@ -16,7 +16,8 @@ fuzz(checkpoint FILE ../testing/checkpoint_fuzz.cpp USES train_state)
 if(PARAJOULE_TRAIN)
   part(train
     FILES batches.cpp beginning.cpp epoch_end.cpp evaluation.cpp forecasting.cpp found.cpp job.cpp learnt.cpp checkpoint_content.cpp steps.cpp task_of.cpp timed.cpp train.cpp worker.cpp
-      inference.cpp model_blocks.cpp rescue.cpp speeds.cpp
+      inference.cpp model_blocks.cpp rescue.cpp speeds.cpp memory_need.cpp streamed_net.cpp
     USES base layout optimize nn data weather comm energy meter store methods experiment train_state TORCH
-    TESTS batches_test.cpp methods_test.cpp resume_test.cpp shares_test.cpp speeds_test.cpp split_test.cpp target_test.cpp train_test.cpp weather_test.cpp)
+    TESTS batches_test.cpp methods_test.cpp resume_test.cpp shares_test.cpp speeds_test.cpp split_test.cpp target_test.cpp train_test.cpp weather_test.cpp
+      stored_split_test.cpp)
 endif()

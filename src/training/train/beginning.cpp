@@ -4,7 +4,6 @@
 
 #include "base/error.h"
 #include "training/data/appearance.h"
-#include "training/nn/archived.h"
 #include "training/nn/backend.h"
 #include "training/train/learnt.h"
 #include "training/train/weights.h"
@@ -23,7 +22,7 @@ void say_what_computes(Recorder& recorder) {
 /// What an archive says of weights that do not fit is meant for a run that is resumed.
 void load_first(Job& job, const Weights& weights, const std::string& changed) {
   try {
-    nn::load(job.net, weights.values);
+    job.load("model", weights.values);
   } catch (const base::Error& error) {
     if (error.fault != base::Fault::input) throw;
     throw base::Error(
@@ -67,9 +66,12 @@ void warn_of_appearance(const Job& job, Recorder& recorder) {
 
 void begin(Job& job, Position& position, Checkpoints& checkpoints, Recorder& recorder) {
   say_what_computes(recorder);
+  if (job.held.split())
+    recorder.found("data_parallel_groups",
+                   fmt::to_string(job.group.size() / job.held.model_parallel));
   warn_of_large_batch(job, recorder);
   warn_of_appearance(job, recorder);
-  const auto restored = checkpoints.restore();
+  const auto restored = checkpoints.restore(job.held.shard);
   if (!restored) return take_first_weights(job, recorder);
   for (const std::string& line : restored->skipped) recorder.note(store::Severity::warning, line);
   for (const std::string& line : take_up(job, position, *restored))

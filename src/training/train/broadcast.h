@@ -2,9 +2,8 @@
 
 // Broadcasts of values whose size only the root knows.
 
-#include <string>
-#include <utility>
-#include <vector>
+#include <filesystem>
+#include <optional>
 
 #include "base/archive.h"
 #include "parallel/comm/communicator.h"
@@ -20,20 +19,11 @@ void broadcast_sequence(comm::Communicator& group, Sequence& values, int root) {
 }
 
 /// The root's `own`, on all ranks.
-inline base::Archive archive_of(int root, comm::Communicator& group, const base::Archive& own) {
-  std::vector<std::pair<std::string, base::Archive::Entry>> entries;
-  if (group.rank() == root) entries.assign(own.entries().begin(), own.entries().end());
-  entries.resize(std::size_t(group.all_reduce(double(entries.size()))));
-  base::Archive archive;
-  for (auto& [name, entry] : entries) {
-    broadcast_sequence(group, name, root);
-    broadcast_sequence(group, entry.shape, root);
-    broadcast_sequence(group, entry.bytes, root);
-    entry.element =
-        base::Element(int(group.all_reduce(group.rank() == root ? int(entry.element) : 0)));
-    archive.entries().emplace(name, std::move(entry));
-  }
-  return archive;
-}
+base::Archive archive_of(int root, comm::Communicator& group, const base::Archive& own);
+
+/// The same without a copy in memory. A rank that names a file keeps what it receives on the disk
+/// beside it (`spool`); the others get their `own` back.
+base::Archive send_archive(int root, comm::Communicator& group, const base::Archive& own,
+                           const std::optional<std::filesystem::path>& beside);
 
 }  // namespace parajoule::train

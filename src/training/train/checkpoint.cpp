@@ -2,10 +2,8 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstring>
 #include <exception>
 #include <set>
-#include <stdexcept>
 #include <system_error>
 
 #include <fmt/format.h>
@@ -23,6 +21,7 @@ using base::Fault;
 
 constexpr std::string_view extension = ".ckpt";
 constexpr std::string_view list_name = "checkpoint.parts";  // (ranks, 2): bytes, checksum
+constexpr std::string_view stem_name = "split.stem";
 constexpr std::string_view rescue_mark = ".rescue";
 constexpr std::size_t told_length = 3;
 constexpr std::int64_t failed = 0, done = 1, unwritten = 2;  // what a rank tells first
@@ -62,6 +61,10 @@ std::string file_name_of(const Candidate& candidate) {
   return fmt::format("{}{}{}{}", candidate[0], rescue_mark, -1 - candidate[1], extension);
 }
 
+std::string rank_file_name(std::string_view stem, int rank) {
+  return fmt::format("{}.rank{}{}", stem, rank, extension);
+}
+
 std::set<Candidate> candidates_in(const fs::path& folder) {
   std::set<Candidate> found{no_candidate};
   for (const auto& entry : fs::directory_iterator(folder)) {
@@ -76,8 +79,8 @@ std::set<Candidate> candidates_in(const fs::path& folder) {
 }
 
 /// All ranks throw this together, and then try an older checkpoint.
-struct Incomplete : std::runtime_error {
-  using std::runtime_error::runtime_error;
+struct Incomplete : Error {
+  explicit Incomplete(const std::string& why) : Error(Fault::input, why) {}
 };
 
 /// The numbers of a part, as they stand in the list of the file that makes it count.
@@ -89,12 +92,15 @@ std::array<std::int64_t, 2> numbers_of(const Written& part) {
 struct LocalCopy {
   std::array<std::int64_t, 2> numbers = {};  ///< zero if it is missing or damaged
   std::string damage = {};
+  Archive content = {};
 };
 
 LocalCopy inspect(const fs::path& file, const std::optional<std::array<std::int64_t, 2>>& listed) {
   try {
-    const auto numbers = numbers_of(verify_archive(file));
-    if (numbers == listed.value_or(numbers)) return {.numbers = numbers};
+    Opened opened = open_archive(file);
+    const auto numbers = numbers_of(opened.written);
+    if (numbers == listed.value_or(numbers))
+      return {.numbers = numbers, .content = std::move(opened.content)};
     return {.damage = fmt::format("{} is not the file that its checkpoint lists", file.string())};
   } catch (const Error& error) {
     if (error.fault != Fault::input) throw;
@@ -118,13 +124,30 @@ std::vector<std::array<std::int64_t, 2>> take_list(Archive& shared, const fs::pa
         "{} does not list the files of the ranks, so it is not a run's checkpoint", file.string()));
   }
   std::vector<std::array<std::int64_t, 2>> list(std::size_t(entry->second.shape[0]));
-  if (!list.empty())
-    std::memcpy(list.data(), entry->second.bytes.data(), entry->second.bytes.size());
+  entry->second.read(0, std::as_writable_bytes(std::span(list)));
   shared.entries().erase(entry);
   return list;
 }
 
 }  // namespace
+
+RankFiles open_rank_files(const fs::path& file, Archive shared) {
+  const auto parts = take_list(shared, file);
+  RankFiles files;
+  for (int rank = 0; rank < std::ssize(parts); ++rank) {
+    const fs::path part =
+        file.parent_path() / fs::path(rank_file_name(shared.text(stem_name), rank)).filename();
+    LocalCopy copy = inspect(part, parts[std::size_t(rank)]);
+    if (copy.numbers[0] == 0)
+      throw Incomplete(fmt::format(
+          "{}; it has a shard of the weights of {}: copy it from the host of rank {}, or choose "
+          "another checkpoint",
+          copy.damage.empty() ? part.string() + " is missing" : copy.damage,
+          file.filename().string(), rank));
+    files[rank] = std::move(copy.content);
+  }
+  return files;
+}
 
 Checkpoints::Checkpoints(fs::path folder, comm::Communicator& group)
     : folder_(std::move(folder)),
@@ -137,14 +160,6 @@ Checkpoints::Checkpoints(fs::path folder, comm::Communicator& group)
               fmt::format("cannot make the folder of the checkpoints {}: {}; name another one with "
                           "the key `checkpoints`",
                           folder_.string(), failure.message()));
-}
-
-fs::path Checkpoints::shared_file(std::int64_t number) const {
-  return folder_ / file_name_of({number, 0});
-}
-
-fs::path Checkpoints::own_file(std::int64_t number, int rank) const {
-  return folder_ / fmt::format("{}.rank{}{}", number, rank, extension);
 }
 
 /// Each rank does its work, then all learn whether all have done it, and go on or throw together.
@@ -212,18 +227,25 @@ void Checkpoints::save(Checkpoint checkpoint, Need need) {
   saved_ = std::chrono::steady_clock::now();
   if (last_ == checkpoint.number) return;
   constexpr int tries = 3;
-  for (int more = need == Need::now ? tries - 1 : 0; more > 0; --more)
-    if (attempt(checkpoint, Need::later)) return;
-  attempt(checkpoint, need);
+  const Names names{file_name_of({checkpoint.number, 0}), fmt::to_string(checkpoint.number)};
+  for (int left = need == Need::now ? tries : 1; left > 0; --left) {
+    if (!attempt(names, checkpoint, left > 1 ? Need::later : need)) continue;
+    last_ = checkpoint.number;
+    return remove_old(checkpoint.number);
+  }
 }
 
-bool Checkpoints::attempt(Checkpoint& checkpoint, Need need) {
+bool Checkpoints::save_as(const Names& names, Checkpoint checkpoint) {
+  return attempt(names, checkpoint, Need::later);
+}
+
+bool Checkpoints::attempt(const Names& names, Checkpoint& checkpoint, Need need) {
   const auto remove_own = [&] {
     std::error_code ignored;  // there may be no such file, and the first failure counts
-    fs::remove(own_file(checkpoint.number, group_.rank()), ignored);
+    fs::remove(folder_ / rank_file_name(names.stem, group_.rank()), ignored);
   };
   try {
-    write(checkpoint);
+    write(names, checkpoint);
   } catch (const Unwritten& error) {
     remove_own();
     if (need == Need::now) throw;
@@ -234,37 +256,39 @@ bool Checkpoints::attempt(Checkpoint& checkpoint, Need need) {
     if (error.fault != Fault::peer) remove_own();
     throw;
   }
-  last_ = checkpoint.number;
-  remove_old(checkpoint.number);
   return true;
 }
 
-void Checkpoints::write(Checkpoint& checkpoint) {
+void Checkpoints::write(const Names& names, Checkpoint& checkpoint) {
   const bool ranks_differ = group_.maximum(checkpoint.own ? 1.0 : 0.0) > 0;
   std::vector<Numbers> parts = together([&] {
     if (!ranks_differ) return Numbers{};
     const Archive nothing;
-    return numbers_of(write_archive(own_file(checkpoint.number, group_.rank()),
+    return numbers_of(write_archive(folder_ / rank_file_name(names.stem, group_.rank()),
                                     checkpoint.own ? *checkpoint.own : nothing));
   });
   if (!ranks_differ) parts.clear();
   before_commit_();
   together([&] {
-    if (group_.rank() == 0) commit(checkpoint, parts);
+    if (group_.rank() != 0) return Numbers{};
+    if (is_shared(names.shared)) refuse_newer_than(checkpoint.number);
+    Archive& shared = checkpoint.shared;
+    put_list(shared, parts);
+    if (is_split(shared) && !shared.holds(stem_name))
+      shared.put(stem_name, std::string_view(names.stem));
+    write_archive(folder_ / names.shared, shared);
     return Numbers{};
   });
 }
 
-void Checkpoints::commit(Checkpoint& checkpoint, const std::vector<Numbers>& parts) const {
+void Checkpoints::refuse_newer_than(std::int64_t number) const {
   const auto existing = checkpoints_in(folder_);
-  if (!existing.empty() && existing.front() > checkpoint.number) {
+  if (!existing.empty() && existing.front() > number) {
     throw Error(Fault::input,
                 fmt::format("{} contains the checkpoint {}, which is newer than {}, the one of "
                             "this run: name another folder with the key `checkpoints`",
-                            folder_.string(), existing.front(), checkpoint.number));
+                            folder_.string(), existing.front(), number));
   }
-  put_list(checkpoint.shared, parts);
-  write_archive(shared_file(checkpoint.number), checkpoint.shared);
 }
 
 std::optional<fs::path> Checkpoints::save_alone(Checkpoint checkpoint) const {
@@ -301,18 +325,19 @@ void Checkpoints::remove_old(std::int64_t newest) {
     if (number_of(file) != std::int64_t(before)) fs::remove(file, ignored);
 }
 
-Archive Checkpoints::fetch(const fs::path& file, const std::optional<Numbers>& listed) {
+Archive Checkpoints::fetch(const fs::path& file, const std::optional<Numbers>& listed,
+                           Wants wants) {
   LocalCopy own;
-  Archive content;
   const auto copies = together([&] {
     own = inspect(file, listed);
-    if (own.numbers != Numbers{}) content = read_archive(file);
     return own.numbers;
   });
   const auto whole = std::ranges::find_if(copies, [](Numbers copy) { return copy != Numbers{}; });
   if (whole != copies.end()) {
-    if (std::ranges::count(copies, *whole) == group_.size()) return content;
-    return archive_of(int(whole - copies.begin()), group_, content);
+    if (std::ranges::count(copies, *whole) == group_.size()) return std::move(own.content);
+    const bool receives = wants == Wants::yes && own.numbers != *whole;
+    return send_archive(int(whole - copies.begin()), group_, own.content,
+                        receives ? std::optional(file) : std::nullopt);
   }
   const int holder = int(group_.minimum(own.damage.empty() ? group_.size() : group_.rank()));
   if (holder == group_.size())
@@ -322,27 +347,40 @@ Archive Checkpoints::fetch(const fs::path& file, const std::optional<Numbers>& l
                                : fmt::format("on the host of rank {}, {}", holder, own.damage));
 }
 
-Checkpoints::Restored Checkpoints::read(const fs::path& file, std::int64_t number) {
+Checkpoints::Restored Checkpoints::read(const fs::path& file, std::int64_t number,
+                                        const layout::Shard& wanted) {
   Restored restored;
-  restored.checkpoint = {.number = number, .shared = fetch(file, {}), .own = {}};
+  restored.checkpoint = {.number = number, .shared = fetch(file, {}, Wants::yes), .own = {}};
   const auto parts = take_list(restored.checkpoint.shared, file);
   restored.ranks_with_own = int(parts.size());
-  if (restored.ranks_with_own != group_.size()) return restored;
-  const auto found = together([&] {
-    const fs::path own = own_file(number, group_.rank());
-    const Numbers numbers = inspect(own, parts[std::size_t(group_.rank())]).numbers;
-    if (numbers != Numbers{}) restored.checkpoint.own = read_archive(own);
-    return numbers;
+  if (parts.empty()) return restored;
+  const bool same_ranks = restored.ranks_with_own == group_.size();
+  const auto file_of = [&](int rank) {
+    return folder_ / rank_file_name(fmt::to_string(number), rank);
+  };
+  std::vector<double> lacking(parts.size());
+  together([&] {
+    for (int rank = 0; rank < restored.ranks_with_own; ++rank) {
+      const bool own = same_ranks && rank == group_.rank();
+      if (!own && !has_part_of(restored.checkpoint.shared, rank, wanted)) continue;
+      LocalCopy copy = inspect(file_of(rank), parts[std::size_t(rank)]);
+      lacking[std::size_t(rank)] = copy.numbers == Numbers{};
+      restored.files[rank] = std::move(copy.content);
+    }
+    return Numbers{};
   });
-  for (int rank = 0; rank < group_.size(); ++rank) {
-    if (found[std::size_t(rank)] != Numbers{}) continue;
-    Archive part = fetch(own_file(number, rank), parts[std::size_t(rank)]);
-    if (rank == group_.rank()) restored.checkpoint.own = std::move(part);
+  group_.maximum(base::Vector(std::span(lacking)));
+  for (int rank = 0; rank < restored.ranks_with_own; ++rank) {
+    if (lacking[std::size_t(rank)] == 0) continue;
+    const bool wants = restored.files.contains(rank);
+    Archive part = fetch(file_of(rank), parts[std::size_t(rank)], Wants(wants));
+    if (wants) restored.files[rank] = std::move(part);
   }
+  if (same_ranks) restored.checkpoint.own = restored.files.at(group_.rank());
   return restored;
 }
 
-std::optional<Checkpoints::Restored> Checkpoints::restore() {
+std::optional<Checkpoints::Restored> Checkpoints::restore(const layout::Shard& wanted) {
   std::set<Candidate> candidates = candidates_in(folder_);
   const auto newest = [&] {
     return std::ranges::max(together([&] { return *candidates.rbegin(); }));
@@ -353,7 +391,7 @@ std::optional<Checkpoints::Restored> Checkpoints::restore() {
     candidates.erase(next);
     const fs::path file = folder_ / file_name_of(next);
     try {
-      Restored restored = read(file, next[0]);
+      Restored restored = read(file, next[0], wanted);
       std::error_code elsewhere;  // another host has the file, or another rank was quicker
       for (const fs::path& each : broken) fs::rename(each, each.string() + ".broken", elsewhere);
       if (group_.rank() == 0) restored.skipped = skipped;

@@ -19,6 +19,7 @@
 #include "base/quantity.h"
 #include "parallel/comm/communicator.h"
 #include "training/train/checkpoint_file.h"
+#include "training/train/checkpoint_shards.h"
 
 namespace parajoule::train {
 
@@ -36,6 +37,10 @@ struct Checkpoint {
 class Unwritten final : public base::Error {
   using base::Error::Error;
 };
+
+/// Opens the files of all ranks beside a split model's shared `file`. Throws Error{input} that
+/// names one that is missing, damaged or of another checkpoint.
+RankFiles open_rank_files(const std::filesystem::path& file, base::Archive shared);
 
 /// The folder of a run's checkpoints, which hosts may share or not. A checkpoint is rank 0's
 /// `<number>.ckpt` and, where ranks differ, one `<number>.rank<r>.ckpt` each; the first is written
@@ -55,6 +60,14 @@ class Checkpoints {
   /// restored is not written again.
   void save(Checkpoint checkpoint, Need need = Need::now);
 
+  /// The files of a set are `shared` and `<stem>.rank<r>.ckpt`.
+  struct Names {
+    std::string shared, stem;
+  };
+  /// Collective. Writes a set from which no run resumes. If it returns false, the earlier `shared`
+  /// is untouched, and `on_unwritten` was called.
+  bool save_as(const Names& names, Checkpoint checkpoint);
+
   /// Writes `<number>.rescue<r>.ckpt` without the other ranks, and returns its path. It writes
   /// nothing if this folder has a checkpoint that is as new. Throws as `write_archive`.
   std::optional<std::filesystem::path> save_alone(Checkpoint checkpoint) const;
@@ -71,13 +84,15 @@ class Checkpoints {
     int ranks_with_own = 0;  ///< how many ranks had a part of their own; only as many get theirs
     /// On rank 0: a line about each newer one that is damaged. It has been renamed to `*.broken`.
     std::vector<std::string> skipped;
+    RankFiles files;  ///< this rank's own, and those with a part of the wanted shard
   };
 
   /// The newest checkpoint that is whole in the folders of all ranks together: a rank that lacks a
   /// file gets it from one that has it. None if they hold no checkpoint at all. Throws if
   /// they hold some and none is whole, as to start anew would lose a run in silence: Error{input}
   /// on rank 0, Error{peer} on the others, as whenever a single rank cannot read its part.
-  std::optional<Restored> restore();
+  /// The entries refer to files. `wanted` is what this rank needs of a split model.
+  std::optional<Restored> restore(const layout::Shard& wanted = {});
 
   /// Called in `save` between the parts of the ranks and the file that makes them count.
   void before_commit(std::function<void()> told) { before_commit_ = std::move(told); }
@@ -86,19 +101,20 @@ class Checkpoints {
   /// Two numbers that a rank tells the others after work that may have failed on it alone.
   using Numbers = std::array<std::int64_t, 2>;
 
-  std::filesystem::path shared_file(std::int64_t number) const;
-  std::filesystem::path own_file(std::int64_t number, int rank) const;
   std::vector<Numbers> together(const std::function<Numbers()>& work);
   [[noreturn]] void fail_together(std::exception_ptr own, std::size_t rank,
                                   bool only_unwritten) const;
   /// Whether it is written; if not, all ranks know.
-  bool attempt(Checkpoint& checkpoint, Need need);
-  void write(Checkpoint& checkpoint);
-  void commit(Checkpoint& checkpoint, const std::vector<Numbers>& parts) const;
+  bool attempt(const Names& names, Checkpoint& checkpoint, Need need);
+  void write(const Names& names, Checkpoint& checkpoint);
+  void refuse_newer_than(std::int64_t number) const;
   void remove_old(std::int64_t newest);
-  Restored read(const std::filesystem::path& file, std::int64_t number);
-  /// Collective. The content of `file` on all ranks, if any of them has it whole.
-  base::Archive fetch(const std::filesystem::path& file, const std::optional<Numbers>& listed);
+  Restored read(const std::filesystem::path& file, std::int64_t number,
+                const layout::Shard& wanted);
+  enum class Wants : bool { no, yes };
+  /// Collective. The content of `file` on all ranks that want it, if any rank has it whole.
+  base::Archive fetch(const std::filesystem::path& file, const std::optional<Numbers>& listed,
+                      Wants wants);
 
   std::filesystem::path folder_;
   comm::Communicator& group_;

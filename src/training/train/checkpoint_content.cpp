@@ -10,7 +10,7 @@
 
 #include "base/error.h"
 #include "base/public_names.h"
-#include "training/nn/archived.h"
+#include "training/experiment/method_settings.h"
 #include "training/train/learnt.h"
 #include "training/train/weights.h"
 
@@ -83,16 +83,19 @@ void save_ahead(base::Archive& own, const Position& position) {
 void load_ahead(const base::Archive& own, Position& position) {
   const auto stored = own.entries().find(steps_ahead);
   if (stored == own.entries().end()) return;
-  std::vector<double> pairs(stored->second.bytes.size() / (2 * sizeof(double)) * 2);
+  std::vector<double> pairs(stored->second.size() / (2 * sizeof(double)) * 2);
   own.get(steps_ahead, base::Vector(std::span(pairs)));
   for (std::size_t i = 0; i < pairs.size(); i += 2)
     position.ahead.push_back({.samples = pairs[i], .loss = pairs[i + 1]});
 }
 
 double fingerprint(const base::Archive::Entry& entry) {
-  const std::string_view bytes(reinterpret_cast<const char*>(entry.bytes.data()),
-                               entry.bytes.size());
-  return double(std::hash<std::string_view>{}(bytes) >> 12);  // 52 bits: exact in a double
+  std::size_t hash = 0;
+  entry.for_each_chunk([&](std::span<std::byte> chunk) {
+    const std::string_view bytes(reinterpret_cast<const char*>(chunk.data()), chunk.size());
+    hash = 31 * hash + std::hash<std::string_view>{}(bytes);
+  });
+  return double(hash >> 12);  // 52 bits: exact in a double
 }
 
 /// Takes out of `all` what differs between ranks.
@@ -122,11 +125,31 @@ void label(Checkpoint& checkpoint, const Job& job, const Position& position) {
     checkpoint.shared.put("identity." + key, std::string_view(value));
 }
 
+/// This rank's shard of the weights and of the vectors in `optimizer`. The optimizer's count of
+/// steps is that of rank 0, whose shard is never empty.
+Checkpoint shard_with(Job& job, const base::Archive& optimizer) {
+  Checkpoint checkpoint;
+  base::Archive vectors = base::Archive::borrowing();
+  vectors.lend("weights", job.replica.weights);
+  for (const auto& [name, entry] : optimizer.entries())
+    (entry.element == job.element ? vectors : checkpoint.shared).put("optimizer." + name, entry);
+  Partition partition{job.layout, job.net.order() == nn::Order::channels_last, {}};
+  for (int rank = 0; job.group.rank() == 0 && rank < job.group.size(); ++rank)
+    partition.shards.push_back(
+        methods::holding_of(job.method, job.experiment.strategy.settings, job.layout,
+                            {rank, job.group.size(), job.experiment.global_batch_size})
+            .shard);
+  put_shard(partition, vectors, checkpoint.shared, checkpoint.own.emplace());
+  return checkpoint;
+}
+
 }  // namespace
+
+Checkpoint shard_of_weights(Job& job) { return shard_with(job, {}); }
 
 Checkpoint gather(Job& job, const Position& position) {
   Checkpoint checkpoint;
-  job.save(checkpoint.shared);
+  job.save(checkpoint.shared, job.held.split() ? "optimizer" : "");
   // A rank that serves has nothing in common with the others.
   base::Archive own = job.together ? take_own(checkpoint.shared, *job.together)
                                    : std::exchange(checkpoint.shared, {});
@@ -136,9 +159,15 @@ Checkpoint gather(Job& job, const Position& position) {
   checkpoint.shared.put("differing", std::string_view(differing));
   const bool replicas_differ = job.together && differing.find("model") != std::string::npos;
   if (job.group.maximum(double(replicas_differ)) > 0) {
-    base::Archive evaluated;
-    nn::save(job.fill_evaluated(), evaluated);
-    checkpoint.shared.nest("evaluated", evaluated);
+    job.fill_evaluated();
+    checkpoint.shared.nest("evaluated", job.lend_evaluated());
+  }
+  if (job.held.split()) {
+    base::Archive optimizer = base::Archive::borrowing();
+    job.optimizer->save(optimizer);
+    Checkpoint shard = shard_with(job, optimizer);
+    checkpoint.shared.entries().merge(shard.shared.entries());
+    own.entries().merge(shard.own->entries());
   }
   save_ahead(own, position);
   if (job.group.maximum(double(!own.entries().empty())) > 0) checkpoint.own = std::move(own);
@@ -174,6 +203,12 @@ Checkpoint gather_alone(Job& job, Position position) {
 
 namespace {
 
+/// `method` is a text of `text_of`.
+bool is_exact(const std::string& method) {
+  const bool compresses = method.find(" compression=") != method.find(" compression=none");
+  return !compresses && experiment::equals_one_process(method.substr(0, method.find(' ')));
+}
+
 void check_identity(const Job& job, const base::Archive& shared) {
   const auto refuse = [&](const std::string& changed) {
     throw base::Error(base::Fault::input,
@@ -181,7 +216,11 @@ void check_identity(const Job& job, const base::Archive& shared) {
                                   "run another name, or remove the folder to start from scratch",
                                   job.experiment.folder, changed));
   };
-  for (const auto& [key, value] : identity(job.experiment, &shared))
+  Texts compared = identity(job.experiment, &shared);
+  if (is_exact(shared.text("identity.strategy")) &&
+      is_exact(text_of(job.experiment.strategy, nullptr)))
+    compared.erase("strategy");
+  for (const auto& [key, value] : compared)
     if (const std::string stored = shared.text("identity." + key); stored != value)
       refuse(fmt::format("{} was '{}' and is now '{}'", base::public_name(key), stored, value));
   // The same settings may lead to data that have changed.
@@ -225,11 +264,17 @@ std::vector<std::string> take_up(Job& job, Position& position,
   position = load_position(shared);
   if (shared.holds("rescue.rank")) return {take_up_rescued(job, shared)};
   base::Archive all = shared;
+  if (is_split(shared)) all.entries().merge(whole_vectors(shared, restored.files).entries());
+  const auto load = [&](std::string_view part, std::string_view from) {
+    if (part != "model" || !is_split(shared)) return job.load(part, all.part(from));
+    job.load_model(all.at("weights", job.element, {std::int64_t(job.layout.parameter_count())}),
+                   all.part(from));
+  };
   if (restored.ranks_with_own == 0 || restored.ranks_with_own == job.group.size()) {
     if (restored.checkpoint.own)
       for (const auto& [name, entry] : restored.checkpoint.own->entries())
         all.entries().insert_or_assign(name, entry);
-    for (const std::string_view part : Job::parts) job.load(part, all.part(part));
+    for (const std::string_view part : Job::parts) load(part, part);
     load_ahead(all, position);
     return {};
   }
@@ -238,10 +283,11 @@ std::vector<std::string> take_up(Job& job, Position& position,
   for (const std::string_view part : Job::parts) {
     const bool differs = differing.find(part) != std::string::npos;
     if (!differs)
-      job.load(part, all.part(part));
+      load(part, part);
     else if (part == "model")
-      job.load(part, all.part("evaluated"));
+      load(part, "evaluated");
   }
+  if (is_split(shared) && differing.empty()) return {};
   const std::string parts = differing.substr(0, differing.find_last_not_of(' ') + 1);
   return {fmt::format(
       "the checkpoint was written by {} ranks, this run has {}: training continues from the "

@@ -31,11 +31,14 @@ struct Position {
 
 /// Collective. What is equal on all ranks is shared; the rest is each rank's own. Where replicas
 /// differ, the weights to evaluate are stored beside them, so that another number of ranks can go
-/// on from there.
+/// on from there. The entries show the job's memory, so they must be written before the next step.
 Checkpoint gather(Job& job, const Position& position);
 
+/// This rank's shard of a split model's weights, and nothing else.
+Checkpoint shard_of_weights(Job& job);
+
 /// What this rank holds between two steps, as a checkpoint from which all ranks can go on. It is
-/// not collective, and so lacks the method's state.
+/// not collective, and so lacks the method's state. Its entries show the job's memory too.
 Checkpoint gather_alone(Job& job, Position position);
 
 /// Takes a checkpoint up. Returns lines that say what could not be taken up (with another number of

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <memory>
+#include <random>
 #include <span>
 #include <string>
 #include <system_error>
@@ -53,10 +55,11 @@ class File {
   }
 
   /// How many bytes came: fewer than asked for only at the end of the file.
-  std::size_t read(std::span<std::byte> bytes) {
+  std::size_t read(std::uint64_t offset, std::span<std::byte> bytes) const {
     std::size_t done = 0;
     while (done < bytes.size()) {
-      const ssize_t count = ::read(descriptor_, bytes.data() + done, bytes.size() - done);
+      const ssize_t count =
+          ::pread(descriptor_, bytes.data() + done, bytes.size() - done, off_t(offset + done));
       require(count >= 0 || errno == EINTR);
       if (count == 0) break;
       if (count > 0) done += std::size_t(count);
@@ -103,7 +106,7 @@ class Temporary {
 /// Goes through a file from its front to its end and checks every byte.
 class Reading {
  public:
-  explicit Reading(const fs::path& path) : name_(path.string()), file_(path, O_RDONLY) {}
+  Reading(const fs::path& path, const File& file) : name_(path.string()), file_(file) {}
 
   /// Gives each entry to `visit` with a function that must be called to read its bytes.
   template <class Visit>
@@ -131,11 +134,11 @@ class Reading {
  private:
   Table front() {
     std::array<std::byte, Header::bytes> bytes;
-    const std::size_t count = file_.read(bytes);
+    const std::size_t count = file_.read(0, bytes);
+    position_ = count;
     const Header header = decode_header(name_, std::span(bytes).first(count), file_.size());
     std::vector<std::byte> rows(header.table_bytes);
     take(rows);
-    position_ = Header::bytes + rows.size();
     whole_ = checksum_of(rows, checksum_of(bytes));
     return decode_table(name_, header, rows);
   }
@@ -147,7 +150,7 @@ class Reading {
   }
 
   void take(std::span<std::byte> bytes) {
-    require(file_.read(bytes) == bytes.size(), "it ends too early");
+    require(file_.read(position_, bytes) == bytes.size(), "it ends too early");
     position_ += bytes.size();
   }
 
@@ -156,7 +159,7 @@ class Reading {
   }
 
   std::string name_;
-  File file_;
+  const File& file_;
   std::uint64_t position_ = 0;
   std::uint32_t whole_ = 0;
   std::uint32_t entry_ = 0;
@@ -172,7 +175,7 @@ Written write_all(const fs::path& path, const Archive& archive, const Table& tab
   for (const Slot& slot : table.slots) {
     const std::vector<std::byte> gap(slot.offset - position);
     file.write(gap);
-    file.write(archive.entries().at(slot.name).bytes);
+    archive.at(slot.name).for_each_chunk([&](auto chunk) { file.write(chunk); });
     whole = joined_checksum(checksum_of(gap, whole), slot.checksum, slot.bytes);
     position = slot.offset + slot.bytes;
   }
@@ -208,6 +211,18 @@ bool reads_back(const fs::path& path, const Written& written) {
               fmt::format("cannot read {}: {}", path.string(), failure.code().message()));
 }
 
+Archive::Source source_in(const std::shared_ptr<File>& file, const std::string& name,
+                          std::uint64_t begin) {
+  return [=](std::size_t offset, std::span<std::byte> to) {
+    try {
+      if (file->read(begin + offset, to) < to.size())
+        throw Error(Fault::input, fmt::format("{} was cut short while it was read", name));
+    } catch (const std::system_error& failure) {
+      cannot_read(name, failure);
+    }
+  };
+}
+
 }  // namespace
 
 Written write_archive(const fs::path& file, const Archive& archive) {
@@ -228,34 +243,48 @@ Written write_archive(const fs::path& file, const Archive& archive) {
   }
 }
 
-Archive read_archive(const fs::path& file) {
+Archive read_archive(const fs::path& file) { return open_archive(file).content.owning(); }
+Written verify_archive(const fs::path& file) { return open_archive(file).written; }
+
+Opened open_archive(const fs::path& file) {
   try {
-    Archive archive;
-    Reading reading(file);
-    reading.all([&](const Slot& slot) {
-      Archive::Entry entry{slot.element, slot.shape, std::vector<std::byte>(slot.bytes)};
-      reading.next(entry.bytes);
-      archive.entries().emplace(slot.name, std::move(entry));
+    const auto kept = std::make_shared<File>(file, O_RDONLY);
+    Reading reading(file, *kept);
+    std::vector<std::byte> chunk(std::min<std::uint64_t>(Archive::chunk_bytes, kept->size()));
+    Opened opened;
+    opened.written = reading.all([&](const Slot& slot) {
+      for (std::uint64_t left = slot.bytes; left > 0;) {
+        const std::size_t count = std::min<std::uint64_t>(left, chunk.size());
+        reading.next(std::span(chunk).first(count));
+        left -= count;
+      }
+      opened.content.put(
+          slot.name,
+          Archive::Entry{slot.element, slot.shape, {}, source_in(kept, file, slot.offset)});
     });
-    return archive;
+    return opened;
   } catch (const std::system_error& failure) {
     cannot_read(file, failure);
   }
 }
 
-Written verify_archive(const fs::path& file) {
+Archive spool(const Archive& archive, const fs::path& file) {
+  std::uint64_t bytes = 0, begin = 0;
+  for (const auto& [name, entry] : archive.entries()) bytes += entry.size();
   try {
-    Reading reading(file);
-    std::vector<std::byte> piece(std::size_t(1) << 20);
-    return reading.all([&](const Slot& slot) {
-      for (std::uint64_t left = slot.bytes; left > 0;) {
-        const std::size_t count = std::min<std::uint64_t>(left, piece.size());
-        reading.next(std::span(piece).first(count));
-        left -= count;
-      }
-    });
+    // Several ranks of a host may do this at once.
+    const std::string path = fmt::format("{}.{:x}.part", file.string(), std::random_device()());
+    const auto kept = std::make_shared<File>(path, O_RDWR | O_CREAT | O_EXCL);
+    fs::remove(path);
+    Archive copy;
+    for (const auto& [name, entry] : archive.entries()) {
+      entry.for_each_chunk([&](auto chunk) { kept->write(chunk); });
+      copy.put(name, Archive::Entry{entry.element, entry.shape, {}, source_in(kept, file, begin)});
+      begin += entry.size();
+    }
+    return copy;
   } catch (const std::system_error& failure) {
-    cannot_read(file, failure);
+    cannot_write(file, bytes, failure);
   }
 }
 

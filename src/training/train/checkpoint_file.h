@@ -30,4 +30,15 @@ base::Archive read_archive(const std::filesystem::path& file);
 /// Reads all of it, checks it like `read_archive`, and keeps nothing.
 Written verify_archive(const std::filesystem::path& file);
 
+/// The same, with entries that read from the file on demand, even after it was removed or replaced.
+struct Opened {
+  base::Archive content;
+  Written written;
+};
+Opened open_archive(const std::filesystem::path& file);
+
+/// A copy in a nameless file beside `file`. It reads each entry once, in order and in chunks.
+/// Throws as `write_archive`.
+base::Archive spool(const base::Archive& archive, const std::filesystem::path& file);
+
 }  // namespace parajoule::train

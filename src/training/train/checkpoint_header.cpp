@@ -176,11 +176,13 @@ Table Table::of(const base::Archive& archive) {
   Table table;
   std::uint64_t front = Header::bytes;
   for (const auto& [name, entry] : archive.entries()) {
+    std::uint32_t checksum = 0;
+    entry.for_each_chunk([&](auto chunk) { checksum = checksum_of(chunk, checksum); });
     table.slots.push_back({.name = name,
                            .element = entry.element,
                            .shape = entry.shape,
-                           .bytes = entry.bytes.size(),
-                           .checksum = checksum_of(entry.bytes)});
+                           .bytes = entry.size(),
+                           .checksum = checksum});
     Encoder measure;
     encode(table.slots.back(), measure);
     front += measure.bytes().size();

@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "metering/store/target.h"
-#include "training/nn/archived.h"
 #include "training/train/agreement.h"
 #include "training/train/found.h"
 #include "training/train/learnt.h"
@@ -56,8 +55,11 @@ bool reaches_target(const Training& run, const Scores& scores) {
 
 /// If the weights cannot be written, the record says so and training goes on.
 void keep_best(Training& run, Best& best, double loss) {
-  Weights weights{.values = {}, .learnt = learnt_by(run.experiment, *run.job.training)};
-  nn::save(run.job.evaluated, weights.values);
+  const Weights weights{.values = run.job.lend_evaluated(),
+                        .learnt = learnt_by(run.experiment, *run.job.training),
+                        .epoch = run.at.epoch};
+  if (run.job.held.split())
+    return best.keep_split(weights, loss, shard_of_weights(run.job), run.checkpoints);
   try {
     best.keep(weights, loss, run.at.epoch);
   } catch (const base::Error& error) {

@@ -29,6 +29,7 @@
 #include "training/train/found.h"
 #include "training/train/job.h"
 #include "training/train/learnt.h"
+#include "training/train/streamed_net.h"
 #include "training/train/task_of.h"
 #include "training/train/weights.h"
 #include "training/train/worker.h"
@@ -96,14 +97,22 @@ struct LoadedNet {
   LoadedNet(const Inference& inference, const Weights& weights, const data::Dataset& set)
       : precision(nn::precision(inference.experiment.precision)),
         net(make_net(inference.experiment, set)) {
-    nn::bind(net, allocate_replica(world, nn::layout_of(net), nn::element_of(precision)));
     try {
-      nn::load(net, weights.values);
+      if (weights.split) {
+        streamed.emplace(net, weights.values, nn::element_of(precision), world);
+      } else {
+        nn::bind(net, allocate_replica(world, nn::layout_of(net), nn::element_of(precision)));
+        nn::load(net, weights.values);
+      }
     } catch (const base::Error& error) {
       if (error.fault != base::Fault::input) throw;
       refuse_changes(inference, "its weights do not fit this model, sample size or precision");
     }
     net.evaluate();
+  }
+
+  at::Tensor forward(const at::Tensor& inputs) {
+    return streamed ? streamed->forward(inputs) : net.forward(inputs);
   }
 
   data::Axes axes() const {
@@ -116,12 +125,13 @@ struct LoadedNet {
     const torch::NoGradGuard no_gradients;
     const nn::Lowered lowered(precision);
     const at::Tensor inputs = tensors(batch, axes(), net.input(), nn::element_of(precision)).inputs;
-    return net.forward(inputs).to(at::kDouble).softmax(1).contiguous();
+    return forward(inputs).to(at::kDouble).softmax(1).contiguous();
   }
 
   comm::Solo world;
   nn::Precision precision;
-  nn::Net net;
+  nn::Net net;  ///< It lacks its weights if they are streamed, so passes go through `forward`.
+  std::optional<StreamedNet> streamed;
 };
 
 void need_number(const Inference& inference, double value) {
@@ -195,7 +205,8 @@ Validated evaluate(Inference inference) {
     for (const data::Loader::Bad& bad : batch.bad) inference.warn("skipped " + bad.why);
   };
   const auto scores =
-      evaluation.run(loaded.net, {.interrupted = [] { return false; }, .taken = taken});
+      evaluation.run(loaded.net, {.interrupted = [] { return false; }, .taken = taken},
+                     [&](const at::Tensor& x) { return x.defined() ? loaded.forward(x) : x; });
   if (!scores || found.samples == 0)
     throw base::Error(base::Fault::input, "the validation set has no sample that can be read");
   found.metrics = shown("validation", task->metrics(), *scores);

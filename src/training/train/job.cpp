@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/archive_views.h"
 #include "base/error.h"
 #include "parallel/methods/own_pace.h"
 #include "parallel/optimize/catalog.h"
@@ -71,6 +72,12 @@ nn::Net make_net(const experiment::Experiment& experiment, const data::Dataset& 
             int(dataset.outputs()));
 }
 
+std::string_view why_no_chain(nn::Net& net, const data::Dataset& dataset) {
+  if (!net.body().is_chain()) return "this model also adds its input to its output";
+  const auto* weather = dynamic_cast<const data::Following*>(&dataset.whole());
+  return weather && weather->steps() > 1 ? "this loss runs the model for several steps" : "";
+}
+
 methods::Holding holding_of(const experiment::Experiment& experiment, nn::Net& net,
                             const data::Dataset& dataset, int rank, int ranks) {
   const methods::Entry& method = methods::method(experiment.strategy.name);
@@ -78,17 +85,12 @@ methods::Holding holding_of(const experiment::Experiment& experiment, nn::Net& n
       methods::holding_of(method, experiment.strategy.settings, nn::layout_of(net),
                           {rank, ranks, experiment.global_batch_size});
   if (holding.kind != methods::Holding::Kind::shard) return holding;
-  const auto refuse = [&](std::string_view why) {
+  if (const std::string_view why = why_no_chain(net, dataset); !why.empty())
     throw base::Error(
         base::Fault::usage,
         fmt::format("method = {}: runs each block of the model once, in a chain, but {}; use zero "
                     "with stage = 1, or a method that does not split the model",
                     method.name, why));
-  };
-  if (!net.body().is_chain()) refuse("this model also adds its input to its output");
-  if (const auto* weather = dynamic_cast<const data::Following*>(&dataset.whole());
-      weather && weather->steps() > 1)
-    refuse("this loss runs the model for several steps");
   return holding;
 }
 
@@ -110,7 +112,7 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
       element(nn::element_of(precision)),
       task(task_of(*training)),
       net(make_net(experiment, *training)),
-      evaluated(make_net(experiment, *training)),
+      evaluated(method.splits() ? net : make_net(experiment, *training)),
       axes(net.order() == nn::Order::channels_last ? data::Axes::channels_last
                                                    : data::Axes::channels_first),
       layout(nn::layout_of(net)),
@@ -221,7 +223,7 @@ std::optional<std::vector<nn::Score>> Job::evaluate(const data::Dataset& dataset
   return scores;
 }
 
-nn::Net& Job::fill_evaluated() {
+void Job::fill_evaluated() {
   driver.evaluation_weights(copies.weights, copies.buffers);
   if (experiment.buffers == experiment::Buffers::first) {
     copies.buffers.copy(replica.buffers);  // the method may have left their mean
@@ -229,7 +231,14 @@ nn::Net& Job::fill_evaluated() {
   } else {
     group.all_reduce(copies.buffers, part.trains ? 1.0 / double(trainers.size()) : 0);
   }
-  return evaluated;
+}
+
+base::Archive Job::lend_evaluated() {
+  if (!held.split()) return nn::lend(evaluated);
+  nn::bind_buffers(net, copies.buffers);
+  base::Archive buffers = nn::lend_buffers(net);
+  nn::bind_buffers(net, replica.buffers);
+  return buffers;
 }
 
 void Job::finish() {
@@ -243,11 +252,11 @@ void Job::finish() {
 void Job::save(base::Archive& archive, std::string_view without) {
   const auto nested = [&](std::string_view prefix, const auto& fill) {
     if (prefix == without) return;
-    base::Archive part;
+    base::Archive part = base::Archive::borrowing();
     fill(part);
     archive.nest(prefix, part);
   };
-  nested("model", [&](base::Archive& part) { nn::save(net, part); });
+  archive.nest("model", held.split() ? nn::lend_buffers(net) : nn::lend(net));
   nested("optimizer", [&](base::Archive& part) { optimizer->save(part); });
   nested("strategy", [&](base::Archive& part) { driver.save(part); });
   nested("schedule", [&](base::Archive& part) { rate.save(part); });
@@ -261,14 +270,29 @@ void Job::save(base::Archive& archive, std::string_view without) {
 }
 
 void Job::load(std::string_view part, const base::Archive& archive) {
-  if (part == "model") nn::load(net, archive);
-  if (part == "optimizer") optimizer->load(archive);
+  if (part == "model") load_model(nn::flat_weights(archive, layout, net.order(), element), archive);
+  if (part == "optimizer") load_optimizer(archive);
   if (part == "strategy") driver.load(archive);
   if (part == "schedule") rate.load(archive);
   if (part == "loss_scale") loss_scale.load(archive);
   if (part == "samples") worker.load(archive);
   if (part == "samples" && methods::has_auto_speeds(experiment.strategy.settings))
     load_speeds(archive);
+}
+
+void Job::load_model(const base::Archive::Entry& flat_weights, const base::Archive& buffers) {
+  nn::load_buffers(net, buffers);
+  base::selected(flat_weights, held.shard.ranges)
+      .read(0, {static_cast<std::byte*>(replica.weights.data()), replica.weights.bytes()});
+}
+
+/// An optimizer's entries of the weights' type have one element for each parameter.
+void Job::load_optimizer(base::Archive archive) {
+  const auto count = std::int64_t(layout.parameter_count());
+  for (auto& [name, entry] : archive.entries())
+    if (held.split() && entry.element == element)
+      entry = base::selected(archive.at(name, element, {count}), held.shard.ranges);
+  optimizer->load(archive);
 }
 
 /// The position in an epoch says which samples are left only with the shares that led to it.

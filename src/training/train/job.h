@@ -41,6 +41,9 @@ std::unique_ptr<data::Dataset> open_data(const experiment::Experiment& experimen
 /// The experiment's model for such samples, with all weights zero.
 nn::Net make_net(const experiment::Experiment& experiment, const data::Dataset& dataset);
 
+/// Why the blocks of `net` cannot run one by one on these data; empty if they can.
+std::string_view why_no_chain(nn::Net& net, const data::Dataset& dataset);
+
 /// What a rank holds of `net`. Throws Error{usage} if the method cannot split this model or task.
 methods::Holding holding_of(const experiment::Experiment& experiment, nn::Net& net,
                             const data::Dataset& dataset, int rank, int ranks);
@@ -68,18 +71,24 @@ class Job {
   std::optional<std::vector<nn::Score>> evaluate(const data::Dataset& dataset, std::int64_t epoch,
                                                  const Evaluation::Between& between);
 
-  /// Collective. The net that is evaluated: a second one, bound to copies that the method fills,
-  /// with the running statistics that the experiment's policy chooses.
-  nn::Net& fill_evaluated();
+  /// Collective. Fills `copies` with the weights that the method chooses, and the running
+  /// statistics that the experiment's policy chooses.
+  void fill_evaluated();
+  /// Those values by name, without a copy; of a split model only the running statistics.
+  base::Archive lend_evaluated();
   /// Collective. The end of training: leaves the running statistics that are evaluated.
   void finish();
 
   /// Everything that changes in training but the position in it, under the names of its parts.
   static constexpr std::string_view parts[] = {"model",    "optimizer",  "strategy",
                                                "schedule", "loss_scale", "samples"};
-  /// Only the part "strategy" needs the other ranks.
+  /// Only the part "strategy" needs the other ranks. Large entries are lent, not copied. Of a split
+  /// model, "model" has only the running statistics, and "optimizer" the state of this rank's
+  /// shard.
   void save(base::Archive& archive, std::string_view without = {});
+  /// Both take this rank's shard out of the state of the whole model.
   void load(std::string_view part, const base::Archive& archive);
+  void load_model(const base::Archive::Entry& flat_weights, const base::Archive& buffers);
 
   const experiment::Experiment& experiment;
   Phases phases;
@@ -98,7 +107,7 @@ class Job {
   nn::LossScale loss_scale;
   base::Element element;
   std::unique_ptr<nn::Task> task;
-  nn::Net net, evaluated;
+  nn::Net net, evaluated;  ///< The second is bound to `copies`, or is the first if that is split.
   data::Axes axes;
   layout::Layout layout;  ///< of the whole model
   methods::Held held;
@@ -112,6 +121,7 @@ class Job {
   methods::Driver driver;
 
  private:
+  void load_optimizer(base::Archive archive);
   void load_speeds(const base::Archive& archive);
   base::Vector optimizer_memory(std::size_t count);
 };

@@ -81,6 +81,7 @@ TEST_P(EveryMethod, GoesOnFromWhatARankSavedWhenAnotherWasLost) {
                                              {"slow_steps", std::int64_t(1)},
                                              {"fast_steps", std::int64_t(3)}});
   made.evaluate_every_steps = 2;  // All ranks meet, so none falls far behind.
+  if (methods::method(GetParam()).splits()) made.checkpoint_every_steps = 2;  // It has no rescue.
   int questions = 0;
   const auto fails = [&](int rank) {
     if (rank == 1 && ++questions == 18) throw base::Error(base::Fault::environment, "gone");
@@ -94,7 +95,7 @@ TEST_P(EveryMethod, GoesOnFromWhatARankSavedWhenAnotherWasLost) {
   EXPECT_EQ(std::ranges::count(resumed.steps, 0, &store::Step::rank),
             resumed.outcome.steps - steps);
   const methods::Entry& method = methods::method(GetParam());
-  if (!method.traits(method.defaults()).gradients_only) return;
+  if (!method.splits() && !method.traits(method.defaults()).gradients_only) return;
   EXPECT_EQ(largest_difference(run(quick("whole"), 3).weights, resumed.weights), 0);
 }
 

@@ -16,6 +16,7 @@
 #include "metering/store/file_name.h"
 #include "metering/store/spare_folder.h"
 #include "training/train/earlier_record.h"
+#include "training/train/memory_limits.h"
 
 namespace parajoule::train {
 namespace {
@@ -314,6 +315,8 @@ void Recorder::finish(store::State state, std::string_view why) {
     say_cost();
   }
   join_wall_meters();
+  if (const auto peak = peak_resident_bytes())
+    add_note(store::Severity::note, fmt::format("{}{:.0f} bytes", store::peak_memory, *peak));
   write();
   bad_samples_.finish();
   if (record_) finish_record(state, why);

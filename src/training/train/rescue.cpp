@@ -6,6 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "runs/launch/run_folder.h"
+#include "training/nn/archived.h"
+
 namespace parajoule::train {
 namespace {
 
@@ -30,15 +33,31 @@ bool is_a_lost_rank(const std::exception& error) {
          dynamic_cast<const AgreedEnd*>(ours) == nullptr;
 }
 
+std::string without_rescue(const std::string& folder) {
+  const auto checkpoint = launch::newest_checkpoint(folder);
+  return "a split model cannot be saved without all its ranks; the same command " +
+         (checkpoint ? "resumes from " + checkpoint->string()
+                     : "resumes from a checkpoint if a host has one, but this host has none");
+}
+
 }  // namespace
 
-Rescue::Rescue(Job& job) : job_(job), keeps_(keeps_a_copy(job)) {}
+Rescue::Rescue(Job& job) : job_(job), keeps_(keeps_a_copy(job)) {
+  buffers_.nest("model", nn::lend_buffers(job.net));
+}
 
 void Rescue::keep(const Position& position) {
   if (keeps_ && monotonic_now() >= due_) renew(position);
 }
 
 void Rescue::renew(const Position& position) {
+  if (job_.held.split()) return;
+  if (job_.traits.one_model) {
+    base::Archive schedule;
+    job_.rate.save(schedule);
+    last_step_ = LastStep{position, buffers_.owning()};
+    return last_step_->state.nest("schedule", schedule);
+  }
   // Ranks that meet after unequal numbers of steps can start anew only between two rounds.
   const std::int64_t steps = position.steps + std::ssize(position.ahead);
   if (job_.traits.pace == methods::Pace::own ? position.steps == 0
@@ -47,10 +66,24 @@ void Rescue::renew(const Position& position) {
   const base::Seconds before = time_of_this_thread();
   if (job_.worker.weights().finite() && job_.worker.buffers().finite()) {
     copy_.reset();
-    copy_ = gather_alone(job_, position);
+    Checkpoint lent = gather_alone(job_, position);
+    lent.shared = lent.shared.owning();
+    copy_ = std::move(lent);
   }
   constexpr double share_of_time = 0.005;
   due_ = monotonic_now() + (time_of_this_thread() - before) / share_of_time;
+}
+
+std::optional<Checkpoint> Rescue::take() {
+  const auto last = std::exchange(last_step_, std::nullopt);
+  if (!last) return std::exchange(copy_, std::nullopt);
+  if (!job_.worker.weights().finite() || !job_.worker.buffers().finite()) return std::nullopt;
+  Checkpoint live = gather_alone(job_, last->position);
+  base::Archive& all = live.shared;
+  std::erase_if(all.entries(),
+                [](const auto& entry) { return entry.first.starts_with("schedule."); });
+  for (const auto& [name, entry] : last->state.entries()) all.entries()[name] = entry;
+  return live;
 }
 
 std::optional<std::string> Rescue::save(const std::exception& error,
@@ -58,6 +91,7 @@ std::optional<std::string> Rescue::save(const std::exception& error,
   const bool same_disk =
       dynamic_cast<const Unwritten*>(&error) != nullptr && job_.group.nodes().count() == 1;
   if (!is_a_lost_rank(error) || same_disk) return std::nullopt;
+  if (job_.held.split() && job_.group.rank() == 0) return without_rescue(job_.experiment.folder);
   return write(checkpoints,
                "start the same command again to resume, with this host among the ranks");
 }
@@ -70,7 +104,7 @@ std::optional<std::string> Rescue::save_now(const Position& position,
 }
 
 std::optional<std::string> Rescue::write(const Checkpoints& checkpoints, std::string_view advice) {
-  auto copy = std::exchange(copy_, std::nullopt);
+  auto copy = take();
   if (!copy) return std::nullopt;
   const std::int64_t steps = copy->shared.whole("position.steps");
   try {

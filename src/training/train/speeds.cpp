@@ -69,10 +69,9 @@ std::vector<double> measure_speeds(Training& run) {
   Job& job = run.job;
   std::vector<double> speeds(std::size_t(run.control.size()));
   if (job.part.trains) {
-    base::Archive model;
-    nn::save(job.net, model);
+    const base::Archive buffers = nn::lend_buffers(job.net).owning();
     speeds[std::size_t(run.control.rank())] = trial_samples_per_second(job);
-    nn::load(job.net, model);
+    nn::load_buffers(job.net, buffers);
     job.worker.gradients().fill(0);
     job.phases.take();  // These passes are part of the start-up, not of the first step.
   }

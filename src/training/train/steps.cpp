@@ -90,18 +90,19 @@ void Steps::take_step() {
   if (stop_ && ++steps_since_stop_ == 3 && !run_.nan.lost())
     if (const auto saved = run_.rescue.save_now(at_, run_.checkpoints)) run_.reporter.note(*saved);
   Standing own;
-  if (shares_.takes(own_step())) {
+  const bool takes = shares_.takes(own_step());
+  if (takes) {
     compute();
     const ModelWorker& worker = job_.worker;
     const bool finite = std::isfinite(worker.loss_sum());
     run_.nan.see(own_steps() + 1, finite);
     if (finite) own = {double(worker.samples()), worker.loss_sum(), worker.wrong().value_or(0)};
-    record(worker.samples());
   }
   const base::Seconds now = monotonic_now();
   own.seconds = (now - std::exchange(stepped_, now)).count() / shares_.ranks;
   at_.ahead.push_back(own);
-  if (!run_.nan.lost()) run_.rescue.keep(at_);
+  run_.nan.lost() ? run_.rescue.skip() : run_.rescue.keep(at_);
+  if (takes) record(job_.worker.samples());
 }
 
 void Steps::compute() {
@@ -144,7 +145,7 @@ void Steps::record(std::int64_t samples) {
   const base::Seconds waited = job_.phases.total(Phase::exposed_communication);
   const std::uint64_t sent = job_.group.traffic().bytes;
   run_.recorder.step({.rank = run_.control.rank(),
-                      .step = own_steps(),
+                      .step = own_steps() - 1,
                       .seconds = run_.recorder.now(),
                       .samples = samples,
                       .loss = job_.worker.loss_sum() / double(samples),  // NaN without samples

@@ -32,7 +32,9 @@ void loop(Training& run, Elasticity& elasticity) {
   if (run.experiment.keep_best && run.at.steps > 0)
     collect_best(run.experiment.folder, run.control);
   std::optional<Best> best;
-  if (run.experiment.keep_best && run.control.rank() == 0) best.emplace(run.experiment.folder);
+  if (run.experiment.keep_best && (run.control.rank() == 0 || run.job.held.split()))
+    best.emplace(run.experiment.folder);
+  if (best && run.job.held.split()) best->agree(run.control);
   while (!run.done()) {
     Meeting meeting{};
     run.job.driver.train([&] { meeting = steps->take(); });

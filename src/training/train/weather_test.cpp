@@ -106,7 +106,7 @@ TEST_F(Weather, FineTuningBeginsWithTheBestWeights) {
   experiment::Experiment second = weather("second", {{"ahead", std::int64_t(2)}});
   second.start_from = best->string();
   second.learning_rate = 0;
-  const auto kept = read_weights(*best).values.entries();
+  const auto kept = read_weights(*best).values.owning().entries();
   const auto found = run(second, 2).weights;
   EXPECT_EQ(largest_difference({kept.begin(), kept.end()}, found), 0);
   second.learning_rate = 0.02;

@@ -1,6 +1,7 @@
 #include "training/train/weights.h"
 
 #include <algorithm>
+#include <bit>
 #include <limits>
 #include <string>
 #include <utility>
@@ -18,6 +19,19 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::string_view best_name = "best.ckpt";
+
+void put_best(base::Archive& archive, const Weights& weights, double loss, std::int64_t epoch) {
+  archive.nest("model", weights.values);
+  archive.nest("learnt", weights.learnt);
+  archive.put("loss", loss);
+  archive.put("epoch", epoch);
+}
+
+/// The shards of better weights get other names, so the old ones stay until `best.ckpt` is
+/// replaced.
+std::string stem_for(double loss) {
+  return fmt::format("best.{:016x}", std::bit_cast<std::uint64_t>(loss));
+}
 
 }  // namespace
 
@@ -37,39 +51,67 @@ std::int64_t evaluated_epoch(const base::Archive& checkpoint) {
 }
 
 Weights read_weights(const fs::path& file) {
-  const base::Archive all = read_archive(file);
+  const base::Archive all = open_archive(file).content;
   // Where ranks differ, the weights that are evaluated are none of theirs.
-  for (const std::string_view part : {"evaluated", "model"})
-    if (base::Archive found = all.part(part); !found.entries().empty())
-      return {
-          .values = std::move(found), .learnt = all.part("learnt"), .epoch = evaluated_epoch(all)};
+  Weights weights{.values = all.part("evaluated"),
+                  .learnt = all.part("learnt").owning(),
+                  .epoch = evaluated_epoch(all),
+                  .split = is_split(all)};
+  if (weights.values.entries().empty()) weights.values = all.part("model");
+  if (weights.split)
+    weights.values.entries().merge(whole_parameters(all, open_rank_files(file, all)).entries());
+  if (!weights.values.entries().empty()) return weights;
+  if (all.holds("shard.weights"))
+    throw base::Error(base::Fault::input,
+                      fmt::format("{}: has only one rank's shard of the weights; name the run's "
+                                  "folder, or the checkpoint without `rank` in its name",
+                                  file.string()));
   throw base::Error(base::Fault::input, fmt::format("{}: contains no weights", file.string()));
 }
 
 void collect_best(const fs::path& run_folder, comm::Communicator& group) {
   const fs::path file = run_folder / best_name;
   base::Archive best;
-  if (std::error_code unread; fs::exists(file, unread)) best = read_archive(file);
+  if (std::error_code unread; fs::exists(file, unread)) best = open_archive(file).content;
   const double loss =
       best.holds("loss") ? best.number("loss") : std::numeric_limits<double>::infinity();
   const int holder = int(group.minimum(loss > group.minimum(loss) ? group.size() : group.rank()));
   if (holder == 0) return;
-  best = archive_of(holder, group, best);
+  best = send_archive(holder, group, best, group.rank() == 0 ? std::optional(file) : std::nullopt);
   if (group.rank() == 0) write_archive(file, best);
 }
 
 Best::Best(fs::path run_folder) : file_(std::move(run_folder) / best_name) {
-  if (std::error_code unread; fs::exists(file_, unread)) loss_ = read_archive(file_).number("loss");
+  if (std::error_code unread; fs::exists(file_, unread))
+    loss_ = open_archive(file_).content.number("loss");
+}
+
+void Best::agree(comm::Communicator& group) {
+  group.broadcast(base::Vector(std::span(&loss_, 1)), 0);
 }
 
 void Best::keep(const Weights& weights, double loss, std::int64_t epoch) {
   base::Archive archive;
-  archive.nest("model", weights.values);
-  archive.nest("learnt", weights.learnt);
-  archive.put("loss", loss);
-  archive.put("epoch", epoch);
+  put_best(archive, weights, loss, epoch);
   write_archive(file_, archive);
+  replaced_by(loss);
+}
+
+void Best::keep_split(const Weights& rest, double loss, Checkpoint shards,
+                      Checkpoints& checkpoints) {
+  put_best(shards.shared, rest, loss, rest.epoch);
+  if (checkpoints.save_as({std::string(best_name), stem_for(loss)}, std::move(shards)))
+    replaced_by(loss);
+}
+
+void Best::replaced_by(double loss) {
   loss_ = loss;
+  std::error_code ignored;  // another rank may be quicker
+  for (const auto& entry : fs::directory_iterator(file_.parent_path(), ignored)) {
+    const std::string name = entry.path().filename(), kept = stem_for(loss);
+    if (name.starts_with("best.") && name.find(".rank") == kept.size() && !name.starts_with(kept))
+      fs::remove(entry.path(), ignored);
+  }
 }
 
 }  // namespace parajoule::train

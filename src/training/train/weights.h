@@ -10,6 +10,7 @@
 
 #include "base/archive.h"
 #include "parallel/comm/communicator.h"
+#include "training/train/checkpoint.h"
 
 namespace parajoule::train {
 
@@ -25,12 +26,14 @@ struct Weights {
   base::Archive values;  ///< with running statistics, as nn/archived.h stores them
   base::Archive learnt;  ///< what they were trained to do (learnt.h); of earlier versions: nothing
   std::int64_t epoch = 0;  ///< of their last evaluation, from 0
+  bool split = false;      ///< No rank of their training held all of them.
 };
 
 /// The last epoch that was evaluated before a checkpoint was written; 0 if none was.
 std::int64_t evaluated_epoch(const base::Archive& checkpoint);
 
-/// Those that were evaluated. Throws as `read_archive`, and Error{input} if the file holds none.
+/// Those that were evaluated; the entries refer to the files. Throws as `read_archive` and
+/// `open_rank_files`, and Error{input} if the file holds none.
 Weights read_weights(const std::filesystem::path& file);
 
 /// Collective. Gives rank 0 the best `best.ckpt` of all ranks' folders, since an earlier start may
@@ -43,10 +46,18 @@ class Best {
   /// Goes on where a former start in this folder ended.
   explicit Best(std::filesystem::path run_folder);
 
+  /// Collective. Gives all ranks the loss that rank 0 has found.
+  void agree(comm::Communicator& group);
+
   bool improves(double loss) const { return loss < loss_; }
   void keep(const Weights& weights, double loss, std::int64_t epoch);
+  /// Collective. The same for a split model, whose parameters are in `shards`.
+  void keep_split(const Weights& rest, double loss, Checkpoint shards, Checkpoints& checkpoints);
 
  private:
+  /// Removes the shards of earlier weights.
+  void replaced_by(double loss);
+
   std::filesystem::path file_;
   double loss_ = std::numeric_limits<double>::infinity();
 };

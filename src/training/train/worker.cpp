@@ -104,7 +104,7 @@ void ModelWorker::save(base::Archive& archive) const {
 void ModelWorker::load(const base::Archive& archive) {
   parts_.batches.load(archive);
   const auto stored = archive.entries().find("losses");
-  if (stored != archive.entries().end() && !stored->second.bytes.empty())
+  if (stored != archive.entries().end() && stored->second.size() > 0)
     archive.get("losses", losses());
 }
 

@@ -52,7 +52,8 @@ Traits traits(const Settings& settings) {
           .services = true,
           .fences = true,
           .elastic = true,
-          .needs = needs_of_speeds(settings)};
+          .needs = needs_of_speeds(settings),
+          .spares = 2};
 }
 
 }  // namespace

@@ -94,7 +94,8 @@ Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& setting
 }
 
 Traits traits(const Settings&) {
-  return {.pace = Pace::loose, .drift = drift_on_a_graph, .fences = true, .elastic = true};
+  return {
+      .pace = Pace::loose, .drift = drift_on_a_graph, .fences = true, .elastic = true, .spares = 1};
 }
 
 }  // namespace

@@ -29,7 +29,8 @@ inline Traits gossip_traits(const Settings& settings) {
                 .drift = usual_drift,
                 .round = settings.whole("period"),
                 .fences = true,
-                .elastic = true};
+                .elastic = true,
+                .spares = gossips_freely(settings) ? 3 : 1};
   if (!gossips_freely(settings)) return stated;
   stated.pace = Pace::own;
   stated.lead = unlimited_lead;

@@ -82,8 +82,12 @@ Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& setting
 }
 
 Traits traits(const Settings&) {
-  return {
-      .pace = Pace::loose, .drift = usual_drift, .services = true, .fences = true, .elastic = true};
+  return {.pace = Pace::loose,
+          .drift = usual_drift,
+          .services = true,
+          .fences = true,
+          .elastic = true,
+          .spares = 2};
 }
 
 }  // namespace

@@ -114,7 +114,8 @@ Traits traits(const Settings& settings) {
           .round = settings.whole("period"),
           .fences = true,
           .elastic = true,
-          .outer_optimizer = true};
+          .outer_optimizer = true,
+          .spares = 3};
 }
 
 }  // namespace

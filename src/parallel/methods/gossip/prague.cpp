@@ -228,7 +228,8 @@ Traits traits(const Settings& settings) {
                 .drift = usual_drift,
                 .services = dynamic,
                 .fences = true,
-                .elastic = true};
+                .elastic = true,
+                .spares = dynamic ? 1 : 0};
   if (dynamic) stated.needs = needs_of_speeds(settings);
   return stated;
 }

@@ -159,7 +159,8 @@ Traits traits(const Settings& settings) {
   return {.pace = Pace::loose,
           .drift = drift_on_a_graph * (1 + settings.whole("late")),
           .fences = true,
-          .elastic = true};
+          .elastic = true,
+          .spares = 2};
 }
 
 }  // namespace

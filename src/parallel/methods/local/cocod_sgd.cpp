@@ -85,7 +85,7 @@ void CocodSgd::load(const base::Archive& archive) {
 
 Traits traits(const Settings& settings) {
   const std::int64_t steps = 2 * settings.whole("period");
-  return {.pace = Pace::common, .drift = steps, .round = steps};
+  return {.pace = Pace::common, .drift = steps, .round = steps, .spares = 2};
 }
 
 }  // namespace

@@ -295,7 +295,8 @@ Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& setting
 Traits traits(const Settings& settings) {
   const std::int64_t skip = settings.whole("global_skip");
   Traits stated{.pace = Pace::common,
-                .drift = skip == 0 ? 1 : 2 * skip + std::max(settings.whole("wait"), skip / 2)};
+                .drift = skip == 0 ? 1 : 2 * skip + std::max(settings.whole("wait"), skip / 2),
+                .spares = 2};
   for (const char* option : {"cooldown_epochs", "warmup_epochs"})
     if (is_given(settings, option) || settings.whole(option) != 0)
       stated.needs.push_back({Need::Kind::epochs, option});

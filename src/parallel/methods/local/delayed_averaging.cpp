@@ -39,7 +39,7 @@ void DelayedAveraging::step(Worker& worker) {
   if (worker.progress().samples > 0) worker.update();
 }
 
-Traits traits(const Settings&) { return {.pace = Pace::common, .drift = 1}; }
+Traits traits(const Settings&) { return {.pace = Pace::common, .drift = 1, .spares = 1}; }
 
 }  // namespace
 

@@ -95,7 +95,8 @@ Traits traits(const Settings& settings) {
           .drift = 1,
           .round = settings.whole("period"),
           .elastic = true,
-          .outer_optimizer = true};
+          .outer_optimizer = true,
+          .spares = 2};
 }
 
 }  // namespace

@@ -164,7 +164,8 @@ Traits traits(const Settings& settings) {
   const bool adaptive = settings.flag("adaptive");
   // An adaptive period is not known here. A rank that is further ahead waits for shared decisions.
   const std::int64_t steps = adaptive ? 8 : 2 * settings.whole("period");
-  Traits stated{.pace = Pace::common, .drift = steps, .round = steps, .accumulates = true};
+  Traits stated{
+      .pace = Pace::common, .drift = steps, .round = steps, .accumulates = true, .spares = 3};
   if (adaptive) stated.needs = {{Need::Kind::clock, "adaptive"}};
   return stated;
 }

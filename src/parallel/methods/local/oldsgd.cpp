@@ -112,7 +112,7 @@ Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& setting
 
 Traits traits(const Settings& settings) {
   const std::int64_t steps = 2 * settings.whole("period");
-  return {.pace = Pace::common, .drift = steps, .round = steps};
+  return {.pace = Pace::common, .drift = steps, .round = steps, .spares = 2};
 }
 
 }  // namespace

@@ -64,7 +64,8 @@ Traits traits(const Settings& settings) {
           .lead = unlimited_lead,
           .serving = Serving::weights,
           .parameter_servers = int(settings.whole("servers")),
-          .needs = needs_of_speeds(settings)};
+          .needs = needs_of_speeds(settings),
+          .spares = 1};
 }
 
 }  // namespace

@@ -255,7 +255,9 @@ Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& setting
   return equal_shares(rank, ranks, nodes, settings);
 }
 
-Traits traits(const Settings&) { return {.pace = Pace::common, .drift = 1, .accumulates = true}; }
+Traits traits(const Settings&) {
+  return {.pace = Pace::common, .drift = 1, .accumulates = true, .spares = 2};
+}
 
 }  // namespace
 

@@ -164,7 +164,7 @@ Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& setting
 
 Traits traits(const Settings& settings) {
   const std::int64_t width = settings.whole("width");
-  Traits stated{.pace = Pace::common, .drift = width, .round = width};
+  Traits stated{.pace = Pace::common, .drift = width, .round = width, .spares = int(width)};
   if (settings.word("codec") != "none") stated.needs = {{Need::Kind::polling, "codec"}};
   return stated;
 }

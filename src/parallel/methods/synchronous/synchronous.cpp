@@ -57,7 +57,8 @@ Traits traits(const Settings& settings) {
           .drift = 1,
           .gradients_only = !compresses(settings),
           .scratch_gradients = Cut(settings).kind == Cut::Kind::by_times,
-          .one_model = true};
+          .one_model = true,
+          .spares = compresses(settings) && !compression_in(settings).overlaps ? 1 : 0};
 }
 
 }  // namespace

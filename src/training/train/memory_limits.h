@@ -1,0 +1,50 @@
+#pragma once
+
+// The memory that a rank needs, may have, and has had. All numbers are bytes.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "metering/meter/open.h"
+
+namespace parajoule::train {
+
+/// What a rank needs beside the program and the data.
+struct MemoryNeed {
+  double weights = 0;  ///< with their gradients
+  double buffers = 0;  ///< for gathered blocks, and for the weights to evaluate
+  double optimizer = 0;
+  // The others are estimates, on which no refusal may rest.
+  double spares = 0;
+  double rescue = 0;
+  double activations = 0;
+
+  double total() const { return weights + buffers + optimizer + spares + rescue + activations; }
+};
+
+struct MemoryLimit {
+  enum class Covers : std::uint8_t { all, shared_memory, private_memory };
+  std::string name;
+  Covers covers;
+  double bytes;        ///< for each rank
+  double program = 0;  ///< of those, what this process has taken already
+
+  /// The part of `need` that counts against this limit.
+  double counted(const MemoryNeed& need) const;
+};
+
+/// How many ranks, with this one, are known to share its node and its control group.
+struct Neighbours {
+  int on_node = 1;
+  int in_control_group = 1;
+};
+
+/// The limits of this process. Swap counts as memory.
+std::vector<MemoryLimit> memory_limits(Neighbours neighbours, const meter::Options& system = {});
+
+/// The most that this process has had resident, with the pages of other ranks that it has touched.
+std::optional<double> peak_resident_bytes();
+
+}  // namespace parajoule::train

@@ -1,0 +1,145 @@
+#include "training/train/memory_need.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/error.h"
+#include "parallel/optimize/catalog.h"
+#include "runs/terminal/numbers.h"
+#include "training/nn/profile.h"
+#include "training/train/job.h"
+
+namespace parajoule::train {
+namespace {
+
+std::string bytes_text(double bytes) {
+  const terminal::Prefix prefix = terminal::prefix_of(bytes);
+  return fmt::format("{} {}B", terminal::three_digits(bytes / prefix.factor), prefix.sign);
+}
+
+/// The elements that an optimizer asks for.
+double state_of(const experiment::Choice& optimizer, const layout::Layout& layout) {
+  double elements = 0;
+  optimize::optimizer(optimizer.name).make(optimizer.settings, layout, [&](std::size_t count) {
+    elements += double(count);
+    return base::Vector();
+  });
+  return elements;
+}
+
+}  // namespace
+
+MemoryPlan::MemoryPlan(experiment::Experiment experiment, nn::Net net,
+                       const data::Dataset& training, std::int64_t validation_samples)
+    : experiment_(std::move(experiment)),
+      net_(std::move(net)),
+      layout_(nn::layout_of(net_)),
+      element_bytes_(double(base::bytes_of(nn::element_of(nn::precision(experiment_.precision))))),
+      chain_(why_no_chain(net_, training).empty()),
+      batch_(std::min(experiment_.local_batch_size, training.size())),
+      evaluation_batch_(std::min(experiment_.evaluation_batch_size, validation_samples)) {
+  holding_of(experiment_, net_, training, 0, experiment_.ranks);
+}
+
+methods::Holding MemoryPlan::holding(const experiment::Choice& method, int rank, int ranks) const {
+  return methods::holding_of(methods::method(method.name), method.settings, layout_,
+                             {rank, ranks, experiment_.global_batch_size});
+}
+
+MemoryNeed MemoryPlan::certain(const experiment::Choice& method, int rank, int ranks) const {
+  const methods::Holding held = holding(method, rank, ranks);
+  const std::size_t whole = layout_.parameter_count();
+  const std::size_t own = held.kind == methods::Holding::Kind::shard ? held.shard.count() : whole;
+  const bool one_model = methods::method(method.name).traits(method.settings).one_model;
+  return {.weights = 2 * element_bytes_ * double(own),
+          .buffers = element_bytes_ * double(held.buffered + (one_model ? 0 : whole)),
+          .optimizer = element_bytes_ *
+                       state_of(experiment_.optimizer, layout::layout_of(layout_, held.shard))};
+}
+
+MemoryNeed MemoryPlan::expected(const experiment::Choice& method, int ranks) {
+  const methods::Traits traits = methods::method(method.name).traits(method.settings);
+  MemoryNeed need = certain(method, 0, ranks);
+  const double weights = need.weights / 2;
+  need.spares = traits.spares * weights;
+  // An elastic run keeps another copy for its next generation.
+  need.rescue =
+      (weights + need.optimizer) * (int(!traits.one_model && ranks > 1) + int(experiment_.elastic));
+  need.activations = activations();
+  return need;
+}
+
+/// Training keeps the output of every layer. Any pass works on about three of the largest, and
+/// evaluation reuses the memory of training.
+double MemoryPlan::activations() {
+  if (activations_) return *activations_;
+  const layout::Profile profile = nn::profile_of(net_);
+  std::int64_t working = 0;
+  for (const layout::LayerProfile& layer : profile.layers)
+    working = std::max(working, 3 * layer.activation_bytes);
+  const double training = double(batch_) * double(profile.total().activation_bytes + working);
+  const double evaluation = double(evaluation_batch_) * double(working);
+  return activations_.emplace(std::max(training, evaluation) * element_bytes_ / sizeof(float));
+}
+
+std::string MemoryPlan::text() {
+  const int ranks = experiment_.ranks;
+  const MemoryNeed need = expected(experiment_.strategy, ranks);
+  std::vector<std::string> parts;
+  for (const auto& [name, bytes] : {std::pair{"weights and gradients", need.weights},
+                                    {"optimizer", need.optimizer},
+                                    {"method", need.buffers + need.spares},
+                                    {"rescue copy", need.rescue},
+                                    {"activations", need.activations}})
+    if (bytes > 0) parts.push_back(fmt::format("{} {}", name, bytes_text(bytes)));
+  std::string line = fmt::format("each rank needs about {} of memory beside program and data ({})",
+                                 bytes_text(need.total()), fmt::join(parts, ", "));
+  const experiment::Choice& method = experiment_.strategy;
+  if (const methods::Holding held = holding(method, 0, ranks);
+      held.split() && method.settings.entries().contains("groups"))
+    line += fmt::format("; {}.groups = {}", method.name, ranks / held.model_parallel);
+  return line;
+}
+
+void MemoryPlan::require_fit(const std::vector<MemoryLimit>& limits, int ranks_on_node) {
+  // The last rank has the smallest shard.
+  const MemoryNeed least = certain(experiment_.strategy, experiment_.ranks - 1, experiment_.ranks);
+  for (const MemoryLimit& limit : limits) {
+    if (limit.counted(least) <= limit.bytes) continue;
+    throw base::Error(
+        base::Fault::environment,
+        fmt::format("the model does not fit: with method = {}, each rank needs at least {}, but {} "
+                    "leaves it {}; {}",
+                    experiment_.strategy.name, bytes_text(limit.counted(least)), limit.name,
+                    bytes_text(limit.bytes), remedy(limits, ranks_on_node)));
+  }
+}
+
+/// More ranks come on more nodes like this one.
+std::string MemoryPlan::remedy(const std::vector<MemoryLimit>& limits, int ranks_on_node) {
+  constexpr int most_ranks = 1024;
+  const auto fits = [&](const MemoryNeed& need) {
+    return std::ranges::all_of(limits, [&](const MemoryLimit& limit) {
+      return limit.program + limit.counted(need) <= limit.bytes;
+    });
+  };
+  const bool layerwise = optimize::optimizer(experiment_.optimizer.name).layerwise;
+  for (int ranks = experiment_.ranks; chain_ && ranks <= most_ranks; ranks += ranks_on_node)
+    for (const methods::Entry& entry : methods::methods()) {
+      if (!entry.splits()) continue;
+      const experiment::Choice method{.name = std::string(entry.name),
+                                      .settings = entry.defaults()};
+      if (!fits(certain(method, 0, ranks)) || !fits(expected(method, ranks))) continue;
+      return fmt::format(
+          "method = {}{} would fit with ranks = {}{}{}", entry.name,
+          entry.name == experiment_.strategy.name ? " with its default options" : "", ranks,
+          ranks > ranks_on_node ? fmt::format(", {} on each node", ranks_on_node) : "",
+          layerwise ? ", and needs another optimizer" : "");
+    }
+  return "give each rank more memory, or use a smaller model";
+}
+
+}  // namespace parajoule::train

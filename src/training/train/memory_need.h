@@ -1,0 +1,45 @@
+#pragma once
+
+// The memory that the ranks of an experiment will need, and whether they can have it.
+
+#include <string>
+#include <vector>
+
+#include "parallel/methods/holding.h"
+#include "training/data/dataset.h"
+#include "training/experiment/experiment.h"
+#include "training/nn/net.h"
+#include "training/train/memory_limits.h"
+
+namespace parajoule::train {
+
+class MemoryPlan {
+ public:
+  /// `net` has not been bound, and so takes no memory. Throws as `train::holding_of`.
+  MemoryPlan(experiment::Experiment experiment, nn::Net net, const data::Dataset& training,
+             std::int64_t validation_samples);
+
+  /// A line for the user about the rank that needs most.
+  std::string text();
+
+  /// Throws Error{environment}, with a method and ranks that would fit, if what a rank is certain
+  /// to allocate exceeds a limit.
+  void require_fit(const std::vector<MemoryLimit>& limits, int ranks_on_node);
+
+ private:
+  methods::Holding holding(const experiment::Choice& method, int rank, int ranks) const;
+  MemoryNeed certain(const experiment::Choice& method, int rank, int ranks) const;
+  MemoryNeed expected(const experiment::Choice& method, int ranks);
+  double activations();
+  std::string remedy(const std::vector<MemoryLimit>& limits, int ranks_on_node);
+
+  experiment::Experiment experiment_;
+  nn::Net net_;
+  layout::Layout layout_;
+  double element_bytes_;
+  bool chain_;  ///< whether its blocks can run one by one
+  std::int64_t batch_, evaluation_batch_;
+  std::optional<double> activations_;
+};
+
+}  // namespace parajoule::train
