@@ -6,10 +6,10 @@ if(OpenMP_CXX_FOUND)
   set(parts parts.cpp)
   set_source_files_properties(parts.cpp PROPERTIES COMPILE_OPTIONS "${OpenMP_CXX_FLAGS}")
 endif()
-set_source_files_properties(channel_loops.cpp gelu.cpp parts.cpp no_parts.cpp PROPERTIES
+set_source_files_properties(channel_loops.cpp gelu.cpp parts.cpp no_parts.cpp token_loops.cpp PROPERTIES
   SKIP_PRECOMPILE_HEADERS ON SKIP_UNITY_BUILD_INCLUSION ON)
 # These compute; the others leave that to libtorch.
-set_source_files_properties(channel_loops.cpp gelu.cpp PROPERTIES
+set_source_files_properties(channel_loops.cpp gelu.cpp token_loops.cpp PROPERTIES
   COMPILE_OPTIONS $<$<CONFIG:Release>:-O3>)
 
 part(nn
@@ -17,10 +17,11 @@ part(nn
     cifar_resnet.cpp forecast.cpp fourcastnet.cpp gelu.cpp gradients.cpp initialise.cpp landing.cpp layers.cpp
     linear.cpp loss_scale.cpp mlp.cpp net.cpp ${parts} precision.cpp profile.cpp replica.cpp
     resnet.cpp spectrum.cpp task.cpp tokens.cpp
+    attention.cpp backward.cpp dropout.cpp embedding.cpp gpt2.cpp token_loops.cpp vgg.cpp
   USES base layout
   TORCH
   LINKS ${CMAKE_DL_LIBS} ${OpenMP_CXX_LIBRARIES}
   TESTS archived_test.cpp backend_test.cpp batch_norm_test.cpp catalog_test.cpp
     channel_loops_test.cpp forecast_test.cpp fourcastnet_test.cpp gelu_test.cpp gradients_test.cpp initialise_test.cpp
     linear_test.cpp loss_scale_test.cpp precision_test.cpp profile_test.cpp replica_test.cpp
-    spectrum_test.cpp task_test.cpp)
+    spectrum_test.cpp task_test.cpp gpt2_test.cpp)

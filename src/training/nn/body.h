@@ -26,7 +26,7 @@ struct Initial {
   Spread spread = Spread::normal;
 };
 
-/// A module that has parameters of its own and no modules below it.
+/// A module that may have parameters of its own, and has no modules below it.
 class Layer : public torch::nn::Module {
  public:
   using Watch = std::function<void(Layer&, const at::Tensor& input, const at::Tensor& output)>;
@@ -45,6 +45,11 @@ class Layer : public torch::nn::Module {
   at::Tensor shown(const at::Tensor& input, at::Tensor output) {
     if (watch_) watch_(*this, input, output);
     return output;
+  }
+
+  /// The output for an input on the device `meta`.
+  static at::Tensor without_values(at::IntArrayRef shape) {
+    return at::empty(shape, at::kMeta).set_requires_grad(true);
   }
 
  private:

@@ -9,8 +9,10 @@
 #include "base/nearest.h"
 #include "training/nn/cifar_resnet.h"
 #include "training/nn/fourcastnet.h"
+#include "training/nn/gpt2.h"
 #include "training/nn/mlp.h"
 #include "training/nn/resnet.h"
+#include "training/nn/vgg.h"
 
 namespace parajoule::nn {
 
@@ -21,6 +23,15 @@ using Kind = base::Option::Kind;
 
 /// Of channels and outputs: beyond it no machine could hold the weights.
 constexpr double most_wide = 1e6;
+constexpr double most_deep = 10000;
+
+Option memory_order() {
+  return {"memory_order",
+          Kind::word,
+          "channels_last",
+          "memory layout of images",
+          {"channels_last", "contiguous"}};
+}
 
 std::vector<Option> residual_options(std::string_view width, std::string_view groups) {
   return {
@@ -35,11 +46,7 @@ std::vector<Option> residual_options(std::string_view width, std::string_view gr
        "standard deviation of the last layer's initial weights; 0: the initialisation of He et al.",
        {},
        0},
-      {"memory_order",
-       Kind::word,
-       "channels_last",
-       "memory layout of images",
-       {"channels_last", "contiguous"}},
+      memory_order(),
   };
 }
 
@@ -106,7 +113,6 @@ Net mlp(const base::Settings& settings, const Input& input, int classes) {
 }
 
 std::vector<Option> fourcastnet_sizes() {
-  constexpr double most_deep = 10000;
   return {
       {"patch",
        Kind::whole,
@@ -195,6 +201,59 @@ Net fourcastnet(const base::Settings& settings, const Input& input, int fields) 
       input, fields);
 }
 
+Option dropout_option(std::string_view usual) {
+  return {"dropout", Kind::number, usual, "probability of dropping a value in training", {},
+          0,         0.99};
+}
+
+std::vector<Option> vgg_options() {
+  return {
+      {"width", Kind::whole, "64", "channels of the first stage", {}, 1, most_wide},
+      {"hidden", Kind::whole, "4096", "outputs of both hidden linear layers", {}, 1, most_wide},
+      dropout_option("0.5"),
+      memory_order(),
+  };
+}
+
+template <int early, int late>
+Net vgg(const base::Settings& settings, const Input& input, int classes) {
+  return make_vgg({.convolutions = {early, early, late, late, late},
+                   .width = settings.whole("width"),
+                   .hidden = settings.whole("hidden"),
+                   .dropout = settings.number("dropout"),
+                   .order = order(settings)},
+                  input, classes);
+}
+
+std::vector<Option> gpt2_options() {
+  return {
+      {"layers", Kind::whole, "12", "number of decoder blocks", {}, 1, most_deep},
+      {"width", Kind::whole, "768", "size of a token (embedding dimension)", {}, 1, most_wide},
+      {"heads", Kind::whole, "12", "attention heads; must divide the width", {}, 1, most_wide},
+      {"context", Kind::whole, "1024", "tokens of a sample", {}, 1, most_wide},
+      {"vocabulary",
+       Kind::whole,
+       "0",
+       "number of different tokens; 0: 256 for text, 50257 for a file of tokens",
+       {},
+       0,
+       most_wide},
+      dropout_option("0.1"),
+  };
+}
+
+/// The data is cut to the model's context, so the shape of a sample says nothing new.
+Net gpt2(const base::Settings& settings, const Input&, int tokens) {
+  const std::int64_t vocabulary = settings.whole("vocabulary");
+  return make_gpt2({.layers = settings.whole("layers"),
+                    .width = settings.whole("width"),
+                    .heads = settings.whole("heads"),
+                    .context = settings.whole("context"),
+                    .vocabulary = vocabulary > 0 ? vocabulary : tokens,
+                    .dropout = settings.number("dropout")});
+}
+
+constexpr Usual web_text = {.input = {.width = 1024}, .outputs = 50257, .output = Output::tokens};
 constexpr Usual imagenet = {.input = {.channels = 3, .height = 224, .width = 224}, .outputs = 1000};
 constexpr Usual cifar = {.input = {.channels = 3, .height = 32, .width = 32}, .outputs = 10};
 constexpr Usual mnist = {.input = {.channels = 1, .height = 28, .width = 28}, .outputs = 10};
@@ -221,6 +280,12 @@ const std::vector<Model>& table() {
       {"resnet44", "44 layers for small images", paper, cifar, cifar_options(), cifar_resnet<7>},
       {"resnet56", "56 layers for small images", paper, cifar, cifar_options(), cifar_resnet<9>},
       {"resnet110", "110 layers for small images", paper, cifar, cifar_options(), cifar_resnet<18>},
+      {"vgg11", "8 convolutions and 3 large linear layers", "arXiv:1409.1556", imagenet,
+       vgg_options(), vgg<1, 2>},
+      {"vgg16", "13 convolutions and 3 large linear layers", "arXiv:1409.1556", imagenet,
+       vgg_options(), vgg<2, 3>},
+      {"vgg19", "16 convolutions and 3 large linear layers", "arXiv:1409.1556", imagenet,
+       vgg_options(), vgg<2, 4>},
       {"mlp",
        "fully connected layers with ReLU between them",
        "",
@@ -229,13 +294,18 @@ const std::vector<Model>& table() {
        mlp},
       {"fourcastnet", "forecasts the weather of the next time step with Fourier layers",
        "arXiv:2202.11214", era5, fourcastnet_options(), fourcastnet},
+      {"gpt2", "transformer decoder that predicts the next token of a text", "Radford et al. 2019",
+       web_text, gpt2_options(), gpt2},
   };
   return models;
 }
 
 }  // namespace
 
-std::string_view word(Output output) { return output == Output::classes ? "classes" : "fields"; }
+std::string_view word(Output output) {
+  constexpr std::string_view words[] = {"classes", "fields", "tokens"};
+  return words[std::size_t(output)];
+}
 
 std::span<const Model> models() { return table(); }
 

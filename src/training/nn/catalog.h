@@ -12,17 +12,17 @@
 
 namespace parajoule::nn {
 
-/// What a model gives for a sample: one number a class (B, classes), or fields as large as the
-/// sample's (B, fields, height, width).
-enum class Output : std::uint8_t { classes, fields };
+/// What a model gives for a sample: one number a class (B, classes), fields as large as the
+/// sample's (B, fields, height, width), or the logits of each next token (B, width, vocabulary).
+enum class Output : std::uint8_t { classes, fields, tokens };
 
-/// "classes", "fields".
+/// "classes", "fields", "tokens".
 std::string_view word(Output output);
 
 /// What a model is published for.
 struct Usual {
   Input input;
-  int outputs;  ///< classes or fields
+  int outputs;  ///< classes, fields, or tokens of the vocabulary
   Output output = Output::classes;
 };
 

@@ -38,6 +38,13 @@ TEST(Catalog, ResNetsForImageNetHaveTheirParameters) {
   EXPECT_EQ(parameters("resnet152", imagenet, 1000), 60192808u);
 }
 
+TEST(Catalog, VggAndGpt2HaveTheirParameters) {
+  EXPECT_EQ(parameters("vgg11", imagenet, 1000), 132863336u);
+  EXPECT_EQ(parameters("vgg16", imagenet, 1000), 138357544u);
+  EXPECT_EQ(parameters("vgg19", imagenet, 1000), 143667240u);
+  EXPECT_EQ(parameters("gpt2", {.width = 1024}, 50257), 124439808u);
+}
+
 /// 3x3 convolutions without bias and two numbers a channel of normalisation, written down from the
 /// table in section 4.2 of the paper; `n` blocks a stage, width w, 10 classes, 3 channels.
 std::size_t counted(std::size_t n, std::size_t w) {
@@ -100,6 +107,7 @@ TEST_P(EveryModel, TrainsOnSmallImages) {
   const bool fields = model(GetParam()).usual.output == Output::fields;
   if (GetParam() != "mlp") given = {{"width", std::int64_t{4}}};
   if (fields) given.insert({{"patch", std::int64_t{4}}, {"blocks", std::int64_t{2}}});
+  if (GetParam().starts_with("vgg")) given.insert({{"hidden", std::int64_t{16}}, {"dropout", 0.0}});
   Net net = toy::make(GetParam(), small, 7, given);
   initialise(net, 1);
   const at::Tensor output = net.forward(torch::rand({3, 1, 28, 28}));

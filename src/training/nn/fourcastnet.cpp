@@ -24,8 +24,7 @@ class AfnoBlock final : public torch::nn::Module {
     const auto layer = [&](const char* name, const Projection::Options& options) {
       return mlp->register_module(name, std::make_shared<Projection>(options));
     };
-    first_ = layer("fc1",
-                   {.in = filter.depth, .out = hidden, .activation = Projection::Activation::gelu});
+    first_ = layer("fc1", {.in = filter.depth, .out = hidden, .gelu = Gelu::exact});
     second_ = layer("fc2", {.in = hidden, .out = filter.depth});
   }
 

@@ -1,24 +1,11 @@
 #include "training/nn/gelu.h"
 
-#include <bit>
 #include <cmath>
-#include <cstdint>
+
+#include "training/nn/exponential.h"
 
 namespace parajoule::nn {
 namespace {
-
-/// 2^v for v from -126 to 0: the whole part becomes the exponent, the Taylor series has the rest.
-[[gnu::always_inline]] inline float power_of_two(float v) {
-  constexpr float rounding = 0x1.8p23f;  // numbers of this size have no digits behind the point
-  const float shifted = v + rounding;
-  const float r = 0.6931471806f * (v - (shifted - rounding));
-  const float series =
-      1 + r * (1 + r * (1.f / 2 +
-                        r * (1.f / 6 + r * (1.f / 24 + r * (1.f / 120 +
-                                                            r * (1.f / 720 + r * (1.f / 5040)))))));
-  const std::uint32_t exponent = std::bit_cast<std::uint32_t>(shifted) << 23;
-  return series * std::bit_cast<float>(exponent + (127u << 23));
-}
 
 /// P(-z) / exp(-z^2 / 2) for z >= 0: a polynomial in 1 / (1 + 0.38 z), fitted so that the largest
 /// error of GELU and its derivative is 2e-8.
@@ -45,6 +32,23 @@ PARAJOULE_VECTORISED void gelu(float* x, const float* bias, float* y, Rows rows)
       const float p = a < 0 ? beyond : 1 - beyond;
       out[i] = a * p;
       in[i] = p + a * (density_at_0 * bell);
+    }
+  }
+}
+
+// The logistic function s(2u) equals (1 + tanh u) / 2, and its derivative is s (1 - s).
+PARAJOULE_VECTORISED void tanh_gelu(float* x, const float* bias, float* y, Rows rows) {
+  constexpr float linear = 1.5957691216f, cubic = linear * 0.044715f;
+  for (std::size_t row = 0; row < rows.count; ++row) {
+    float* const __restrict in = x + row * rows.columns;
+    float* const __restrict out = y + row * rows.columns;
+    for (std::size_t i = 0; i < rows.columns; ++i) {
+      const float a = in[i] + bias[i], square = a * a;
+      const float e = exp_below_zero(-std::abs(a) * (linear + cubic * square));
+      const float larger = 1 / (1 + e), smaller = e * larger;
+      const float p = a < 0 ? smaller : larger;
+      out[i] = a * p;
+      in[i] = p + a * larger * smaller * (linear + 3 * cubic * square);
     }
   }
 }

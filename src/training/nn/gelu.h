@@ -3,8 +3,11 @@
 // The loop of the activation that perceptrons over tokens have.
 
 #include <cstddef>
+#include <cstdint>
 
 namespace parajoule::nn {
+
+enum class Gelu : std::uint8_t { exact, tanh };
 
 /// Numbers that lie row by row.
 struct Rows {
@@ -18,5 +21,8 @@ struct Rows {
 /// Both need the same exponential, so that a training step computes it once and keeps no more than
 /// the derivative. Right to a few roundings of float32.
 void gelu(float* x, const float* bias, float* y, Rows rows);
+
+/// The same with the paper's approximation P(a) = (1 + tanh(sqrt(2 / pi) (a + 0.044715 a^3))) / 2.
+void tanh_gelu(float* x, const float* bias, float* y, Rows rows);
 
 }  // namespace parajoule::nn

@@ -33,6 +33,12 @@ at::Tensor Landing::claim() {
   return place_;
 }
 
+bool Landing::add_rows(const at::Tensor& indices, const at::Tensor& rows) {
+  if (ready_ == nullptr || !(claimed_ || landed_)) return false;
+  place_.index_add_(0, indices, rows, landed_ ? 1 / scale_ : 1);
+  return true;
+}
+
 torch::autograd::variable_list Landing::apply(torch::autograd::variable_list&& gradients) {
   if (gradients[0].defined()) land(gradients[0]);
   return {};
@@ -53,6 +59,12 @@ void Landing::land(const at::Tensor& gradient) {
 std::shared_ptr<Landing> landing_of(const at::Tensor& parameter) {
   return std::dynamic_pointer_cast<Landing>(
       torch::autograd::impl::try_get_grad_accumulator(parameter));
+}
+
+at::Tensor place_of(const at::Tensor& parameter) {
+  const auto landing = landing_of(parameter);
+  const at::Tensor place = landing ? landing->claim() : at::Tensor();
+  return place.defined() ? place : at::empty_like(parameter);
 }
 
 }  // namespace parajoule::nn

@@ -36,6 +36,9 @@ class Landing final : public torch::autograd::Node {
   /// all others. It must then be handed on as the gradient.
   at::Tensor claim();
 
+  /// Adds to some rows of the place if it already holds a gradient of this pass; false if not.
+  bool add_rows(const at::Tensor& indices, const at::Tensor& rows);
+
   torch::autograd::variable_list apply(torch::autograd::variable_list&& gradients) override;
 
  private:
@@ -51,5 +54,8 @@ class Landing final : public torch::autograd::Node {
 
 /// The landing of a parameter, if it has one and a pass is under way.
 std::shared_ptr<Landing> landing_of(const at::Tensor& parameter);
+
+/// Memory for the gradient of `parameter`: its place in the replica, if nobody has it yet.
+at::Tensor place_of(const at::Tensor& parameter);
 
 }  // namespace parajoule::nn

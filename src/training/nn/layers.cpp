@@ -9,23 +9,30 @@ namespace parajoule::nn {
 Convolution::Convolution(const Options& options) : options_(options) {
   const std::int64_t kernel = options.kernel;
   weight_ = register_parameter("weight", lazy_zeros({options.out, options.in, kernel, kernel}));
+  if (options.bias) bias_ = register_parameter("bias", lazy_zeros(options.out));
 }
 
 at::Tensor Convolution::forward(const at::Tensor& input) {
+  const auto side = [&](int axis) { return (input.size(axis) - 1) / options_.stride + 1; };
+  if (input.is_meta())
+    return shown(input, without_values({input.size(0), options_.out, side(2), side(3)}));
   // In libtorch 1.13, a strided 1x1 convolution in channels-last order corrupts the heap if it has
   // fewer channels than a vector register has floats. Taking the pixels first gives the same sums.
   constexpr std::int64_t widest_register = 16;
   if (const std::int64_t stride = options_.stride;
       options_.kernel == 1 && stride > 1 && options_.in < widest_register)
-    return shown(input, at::conv2d(input.slice(2, 0, {}, stride).slice(3, 0, {}, stride), weight_));
+    return shown(input,
+                 at::conv2d(input.slice(2, 0, {}, stride).slice(3, 0, {}, stride), weight_, bias_));
   const std::int64_t padding = options_.kernel / 2;
-  return shown(input, at::conv2d(input, weight_, {}, options_.stride, padding));
+  return shown(input, at::conv2d(input, weight_, bias_, options_.stride, padding));
 }
 
 // He et al. 2015, arXiv:1502.01852, equation 14: keeps the size of the gradients.
 std::vector<Initial> Convolution::initials() const {
   const double fan_out = double(options_.out * options_.kernel * options_.kernel);
-  return {{.deviation = std::sqrt(2 / fan_out)}};
+  std::vector<Initial> all = {{.deviation = std::sqrt(2 / fan_out)}};
+  if (options_.bias) all.emplace_back();
+  return all;
 }
 
 std::int64_t Convolution::multiply_adds(const at::Tensor& output) const {
@@ -38,6 +45,7 @@ Linear::Linear(const Options& options) : options_(options) {
 }
 
 at::Tensor Linear::forward(const at::Tensor& input) {
+  if (input.is_meta()) return shown(input, without_values({input.size(0), options_.out}));
   return shown(input, linear(input, weight_, bias_, options_.activation));
 }
 

@@ -11,7 +11,7 @@
 
 namespace parajoule::nn {
 
-/// Convolution of a square kernel without bias, padded so that stride 1 keeps the image's size.
+/// Convolution of a square kernel, padded so that stride 1 keeps the image's size.
 ///   input (B, in, H, W) -> output (B, out, H / stride, W / stride)
 class Convolution final : public Layer {
  public:
@@ -20,6 +20,7 @@ class Convolution final : public Layer {
     std::int64_t out;
     std::int64_t kernel = 3;  ///< odd
     std::int64_t stride = 1;
+    bool bias = false;
   };
   explicit Convolution(const Options& options);
   at::Tensor forward(const at::Tensor& input);
@@ -29,6 +30,7 @@ class Convolution final : public Layer {
  private:
   Options options_;
   at::Tensor weight_;  ///< (out, in, kernel, kernel)
+  at::Tensor bias_;    ///< (out), or undefined
 };
 
 /// Applied to the output of a layer at once.

@@ -18,13 +18,6 @@ namespace {
 using channel_loops::Activation;
 using torch::autograd::variable_list;
 
-/// Memory for the gradient of `parameter`: its place in the replica, if nobody has it yet.
-at::Tensor place_of(const at::Tensor& parameter) {
-  const auto landing = landing_of(parameter);
-  const at::Tensor place = landing ? landing->claim() : at::Tensor();
-  return place.defined() ? place : at::empty_like(parameter);
-}
-
 /// One row a sample or token: a product of two matrices is faster than one over many axes.
 at::Tensor rows_of(const at::Tensor& x) { return x.reshape({-1, x.size(-1)}); }
 
@@ -61,9 +54,9 @@ class LinearBackward final : public torch::autograd::Node {
     if (through_relu_) g = at::threshold_backward(g, y_.unpack(shared_from_this()), 0);
     if (derivative_.defined()) g = ours(g) ? g.mul_(derivative_) : g * derivative_;
     const at::Tensor x = x_.unpack(), weight = weight_.unpack(), bias = bias_.unpack();
-    at::Tensor dx, dweight = place_of(weight), dbias = place_of(bias);
+    at::Tensor dx, dweight = place_of(weight), dbias = bias.defined() ? place_of(bias) : bias;
     const at::Tensor rows = rows_of(g);
-    at::sum_out(dbias, rows, {0});
+    if (bias.defined()) at::sum_out(dbias, rows, {0});
     at::mm_out(dweight, rows.t(), rows_of(x));
     if (task_should_compute_output(0)) dx = shaped(rows.mm(weight), x);
     return {dx, dweight, dbias};
@@ -83,7 +76,8 @@ class LinearBackward final : public torch::autograd::Node {
 at::Tensor product(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,
                    Activation activation) {
   const torch::NoGradGuard no_grad;
-  const at::Tensor y = at::addmm(bias, rows_of(x), weight.t());
+  const at::Tensor y =
+      bias.defined() ? at::addmm(bias, rows_of(x), weight.t()) : rows_of(x).mm(weight.t());
   if (activation == Activation::relu) y.relu_();
   return shaped(y, x);
 }
@@ -92,16 +86,18 @@ struct Activated {
   at::Tensor derivative, y;
 };
 
-Activated gelu_of_product(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias) {
+Activated gelu_of_product(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,
+                          Gelu form) {
   const torch::NoGradGuard no_grad;
   const at::Tensor product = rows_of(x).mm(weight.t()), y = at::empty_like(product);
   float *const in = product.data_ptr<float>(), *const out = y.data_ptr<float>();
   const float* const shift = bias.data_ptr<float>();
   const auto rows = std::size_t(y.size(0)), columns = std::size_t(y.size(1));
   const auto parts = std::size_t(at::get_num_threads());
+  const auto activate = form == Gelu::tanh ? tanh_gelu : gelu;
   in_parts(parts, [&](std::size_t part) {
     const std::size_t first = rows * part / parts, end = rows * (part + 1) / parts;
-    gelu(in + first * columns, shift, out + first * columns, {end - first, columns});
+    activate(in + first * columns, shift, out + first * columns, {end - first, columns});
   });
   return {shaped(product, x), shaped(y, x)};
 }
@@ -135,10 +131,12 @@ at::Tensor linear(const at::Tensor& x, const at::Tensor& weight, const at::Tenso
   return y;
 }
 
-at::Tensor linear_gelu(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias) {
+at::Tensor linear_gelu(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,
+                       Gelu form) {
   if (separate(x, weight) || x.scalar_type() != at::kFloat || !x.device().is_cpu())
-    return at::gelu(linear(x, weight, bias, Activation::none));
-  Activated made = gelu_of_product(x, weight, bias);
+    return at::gelu(linear(x, weight, bias, Activation::none),
+                    form == Gelu::tanh ? "tanh" : "none");
+  Activated made = gelu_of_product(x, weight, bias, form);
   if (torch::GradMode::is_enabled())
     way_back(x, weight, bias, made.y)->keep_derivative(made.derivative);
   return made.y;

@@ -32,7 +32,10 @@ TEST(Linear, IsLibtorchsWithItsGradients) {
 
 TEST(Linear, WithGeluIsLibtorchsForTokensToo) {
   torch::manual_seed(3);
-  for (const at::ScalarType type : {at::kFloat, at::kDouble}) {
+  for (const auto& [type, form] : {std::pair(at::kFloat, Gelu::exact),
+                                   {at::kDouble, Gelu::exact},
+                                   {at::kFloat, Gelu::tanh},
+                                   {at::kDouble, Gelu::tanh}}) {
     const auto options = torch::dtype(type).requires_grad(true);
     const at::Tensor x = torch::randn({2, 5, 3, 8}, options),
                      weight = torch::randn({7, 8}, options), bias = torch::randn(7, options),
@@ -42,8 +45,9 @@ TEST(Linear, WithGeluIsLibtorchsForTokensToo) {
     const auto gradients = [&](const at::Tensor& y) {
       return torch::autograd::grad({((y + other) * dy).sum()}, {x, weight, bias, other});
     };
-    const at::Tensor y = linear_gelu(x, weight, bias);
-    const at::Tensor expected = at::gelu(at::linear(x, weight, bias));
+    const at::Tensor y = linear_gelu(x, weight, bias, form);
+    const at::Tensor expected =
+        at::gelu(at::linear(x, weight, bias), form == Gelu::tanh ? "tanh" : "none");
     const double tolerance = type == at::kFloat ? 1e-5 : 1e-13;
     EXPECT_TRUE(y.allclose(expected, tolerance, tolerance));
     const auto found = gradients(y), oracle = gradients(expected);

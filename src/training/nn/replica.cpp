@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/vector.h"
 #include "training/nn/body.h"
+#include "training/nn/embedding.h"
 #include "training/nn/net.h"
 
 namespace parajoule::nn {
@@ -47,6 +48,7 @@ enum class Values : std::uint8_t { move, take };
 
 /// A one-dimensional scale belongs to a normalisation, and so does the shift beside it.
 layout::Kind kind_of(const torch::nn::Module& module, const at::Tensor& parameter) {
+  if (dynamic_cast<const Embedding*>(&module)) return layout::Kind::embedding;
   if (parameter.dim() > 1) return layout::Kind::matrix;
   const auto parameters = module.named_parameters(false);
   const at::Tensor* const weight = parameters.find("weight");

@@ -71,7 +71,46 @@ class Classification final : public Task {
   std::vector<Metric> metrics_;
 };
 
+class NextToken final : public Task {
+ public:
+  at::Tensor loss(const at::Tensor& outputs, const at::Tensor& targets) const override {
+    return of_tokens(outputs, targets).mean();
+  }
+
+  at::Tensor losses(const at::Tensor& outputs, const at::Tensor& targets) const override {
+    return of_tokens(outputs.detach(), targets).to(at::kDouble).mean(1);
+  }
+
+  const std::vector<Metric>& metrics() const override { return metrics_; }
+
+  std::vector<std::vector<Score>> scores(const Judgement& judgement) const override {
+    const at::Tensor means = losses(judgement.outputs, judgement.targets);
+    const auto tokens = double(judgement.outputs.size(1));
+    std::vector<std::vector<Score>> scores(metrics_.size());
+    for (const double mean : std::span(means.data_ptr<double>(), std::size_t(means.numel())))
+      scores[0].push_back({mean * tokens, tokens});
+    return scores;
+  }
+
+  void conclude(std::vector<Score>& totals) const override {
+    totals[1] = {std::exp(totals[0].numerator / totals[0].denominator), 1};
+  }
+
+ private:
+  /// (B, T)
+  static at::Tensor of_tokens(const at::Tensor& outputs, const at::Tensor& targets) {
+    const at::Tensor logits =
+        outputs.scalar_type() == at::kDouble ? outputs : outputs.to(at::kFloat);
+    return at::cross_entropy_loss(logits.flatten(0, 1), targets.flatten(), {}, at::Reduction::None)
+        .view({outputs.size(0), -1});
+  }
+
+  std::vector<Metric> metrics_ = {{.name = "loss", .unit = ""}, {.name = "perplexity", .unit = ""}};
+};
+
 }  // namespace
+
+std::unique_ptr<Task> next_token() { return std::make_unique<NextToken>(); }
 
 std::unique_ptr<Task> classification(int classes) {
   return std::make_unique<Classification>(classes);

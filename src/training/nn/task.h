@@ -75,4 +75,8 @@ class Task {
 /// of their classes; outputs that are not numbers are wrong.
 std::unique_ptr<Task> classification(int classes);
 
+/// Language modelling: outputs (B, T, vocabulary) before the softmax, targets (B, T) int64.
+/// Metrics: loss (cross-entropy per token, in nats) and perplexity, its exponential.
+std::unique_ptr<Task> next_token();
+
 }  // namespace parajoule::nn

@@ -15,7 +15,7 @@ constexpr double published_deviation = 0.02;
 
 at::Tensor TokenLayer::forward(const at::Tensor& input) {
   if (!input.is_meta()) return shown(input, compute(input));
-  return shown(input, at::empty(shape_of(input), input.options()).set_requires_grad(true));
+  return shown(input, without_values(shape_of(input)));
 }
 
 PatchEmbedding::PatchEmbedding(const Options& options) : options_(options) {
@@ -60,14 +60,13 @@ at::Tensor Positions::compute(const at::Tensor& input) {
 
 std::vector<Initial> Positions::initials() const { return {{.deviation = published_deviation}}; }
 
-LayerNorm::LayerNorm(std::int64_t depth) {
+LayerNorm::LayerNorm(std::int64_t depth, double epsilon) : epsilon_(epsilon) {
   weight_ = register_parameter("weight", lazy_zeros(depth));
   bias_ = register_parameter("bias", lazy_zeros(depth));
 }
 
 at::Tensor LayerNorm::compute(const at::Tensor& input) {
-  constexpr double epsilon = 1e-6;
-  return at::layer_norm(input, weight_.sizes(), weight_, bias_, epsilon);
+  return at::layer_norm(input, weight_.sizes(), weight_, bias_, epsilon_);
 }
 
 std::vector<Initial> LayerNorm::initials() const { return {{.mean = 1}, {}}; }
@@ -86,13 +85,13 @@ std::vector<std::int64_t> Projection::shape_of(const at::Tensor& input) const {
 
 at::Tensor Projection::compute(const at::Tensor& input) {
   if (!bias_.defined()) return at::linear(input, weight_);
-  if (options_.activation == Activation::gelu) return linear_gelu(input, weight_, bias_);
+  if (options_.gelu) return linear_gelu(input, weight_, bias_, *options_.gelu);
   return linear(input, weight_, bias_, channel_loops::Activation::none);
 }
 
 std::vector<Initial> Projection::initials() const {
-  if (options_.bias == Bias::none) return {{.deviation = published_deviation}};
-  return {{.deviation = published_deviation}, {}};
+  if (options_.bias == Bias::none) return {{.deviation = options_.deviation}};
+  return {{.deviation = options_.deviation}, {}};
 }
 
 std::int64_t Projection::multiply_adds(const at::Tensor& output) const {

@@ -1,12 +1,14 @@
 #pragma once
 
-// Layers of networks whose pictures are cut into patches, each of them a token of D numbers:
+// Layers over tokens of D numbers: those of a text (B, T, D), or the patches of a picture
 // (B, h, w, D). Only sources of nn/ that know torch include this.
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "training/nn/body.h"
+#include "training/nn/gelu.h"
 
 namespace parajoule::nn {
 
@@ -59,10 +61,10 @@ class Positions final : public TokenLayer {
   at::Tensor weight_;  ///< (1, tokens, D), tokens row by row
 };
 
-/// Normalisation of each token (Ba, Kiros, Hinton 2016, arXiv:1607.06450), epsilon 1e-6.
+/// Normalisation of each token (Ba, Kiros, Hinton 2016, arXiv:1607.06450).
 class LayerNorm final : public TokenLayer {
  public:
-  explicit LayerNorm(std::int64_t depth);
+  explicit LayerNorm(std::int64_t depth, double epsilon = 1e-6);
   /// Takes its turn and leaves the values as they are: of a model that has it and does not use it.
   at::Tensor pass(const at::Tensor& input) { return shown(input, input); }
   std::vector<Initial> initials() const override;
@@ -73,19 +75,19 @@ class LayerNorm final : public TokenLayer {
 
  private:
   at::Tensor weight_, bias_;  ///< (D)
+  double epsilon_;
 };
 
-/// (B, h, w, in) -> (B, h, w, out), with the activation that may follow. Weights begin with a
-/// deviation of 0.02.
+/// (B, ..., in) -> (B, ..., out), with the activation that may follow.
 class Projection final : public TokenLayer {
  public:
   enum class Bias : std::uint8_t { none, learned };
-  enum class Activation : std::uint8_t { none, gelu };  ///< of layers with a bias
   struct Options {
     std::int64_t in;
     std::int64_t out;
     Bias bias = Bias::learned;
-    Activation activation = Activation::none;
+    std::optional<Gelu> gelu = {};  ///< of layers with a bias
+    double deviation = 0.02;        ///< of the weights at the start
   };
   explicit Projection(const Options& options);
   std::vector<Initial> initials() const override;

@@ -42,10 +42,11 @@ class Memory {
   std::vector<T> buffers;
 };
 
-/// The names of all models.
+/// The names of all models that take images or fields.
 inline std::vector<std::string> names() {
   std::vector<std::string> names;
-  for (const Model& known : models()) names.emplace_back(known.name);
+  for (const Model& known : models())
+    if (known.usual.output != Output::tokens) names.emplace_back(known.name);
   return names;
 }
 

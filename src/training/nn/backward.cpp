@@ -1,0 +1,40 @@
+#include "training/nn/backward.h"
+
+#include <memory>
+#include <utility>
+
+#include <torch/csrc/autograd/functions/utils.h>
+#include <torch/torch.h>
+
+#include "training/nn/precision.h"
+
+namespace parajoule::nn {
+namespace {
+
+class BackwardNode final : public torch::autograd::Node {
+ public:
+  explicit BackwardNode(Backward backward) : backward_(std::move(backward)) {}
+
+  torch::autograd::variable_list apply(torch::autograd::variable_list&& gradients) override {
+    const torch::NoGradGuard no_grad;
+    const Unlowered unlowered;
+    return {gradients[0].defined() ? backward_(gradients[0]) : at::Tensor()};
+  }
+  void release_variables() override { backward_ = nullptr; }
+
+ private:
+  Backward backward_;
+};
+
+}  // namespace
+
+at::Tensor with_backward(const at::Tensor& input, at::Tensor output, Backward backward) {
+  if (!torch::GradMode::is_enabled() || !input.requires_grad()) return output;
+  const std::shared_ptr<BackwardNode> node(new BackwardNode(std::move(backward)),
+                                           torch::autograd::deleteNode);
+  node->set_next_edges(torch::autograd::collect_next_edges(input));
+  torch::autograd::set_history(output, node);
+  return output;
+}
+
+}  // namespace parajoule::nn
