@@ -197,6 +197,7 @@ Point point_of(const store::Reader& record, const RunAccount& account, const Nod
   add_work(work, alike, point);
   for (const auto& [rank, bytes] : account.summary.peak_bytes)
     point.peak_bytes = std::max(point.peak_bytes.value_or(0), double(bytes));
+  point.tokens = account.whole.tokens;
   // A rehearsal goes through a few steps, as many as its method needs, and not through the data.
   if (point.samples && point.epochs && point.label.empty())
     point.data_set = std::round(*point.samples / *point.epochs);

@@ -55,8 +55,8 @@ void prepend(const Point& before, Point& point) {
   for (const auto number :
        {&Point::energy_kwh, &Point::whole_kwh, &Point::device_hours, &Point::wall})
     if (point.*number) (point.*number)->mean += mean_or_zero(before.*number);
-  for (const auto number :
-       {&Point::samples, &Point::passes, &Point::sent_bytes, &Point::start_up_hours})
+  for (const auto number : {&Point::samples, &Point::tokens, &Point::passes, &Point::sent_bytes,
+                            &Point::start_up_hours})
     if (before.*number) point.*number = (point.*number).value_or(0) + *(before.*number);
   for (const auto& [kind, energy] : before.kinds) point.kinds[kind] += energy;
   if (point.energy_kwh && !before.energy_kwh && before.samples)

@@ -101,8 +101,16 @@ void account_command(const store::Reader& record, RunAccount& account) {
                                       : begin(*std::ranges::min_element(measured.nodes, {}, begin));
   work.end = work.begin + measured.wall;
   account.whole = {.work = work, .nodes = {}, .totals = measured.totals};
+  if (measured.training && measured.training->tokens() > 0)
+    account.whole.tokens = double(measured.training->tokens());
   for (measure::NodeEnergy& node : measured.nodes)
     account.whole.nodes.push_back(std::move(node.command));
+}
+
+void count_tokens(const store::Reader& record, StretchAccount& account) {
+  const double tokens =
+      number_setting(record, "tokens_per_sample").value_or(0) * double(account.work.samples);
+  if (tokens > 0) account.tokens = tokens;
 }
 
 /// Without series of a command, whose readings `measure` has read for itself.
@@ -125,6 +133,8 @@ RunWithSeries read(const store::Reader& record) {
     account.whole = account_of(series, summary.whole);
     account.study = study_account_of(record, series, summary.whole);
     if (summary.settled) account.settled = account_of(series, *summary.settled);
+    count_tokens(record, account.whole);
+    if (account.settled) count_tokens(record, *account.settled);
   }
   sort_notes(record.rows<store::Note>(), account);
   return {std::move(account), std::move(series)};

@@ -22,6 +22,7 @@ struct StretchAccount {
   std::vector<energy::NodeAccount> nodes;
   energy::Totals totals;                        ///< of all nodes
   std::optional<energy::Figures> figures = {};  ///< none without ranks that train
+  std::optional<double> tokens = {};            ///< that a language model was trained on
 };
 
 /// How often the run met what it could not read as it should.

@@ -193,6 +193,13 @@ Sentences of_one(const Point& point, const std::string& device) {
   if (const auto power = energy_per_device_hour(point); power && whole && point.servers == 0)
     said.push_back(fmt::format("That is {} per {} hour.",
                                energy_in_prose(KilowattHours{power->value}), device));
+  if (const auto each = joules_per_token(point); each && whole) {
+    const auto reached = perplexity(point);
+    said.push_back(fmt::format(
+        "A token took {} J{}.", terminal::three_digits(each->value),
+        reached ? ", and the validation perplexity is " + terminal::three_digits(reached->value)
+                : ""));
+  }
   if (const auto gpus = point.kinds.find("gpu");
       gpus != point.kinds.end() && point.kinds.size() > 1)
     said.push_back(

@@ -98,6 +98,18 @@ std::optional<Derived> wh_per_1000_samples(const Point& point) {
   return derived(point, 1e6 / *point.samples, {1, 0});
 }
 
+std::optional<Derived> joules_per_token(const Point& point) {
+  return point.tokens ? derived(point, 3.6e6 / *point.tokens, {1, 0}) : std::nullopt;
+}
+
+std::optional<Derived> perplexity(const Point& point) {
+  if (!point.tokens || !point.error || point.error_name != "loss") return {};
+  Sample sample{std::exp(point.error->mean), point.error->deviation, point.repeats};
+  if (!std::isfinite(sample.mean)) return {};
+  if (sample.deviation) *sample.deviation *= sample.mean;
+  return Derived{sample.mean, 0, half_width(sample), sample.deviation};
+}
+
 std::optional<Derived> energy_per_node(const Point& point) {
   const auto nodes = point.nodes();
   if (!nodes) return {};

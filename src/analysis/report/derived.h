@@ -35,6 +35,9 @@ std::optional<Derived> millions_of_samples_per_device_hour(const Point& point);
 std::optional<Derived> samples_per_second_and_device(const Point& point);
 std::optional<Derived> passes_per_device_hour(const Point& point);
 std::optional<Derived> wh_per_1000_samples(const Point& point);
+std::optional<Derived> joules_per_token(const Point& point);
+/// The exponential of a language model's mean validation loss.
+std::optional<Derived> perplexity(const Point& point);
 std::optional<Derived> energy_per_node(const Point& point);
 /// Times as many samples a second as the first point, relative to `ideal` times as many devices.
 /// None without samples.

@@ -94,8 +94,8 @@ Point mean_of(const std::vector<Point>& runs) {
     point.*words = words_of(runs, words);
   add_kinds(runs, point);
   // The mean of what the repeats took, which may differ by a batch.
-  for (const auto number : {&Point::samples, &Point::passes, &Point::sent_bytes, &Point::waiting,
-                            &Point::start_up_hours, &Point::peak_bytes}) {
+  for (const auto number : {&Point::samples, &Point::tokens, &Point::passes, &Point::sent_bytes,
+                            &Point::waiting, &Point::start_up_hours, &Point::peak_bytes}) {
     double sum = 0;
     for (const Point& run : runs) sum += (run.*number).value_or(std::nan(""));
     point.*number = std::isfinite(sum) ? std::optional(sum / double(runs.size())) : std::nullopt;

@@ -83,6 +83,7 @@ struct Point {
   Target target = {};  ///< at which its runs end; they then have no `data_set` and no `epochs`
   std::optional<double> start_up_hours = {};  ///< before the first step
   bool ranks_changed = false;                 ///< in any repeat; `devices` are those at the start
+  std::optional<double> tokens = {};          ///< in `samples`, of a language model
 
   bool preliminary() const { return repeats < 2; }
   /// Without `devices_per_node`, none.

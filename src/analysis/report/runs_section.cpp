@@ -184,6 +184,24 @@ void add_memory_columns(const Request& request, const std::vector<Series>& all, 
     }
 }
 
+void add_token_columns(const Request& request, const std::vector<Series>& all, Table& table) {
+  if (std::ranges::none_of(request.points, [](const Point& point) { return bool(point.tokens); }))
+    return;
+  std::ranges::find(table.columns, "wh_per_1000_samples", &Column::csv)->aside = true;
+  table.columns.push_back({"tokens", "tokens"});
+  table.columns.push_back({"perplexity", "perplexity", true});
+  table.columns.push_back({"J per token", "joules_per_token", true});
+  auto row = table.rows.begin();
+  for (const Series& series : all)
+    for (const Point& point : series.points) {
+      row->push_back({point.tokens ? fmt::format("{:.0f}", *point.tokens) : "-"});
+      row->push_back(cell_of(perplexity(point)));
+      (row++)->push_back(cell_of(joules_per_token(point)));
+    }
+  table.notes.emplace_back(
+      "Tokens are those of training, but the energy includes start-up and evaluation.");
+}
+
 }  // namespace
 
 std::vector<NamedPoint> named_points(const Request& request) {
@@ -246,6 +264,7 @@ void add_runs(const Request& request, Page& page) {
   if (repeated) table.notes = {"± is half of the 95 % interval of the mean over the repeats."};
   add_server_columns(request, all, table);
   add_memory_columns(request, all, table);
+  add_token_columns(request, all, table);
   if (std::ranges::any_of(once, [](const Point& point) { return point.target.is_set(); }))
     table.notes.emplace_back(
         "Runs that end at a target take different numbers of samples, so these totals are not for "

@@ -140,15 +140,24 @@ void add_warnings(Ending& ending, const std::vector<store::Note>& notes,
   for (std::string& text : sensor_warnings(nodes)) warnings.push_back(std::move(text));
 }
 
-std::string samples_per_second(const store::Stretch& work) {
-  return terminal::rounded(double(work.samples) / work.length().count());
+/// The work of a language model is counted in tokens.
+double work_done(const metrics::StretchAccount& account) {
+  return account.tokens.value_or(double(account.work.samples));
+}
+std::string_view work_unit(const metrics::StretchAccount& account) {
+  return account.tokens ? "tokens" : "samples";
+}
+
+std::string work_per_second(const metrics::StretchAccount& account) {
+  return terminal::rounded(work_done(account) / account.work.length().count());
 }
 
 std::string speed_line(const metrics::RunAccount& account) {
   if (account.whole.work.length() <= base::Seconds(0)) return {};
-  std::string line = samples_per_second(account.whole.work) + " samples/s";
+  std::string line =
+      fmt::format("{} {}/s", work_per_second(account.whole), work_unit(account.whole));
   if (account.settled)
-    line += fmt::format("; {} after step {}", samples_per_second(account.settled->work),
+    line += fmt::format("; {} after step {}", work_per_second(*account.settled),
                         account.summary.settling_steps);
   return line;
 }
@@ -209,11 +218,14 @@ Ending train_ending(const std::filesystem::path& file) {
   ending.answer = {
       {"result", done && !quality.empty() ? quality : state_text(account)},
       {"time", work.devices == 0 ? terminal::spoken(work.length()) + "; this start took no step"
-                                 : fmt::format("{} for {} samples on {} training rank{}",
-                                               terminal::spoken(work.length()), work.samples,
+                                 : fmt::format("{} for {:.0f} {} on {} training rank{}",
+                                               terminal::spoken(work.length()),
+                                               work_done(account.whole), work_unit(account.whole),
                                                work.devices, work.devices == 1 ? "" : "s")},
       {"speed", speed_line(account)}};
   add_energy_rows(ending, account.whole.totals, watt_hours, work.length());
+  if (const auto tokens = account.whole.tokens)
+    ending.answer.push_back({"per token", energy_per_token(account.whole.totals, *tokens)});
   ending.answer.push_back({"time use", largest_shares(work.shares)});
   ending.extras.push_back({"whole nodes", wholes_line(account.whole.nodes, watt_hours)});
   if (const auto whole = whole_training(record))

@@ -11,6 +11,7 @@
 
 #include "analysis/summary/energy_text.h"
 #include "analysis/summary/quality.h"
+#include "analysis/summary/training.h"
 #include "metering/store/reader.h"
 #include "metering/store/tables.h"
 #include "runs/terminal/numbers.h"
@@ -73,9 +74,9 @@ Number per_1000_samples(OfLabel label) {
   };
 }
 
-std::vector<Line> work_lines() {
+std::vector<Line> work_lines(const metrics::RunAccount& account) {
   using energy::Figures;
-  return {
+  std::vector<Line> lines = {
       {"wall time", [](const auto& s) { return terminal::spoken(s.work.length()); }},
       {"devices (ranks that train)", [](const auto& s) { return std::to_string(s.work.devices); }},
       {"training samples", [](const auto& s) { return std::to_string(s.work.samples); }},
@@ -89,6 +90,13 @@ std::vector<Line> work_lines() {
       line("Wh per 1000 samples measured", per_1000_samples(&Figures::measured)),
       line("Wh per 1000 samples modelled", per_1000_samples(&Figures::modelled)),
   };
+  if (!account.whole.tokens) return lines;
+  lines.push_back({"training tokens",
+                   [](const auto& s) { return fmt::format("{:.0f}", s.tokens.value_or(0)); }});
+  lines.push_back({"energy per token", [](const auto& s) {
+                     return s.tokens ? energy_per_token(s.totals, *s.tokens) : "-";
+                   }});
+  return lines;
 }
 
 std::vector<Line> share_lines(const store::Stretch& work) {
@@ -228,7 +236,7 @@ std::string summary_text(const metrics::RunAccount& account, std::string_view sh
   std::string text = head_text(account.summary.run, state_text(account), show_again, look);
   text += section("quality", quality_text(account.summary.scores, look), look);
   text += section("forecasts, one step ahead", skill_text(account.summary.scores, look), look);
-  text += section("work and energy", compared(account, work_lines()).text(look), look);
+  text += section("work and energy", compared(account, work_lines(account)).text(look), look);
   text += section("energy by source",
                   sources_text(account.whole, look) + lines_text(account.metering_cost), look);
   text +=

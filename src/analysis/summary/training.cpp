@@ -191,6 +191,13 @@ std::vector<NamedLine> training_lines(const measure::Account& account) {
   return lines;
 }
 
+std::string energy_per_token(const energy::Totals& totals, double tokens) {
+  PhaseUse use{};
+  if (totals.measured) use.measured = totals.measured->energy();
+  if (totals.modelled) use.modelled = totals.modelled->energy();
+  return energies_text(divided(use, tokens), totals);
+}
+
 void add_training_rows(terminal::Ending& ending, const measure::Account& account) {
   const std::vector<NamedLine> lines = training_lines(account);
   const auto add = [&](std::string_view name) {

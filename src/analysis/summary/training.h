@@ -21,6 +21,9 @@ std::string training_table(const measure::Account& account, const terminal::Ener
 /// What was trained and how fast, its energy, the largest waste, and which rank is slow.
 std::vector<NamedLine> training_lines(const measure::Account& account);
 
+/// "1.2 mJ measured": the share of one of so many tokens in the totals.
+std::string energy_per_token(const energy::Totals& totals, double tokens);
+
 /// Adds the most important of these lines.
 void add_training_rows(terminal::Ending& ending, const measure::Account& account);
 

@@ -19,6 +19,7 @@ void add_listings(CLI::App& app, Chosen& chosen);  ///< methods, allreduce, opti
 void add_models(CLI::App& app, Chosen& chosen);
 void add_evaluate(CLI::App& app, Chosen& chosen);
 void add_predict(CLI::App& app, Chosen& chosen);
+void add_generate(CLI::App& app, Chosen& chosen);
 void add_forecast(CLI::App& app, Chosen& chosen);
 void add_import(CLI::App& app, Chosen& chosen);
 void add_plan(CLI::App& app, Chosen& chosen);

@@ -1,8 +1,11 @@
-// parajoule evaluate and parajoule predict: trained weights in use. They live in parajoule-train.
+// parajoule evaluate, predict and generate: trained weights in use. They live in parajoule-train.
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
+
+#include <fmt/format.h>
 
 #include "apps/cli/commands.h"
 #include "runs/launch/process.h"
@@ -17,11 +20,22 @@ struct InferenceArguments {
   std::string from;
   int top = 3;
   bool json = false;
+  std::string prompt;
+  int tokens = 400;
+  double temperature = 0.8;
+  std::uint64_t seed = 0;
+  bool logits = false;
 };
 
 [[noreturn]] void infer(const std::string& command, const InferenceArguments& arguments) {
-  std::vector<std::string> words = {launch::train_program(), "--" + command,
-                                    "--top=" + std::to_string(arguments.top)};
+  std::vector<std::string> words = {launch::train_program(),
+                                    "--" + command,
+                                    "--top=" + std::to_string(arguments.top),
+                                    fmt::format("--tokens={}", arguments.tokens),
+                                    fmt::format("--temperature={}", arguments.temperature),
+                                    fmt::format("--seed={}", arguments.seed)};
+  if (!arguments.prompt.empty()) words.push_back("--prompt=" + arguments.prompt);
+  if (arguments.logits) words.emplace_back("--logits");
   if (arguments.json) words.emplace_back("--json");
   if (!arguments.from.empty()) words.push_back("--from=" + arguments.from);
   for (const std::string& assignment : arguments.set) words.push_back("--set=" + assignment);
@@ -30,7 +44,7 @@ struct InferenceArguments {
   launch::become({.words = words});
 }
 
-/// Adds what both commands have.
+/// Adds what all three commands have.
 std::shared_ptr<InferenceArguments> add_inference(CLI::App& command, Chosen& chosen) {
   auto arguments = std::make_shared<InferenceArguments>();
   command
@@ -72,6 +86,27 @@ void add_predict(CLI::App& app, Chosen& chosen) {
                    "number of classes to print for each image (default: 3)")
       ->type_name("N")
       ->check(CLI::Range(1, 1'000'000).description(""));
+}
+
+void add_generate(CLI::App& app, Chosen& chosen) {
+  auto* command = app.add_subcommand("generate", "continue a text with a trained language model");
+  const auto arguments = add_inference(*command, chosen);
+  command
+      ->add_option("--prompt", arguments->prompt,
+                   "the text to continue (default: a line end); for data = tokens, their numbers")
+      ->type_name("TEXT");
+  command->add_option("--tokens", arguments->tokens, "number of new tokens (default: 400)")
+      ->type_name("N")
+      ->check(CLI::Range(1, 1'000'000).description(""));
+  command
+      ->add_option("--temperature", arguments->temperature,
+                   "divides the logits; 0 takes the most probable token (default: 0.8)")
+      ->type_name("T")
+      ->check(CLI::Range(0.0, 100.0).description(""));
+  command->add_option("--seed", arguments->seed, "seed of the random numbers (default: 0)")
+      ->type_name("N");
+  command->add_flag("--logits", arguments->logits, "also print the logits of each new token")
+      ->needs(command->get_option("--json")->description("print JSON instead of text"));
 }
 
 }  // namespace parajoule::cli

@@ -12,6 +12,7 @@
 #include "runs/launch/launch.h"
 #include "runs/study/settings.h"
 #include "training/experiment/read.h"
+#include "training/train/generation.h"
 
 namespace parajoule::trainer {
 
@@ -41,6 +42,8 @@ struct InferenceWords {
   bool json = false;
   std::vector<std::string> images;  ///< files and folders
   std::int64_t top = 1;
+  train::Sampling sampling;
+  bool logits = false;
 };
 
 /// Prints the metrics of a run's last weights on the validation set.
@@ -49,6 +52,9 @@ int evaluate_run(const experiment::Request& request, const InferenceWords& words
 /// Prints the most probable classes of images, by the best weights if the run kept them. If an
 /// image cannot be read, the others are printed and the status is that of a wrong input.
 int predict_run(const experiment::Request& request, const InferenceWords& words);
+
+/// Prints a prompt and how a language model continues it, by the best weights if the run kept them.
+int generate_run(const experiment::Request& request, const InferenceWords& words);
 
 /// The table of models with parameters and FLOPs, or one model with its options. Throws
 /// Error{usage} for an unknown name.

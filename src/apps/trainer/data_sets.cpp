@@ -15,6 +15,7 @@
 #include "training/data/catalog.h"
 #include "training/data/check.h"
 #include "training/data/prepare.h"
+#include "training/data/text.h"
 #include "training/experiment/wishes.h"
 #include "training/weather/new_folder.h"
 
@@ -45,7 +46,20 @@ std::size_t check_part(const data::Pictures& dataset, std::string_view name) {
   return checked.bad.size();
 }
 
+int check_text(const data::Kind& kind, const base::Settings& settings) {
+  for (const Part& part : parts) {
+    const auto set = kind.open(settings, part.split);
+    auto& text = dynamic_cast<data::Text&>(*set);
+    text.cut(1, INT64_MAX);
+    std::cout << fmt::format("{}: {} tokens, the largest is {}\n", part.name, text.tokens(),
+                             text.scan(text.tokens()));
+  }
+  return launch::done;
+}
+
 }  // namespace
+
+bool is_text(const std::string& name) { return name == "text" || name == "tokens"; }
 
 std::string shown_data_sets(const std::string& name) {
   if (!name.empty()) {
@@ -63,6 +77,7 @@ int check_data(const DataWords& words) {
   if (is_weather(words.name)) return check_weather_files(words);
   const data::Kind& kind = data::kind(words.name);
   const base::Settings settings = experiment::settings_of(kind.name, kind.options, words.set);
+  if (is_text(words.name)) return check_text(kind, settings);
   std::size_t bad = 0;
   std::vector<std::unique_ptr<data::Pictures>> sets;
   for (const Part& part : parts) {

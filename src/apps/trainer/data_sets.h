@@ -25,4 +25,7 @@ int check_data(const DataWords& words);
 /// Writes training and validation pictures as folders of JPEGs.
 int prepare_data(const DataWords& words);
 
+/// Whether a data set is one for language models.
+bool is_text(const std::string& name);
+
 }  // namespace parajoule::trainer

@@ -14,6 +14,7 @@
 #include "runs/launch/surroundings.h"
 #include "training/data/subset.h"
 #include "training/experiment/keys.h"
+#include "training/nn/catalog.h"
 #include "training/train/job.h"
 
 namespace parajoule::trainer {
@@ -24,7 +25,9 @@ class Made {
  public:
   /// Gives the number of samples to train on.
   std::int64_t check(const experiment::Experiment& experiment) {
-    const std::string of_data = name_of(experiment.data);
+    // A language model decides how its text is cut.
+    const bool cuts = nn::model(experiment.model.name).usual.output == nn::Output::tokens;
+    const std::string of_data = name_of(experiment.data) + (cuts ? name_of(experiment.model) : "");
     const DataSets& data = once(data_, of_data, [&] {
       experiment::Experiment whole = experiment;  // a part of it takes no reading
       whole.data_fraction = 1;

@@ -2,6 +2,7 @@
 #include <iostream>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 #include <unistd.h>
 
@@ -72,6 +73,16 @@ terminal::Table images_table(const std::vector<train::Classified>& images) {
   return table;
 }
 
+/// A model may draw any bytes. Those that are not UTF-8 are replaced, and control characters other
+/// than line ends and tabs are escaped.
+std::string printable(const std::string& bytes) {
+  const Json valid = Json::parse(Json(bytes).dump(-1, ' ', false, Json::error_handler_t::replace));
+  std::string text;
+  for (const char c : valid.get<std::string>())
+    if (c != '\r') text += c == '\n' || c == '\t' ? std::string(1, c) : base::escaped({&c, 1});
+  return text;
+}
+
 }  // namespace
 
 int evaluate_run(const experiment::Request& request, const InferenceWords& words) {
@@ -119,6 +130,29 @@ int predict_run(const experiment::Request& request, const InferenceWords& words)
   for (const train::Classified& image : images)
     if (!image.error.empty()) print_warning(image.error);
   return read == std::ssize(images) ? launch::done : launch::wrong_usage;
+}
+
+int generate_run(const experiment::Request& request, const InferenceWords& words) {
+  const experiment::Experiment experiment = read_experiment(request, vocabulary());
+  train::need_decoder(experiment);
+  const train::Inference inference =
+      begin_inference(experiment, request.cores, words.from, train::Wanted::best);
+  Json logits;
+  const train::Generated made = train::generate(inference, words.sampling, [&](auto row) {
+    if (words.logits) logits.push_back(std::vector(row.begin(), row.end()));
+  });
+  const std::string text(made.tokens.begin(), made.tokens.end());
+  if (words.json) {
+    print_json({{"version", 1},
+                {"weights", inference.weights.string()},
+                {"text", made.bytes ? Json(text) : Json()},
+                {"tokens", made.tokens},
+                {"logits", logits}});
+    return launch::done;
+  }
+  std::cout << (made.bytes ? printable(text) : fmt::to_string(fmt::join(made.tokens, " "))) << '\n';
+  print_warning(fmt::format("generated with {}", inference.weights.string()));
+  return launch::done;
 }
 
 }  // namespace parajoule::trainer

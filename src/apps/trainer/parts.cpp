@@ -19,6 +19,7 @@
 #include "training/nn/catalog.h"
 #include "training/nn/precision.h"
 #include "training/train/job.h"
+#include "training/train/task_of.h"
 
 namespace parajoule::trainer {
 namespace {
@@ -88,8 +89,7 @@ DataSets open_data_sets(const experiment::Experiment& experiment) {
 nn::Net make_model(const experiment::Choice& model, const data::Dataset& training) {
   const data::Shape shape = training.shape();
   const nn::Model& known = nn::model(model.name);
-  const bool classes = training.target().element == base::Element::int64;
-  const nn::Output wanted = classes ? nn::Output::classes : nn::Output::fields;
+  const nn::Output wanted = train::output_for(training);
   if (known.usual.output != wanted)
     throw base::Error(
         base::Fault::usage,

@@ -65,16 +65,22 @@ std::string model_profile(const ProfileWords& words) {
   const nn::Model& model = nn::model(words.name);
   const base::Settings settings = experiment::settings_of(model.name, model.options, words.set);
   const nn::Input input = words.input.empty() ? model.usual.input : input_in(words.input);
-  const int outputs = words.classes.value_or(model.usual.outputs);
-  nn::Net net = model.make(settings, input, outputs);
+  std::int64_t outputs = words.classes.value_or(model.usual.outputs);
+  nn::Net net = model.make(settings, input, int(outputs));
+  if (!words.input.empty() && shape_of(input) != shape_of(net.input()))
+    throw base::Error(base::Fault::usage,
+                      fmt::format("--input {}: the samples of {} follow from --set context=N",
+                                  words.input, model.name));
+  const layout::Profile profile = nn::profile_of(net);
+  if (model.usual.output == nn::Output::tokens) outputs = profile.layers.back().shape.back();
   std::string options;
   for (const auto& [key, entry] : settings.entries())
     if (entry.given) options += fmt::format("{} = {}, ", key, base::written(entry.value));
   if (options.empty()) options = "its usual options, ";
   const std::string source = fmt::format(
       "counted by parajoule models {} --profile: {}samples of {}, {} {}, float32", words.name,
-      options, shape_of(input, " x "), outputs, nn::word(model.usual.output));
-  return simulate::written(nn::profile_of(net), words.name, source);
+      options, shape_of(net.input(), " x "), outputs, nn::word(model.usual.output));
+  return simulate::written(profile, words.name, source);
 }
 
 }  // namespace parajoule::trainer

@@ -54,6 +54,7 @@ struct Words {
   trainer::ForecastWords forecast_words;
   bool evaluate = false;
   bool predict = false;
+  bool generate = false;
   trainer::InferenceWords inference;
   bool trace = false;
   cli::TraceWords trace_words;
@@ -88,6 +89,12 @@ void declare(CLI::App& app, Words& words) {
   auto* predict = app.add_flag("--predict", words.predict);
   app.add_option("images", words.inference.images)->needs(predict);
   app.add_option("--top", words.inference.top);
+  app.add_flag("--generate", words.generate);
+  app.add_option("--prompt", words.inference.sampling.prompt);
+  app.add_option("--tokens", words.inference.sampling.tokens);
+  app.add_option("--temperature", words.inference.sampling.temperature);
+  app.add_option("--seed", words.inference.sampling.seed);
+  app.add_flag("--logits", words.inference.logits);
   app.add_flag("--json", words.inference.json);
   app.add_flag("--trace", words.trace);
   app.add_option("--method", words.trace_words.strategy);
@@ -113,6 +120,7 @@ std::string joined(int count, char** words) {
 /// The setting that names the folder of a data set. Double quotes around all of it would be left
 /// out, as those of a text in TOML.
 std::string setting_of(const std::string& folder, const std::string& data) {
+  if (trainer::is_text(data)) return "path=" + folder;
   if (data != "weather") return "folder=" + folder;
   std::ostringstream files;  // several, with blanks between them
   files << "files=" << std::quoted(folder, '\'');
@@ -168,6 +176,7 @@ int measure_machine(Words& words) {
 int infer(Words& words) {
   begin_with_better_kernel(words.as_given);
   words.inference.from = words.forecast_words.from;
+  if (words.generate) return trainer::generate_run(words.run.request, words.inference);
   return (words.predict ? trainer::predict_run : trainer::evaluate_run)(words.run.request,
                                                                         words.inference);
 }
@@ -181,7 +190,7 @@ int act(Words& words) {
     return launch::done;
   }
   if (words.forecast) return forecast(words);
-  if (words.evaluate || words.predict) return infer(words);
+  if (words.evaluate || words.predict || words.generate) return infer(words);
   words.run.begin = words.fresh ? launch::Begin::afresh : launch::Begin::resume_if_possible;
   if (words.backend) std::cout << launch::written(trainer::backend_here());
   if (words.example) std::cout << experiment::example(trainer::vocabulary(), words.run.request);

@@ -3,7 +3,7 @@ part(data FAST USES base tables weather LINKS JPEG::JPEG PNG::PNG ZLIB::ZLIB
     idx.cpp image_folder.cpp image_index.cpp images.cpp jpeg.cpp loader.cpp matlab.cpp
     normalise.cpp order.cpp packed_file.cpp picture_file.cpp picture_list.cpp png.cpp prepare.cpp
     read_file.cpp resize.cpp small_pictures.cpp subset.cpp tar.cpp weather_sets.cpp
-    appearance.cpp file_names.cpp image_files.cpp orientation.cpp
+    appearance.cpp file_names.cpp image_files.cpp orientation.cpp text.cpp text_sets.cpp token_files.cpp
   TESTS ../testing/made_files.cpp ../testing/made_pictures.cpp cifar_test.cpp crop_test.cpp following_test.cpp idx_test.cpp image_folder_test.cpp
     imagenet_test.cpp loader_test.cpp order_test.cpp picture_file_test.cpp
     resize_test.cpp small_pictures_test.cpp subset_test.cpp tar_test.cpp user_folders_test.cpp

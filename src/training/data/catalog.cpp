@@ -22,7 +22,8 @@ std::unique_ptr<Pictures> Kind::pictures(const base::Settings& settings, Split s
 
 std::span<const Kind> kinds() {
   static const std::vector<Kind> table = {fashion_mnist(), idx(),     cifar10(), cifar100(),
-                                          images(),        weather(), storm(),   navy_winds()};
+                                          images(),        weather(), storm(),   navy_winds(),
+                                          text(),          tokens()};
   return table;
 }
 

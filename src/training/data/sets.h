@@ -14,5 +14,7 @@ Kind images();
 Kind weather();
 Kind storm();
 Kind navy_winds();
+Kind text();
+Kind tokens();
 
 }  // namespace parajoule::data

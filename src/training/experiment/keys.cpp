@@ -158,7 +158,8 @@ const std::vector<Key> table = {
      {"evaluation_batch_size",
       Kind::whole,
       "500",
-      "batch size in evaluation; the error is independent of the ranks",
+      "batch size in evaluation (default of gpt2: 1024 / context); the error is independent of the "
+      "ranks",
       {},
       1,
       most_counted}},

@@ -132,6 +132,16 @@ void take_top(Experiment& e, const base::Settings& top) {
   e.records = top.word("records");
 }
 
+/// A language model's logits take up to 200 kB for each token, so its default counts tokens.
+void evaluate_by_tokens(Experiment& e, const Collected& collected) {
+  constexpr std::int64_t tokens = 1024;
+  const std::string key = "evaluation_batch_size";
+  if (!e.model.settings.entries().contains("context") || collected.table("").contains(key)) return;
+  e.evaluation_batch_size = std::max<std::int64_t>(1, tokens / e.model.settings.whole("context"));
+  *std::ranges::find(e.settings, key, &Setting::key) = {
+      key, fmt::to_string(e.evaluation_batch_size), "context"};
+}
+
 /// The rows of the record's `setting` table.
 class Origins {
  public:
@@ -225,6 +235,7 @@ Experiment resolve(const std::vector<Wish>& file, const Request& request,
   e.reference_batch_size = whole_if_given(top, "reference_batch_size").value_or(batches.global);
   e.threads = int(whole_if_given(top, "threads").value_or(part_of(request.cores, e.ranks)));
   note_origins(e, collected, top, request, vocabulary);
+  evaluate_by_tokens(e, collected);
   share_cores(e, request.cores, e.ranks - servers_without_cores(e));
   return e;
 }

@@ -37,14 +37,6 @@
 namespace parajoule::train {
 namespace {
 
-void refuse_changes(const Inference& inference, const std::string& changed) {
-  if (changed.empty()) return;
-  throw base::Error(base::Fault::usage,
-                    fmt::format("{}: was trained with other settings: {}; give those of its "
-                                "training with --set, or choose another run with --from",
-                                inference.weights.string(), changed));
-}
-
 bool classifies(const experiment::Experiment& experiment) {
   return nn::model(experiment.model.name).usual.output == nn::Output::classes;
 }
@@ -134,14 +126,6 @@ struct LoadedNet {
   std::optional<StreamedNet> streamed;
 };
 
-void need_number(const Inference& inference, double value) {
-  if (std::isfinite(value)) return;
-  throw base::Error(
-      base::Fault::not_a_number,
-      fmt::format("{}: the model's output is not a number; its training may have diverged",
-                  inference.weights.string()));
-}
-
 LearntImages images_for(const Inference& inference, const Weights& weights) {
   if (auto stored = learnt_images(weights.learnt)) return std::move(*stored);
   const experiment::Choice& set = inference.experiment.data;
@@ -178,7 +162,7 @@ Validated evaluate(Inference inference) {
   const Weights weights = adopt_weights(inference);
   const experiment::Experiment& e = inference.experiment;
   const auto set = open_data(e, data::Split::validation);
-  if (classifies(e) != (set->target().element == base::Element::int64))
+  if (nn::model(e.model.name).usual.output != output_for(*set))
     refuse_changes(inference, fmt::format("data = {} does not fit the model", e.data.name));
   const base::Archive now = learnt_by(e, *set);
   refuse_changes(inference, difference(weights.learnt, now));
@@ -215,12 +199,28 @@ Validated evaluate(Inference inference) {
   return found;
 }
 
+void refuse_changes(const Inference& inference, const std::string& changed) {
+  if (changed.empty()) return;
+  throw base::Error(base::Fault::usage,
+                    fmt::format("{}: was trained with other settings: {}; give those of its "
+                                "training with --set, or choose another run with --from",
+                                inference.weights.string(), changed));
+}
+
+void need_number(const Inference& inference, double value) {
+  if (std::isfinite(value)) return;
+  throw base::Error(
+      base::Fault::not_a_number,
+      fmt::format("{}: the model's output is not a number; its training may have diverged",
+                  inference.weights.string()));
+}
+
 void need_classifier(const experiment::Experiment& experiment) {
   if (classifies(experiment)) return;
-  throw base::Error(
-      base::Fault::usage,
-      fmt::format("model = {}: does not classify images; for weather, use `parajoule forecast`",
-                  experiment.model.name));
+  throw base::Error(base::Fault::usage,
+                    fmt::format("model = {}: does not classify images; for weather, use `parajoule "
+                                "forecast`, for text `parajoule generate`",
+                                experiment.model.name));
 }
 
 std::vector<Classified> classify(Inference inference,

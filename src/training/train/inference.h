@@ -20,6 +20,11 @@ struct Inference {
   std::function<void(const std::string&)> warn;
 };
 
+/// Throws Error{usage} that says what has `changed` since the training, unless that is empty.
+void refuse_changes(const Inference& inference, const std::string& changed);
+/// Throws Error{not_a_number} if an output of the model is not finite.
+void need_number(const Inference& inference, double value);
+
 struct Validated {
   std::int64_t samples = 0;  ///< that the metrics cover
   std::int64_t skipped = 0;  ///< bad samples

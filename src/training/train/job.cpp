@@ -59,6 +59,7 @@ nn::Replica bound(nn::Net& net, const methods::Held& held, base::Vector buffers)
 std::unique_ptr<data::Dataset> open_data(const experiment::Experiment& experiment,
                                          data::Split split) {
   auto whole = data::kind(experiment.data.name).open(experiment.data.settings, split);
+  cut_for_model(experiment, *whole);
   if (experiment.data_fraction == 1) return whole;
   return std::make_unique<data::Subset>(std::move(whole), experiment.data_fraction,
                                         experiment.seed);

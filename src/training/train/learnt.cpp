@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/text.h"
 #include "training/data/following.h"
+#include "training/data/text.h"
 
 namespace parajoule::train {
 namespace {
@@ -95,6 +96,11 @@ base::Archive learnt_by(const experiment::Experiment& experiment, const data::Da
     keep_shape(kept, data.shape());
     kept.nest("images", images_of(experiment.data, *pictures));
   }
+  if (dynamic_cast<const data::Text*>(&data.whole())) {
+    keep("data", experiment.data.name);
+    keep_shape(kept, data.shape());
+    kept.put("vocabulary", data.outputs());
+  }
   return kept;
 }
 
@@ -131,6 +137,10 @@ std::optional<LearntImages> learnt_images(const base::Archive& then) {
   for (const char* key : preprocessing)
     if (kept.holds(key)) images.preprocessing[key] = kept.text(key);
   return images;
+}
+
+LearntText learnt_text(const base::Archive& then) {
+  return {then.part(settings).text("data") == "text", then.whole("vocabulary")};
 }
 
 std::vector<weather::Variable> as_learnt(const base::Archive& then,

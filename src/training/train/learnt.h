@@ -14,7 +14,7 @@
 
 namespace parajoule::train {
 
-/// The model's settings, and what its inputs and outputs are: classes, or variables of the weather.
+/// The model's settings, and what its inputs and outputs are: classes, weather variables, tokens.
 base::Archive learnt_by(const experiment::Experiment& experiment, const data::Dataset& data);
 /// The model's settings alone.
 base::Archive learnt_by(const experiment::Choice& model);
@@ -36,6 +36,15 @@ struct LearntImages {
 
 /// None for weather, and for weights of earlier versions.
 std::optional<LearntImages> learnt_images(const base::Archive& then);
+
+/// What a language model takes and gives.
+struct LearntText {
+  bool bytes;  ///< if not, the tokens of the user's tokeniser
+  std::int64_t vocabulary;
+};
+
+/// Throws Error{input} for the weights of other models.
+LearntText learnt_text(const base::Archive& then);
 
 /// `variables` with the mean and deviation by which they were standardised when `then` was learnt;
 /// as they are if that was not kept.

@@ -10,6 +10,7 @@
 #include "training/train/epoch_end.h"
 #include "training/train/speeds.h"
 #include "training/train/steps.h"
+#include "training/train/task_of.h"
 
 namespace parajoule::train {
 namespace {
@@ -114,6 +115,8 @@ Outcome run_rank(const experiment::Experiment& experiment, comm::Communicator& w
   Recorder recorder(experiment, *control, reporter, hardware);
   Job job(experiment, world);
   Training run{experiment, reporter, asked_to_stop, *control, recorder, job};
+  if (output_for(*job.training) == nn::Output::tokens)
+    recorder.found("tokens_per_sample", fmt::to_string(job.training->shape().width));
   job.batches.on_taken([&](const data::Loader::Batch& batch) { recorder.damage(batch); });
   run.checkpoints.before_commit([&] { job.fault.reach(FaultPlace::checkpoint, run.at.steps); });
   run.checkpoints.on_unwritten([&](auto why) { recorder.unwritten_checkpoint(why); });

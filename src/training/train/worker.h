@@ -19,6 +19,7 @@
 #include "training/nn/precision.h"
 #include "training/nn/replica.h"
 #include "training/nn/task.h"
+#include "training/train/batch_tensors.h"
 #include "training/train/batches.h"
 #include "training/train/fault.h"
 #include "training/train/model_blocks.h"
@@ -120,14 +121,5 @@ class ModelWorker final : public methods::Worker {
   double loss_sum_ = 0;
   std::optional<double> wrong_;
 };
-
-/// The samples of a batch as a tensor (N,C,H,W) that views their memory, and their targets: labels
-/// (N), or fields (N,C',H,W).
-struct BatchTensors {
-  at::Tensor inputs;
-  at::Tensor targets;
-};
-BatchTensors tensors(const data::Loader::Batch& batch, data::Axes axes, const nn::Input& input,
-                     base::Element element);
 
 }  // namespace parajoule::train

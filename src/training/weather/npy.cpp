@@ -50,11 +50,14 @@ std::vector<std::int64_t> shape_in(std::string_view text) {
   return shape;
 }
 
-std::size_t element_in(std::string_view text) {
-  if (text.starts_with("'<f4'")) return 4;
-  if (text.starts_with("'<f8'")) return 8;
-  refuse_npy(fmt::format("a .npy file of {}; it must contain little-endian float32 or float64",
-                         base::shown(text.substr(0, text.find(',')))));
+std::size_t element_in(std::string_view text, NpyValues values) {
+  const bool floats = values == NpyValues::floats;
+  for (const char* type :
+       {"'<f4'", "'<f8'", "'|u1'", "'<u2'", "'<u4'", "'<u8'", "'|i1'", "'<i2'", "'<i4'", "'<i8'"})
+    if (text.starts_with(type) && (type[2] == 'f') == floats) return std::size_t(type[3] - '0');
+  refuse_npy(fmt::format("a .npy file of {}; it must contain little-endian {}",
+                         base::shown(text.substr(0, text.find(','))),
+                         floats ? "float32 or float64" : "integers"));
 }
 
 }  // namespace
@@ -63,7 +66,7 @@ std::int64_t NpyHeader::count() const {
   return std::accumulate(shape.begin(), shape.end(), std::int64_t(1), std::multiplies<>());
 }
 
-NpyHeader npy_header(std::string_view bytes) {
+NpyHeader npy_header(std::string_view bytes, NpyValues values) {
   constexpr std::size_t before_1 = 10, before_2 = 12;  // magic, version, length of the dictionary
   if (!bytes.starts_with(magic) || bytes.size() < before_2) refuse_npy("not a .npy file of NumPy");
   const auto byte = [&](std::size_t at) { return std::size_t(std::uint8_t(bytes[at])); };
@@ -76,8 +79,9 @@ NpyHeader npy_header(std::string_view bytes) {
   if (!behind(dictionary, "fortran_order").starts_with("False"))
     refuse_npy("a .npy file in Fortran order; save numpy.ascontiguousarray(...) of it");
   return {.shape = shape_in(behind(dictionary, "shape")),
-          .element = element_in(behind(dictionary, "descr")),
-          .begin = before + length};
+          .element = element_in(behind(dictionary, "descr"), values),
+          .begin = before + length,
+          .is_signed = behind(dictionary, "descr")[2] != 'u'};
 }
 
 std::string npy_beginning(std::span<const std::int64_t> shape) {

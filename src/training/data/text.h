@@ -1,0 +1,47 @@
+#pragma once
+
+// The data sets `text` and `tokens`. A sample is `context` consecutive tokens, as floats of the
+// shape 1 x 1 x context, and its target is the token after each. Samples lie end to end; in every
+// training epoch but the first, all are shifted by a random number of tokens.
+
+#include <cstdint>
+#include <string>
+
+#include "training/data/dataset.h"
+#include "training/data/token_files.h"
+
+namespace parajoule::data {
+
+class Text final : public Dataset {
+ public:
+  /// The tokens of some files that belong to one set.
+  struct Part {
+    TokenFiles files;
+    std::int64_t begin, end;
+    std::string name;  ///< for errors: "the last tenth of book.txt"
+  };
+
+  /// Samples have one token until `cut` is called.
+  Text(Part part, std::int64_t vocabulary);
+
+  /// Cuts the samples for a model; a `vocabulary` of 0 keeps the data's usual one. Throws
+  /// Error{input} if the text is too short for one sample.
+  void cut(std::int64_t context, std::int64_t vocabulary);
+
+  std::int64_t tokens() const { return part_.end - part_.begin; }
+  /// Reads up to so many tokens from the beginning, and returns the largest. Throws as `fill`.
+  std::int64_t scan(std::int64_t most) const;
+
+  std::int64_t size() const override { return (tokens() - 1) / context_; }
+  Shape shape() const override { return {.channels = 1, .height = 1, .width = context_}; }
+  Target target() const override { return {.shape = shape()}; }
+  std::int64_t outputs() const override { return vocabulary_; }
+  int fill(std::int64_t index, const View& view, const Room& room) const override;
+
+ private:
+  Part part_;
+  std::int64_t vocabulary_;
+  std::int64_t context_ = 1;
+};
+
+}  // namespace parajoule::data
