@@ -4,21 +4,24 @@
     scores = trained.model(trained.preprocess(PIL.Image.open("cat.jpg"))[None])
     print(trained.names[scores.argmax()])
 
-Needs read_checkpoint.py and torch_models.py beside it, PyTorch, numpy and Pillow.
+Needs read_checkpoint.py and torch_models.py beside it, PyTorch, numpy and, for images, Pillow.
 """
 
 from __future__ import annotations
 
 import json
 import os
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
 import numpy
 import torch
-from PIL import Image, ImageOps
 from read_checkpoint import entries, weights
 from torch_models import build
+
+with suppress(ImportError):  # who has an image to preprocess has Pillow
+    from PIL import Image, ImageOps
 
 # Options of models that do not change what trained weights compute.
 TRAINING_ONLY = ("zero_gamma", "classifier_deviation", "memory_order")
@@ -28,7 +31,7 @@ TRAINING_ONLY = ("zero_gamma", "classifier_deviation", "memory_order")
 class Trained:
     model: torch.nn.Module  # in evaluation mode
     shape: tuple[int, ...]  # channels, height, width
-    names: list[str]  # of the classes or the weather variables
+    names: list[str]  # of the classes or the weather variables; the numbers of the tokens
     mean: torch.Tensor  # (channels, 1, 1)
     deviation: torch.Tensor
     resize: int | None = None  # these three as the options of `images`
@@ -85,6 +88,9 @@ def load(path: str | os.PathLike[str]) -> Trained:
     if images:
         names = images["classes"].decode(errors="replace").split("\0")[:-1]
         moments = [value_of(images[key]) for key in ("mean", "deviation")]
+    elif "vocabulary" in learnt:
+        names = [str(token) for token in range(int.from_bytes(learnt["vocabulary"], "little"))]
+        moments = [0, 1]
     else:
         names = learnt["settings.variables"].decode().split(", ")
         moments = [numpy.frombuffer(learnt[key], "<f8").tolist() for key in ("means", "deviations")]

@@ -21,16 +21,25 @@ STAGES = {"resnet18": (2, 2, 2, 2), "resnet34": (3, 4, 6, 3), "resnet50": (3, 4,
           "resnet101": (3, 4, 23, 3), "resnet152": (3, 8, 36, 3),
           **{f"resnet{6 * n + 2}": (n, n, n) for n in (3, 5, 7, 9, 18)}}
 BOTTLENECKS = ("resnet50", "resnet101", "resnet152")
+# Convolutions of each stage (arXiv:1409.1556, table 1).
+VGG = {"vgg11": (1, 1, 2, 2, 2), "vgg16": (2, 2, 3, 3, 3), "vgg19": (2, 2, 4, 4, 4)}
 
 
 def build(name: str, shape: Sequence[int], outputs: int, **options: Any) -> nn.Module:
-    """For samples of `shape` (channels, height, width), with so many classes or fields."""
+    """For samples of `shape` (channels, height, width), with so many classes, fields or tokens."""
     if name == "mlp":
         return Mlp(shape[0] * shape[1] * shape[2], outputs, **options)
     if name == "fourcastnet":
         return FourCastNet(shape, outputs, **options)
+    if name == "gpt2":
+        options["vocabulary"] = options.get("vocabulary") or outputs
+        options.setdefault("context", shape[2])
+        return Gpt2(**options)
+    if name in VGG:
+        return Vgg(VGG[name], shape, outputs, **options)
     if name not in STAGES:
-        raise ValueError(f"unknown model {name}; choose mlp, fourcastnet, {', '.join(STAGES)}")
+        known = ", ".join(["mlp", "fourcastnet", "gpt2", *VGG, *STAGES])
+        raise ValueError(f"unknown model {name}; choose {known}")
     if len(STAGES[name]) == 3:
         options = {"width": 16, "groups": 8, "stem": "cifar", "shortcut": "identity", **options}
     return ResNet(STAGES[name], shape[0], outputs, bottleneck=name in BOTTLENECKS, **options)
@@ -206,3 +215,87 @@ class FourCastNet(nn.Module):
         x = x.view(*x.shape[:3], self.patch, self.patch, -1).permute(0, 5, 1, 3, 2, 4)
         x = x.reshape(len(x), -1, *fields.shape[2:])
         return fields + x if self.target == "tendency" else x
+
+
+class Vgg(nn.Sequential):
+    def __init__(self, stages: Sequence[int], shape: Sequence[int], classes: int, *,
+                 width: int = 64, hidden: int = 4096, dropout: float = 0.5) -> None:
+        super().__init__()
+        channels, down, across = shape
+        layers: list[nn.Module] = []
+        for count, factor in zip(stages, (1, 2, 4, 8, 8)):
+            for _ in range(count):
+                layers += [nn.Conv2d(channels, factor * width, 3, padding=1), nn.ReLU(inplace=True)]
+                channels = factor * width
+            layers.append(nn.MaxPool2d((min(down, 2), min(across, 2))))
+            down, across = max(down // 2, 1), max(across // 2, 1)
+        self.features = nn.Sequential(*layers)
+        self.flatten = nn.Flatten()
+        self.classifier = nn.Sequential()
+        for inputs in (channels * down * across, hidden):
+            self.classifier += nn.Sequential(nn.Linear(inputs, hidden), nn.ReLU(inplace=True),
+                                             nn.Dropout(dropout))
+        self.classifier.append(nn.Linear(hidden, classes))
+
+
+class Attention(nn.Module):
+    def __init__(self, width: int, heads: int, dropout: float) -> None:
+        super().__init__()
+        self.heads, self.dropout = heads, dropout
+        self.c_attn = nn.Linear(width, 3 * width)
+        self.c_proj = nn.Linear(width, width)
+
+    def forward(self, x: Tensor) -> Tensor:
+        q, k, v = (part.unflatten(2, (self.heads, -1)).transpose(1, 2)
+                   for part in self.c_attn(x).chunk(3, 2))
+        dropout = self.dropout if self.training else 0.0
+        if hasattr(F, "scaled_dot_product_attention"):  # PyTorch 2
+            y = F.scaled_dot_product_attention(q, k, v, dropout_p=dropout, is_causal=True)
+        else:
+            later = x.new_full((x.shape[1], x.shape[1]), -torch.inf).triu(1)
+            y = F.dropout((q @ k.mT / q.shape[3]**0.5 + later).softmax(3), dropout) @ v
+        return self.c_proj(y.transpose(1, 2).flatten(2))
+
+
+class DecoderBlock(nn.Module):
+    def __init__(self, width: int, heads: int, dropout: float) -> None:
+        super().__init__()
+        self.ln_1 = nn.LayerNorm(width)
+        self.attn = Attention(width, heads, dropout)
+        self.ln_2 = nn.LayerNorm(width)
+        self.mlp = nn.Sequential(OrderedDict(c_fc=nn.Linear(width, 4 * width), gelu=nn.GELU("tanh"),
+                                             c_proj=nn.Linear(4 * width, width)))
+        self.drop = nn.Dropout(dropout)
+
+    def forward(self, x: Tensor) -> Tensor:
+        x = x + self.drop(self.attn(self.ln_1(x)))
+        return x + self.drop(self.mlp(self.ln_2(x)))
+
+
+class Gpt2(nn.Module):
+    """Tokens (batch, up to `context`), int64, to the logits of each next token."""
+
+    def __init__(self, *, layers: int = 12, width: int = 768, heads: int = 12, context: int = 1024,
+                 vocabulary: int = 50257, dropout: float = 0.1) -> None:
+        super().__init__()
+        self.wte = nn.Embedding(vocabulary, width)
+        self.wpe = nn.Embedding(context, width)
+        self.drop = nn.Dropout(dropout)
+        self.h = nn.Sequential(*(DecoderBlock(width, heads, dropout) for _ in range(layers)))
+        self.ln_f = nn.LayerNorm(width)
+        deviations = {"wpe": 0.01, "c_proj": 0.02 / (2 * layers)**0.5}
+        for name, values in self.named_parameters():
+            if values.dim() == 2:
+                nn.init.normal_(values, std=deviations.get(name.split(".")[-2], 0.02))
+            elif name.endswith("bias"):
+                nn.init.zeros_(values)
+
+    def forward(self, tokens: Tensor) -> Tensor:
+        x = self.wte(tokens) + self.wpe(torch.arange(tokens.shape[1], device=tokens.device))
+        return F.linear(self.ln_f(self.h(self.drop(x))), self.wte.weight)
+
+    def transformers_state(self) -> dict[str, Tensor]:
+        """The weights for Transformers' GPT2LMHeadModel, whose matrices are (inputs, outputs)."""
+        state = {f"transformer.{name}": values.t() if ".c_" in name else values
+                 for name, values in self.state_dict().items()}
+        return {**state, "lm_head.weight": state["transformer.wte.weight"]}

@@ -128,9 +128,9 @@ class Inference(unittest.TestCase):
         for line, image in zip(table[-7:], images):
             self.assertRegex(line, f"{image['file']} +{image['classes'][0]['name']} +[0-9.]+ %")
 
-    def test_resnets_equal_their_modules(self) -> None:
+    def test_convolutional_models_equal_their_modules(self) -> None:
         for name, *options in (("resnet20",), ("resnet18", "stem=cifar"),
-                               ("resnet50", "norm=group", "groups=2")):
+                               ("resnet50", "norm=group", "groups=2"), ("vgg16", "hidden=9")):
             settings = [*IMAGES, *CROP, f"model={name}", f"name={name}", "precision=float64",
                         *(f"{name}.{option}" for option in ("width=4", *options))]
             self.command("train", settings)
