@@ -31,9 +31,9 @@ std::vector<fs::path> text_paths(const fs::path& path, const std::string& ending
     else if (!entry->is_directory(unknown) && name.ends_with(ending))
       paths.push_back(*entry);
   }
-  if (failed) refuse(path, "cannot be listed: " + failed.message());
+  if (failed) data::refuse(path, "cannot be listed: " + failed.message());
   if (paths.empty())
-    refuse(path, ending.empty() ? "has no files" : "has no files that end in " + ending);
+    data::refuse(path, ending.empty() ? "has no files" : "has no files that end in " + ending);
   std::ranges::sort(paths);
   return paths;
 }
@@ -49,7 +49,7 @@ Text::Part text_part(std::string_view set, const base::Settings& settings, Split
   for (const fs::path& file : text_paths(path, settings.word("ending"), other))
     files.append(open(file));
   const std::int64_t count = files.count(), border = count - count / 10;
-  if (count == 0) refuse(path, "is empty");
+  if (count == 0) data::refuse(path, "is empty");
   if (!other.empty()) return {std::move(files), 0, count, path};
   if (split == Split::training)
     return {std::move(files), 0, border, "the training part of " + path};

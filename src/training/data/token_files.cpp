@@ -21,7 +21,7 @@ std::string unpacked_head(const OpenFile& file) {
   std::string head(bytes.begin(), bytes.end());
   for (const char* magic : {"\x1f\x8b\x08", "PK\3\4", "\3757zXZ", "\x28\xb5\x2f\xfd", "PAR1\x15"})
     if (head.starts_with(magic))
-      refuse(file.path(), "is compressed or an archive; unpack it first");
+      data::refuse(file.path(), "is compressed or an archive; unpack it first");
   return head;
 }
 
@@ -30,10 +30,10 @@ TokenFile npy_tokens(const OpenFile& file, std::string_view head) {
   try {
     header = weather::npy_header(head, weather::NpyValues::integers);
   } catch (const base::Error& error) {
-    refuse(file.path(), error.what());
+    data::refuse(file.path(), error.what());
   }
   if (file.size() < header.begin + std::uint64_t(header.count()) * header.element)
-    refuse(file.path(), "a .npy file that is cut short");
+    data::refuse(file.path(), "a .npy file that is cut short");
   return {file.path(), header.begin, header.count(), header.element, header.is_signed};
 }
 
@@ -42,22 +42,22 @@ void check_raw_tokens(const OpenFile& file, std::string_view head, std::size_t b
   constexpr std::size_t enough = 256;
   if (head.size() < enough) return;
   if (std::ranges::all_of(head, [](unsigned char c) { return c >= '\t'; }))
-    refuse(file.path(), "is text, not tokens; use data = \"text\"");
+    data::refuse(file.path(), "is text, not tokens; use data = \"text\"");
   // Tokens are below 2^20, so the upper half of a wider type is small where the lower one is not.
   unsigned lower = 0, upper = 0;
   for (std::size_t i = 0; i < head.size(); ++i)
     (i / bytes % 2 == 0 ? lower : upper) |= unsigned(std::uint8_t(head[i])) << 8 * (i % 2);
   if (lower > 0 && upper <= lower >> 12)
-    refuse(file.path(),
-           fmt::format("seems to have tokens of more than {} bits; set tokens.type, or "
-                       "save them as a .npy file",
-                       8 * bytes));
+    data::refuse(file.path(),
+                 fmt::format("seems to have tokens of more than {} bits; set tokens.type, or "
+                             "save them as a .npy file",
+                             8 * bytes));
 }
 
 void read_tokens(const TokenFile& file, std::int64_t first, std::span<std::int64_t> into) {
   std::vector<std::uint8_t> raw(into.size() * file.bytes);
   if (OpenFile(file.path).read(file.begin + std::uint64_t(first) * file.bytes, raw) < raw.size())
-    refuse(file.path, "has become shorter since the start");
+    data::refuse(file.path, "has become shorter since the start");
   for (std::size_t i = 0; i < into.size(); ++i) {
     const std::span digits = std::span(raw).subspan(i * file.bytes, file.bytes);
     std::uint64_t value = file.is_signed && digits.back() >= 128 ? UINT64_MAX : 0;
@@ -72,11 +72,12 @@ TokenFile text_file(const std::filesystem::path& path) {
   const OpenFile file(path);
   const std::string head = unpacked_head(file);
   if (head.starts_with("\xff\xfe") || head.starts_with("\xfe\xff"))
-    refuse(path, "is UTF-16; convert it with `iconv -f UTF-16 -t UTF-8`");
+    data::refuse(path, "is UTF-16; convert it with `iconv -f UTF-16 -t UTF-8`");
   if (head.find('\0') != head.npos)
-    refuse(path,
-           "has zero bytes, so it is not UTF-8 text; choose a folder's files with text.ending, "
-           "or use data = \"tokens\" for tokens");
+    data::refuse(
+        path,
+        "has zero bytes, so it is not UTF-8 text; choose a folder's files with text.ending, "
+        "or use data = \"tokens\" for tokens");
   const std::uint64_t mark = head.starts_with("\xef\xbb\xbf") ? 3 : 0;
   return {.path = path, .begin = mark, .count = std::int64_t(file.size() - mark)};
 }
@@ -87,10 +88,10 @@ TokenFile token_file(const std::filesystem::path& path, std::size_t bytes) {
   if (head.starts_with("\x93NUMPY")) return npy_tokens(file, head);
   check_raw_tokens(file, head, bytes);
   if (file.size() % bytes != 0)
-    refuse(path,
-           fmt::format("its {} bytes are not a whole number of {}-bit tokens; it is cut short, "
-                       "or needs another tokens.type",
-                       file.size(), 8 * bytes));
+    data::refuse(
+        path, fmt::format("its {} bytes are not a whole number of {}-bit tokens; it is cut short, "
+                          "or needs another tokens.type",
+                          file.size(), 8 * bytes));
   return {.path = path, .count = std::int64_t(file.size() / bytes), .bytes = bytes};
 }
 
@@ -110,9 +111,10 @@ void TokenFiles::read(std::int64_t first, std::span<std::int64_t> into,
     read_tokens(file, within, part);
     const auto bad = std::ranges::find_if(part, [&](auto t) { return t < 0 || t >= vocabulary; });
     if (bad != part.end())
-      refuse(file.path, fmt::format("token {} at position {} is outside the vocabulary of {}; {}",
-                                    *bad, within + (bad - part.begin()), vocabulary,
-                                    *bad < 0 ? "remove negative tokens" : "raise gpt2.vocabulary"));
+      data::refuse(file.path,
+                   fmt::format("token {} at position {} is outside the vocabulary of {}; {}", *bad,
+                               within + (bad - part.begin()), vocabulary,
+                               *bad < 0 ? "remove negative tokens" : "raise gpt2.vocabulary"));
     first += std::ssize(part);
     into = into.subspan(part.size());
   }

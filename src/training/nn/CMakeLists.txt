@@ -17,7 +17,7 @@ part(nn
     cifar_resnet.cpp forecast.cpp fourcastnet.cpp gelu.cpp gradients.cpp initialise.cpp landing.cpp layers.cpp
     linear.cpp loss_scale.cpp mlp.cpp net.cpp ${parts} precision.cpp profile.cpp replica.cpp
     resnet.cpp spectrum.cpp task.cpp tokens.cpp
-    attention.cpp backward.cpp dropout.cpp embedding.cpp gpt2.cpp token_loops.cpp vgg.cpp
+    attention.cpp backward.cpp dropout.cpp embedding.cpp gpt2.cpp matrix_product.cpp token_loops.cpp vgg.cpp
   USES base layout
   TORCH
   LINKS ${CMAKE_DL_LIBS} ${OpenMP_CXX_LIBRARIES}

@@ -8,6 +8,7 @@
 
 #include "training/nn/gelu.h"
 #include "training/nn/landing.h"
+#include "training/nn/matrix_product.h"
 #include "training/nn/parts.h"
 #include "training/nn/torch_versions.h"
 
@@ -57,8 +58,8 @@ class LinearBackward final : public torch::autograd::Node {
     at::Tensor dx, dweight = place_of(weight), dbias = bias.defined() ? place_of(bias) : bias;
     const at::Tensor rows = rows_of(g);
     if (bias.defined()) at::sum_out(dbias, rows, {0});
-    at::mm_out(dweight, rows.t(), rows_of(x));
-    if (task_should_compute_output(0)) dx = shaped(rows.mm(weight), x);
+    matrix_product(rows.t(), rows_of(x), dweight);
+    if (task_should_compute_output(0)) dx = shaped(matrix_product(rows, weight), x);
     return {dx, dweight, dbias};
   }
 
@@ -76,8 +77,8 @@ class LinearBackward final : public torch::autograd::Node {
 at::Tensor product(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,
                    Activation activation) {
   const torch::NoGradGuard no_grad;
-  const at::Tensor y =
-      bias.defined() ? at::addmm(bias, rows_of(x), weight.t()) : rows_of(x).mm(weight.t());
+  const at::Tensor y = matrix_product(rows_of(x), weight.t());
+  if (bias.defined()) y.add_(bias);
   if (activation == Activation::relu) y.relu_();
   return shaped(y, x);
 }
@@ -89,7 +90,7 @@ struct Activated {
 Activated gelu_of_product(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,
                           Gelu form) {
   const torch::NoGradGuard no_grad;
-  const at::Tensor product = rows_of(x).mm(weight.t()), y = at::empty_like(product);
+  const at::Tensor product = matrix_product(rows_of(x), weight.t()), y = at::empty_like(product);
   float *const in = product.data_ptr<float>(), *const out = y.data_ptr<float>();
   const float* const shift = bias.data_ptr<float>();
   const auto rows = std::size_t(y.size(0)), columns = std::size_t(y.size(1));

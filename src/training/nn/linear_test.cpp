@@ -1,9 +1,12 @@
 #include "training/nn/linear.h"
 
+#include <cmath>
+
 #include <gtest/gtest.h>
 
 #include "training/nn/body.h"
 #include "training/nn/gradients.h"
+#include "training/nn/matrix_product.h"
 #include "training/testing/toy.h"
 
 namespace parajoule::nn {
@@ -54,6 +57,20 @@ TEST(Linear, WithGeluIsLibtorchsForTokensToo) {
     for (int i = 0; i < 4; ++i)
       EXPECT_TRUE(found[i].allclose(oracle[i], tolerance, tolerance)) << "gradient " << i;
   }
+}
+
+TEST(MatrixProduct, OverwritesItsResultForLargeMatricesInAnyOrder) {
+  torch::manual_seed(4);
+  const auto orders = [](const at::Tensor& x) {
+    return std::vector{x, x.t().contiguous().t(), x.slice(0, 0, 1).expand_as(x)};
+  };
+  for (const auto& [m, k, n] : {std::array{131, 170, 203}, {1, 2100, 2001}, {2100, 1, 2001}})
+    for (const at::Tensor& a : orders(torch::rand({m, k})))
+      for (const at::Tensor& b : orders(torch::rand({k, n}))) {
+        const at::Tensor out = torch::full({m, n}, NAN);
+        matrix_product(a, b, out);
+        EXPECT_LT(out.sub_(a.mm(b)).abs_().max().item<double>(), 1e-5 * k) << m;
+      }
 }
 
 /// The same layer twice in a row: its places in the replica serve one use only.

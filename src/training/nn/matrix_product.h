@@ -1,0 +1,14 @@
+#pragma once
+
+// The matrix products of linear layers.
+
+#include <ATen/core/Tensor.h>
+
+namespace parajoule::nn {
+
+/// Returns a b, without gradients, in `out` if that is given. A libtorch without MKL, such as
+/// Debian's, multiplies with OpenBLAS although it has loaded oneDNN, which is about a tenth faster.
+/// This takes oneDNN there, for float32.
+at::Tensor matrix_product(const at::Tensor& a, const at::Tensor& b, at::Tensor out = {});
+
+}  // namespace parajoule::nn
