@@ -52,7 +52,7 @@ class Case(unittest.TestCase):
         return done.stderr if status else done.stdout
 
     def model_of(self, name: str) -> Any:
-        return load(*self.folder.glob(f"checkpoints/{name}*/*.ckpt")).model
+        return load(*self.folder.glob(f"checkpoints/*{name}*/**/*.ckpt")).model
 
     def train(self) -> str:
         """Trains far enough from the first weights that attention and biases matter."""
@@ -94,7 +94,8 @@ class Text(Case):
     def test_tokens_of_numpy(self) -> None:
         numpy.save(self.folder / "t.npy", numpy.arange(1600) % 3 + 300)
         data = "data=tokens tokens.path=t.npy gpt2.vocabulary=303"
-        self.command("train e.toml", data + " optimizer=adamw learning_rate=0.03 epochs=30")
+        self.command("train e.toml",
+                     data + " optimizer=adamw learning_rate=0.01 epochs=10 global_batch_size=4")
         self.assertEqual(self.command("generate e.toml --prompt 301 --tokens 3 --temperature 0",
                                       data), "301 302 300 301\n")
         self.assertIn("t.npy: token 302 at position 2 is outside the vocabulary of 302",
