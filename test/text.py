@@ -84,7 +84,7 @@ class Text(Case):
         perplexity = math.exp(loss_of(model, TEXT[1440:]).item())
         metrics = json.loads(self.command("evaluate e.toml --json"))["metrics"]
         self.assertAlmostEqual(metrics["perplexity"]["value"], perplexity, 3)
-        self.command("report last")
+        self.command("report records")
         row, = csv.DictReader(next(self.folder.rglob("runs.csv")).read_text().splitlines())
         self.assertAlmostEqual(float(row["perplexity"]), perplexity, 1)
         self.assertAlmostEqual(
@@ -95,7 +95,7 @@ class Text(Case):
         numpy.save(self.folder / "t.npy", numpy.arange(1600) % 3 + 300)
         data = "data=tokens tokens.path=t.npy gpt2.vocabulary=303"
         self.command("train e.toml",
-                     data + " optimizer=adamw learning_rate=0.01 epochs=10 global_batch_size=4")
+                     data + " optimizer=adamw learning_rate=0.003 epochs=15 global_batch_size=4")
         self.assertEqual(self.command("generate e.toml --prompt 301 --tokens 3 --temperature 0",
                                       data), "301 302 300 301\n")
         self.assertIn("t.npy: token 302 at position 2 is outside the vocabulary of 302",
