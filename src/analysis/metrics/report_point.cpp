@@ -189,6 +189,7 @@ Point point_of(const store::Reader& record, const RunAccount& account, const Nod
   if (point.devices > 0) point.devices_per_node = std::ceil(point.devices / nodes);
   point.local_batch = number_in(record, "local_batch_size");
   point.global_batch = number_in(record, "global_batch_size");
+  point.method = record.setting("strategy").value_or("");
   point.data = record.setting("data").value_or("");
   if (account.summary.run.kind == store::Kind::run)
     point.target = {number_setting(record, "target_error"), number_setting(record, "target_loss")};

@@ -84,6 +84,7 @@ struct Point {
   std::optional<double> start_up_hours = {};  ///< before the first step
   bool ranks_changed = false;                 ///< in any repeat; `devices` are those at the start
   std::optional<double> tokens = {};          ///< in `samples`, of a language model
+  std::string method = {};
 
   bool preliminary() const { return repeats < 2; }
   /// Without `devices_per_node`, none.
