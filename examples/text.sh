@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A language model from nothing: a small GPT-2 learns English sayings with two ranks in about three
+# A language model from nothing: a small GPT-2 learns English sayings with two ranks in a few
 # minutes, and then writes its own. Options go to both commands: --set text.path=FILE.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -10,11 +10,11 @@ import sqlite3
 import subprocess
 import sys
 import tempfile
+import tomllib
 from contextlib import closing
 from pathlib import Path
 
 import numpy
-import tomllib
 
 
 def trigram_loss(text: bytes, predicted: int) -> float:
