@@ -34,6 +34,6 @@ foreach(case IN LISTS cases)
     ENVIRONMENT "PARAJOULE_FULL_DISK=$<TARGET_FILE:full_disk>")
 endforeach()
 set_tests_properties(fault.kill_hybrid fault.nan_hybrid fault.stop_hybrid fault.too_large
-  fault.full_disk_at_a_shard PROPERTIES LABELS stress)
+  fault.kill_zero fault.stop_zero fault.full_disk_at_a_shard PROPERTIES LABELS stress)
 # Their limits are a few seconds, which a crowded machine may need for a step.
 set_tests_properties(fault.hang fault.killed_session PROPERTIES PROCESSORS 3)

@@ -40,7 +40,7 @@ MemoryPlan::MemoryPlan(experiment::Experiment experiment, nn::Net net,
       element_bytes_(double(base::bytes_of(nn::element_of(nn::precision(experiment_.precision))))),
       chain_(why_no_chain(net_, training).empty()),
       batch_(std::min(experiment_.local_batch_size, training.size())),
-      evaluation_batch_(std::min(experiment_.evaluation_batch_size, validation_samples)) {
+      validation_samples_(validation_samples) {
   holding_of(experiment_, net_, training, 0, experiment_.ranks);
 }
 
@@ -64,12 +64,26 @@ MemoryNeed MemoryPlan::expected(const experiment::Choice& method, int ranks) {
   const methods::Traits traits = methods::method(method.name).traits(method.settings);
   MemoryNeed need = certain(method, 0, ranks);
   const double weights = need.weights / 2;
-  need.spares = traits.spares * weights;
+  need.spares =
+      traits.spares * weights + gathered_activations(holding(method, 0, ranks).model_parallel);
   // An elastic run keeps another copy for its next generation.
   need.rescue =
       (weights + need.optimizer) * (int(!traits.one_model && ranks > 1) + int(experiment_.elastic));
   need.activations = activations();
   return need;
+}
+
+double MemoryPlan::evaluation_batch(int ranks) const {
+  return double(std::min(ranks * experiment_.evaluation_batch_size, validation_samples_));
+}
+
+/// Ranks that compute linear layers together keep each output for all their samples: three times
+/// for training, and twice for evaluation.
+double MemoryPlan::gathered_activations(int members) const {
+  if (members == 1) return 0;
+  double outputs = 0;
+  for (const layout::Block& block : layout_.blocks) outputs += double(block.outputs);
+  return element_bytes_ * outputs * (3 * double(members * batch_) + 2 * evaluation_batch(members));
 }
 
 /// Training keeps the output of every layer. Any pass works on about three of the largest, and
@@ -81,7 +95,7 @@ double MemoryPlan::activations() {
   for (const layout::LayerProfile& layer : profile.layers)
     working = std::max(working, 3 * layer.activation_bytes);
   const double training = double(batch_) * double(profile.total().activation_bytes + working);
-  const double evaluation = double(evaluation_batch_) * double(working);
+  const double evaluation = evaluation_batch(1) * double(working);
   return activations_.emplace(std::max(training, evaluation) * element_bytes_ / sizeof(float));
 }
 

@@ -31,6 +31,8 @@ class MemoryPlan {
   MemoryNeed certain(const experiment::Choice& method, int rank, int ranks) const;
   MemoryNeed expected(const experiment::Choice& method, int ranks);
   double activations();
+  double gathered_activations(int members) const;
+  double evaluation_batch(int ranks) const;
   std::string remedy(const std::vector<MemoryLimit>& limits, int ranks_on_node);
 
   experiment::Experiment experiment_;
@@ -38,7 +40,7 @@ class MemoryPlan {
   layout::Layout layout_;
   double element_bytes_;
   bool chain_;  ///< whether its blocks can run one by one
-  std::int64_t batch_, evaluation_batch_;
+  std::int64_t batch_, validation_samples_;
   std::optional<double> activations_;
 };
 

@@ -227,8 +227,9 @@ void Daso::save(base::Archive& archive) {
     part.put("seat", std::int64_t(exchange.seat));
     part.put("wait", exchange.wait);
     part.put("left", exchange.left);
-    exchange.values.save(part, "values");
-    archive.nest("exchange" + std::to_string(i), part);
+    const std::string name = "exchange" + std::to_string(i);
+    archive.nest(name, part);
+    exchange.values.save(archive, name + ".values");
   }
 }
 
