@@ -137,7 +137,7 @@ TEST_F(Split, DecoderWithTiedEmbeddingAndDropoutEqualsOneProcess) {
   }
 }
 
-#if TORCH_VERSION_MAJOR >= 2
+#if TORCH_VERSION_MAJOR * 100 + TORCH_VERSION_MINOR >= 207
 // With one sample on a rank, the first loss scales overflow in some blocks and not in others.
 TEST_F(Split, AllRanksSkipAStepThatOverflowsInOneShard) {
   experiment::Experiment made = small();
