@@ -25,7 +25,8 @@ class AttentionPass {
 
   at::Tensor forward() {
     const std::int64_t tokens = qkv_.size(1), most = token_loops::Tile::most_queries;
-    at::Tensor y = at::empty({qkv_.size(0), tokens, heads_ * depth_}, qkv_.options());
+    // libtorch 1.13 keeps a NaN in the result of a small baddbmm even with beta = 0.
+    at::Tensor y = at::zeros({qkv_.size(0), tokens, heads_ * depth_}, qkv_.options());
     const at::AutoDispatchBelowADInplaceOrView untracked;  // makes the many views cheap
     for (std::int64_t sample = 0; sample < qkv_.size(0); ++sample)
       for (std::int64_t begin = 0; begin < tokens; begin += most)
@@ -65,7 +66,7 @@ class AttentionPass {
     for_slices(p, p, [&](std::size_t, auto*, auto scores) {
       token_loops::causal_softmax(scores.data(), tile_of(own));
     });
-    heads_of(y, own).baddbmm_(dropped(p, own).transpose(1, 2), heads_of(qkv_, seen, values), 0);
+    heads_of(y, own).baddbmm_(dropped(p, own).transpose(1, 2), heads_of(qkv_, seen, values));
     if (torch::GradMode::is_enabled()) probabilities_.emplace_back(own, p);
   }
 

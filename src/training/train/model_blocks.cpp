@@ -59,7 +59,9 @@ base::Vector ModelBlocks::loss(base::Vector output, double weight) {
   const at::Tensor outputs = tensor_of(output, samples().size()).detach().requires_grad_();
   const at::Tensor loss = [&] {
     const nn::Lowered lowered(parts.precision);
-    return worker_.loss_of(outputs);
+    // The task may do more with the net's output, such as masking it.
+    return worker_.loss_of(parts.task.outputs(
+        worker_.inputs_, [&](const at::Tensor&) -> const at::Tensor& { return outputs; }));
   }();
   loss.backward(at::scalar_tensor(weight * parts.loss_scale.scale(), loss.options()));
   return returned(outputs.grad());
