@@ -92,7 +92,8 @@ TEST(ReportInput, ShowsTheHighestPeakOfMemoryBesideThroughput) {
   complete(input);
   std::ostringstream page;
   report::write_markdown(report::study_pages({.points = report::grouped(input.rows)}).shown, page);
-  EXPECT_THAT(page.str(), testing::ContainsRegex(" 250[.0]* \\| +345 \\|"));
+  EXPECT_THAT(page.str(),
+              testing::HasSubstr("| samples/s | 250 |\n| peak memory of a rank, MB | 345 |"));
 }
 
 TEST(ReportInput, HasASeriesForEachCommandOfAProgram) {
