@@ -89,8 +89,9 @@ std::vector<std::string> checkpoint_of(const store::Reader& record) {
   std::vector<std::string> lines = {newest->string()};
   if (const fs::path best = fs::path(*folder) / "best.ckpt"; fs::exists(best, unreadable))
     lines.push_back(best.string() + ": from the epoch with the lowest validation loss");
-  lines.emplace_back(
-      "to use it: parajoule evaluate, parajoule predict, or PyTorch (docs/checkpoint.md)");
+  lines.push_back(
+      fmt::format("to use it: parajoule evaluate, parajoule {}, or PyTorch (docs/checkpoint.md)",
+                  record.setting("tokens_per_sample") ? "generate" : "predict"));
   return lines;
 }
 

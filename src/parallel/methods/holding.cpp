@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "parallel/methods/options.h"
+
 namespace parajoule::methods {
 
 Holding whole_model(const layout::Layout& model) {
@@ -12,6 +14,8 @@ Holding whole_model(const layout::Layout& model) {
 
 Holding holding_of(const Entry& method, const base::Settings& settings, const layout::Layout& model,
                    const Placement& placement) {
+  if (method.splits() && model.blocks.empty())
+    refuse(std::string(method.name) + ": this model has no parameters to split");
   return method.splits() ? method.holding(model, placement, settings) : whole_model(model);
 }
 

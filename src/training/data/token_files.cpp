@@ -111,10 +111,12 @@ void TokenFiles::read(std::int64_t first, std::span<std::int64_t> into,
     read_tokens(file, within, part);
     const auto bad = std::ranges::find_if(part, [&](auto t) { return t < 0 || t >= vocabulary; });
     if (bad != part.end())
-      data::refuse(file.path,
-                   fmt::format("token {} at position {} is outside the vocabulary of {}; {}", *bad,
-                               within + (bad - part.begin()), vocabulary,
-                               *bad < 0 ? "remove negative tokens" : "raise gpt2.vocabulary"));
+      data::refuse(
+          file.path,
+          fmt::format("token {} at position {} is {}", *bad, within + (bad - part.begin()),
+                      *bad < 0 ? "negative; remove such tokens"
+                               : fmt::format("outside the vocabulary of {}; raise gpt2.vocabulary",
+                                             vocabulary)));
     first += std::ssize(part);
     into = into.subspan(part.size());
   }

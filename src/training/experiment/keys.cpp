@@ -149,7 +149,7 @@ const std::vector<Key> table = {
      {"clip_norm",
       Kind::number,
       "",
-      "a gradient with a larger norm is scaled down to it; left out: no clipping",
+      "a gradient with a larger norm is scaled down to it; not 0; left out: no clipping",
       {},
       0}},
 

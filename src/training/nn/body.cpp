@@ -23,7 +23,9 @@ at::Tensor Body::forward(at::Tensor input) {
 }
 
 void Body::add_block(Block::Forward forward, Block::Kind kind) {
-  blocks_.push_back({std::move(forward), kind, parameters().size()});
+  const Module* last = this;
+  for (auto below = children(); !below.empty(); below = last->children()) last = below.back().get();
+  blocks_.push_back({std::move(forward), kind, last});
 }
 
 void Body::extend_block(Block::Forward more) {

@@ -37,6 +37,9 @@ class Layer : public torch::nn::Module {
   /// Products that are added up in one forward pass of one sample.
   virtual std::int64_t multiply_adds(const at::Tensor& output) const = 0;
 
+  /// Elements of one sample that the backward pass needs beside the output.
+  virtual std::int64_t kept(const at::Tensor& /*output*/) const { return 0; }
+
   /// Called after each forward pass; an empty one ends it.
   void watch(Watch watch) { watch_ = std::move(watch); }
 
@@ -67,7 +70,7 @@ class Body : public torch::nn::Module {
     enum class Kind : std::uint8_t { plain, linear, tied };
     Forward forward;
     Kind kind;
-    std::size_t parameters;  ///< tensors in this block and those before it
+    const Module* last;  ///< of its modules, in the order of `modules()`
   };
 
   /// Runs the blocks one after the other.

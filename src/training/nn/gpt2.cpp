@@ -23,6 +23,9 @@ class Attention final : public TokenLayer {
   std::int64_t multiply_adds(const at::Tensor& output) const override {
     return output.size(1) * (output.size(1) + 1) * output.size(2);
   }
+  std::int64_t kept(const at::Tensor& output) const override {
+    return heads_ * output.size(1) * (output.size(1) + 1) / 2;
+  }
 
  private:
   at::Tensor compute(const at::Tensor& qkv) override {

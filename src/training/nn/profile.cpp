@@ -15,7 +15,8 @@ layout::LayerProfile profile(Layer& layer, const at::Tensor& input, const at::Te
   profile.shape = output.sizes().slice(1).vec();
   profile.forward_flops = 2 * layer.multiply_adds(output);
   profile.backward_flops = (input.requires_grad() ? 2 : 1) * profile.forward_flops;
-  profile.activation_bytes = output.numel() / output.size(0) * std::int64_t(output.element_size());
+  profile.activation_bytes =
+      (output.numel() / output.size(0) + layer.kept(output)) * std::int64_t(output.element_size());
   return profile;
 }
 

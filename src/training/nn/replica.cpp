@@ -98,10 +98,14 @@ void attach(Net& net, const Replica& replica, Values values) {
 std::vector<layout::Block> blocks_of(const Body& body, const layout::Layout& layout) {
   if (!body.is_chain()) return {{.range = {0, layout.parameter_count()}}};
   std::vector<layout::Block> blocks;
-  std::size_t first = 0;
-  for (const Body::Block& block : body.blocks()) {
-    base::ensure(block.parameters > first, "a block has parameters");
-    const layout::Parameter& front = layout.parameters[std::exchange(first, block.parameters)];
+  std::size_t first = 0, end = 0;
+  for (const auto& module : body.modules(/*include_self=*/false)) {
+    end += module->parameters(false).size();
+    if (blocks.size() == body.blocks().size()) break;
+    const Body::Block& block = body.blocks()[blocks.size()];
+    if (module.get() != block.last) continue;
+    base::ensure(end > first, "a block has parameters");
+    const layout::Parameter& front = layout.parameters[std::exchange(first, end)];
     const bool linear = block.kind == Body::Block::Kind::linear;
     blocks.push_back({.range = {front.range.begin, layout.parameters[first - 1].range.end},
                       .tied = block.kind == Body::Block::Kind::tied,

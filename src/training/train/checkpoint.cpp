@@ -149,6 +149,23 @@ RankFiles open_rank_files(const fs::path& file, Archive shared) {
   return files;
 }
 
+std::string lost_rank_file(const fs::path& file, Archive shared, comm::Communicator& group) {
+  const auto parts = take_list(shared, file);
+  const auto name_of = [&](std::ptrdiff_t rank) {
+    return fs::path(rank_file_name(shared.text(stem_name), int(rank))).filename();
+  };
+  std::vector<double> found(parts.size());
+  // Each rank first reads its own file, and then those that were not where they used to be.
+  for (const int stride : {group.size(), 1}) {
+    for (int rank = group.rank() % stride; rank < std::ssize(parts); rank += stride)
+      if (const auto i = std::size_t(rank); found[i] == 0)
+        found[i] = double(inspect(file.parent_path() / name_of(rank), parts[i]).numbers[0]);
+    group.maximum(base::Vector(std::span(found)));
+  }
+  const auto lost = std::ranges::find(found, 0);
+  return lost == found.end() ? "" : name_of(lost - found.begin()).string();
+}
+
 Checkpoints::Checkpoints(fs::path folder, comm::Communicator& group)
     : folder_(std::move(folder)),
       group_(group),

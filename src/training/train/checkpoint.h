@@ -42,6 +42,10 @@ class Unwritten final : public base::Error {
 /// names one that is missing, damaged or of another checkpoint.
 RankFiles open_rank_files(const std::filesystem::path& file, base::Archive shared);
 
+/// Collective. The name of such a file that no rank has whole; empty if there is none.
+std::string lost_rank_file(const std::filesystem::path& file, base::Archive shared,
+                           comm::Communicator& group);
+
 /// The folder of a run's checkpoints, which hosts may share or not. A checkpoint is rank 0's
 /// `<number>.ckpt` and, where ranks differ, one `<number>.rank<r>.ckpt` each; the first is written
 /// last and lists length and checksum of the others, so a set is complete or does not count. The

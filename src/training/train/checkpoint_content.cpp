@@ -288,6 +288,11 @@ std::vector<std::string> take_up(Job& job, Position& position,
       load(part, "evaluated");
   }
   if (is_split(shared) && differing.empty()) return {};
+  if (is_split(shared))
+    return {
+        fmt::format("the checkpoint was written by {} ranks, this run has {}: all continue with "
+                    "the running statistics that an evaluation would use",
+                    restored.ranks_with_own, job.group.size())};
   const std::string parts = differing.substr(0, differing.find_last_not_of(' ') + 1);
   return {fmt::format(
       "the checkpoint was written by {} ranks, this run has {}: training continues from the "

@@ -115,10 +115,15 @@ std::string MemoryPlan::text() {
   if (const methods::Holding held = holding(method, 0, ranks);
       held.split() && method.settings.entries().contains("groups"))
     line += fmt::format("; {}.groups = {}", method.name, ranks / held.model_parallel);
+  for (const MemoryLimit& limit : limits_)
+    if (limit.counted(need) > limit.bytes)
+      return fmt::format("{}; that may not fit, because {} leaves it {}", line, limit.name,
+                         bytes_text(limit.bytes));
   return line;
 }
 
 void MemoryPlan::require_fit(const std::vector<MemoryLimit>& limits, int ranks_on_node) {
+  limits_ = limits;
   // The last rank has the smallest shard.
   const MemoryNeed least = certain(experiment_.strategy, experiment_.ranks - 1, experiment_.ranks);
   for (const MemoryLimit& limit : limits) {
@@ -132,7 +137,7 @@ void MemoryPlan::require_fit(const std::vector<MemoryLimit>& limits, int ranks_o
   }
 }
 
-/// More ranks come on more nodes like this one.
+/// More ranks come on more nodes like this one, up to a quarter more with each try.
 std::string MemoryPlan::remedy(const std::vector<MemoryLimit>& limits, int ranks_on_node) {
   constexpr int most_ranks = 1024;
   const auto fits = [&](const MemoryNeed& need) {
@@ -141,16 +146,19 @@ std::string MemoryPlan::remedy(const std::vector<MemoryLimit>& limits, int ranks
     });
   };
   const bool layerwise = optimize::optimizer(experiment_.optimizer.name).layerwise;
-  for (int ranks = experiment_.ranks; chain_ && ranks <= most_ranks; ranks += ranks_on_node)
+  for (int ranks = experiment_.ranks; chain_ && ranks <= most_ranks;
+       ranks += ranks_on_node * std::max(1, ranks / ranks_on_node / 4))
     for (const methods::Entry& entry : methods::methods()) {
       if (!entry.splits()) continue;
       const experiment::Choice method{.name = std::string(entry.name),
                                       .settings = entry.defaults()};
       if (!fits(certain(method, 0, ranks)) || !fits(expected(method, ranks))) continue;
       return fmt::format(
-          "method = {}{} would fit with ranks = {}{}{}", entry.name,
+          "method = {}{} would fit with ranks = {}{}{}{}", entry.name,
           entry.name == experiment_.strategy.name ? " with its default options" : "", ranks,
           ranks > ranks_on_node ? fmt::format(", {} on each node", ranks_on_node) : "",
+          experiment_.global_batch_size % ranks != 0 ? ", and a global_batch_size that they divide"
+                                                     : "",
           layerwise ? ", and needs another optimizer" : "");
     }
   return "give each rank more memory, or use a smaller model";

@@ -19,7 +19,8 @@ class MemoryPlan {
   MemoryPlan(experiment::Experiment experiment, nn::Net net, const data::Dataset& training,
              std::int64_t validation_samples);
 
-  /// A line for the user about the rank that needs most.
+  /// A line for the user about the rank that needs most. After `require_fit`, it warns if the
+  /// estimate exceeds a limit.
   std::string text();
 
   /// Throws Error{environment}, with a method and ranks that would fit, if what a rank is certain
@@ -42,6 +43,7 @@ class MemoryPlan {
   bool chain_;  ///< whether its blocks can run one by one
   std::int64_t batch_, validation_samples_;
   std::optional<double> activations_;
+  std::vector<MemoryLimit> limits_;
 };
 
 }  // namespace parajoule::train

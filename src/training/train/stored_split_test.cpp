@@ -199,6 +199,23 @@ TEST_F(StoredSplit, ReplacesTheBestWeightsWholeOrNotAtAll) {
             1 + 3);
 }
 
+TEST_F(StoredSplit, ChoosesTheBestWeightsAnewIfTheyAreDamaged) {
+  for (const std::string ending : {"best.ckpt", "rank1.ckpt"}) {
+    auto made = small(ending, zero(3));
+    made.keep_best = true;
+    made.steps.reset();
+    made.learning_rate = 0;  // No later epoch is better than the first.
+    run(made, 2);
+    for (const auto& file : fs::directory_iterator(made.folder))
+      if (const std::string name = file.path().filename();
+          name.starts_with("best.") && name.ends_with(ending))
+        fs::resize_file(file, 100);
+    made.epochs = 2;
+    run(made, 3);
+    EXPECT_EQ(read_weights(fs::path(made.folder) / "best.ckpt").epoch, 1) << ending;
+  }
+}
+
 // The pass that fails has already changed the running statistics.
 TEST_F(StoredSplit, AWholeModelIsRescuedAsItWasAfterTheLastStep) {
   auto lost = convolutional("lost", whole()), same = convolutional("same", whole());
@@ -231,7 +248,9 @@ TEST_F(StoredSplit, RefusesOnlyWhatCannotFitAndSaysWhatWould) {
     EXPECT_THAT([&] { plan(whole(), 2).require_fit(limits(memory, 0), 2); },
                 ThrowsMessage<base::Error>(testing::ContainsRegex(why)));
   };
-  EXPECT_NO_THROW(plan(whole(), 2).require_fit(limits(31'100, 100), 2));
+  MemoryPlan tight = plan(whole(), 2);
+  tight.require_fit(limits(31'100, 100), 2);
+  EXPECT_THAT(tight.text(), HasSubstr("; that may not fit"));
   refuses(31'100, "node's memory leaves it 15.9 MB; method = zero would fit with ranks = 2$");
   refuses(6'000, "zero would fit with ranks = 6, 2 on each node");
   EXPECT_NO_THROW(plan(zero(3), 6).require_fit(limits(6'000, 0), 2));

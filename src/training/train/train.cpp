@@ -31,7 +31,8 @@ void loop(Training& run, Elasticity& elasticity) {
   std::optional<Steps> steps;
   if (run.job.part.trains) steps.emplace(run, elasticity);
   if (run.experiment.keep_best && run.at.steps > 0)
-    collect_best(run.experiment.folder, run.control);
+    if (const auto damage = collect_best(run.experiment.folder, run.control); !damage.empty())
+      run.recorder.note(store::Severity::warning, damage);
   std::optional<Best> best;
   if (run.experiment.keep_best && (run.control.rank() == 0 || run.job.held.split()))
     best.emplace(run.experiment.folder);

@@ -69,16 +69,35 @@ Weights read_weights(const fs::path& file) {
   throw base::Error(base::Fault::input, fmt::format("{}: contains no weights", file.string()));
 }
 
-void collect_best(const fs::path& run_folder, comm::Communicator& group) {
+std::string collect_best(const fs::path& run_folder, comm::Communicator& group) {
   const fs::path file = run_folder / best_name;
   base::Archive best;
-  if (std::error_code unread; fs::exists(file, unread)) best = open_archive(file).content;
+  std::string damage;
+  try {
+    if (std::error_code unread; fs::exists(file, unread)) best = open_archive(file).content;
+  } catch (const base::Error& error) {
+    if (error.fault != base::Fault::input) throw;
+    damage = error.what();
+  }
   const double loss =
       best.holds("loss") ? best.number("loss") : std::numeric_limits<double>::infinity();
   const int holder = int(group.minimum(loss > group.minimum(loss) ? group.size() : group.rank()));
-  if (holder == 0) return;
-  best = send_archive(holder, group, best, group.rank() == 0 ? std::optional(file) : std::nullopt);
-  if (group.rank() == 0) write_archive(file, best);
+  std::string lost;
+  if (group.maximum(double(group.rank() == holder && is_split(best))) > 0)
+    lost = lost_rank_file(file, archive_of(holder, group, best), group);
+  if (!lost.empty() && group.rank() == holder)
+    damage = lost + " is damaged or on none of this run's hosts";
+  std::error_code untouched;  // another rank may be quicker
+  if (!damage.empty()) fs::rename(file, file.string() + ".broken", untouched);
+  group.barrier();
+  if (holder != 0 && lost.empty()) {
+    best =
+        send_archive(holder, group, best, group.rank() == 0 ? std::optional(file) : std::nullopt);
+    if (group.rank() == 0) write_archive(file, best);
+  }
+  if (damage.empty() || untouched) return {};
+  return damage +
+         "; best.ckpt is renamed to best.ckpt.broken, and the best weights are chosen anew";
 }
 
 Best::Best(fs::path run_folder) : file_(std::move(run_folder) / best_name) {

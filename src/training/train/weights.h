@@ -37,8 +37,9 @@ std::int64_t evaluated_epoch(const base::Archive& checkpoint);
 Weights read_weights(const std::filesystem::path& file);
 
 /// Collective. Gives rank 0 the best `best.ckpt` of all ranks' folders, since an earlier start may
-/// have had its rank 0 on another host.
-void collect_best(const std::filesystem::path& run_folder, comm::Communicator& group);
+/// have had its rank 0 on another host. Damaged weights are renamed, so that later epochs need not
+/// beat them; a rank that finds any returns a warning.
+std::string collect_best(const std::filesystem::path& run_folder, comm::Communicator& group);
 
 /// Keeps the weights with the lowest validation loss of a run in `best.ckpt`.
 class Best {
