@@ -93,7 +93,8 @@ double MemoryPlan::activations() {
   const layout::Profile profile = nn::profile_of(net_);
   std::int64_t working = 0;
   for (const layout::LayerProfile& layer : profile.layers)
-    working = std::max(working, 3 * layer.activation_bytes);
+    working =
+        std::max(working, 3 * std::int64_t(sizeof(float)) * c10::multiply_integers(layer.shape));
   const double training = double(batch_) * double(profile.total().activation_bytes + working);
   const double evaluation = evaluation_batch(1) * double(working);
   return activations_.emplace(std::max(training, evaluation) * element_bytes_ / sizeof(float));
