@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/seed.h"
+#include "parallel/comm/note.h"
 #include "parallel/methods/driver.h"
 #include "parallel/methods/split/balance.h"
 #include "parallel/optimize/catalog.h"
@@ -97,8 +98,9 @@ TEST(SplitModel, OnlyTheOwnerHasTheOptimizersState) {
   }
 }
 
-/// The values that a rank sends in one step, as the transport counts them. Each rank is a node.
-void expect_sends(Case made, double values) {
+/// The values that a rank sends in one step, as the transport counts them. Each rank is a node,
+/// but the ranks of the MPI test still share memory, where they send `in_shared_memory` more.
+void expect_sends(Case made, double values, double in_shared_memory = 0) {
   made.ranks_per_node = 1;
   const methods::Entry& method = methods::method(made.method);
   const base::Settings settings(method.name, method.options, made.settings);
@@ -113,7 +115,8 @@ void expect_sends(Case made, double values) {
       const std::uint64_t before = group.traffic().bytes;
       driver.step();
       const double sent = double(group.traffic().bytes - before) / sizeof(double);
-      EXPECT_EQ(group.all_reduce(sent) / group.size(), values)
+      EXPECT_EQ(group.all_reduce(sent) / group.size(),
+                values + (world.name == "mpi" ? in_shared_memory : 0))
           << named(made) << " in " << world.name;
     });
 }
@@ -143,7 +146,12 @@ TEST(SplitModel, HybridSendsTheVolumeOfTheBalanceEquations) {
       double values = (members - 1) * (1 + double(batch) / ranks * (1 + 2 * last - first));
       for (const layout::Block& block : model.blocks)
         values += methods::hybrid::volume(block, groups, at);
-      expect_sends({"hybrid", {{"groups", std::int64_t(groups)}}, problem, ranks}, values);
+      // Within a node, a vector as short as the samples' counts or numbers goes whole to everyone.
+      double whole = 0;
+      for (const double length : {members, double(batch) / groups})
+        if (length * sizeof(double) <= comm::Note::room)
+          whole += (members - 1) * (length - length / members);
+      expect_sends({"hybrid", {{"groups", std::int64_t(groups)}}, problem, ranks}, values, whole);
       groups_by_traffic[values] = groups;
     }
     EXPECT_EQ(methods::hybrid::best_groups(model, at), groups_by_traffic.begin()->second);
