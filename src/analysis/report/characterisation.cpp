@@ -12,9 +12,9 @@
 namespace parajoule::report {
 namespace {
 
-using Quantity = std::optional<Measured> Point::*;
+using OfPoint = std::optional<Measured> Point::*;
 
-std::string is_lower(const Point& low, const Point& high, Quantity quantity) {
+std::string is_lower(const Point& low, const Point& high, OfPoint quantity) {
   const auto sample = [&](const Point& point) {
     const Measured& value = (point.*quantity).value();
     return Sample{.mean = value.mean, .deviation = value.deviation, .count = point.repeats};
