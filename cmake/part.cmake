@@ -7,10 +7,11 @@
 #   LINKS         what is not ours
 #   SEQUENTIAL    nothing in the folder starts a thread, so the thread sanitizer could find nothing
 #   NO_THREADS    the same of some of the TESTS
+#   LONG          a filter for those of the TESTS that run in the long stage stress instead
 #   RELEASE_TESTS tests for the release build only: of vectorised loops, which only it has in all their
 #                 versions, and Monte Carlo trials, which take twenty times as long under a sanitizer
 function(part name)
-  cmake_parse_arguments(PARSE_ARGV 1 part "FAST;TORCH;SEQUENTIAL" ""
+  cmake_parse_arguments(PARSE_ARGV 1 part "FAST;TORCH;SEQUENTIAL" "LONG"
     "FILES;USES;LINKS;TESTS;NO_THREADS;RELEASE_TESTS")
   set(links ours ${part_USES} ${part_LINKS})
   if(part_TORCH)
@@ -51,7 +52,14 @@ function(part_tests program)
   target_link_libraries(${program} ${name} GTest::gmock GTest::gtest_main)
   where(${program} PARAJOULE_SOURCE ${PROJECT_SOURCE_DIR})
   part_headers(${program} "${part_TORCH}" ${part_FAST})
-  unit_tests(${program} ${name})
+  if(NOT part_LONG)
+    unit_tests(${program} ${name})
+    return()
+  endif()
+  unit_tests(${program} ${name} --gtest_filter=-${part_LONG})
+  add_test(NAME stress.${name} COMMAND ${program} --gtest_filter=${part_LONG})
+  set_tests_properties(stress.${name} PROPERTIES LABELS stress TIMEOUT 900
+    FAIL_REGULAR_EXPRESSION "Running 0 tests|  SKIPPED ")
 endfunction()
 
 # left_to_asan(TEST...): `./check` runs these tests only under the address sanitizer. In other builds
@@ -88,7 +96,7 @@ function(unit_tests program label)
     add_dependencies(library_tests ${program})
     list(APPEND label library_tests)
   endif()
-  add_test(NAME ${program} COMMAND ${program})
+  add_test(NAME ${program} COMMAND ${program} ${ARGN})
   set_tests_properties(${program} PROPERTIES LABELS "${label}" TIMEOUT 900
     FAIL_REGULAR_EXPRESSION "  SKIPPED |DISABLED TEST")
 endfunction()

@@ -20,5 +20,6 @@ if(PARAJOULE_TRAIN)
       inference.cpp model_blocks.cpp rescue.cpp speeds.cpp memory_need.cpp streamed_net.cpp
     USES base layout optimize nn data weather comm energy meter store methods experiment train_state TORCH
     TESTS batches_test.cpp methods_test.cpp resume_test.cpp shares_test.cpp speeds_test.cpp split_test.cpp target_test.cpp train_test.cpp weather_test.cpp
-      stored_split_test.cpp)
+      stored_split_test.cpp
+    LONG *Long.*)
 endif()

@@ -88,16 +88,23 @@ class Split : public Train {
     for (int groups = 1; groups <= ranks; ++groups)
       if (ranks % groups == 0) expect_equal(wanted, made, ranks, "hybrid", {groups}, tolerance);
   }
+
+  void expect_equal_on(std::initializer_list<int> sizes) const {
+    for (const auto& [precision, tolerance] : {std::pair{"float64", 1e-12}, {"float32", 1e-6}})
+      for (const char* optimizer : {"sgd", "adamw"}) {
+        experiment::Experiment made = small(optimizer);
+        made.precision = precision;
+        const Result alone = fresh(made, 1);
+        for (const int ranks : sizes) expect_every_split_equal(alone, made, ranks, tolerance);
+      }
+  }
 };
 
+using SplitLong = Split;
+TEST_F(SplitLong, EqualsOneProcess) { expect_equal_on({2, 3, 8}); }
+
 TEST_F(Split, EqualsOneProcess) {
-  for (const auto& [precision, tolerance] : {std::pair{"float64", 1e-12}, {"float32", 1e-6}})
-    for (const char* optimizer : {"sgd", "adamw"}) {
-      experiment::Experiment made = small(optimizer);
-      made.precision = precision;
-      const Result alone = fresh(made, 1);
-      for (const int ranks : {2, 3, 4, 8}) expect_every_split_equal(alone, made, ranks, tolerance);
-    }
+  expect_equal_on({4});
   expect_every_split_equal(fresh(small("adam"), 1), small("adam"), 3, 1e-12);
 }
 
