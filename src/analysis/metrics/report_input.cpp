@@ -121,8 +121,10 @@ bool is_study(const fs::path& path, std::string_view text) {
 
 void add_study(const fs::path& path, ReportInput& input) {
   const std::size_t before = input.rows.size();
-  for (const fs::path& record : study::records_of(study::read_study(path).folder))
-    add_file(record, input);
+  const study::Study study = study::read_study(path);
+  for (const auto& [method, quantity, than, published] : study.findings)
+    input.findings.push_back({method, quantity, than, published});
+  for (const fs::path& record : study::records_of(study.folder)) add_file(record, input);
   put_in_order(std::span(input.rows).subspan(before));
 }
 

@@ -10,6 +10,7 @@
 
 #include "analysis/metrics/report_command.h"
 #include "analysis/metrics/report_join.h"
+#include "analysis/report/finding.h"
 #include "analysis/report/point.h"
 #include "analysis/report/predicted.h"
 #include "analysis/report/profile.h"
@@ -31,6 +32,7 @@ struct ReportInput {
   std::vector<report::Profiled> profiles = {};       ///< of the first run of some configurations
   std::vector<report::RunStaleness> staleness = {};  ///< likewise
   std::vector<report::RunRanks> ranks = {};
+  std::vector<report::Finding> findings = {};
   std::vector<std::string> missing = {};  ///< lines of tables that could not be used
   Causes left_out = {};                   ///< runs that are in no row
   Causes lacking = {};                    ///< runs in a row that lacks a number

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "analysis/report/finding.h"
 #include "analysis/report/page.h"
 #include "analysis/report/point.h"
 #include "analysis/report/predicted.h"
@@ -40,6 +41,7 @@ struct Request {
   Predictions predictions = {};              ///< of some of them, too
   std::vector<RunStaleness> staleness = {};  ///< of the first run of some configurations
   std::vector<RunRanks> ranks = {};
+  std::vector<Finding> findings = {};
   std::map<std::string, int> unfinished = {};  ///< trainings that are left out, by method
   Assumptions assumed = {};
   Target target = {};       ///< overrides that of the runs

@@ -60,6 +60,7 @@ report::Request request_of(const ReportArguments& arguments, metrics::ReportInpu
                           .predictions = std::move(input.predictions),
                           .staleness = std::move(input.staleness),
                           .ranks = std::move(input.ranks),
+                          .findings = std::move(input.findings),
                           .assumed = arguments.assumed,
                           .population = arguments.population};
   if (arguments.target_error > 0) request.target.error = arguments.target_error;

@@ -31,6 +31,12 @@ struct Case {
   std::vector<Assignment> set = {};
 };
 
+/// A published claim that the report checks: `method` has less of `quantity` than the method
+/// `than`.
+struct Finding {
+  std::string method, quantity, than, published;
+};
+
 /// How the data set and the batch go with the number of ranks: the four experiments of a scaling
 /// study.
 struct Regime {
@@ -68,6 +74,7 @@ struct Study {
   std::vector<Axis> axes = {};       ///< every combination is run
   std::vector<Case> cases = {};      ///< each is run with every combination
   std::vector<Regime> regimes = {};
+  std::vector<Finding> findings = {};
   std::vector<std::int64_t> seeds = {};  ///< empty: the experiment's
   std::int64_t repeats = 1;              ///< of each configuration with each seed
   std::uint64_t order_seed = 0;

@@ -53,6 +53,12 @@ const std::vector<Option> of_regimes = {
     {"batch_sizes", Kind::wholes, "[]", "the constant ones", {}, 1, 1e9},
     {"all_data_at", Kind::whole, "0", "ranks that share the whole data set", {}, 0, 1e6}};
 
+const std::vector<Option> of_findings = {
+    {"method", Kind::word, "", "the better method"},
+    {"less", Kind::word, "time", "what it has less of", {"time", "memory", "error"}},
+    {"than", Kind::word, "", "the other method"},
+    {"published", Kind::word, "", "the paper's figure"}};
+
 const std::vector<Option> of_slurm = {
     {"partition", Kind::word, "", "of the cluster"},
     {"exclude", Kind::word, "", "nodes that are left out"},
@@ -67,7 +73,8 @@ const std::vector<Option> of_slurm = {
     {"options", Kind::word, "", "more of sbatch"},
     {"setup", Kind::word, "", "shell lines before a run"}};
 
-constexpr std::array tables = {"experiment", "set", "axes", "cases", "regimes", "slurm", "hosts"};
+constexpr std::array tables = {"experiment", "set",   "axes",  "cases",
+                               "regimes",    "slurm", "hosts", "findings"};
 
 /// A key with its value.
 struct Entry {
@@ -116,6 +123,7 @@ class Reader {
   void read_regime(const std::string& name, const toml::table& table, Study& study) const;
   Slurm read_slurm(const toml::table& table) const;
   void read_hosts(const toml::node& node, Study& study) const;
+  void read_findings(const toml::node& node, Study& study) const;
   void check_axes(const toml::table& file, const Study& study) const;
 
   fs::path path_;
@@ -338,6 +346,17 @@ std::string plain_name(const std::string& name) {
   return plain.starts_with('.') ? "study" + plain : plain;
 }
 
+void Reader::read_findings(const toml::node& node, Study& study) const {
+  if (!node.is_array_of_tables()) throw wrong(node, "findings: must be tables: [[findings]]");
+  for (const toml::node& each : *node.as_array()) {
+    const base::Settings read = settings(*each.as_table(), "findings", of_findings);
+    if (read.word("method").empty() || read.word("than").empty())
+      throw wrong(each, "findings: each needs two methods, as `method` and `than`");
+    study.findings.push_back(
+        {read.word("method"), read.word("less"), read.word("than"), read.word("published")});
+  }
+}
+
 Study Reader::read(const toml::table& file) const {
   const base::Settings read = settings(file, "", top, tables);
   Study study{.name = read.word("name"), .folder = read.word("folder"), .experiment = {}};
@@ -366,6 +385,7 @@ Study Reader::read(const toml::table& file) const {
       read_regime(name, table(*regime, name), study);
   if (const auto* node = file.get("slurm")) study.slurm = read_slurm(table(*node, "slurm"));
   if (const auto* node = file.get("hosts")) read_hosts(*node, study);
+  if (const auto* node = file.get("findings")) read_findings(*node, study);
   check_axes(file, study);
   return study;
 }

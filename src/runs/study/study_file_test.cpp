@@ -35,6 +35,16 @@ TEST(StudyFile, NamesItselfAfterItsFileAndLooksBesideIt) {
   EXPECT_EQ(study.repeats, 1);
 }
 
+TEST(StudyFile, ReadsFindingsAboutTwoMethods) {
+  const Study study =
+      read("experiment = 'x.toml'\n[[findings]]\nmethod = 'asp'\nless = 'memory'\nthan = 'bsp'");
+  ASSERT_EQ(study.findings.size(), 1);
+  EXPECT_THAT(study.findings[0], testing::FieldsAre("asp", "memory", "bsp", ""));
+  EXPECT_THAT(refusal("findings = [{method = 'asp'}]"), HasSubstr(":2: findings: each needs two"));
+  EXPECT_THAT(refusal("findings = [{less = 'fun'}]"), HasSubstr("findings.less"));
+  EXPECT_THAT(refusal("findings = 3"), HasSubstr("[[findings]]"));
+}
+
 TEST(StudyFile, KeepsSettingsAndAxesInTheOrderOfTheFile) {
   const Study study = read(R"(
 experiment = "x.toml"
