@@ -17,6 +17,7 @@ using Chosen = std::function<int()>;
 void add_train(CLI::App& app, Chosen& chosen);
 void add_listings(CLI::App& app, Chosen& chosen);  ///< methods, allreduce, optimizers
 void add_models(CLI::App& app, Chosen& chosen);
+void add_pipelines(CLI::App& app, Chosen& chosen);
 void add_evaluate(CLI::App& app, Chosen& chosen);
 void add_predict(CLI::App& app, Chosen& chosen);
 void add_generate(CLI::App& app, Chosen& chosen);

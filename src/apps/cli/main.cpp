@@ -103,7 +103,7 @@ void add_commands(CLI::App& app, cli::Chosen& chosen, const std::vector<std::str
         {add_train, add_sweep, add_data, add_evaluate, add_predict, add_generate, add_forecast});
   group("Predict", {add_plan, add_validate, add_simulate, add_calibrate});
   group("Results", {add_runs, add_report, add_import});
-  group("Look up", {add_listings, add_models, add_trace});
+  group("Look up", {add_listings, add_models, add_pipelines, add_trace});
 }
 
 /// Replaces the old names of a command and of its flags, which the help does not list.
