@@ -1,5 +1,7 @@
 #include "analysis/simulate/blocks.h"
 
+#include <algorithm>
+
 namespace parajoule::simulate {
 
 Blocks::Blocks(const methods::Worker& worker, const methods::Held& held, const Plan& plan,
@@ -9,7 +11,10 @@ Blocks::Blocks(const methods::Worker& worker, const methods::Held& held, const P
       plan_(plan),
       world_(world),
       group_(group),
-      samples_(std::size_t(plan.local_batch_size)),
+      samples_(
+          held.stages.empty()
+              ? std::size_t(plan.local_batch_size)
+              : held.loaded_by(group.rank(), std::size_t(plan.progress(0).samples_of_all)).size()),
       passes_(plan.layout.blocks.size()) {
   if (passes_.empty()) return;
   std::size_t block = 0;
@@ -24,29 +29,47 @@ void Blocks::bind(int block, methods::Parameters memory) {
   passes_[std::size_t(block)].parameters = memory.weights.count();
 }
 
-base::Vector Blocks::input_of(std::size_t block) {
-  const std::size_t width = block < passes_.size() ? plan_.layout.blocks[block].inputs : 0;
-  return group_.allocate(plan_.element, samples_.size() * width);
+base::Vector Blocks::input_of(std::size_t block, std::size_t samples) {
+  return group_.allocate(plan_.element, samples * plan_.layout.width_before(block));
 }
 
-base::Vector Blocks::inputs() { return input_of(0); }
+base::Vector Blocks::inputs() { return input_of(0, samples_.size()); }
+base::Vector Blocks::targets() {
+  return group_.allocate(plan_.element, samples_.size() * plan_.layout.target_width);
+}
 
-base::Vector Blocks::forward(int block, methods::Samples samples, base::Vector input) {
+base::Seconds Blocks::time_of(int block, methods::Microbatch part,
+                              base::Seconds LayerTime::*pass) const {
+  const Pass& own = passes_[std::size_t(block)];
+  const double rows =
+      double(own.parameters) / double(plan_.layout.blocks[std::size_t(block)].range.size());
+  const double samples = double(part.samples.size()) / double(plan_.local_batch_size);
+  // However small a microbatch is, its forward pass reads the weights. The backward pass also
+  // reads and writes their gradients.
+  const double moves = pass == &LayerTime::forward ? 1 : 3;
+  const base::Seconds moving(moves * double(own.parameters * base::bytes_of(plan_.element)) /
+                             plan_.memory_bytes_per_second);
+  const base::Seconds fixed =
+      held_.stages.empty() ? base::Seconds(0) : std::min(moving, own.time.*pass);
+  return plan_.slow.of(group_.rank(), worker_.progress().step) * rows *
+         (fixed + samples * (own.time.*pass - fixed));
+}
+
+base::Vector Blocks::forward(int block, methods::Microbatch part, base::Vector) {
+  world_.spend(time_of(block, part, &LayerTime::forward), "forward");
   const layout::Block& shape = plan_.layout.blocks[std::size_t(block)];
-  Pass& pass = passes_[std::size_t(block)];
-  pass.input = input;
-  pass.factor = plan_.slow.of(group_.rank(), worker_.progress().step) *
-                (double(samples.size()) / double(samples_.size())) *
-                (double(pass.parameters) / double(shape.range.size()));
-  world_.spend(pass.factor * pass.time.forward, "forward");
-  if (!shape.linear()) return input_of(std::size_t(block) + 1);
-  return group_.allocate(plan_.element, samples.size() * shape.rows_in(pass.parameters));
+  if (!shape.linear() || !held_.stages.empty())
+    return input_of(std::size_t(block) + 1, part.samples.size());
+  return group_.allocate(
+      plan_.element, part.samples.size() * shape.rows_in(passes_[std::size_t(block)].parameters));
 }
 
-base::Vector Blocks::backward(int block, base::Vector) {
-  const Pass& pass = passes_[std::size_t(block)];
-  world_.spend(pass.factor * pass.time.backward, "backward");
-  return pass.input;
+base::Vector Blocks::backward(int block, methods::Microbatch part, base::Vector,
+                              schedule::Pass pass) {
+  world_.spend(
+      time_of(block, part, &LayerTime::backward) / (pass == schedule::Pass::backward ? 1 : 2),
+      "backward");
+  return input_of(std::size_t(block), part.samples.size());
 }
 
 }  // namespace parajoule::simulate

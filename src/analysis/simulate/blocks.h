@@ -10,8 +10,7 @@
 
 namespace parajoule::simulate {
 
-/// A strip takes its block's time in proportion to its rows and samples. Activations have their
-/// true length where a method may read them, before and after linear blocks.
+/// A strip takes its block's time in proportion to its rows and samples.
 class Blocks final : public methods::Blocks {
  public:
   /// All arguments outlive it.
@@ -22,18 +21,24 @@ class Blocks final : public methods::Blocks {
   void bind(int block, methods::Parameters memory) override;
   methods::Samples samples() const override { return samples_; }
   base::Vector inputs() override;
-  base::Vector forward(int block, methods::Samples samples, base::Vector input) override;
-  base::Vector loss(base::Vector output, double) override { return output; }
-  base::Vector backward(int block, base::Vector gradient) override;
+  base::Vector targets() override;
+  void begin_gradients(int) override {}
+  void end_gradients(int) override {}
+  base::Vector forward(int block, methods::Microbatch part, base::Vector input) override;
+  void discard(int, methods::Microbatch) override {}
+  base::Vector loss(methods::Microbatch, base::Vector output, base::Vector, double) override {
+    return output;
+  }
+  base::Vector backward(int block, methods::Microbatch part, base::Vector gradient,
+                        schedule::Pass pass) override;
 
  private:
   struct Pass {
     LayerTime time;
     std::size_t parameters = 0;  ///< that the block is bound to
-    double factor = 1;           ///< on its time in this step
-    base::Vector input;
   };
-  base::Vector input_of(std::size_t block);
+  base::Vector input_of(std::size_t block, std::size_t samples);
+  base::Seconds time_of(int block, methods::Microbatch part, base::Seconds LayerTime::*pass) const;
 
   const methods::Worker& worker_;
   const methods::Held& held_;

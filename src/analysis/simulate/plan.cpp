@@ -160,6 +160,13 @@ layout::Layout layout_of(const layout::Profile& profile) {
   int order = int(layout.parameters.size());
   for (layout::Parameter& parameter : layout.parameters) parameter.backward = --order;
   layout.blocks = blocks_of(profile);
+  add_costs(profile, layout);
+  // A linear block knows its input even where the profile leaves out a pooling before it.
+  for (std::size_t block = 1; block < layout.blocks.size(); ++block)
+    if (layout.blocks[block].linear())
+      layout.blocks[block - 1].shape = {std::int64_t(layout.blocks[block].inputs)};
+  layout.input_width = layout.blocks.empty() ? 0 : layout.blocks.front().inputs;
+  layout.target_width = 1;
   return layout;
 }
 

@@ -106,7 +106,7 @@ class Run {
     notes_.end.add(before, world_.so_far());
     const double held = worker.bytes_held() +
                         rehearsal_.plan.state_vectors * double(worker.weights().bytes()) +
-                        rehearsal_.plan.activation_bytes;
+                        worker.activation_bytes();
     outcome_.memory_bytes = std::max(outcome_.memory_bytes, held);
   }
 

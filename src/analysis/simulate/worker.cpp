@@ -20,7 +20,7 @@ Worker::Worker(virtual_time::World& world, comm::Communicator& group, const Plan
 }
 
 base::Vector Worker::spare() {
-  const base::Vector vector = group_.allocate(plan_.element, plan_.layout.parameter_count());
+  const base::Vector vector = group_.allocate(plan_.element, weights().count());
   bytes_held_ += double(vector.bytes());
   return vector;
 }
@@ -35,9 +35,18 @@ base::Vector Worker::losses() {
   return losses_;
 }
 
+double Worker::activation_bytes() const {
+  if (held_.stages.empty() || plan_.activation_bytes == 0) return plan_.activation_bytes;
+  double kept = 0;
+  for (const layout::Block& block : plan_.layout.blocks) kept += block.kept;
+  return plan_.activation_bytes * held_.activations / (kept * double(plan_.local_batch_size));
+}
+
 void Worker::await_batch() {
   if (plan_.load == base::Seconds(0)) return;
-  loaded_ = std::max(loaded_, taken_.front()) + plan_.load;
+  const double share =
+      held_.stages.empty() ? 1 : double(blocks().samples().size()) / double(plan_.local_batch_size);
+  loaded_ = std::max(loaded_, taken_.front()) + share * plan_.load;
   world_.idle_until(loaded_, "data");
   taken_ = {taken_.back(), world_.now()};
 }

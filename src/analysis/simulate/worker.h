@@ -33,6 +33,7 @@ class Worker final : public methods::Worker {
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   std::optional<double> momentum() const override { return plan_.momentum; }
+  base::Vector velocity() override { return group_.allocate(plan_.element, weights().count()); }
   methods::Progress progress() const override { return progress_; }
   base::Seconds now() const override { return world_.now(); }
   /// Throws Error{usage} if the plan has no number of samples.
@@ -48,6 +49,7 @@ class Worker final : public methods::Worker {
 
   /// Weights, gradients and all that the method asked for.
   double bytes_held() const { return bytes_held_; }
+  double activation_bytes() const;
 
  private:
   virtual_time::World& world_;

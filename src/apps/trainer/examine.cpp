@@ -39,7 +39,8 @@ class Made {
     nn::Net net = once(models_, name_of(experiment.model) + of_data,
                        [&] { return make_model(experiment.model, *data.training); });
     if (methods::method(experiment.strategy.name).splits())
-      train::holding_of(experiment, net, *data.training, 0, experiment.ranks);
+      train::holding_of(experiment, net, train::layout_for(experiment, net, *data.training),
+                        *data.training, 0, experiment.ranks);
     return samples;
   }
 

@@ -34,10 +34,16 @@ struct Buffer {
 /// of them.
 struct Block {
   base::Range range;  ///< of its parameters
-  bool tied = false;  ///< A later block uses these parameters too.
+  bool tied = false;  ///< The last block uses these parameters too.
   /// A linear block has only a matrix of outputs x inputs and perhaps a bias after it, and each
   /// output depends on one row. Both numbers are 0 for other blocks.
   std::size_t inputs = 0, outputs = 0;
+  base::Range buffers = {};
+
+  // Only pipelines need the following, all for one sample.
+  std::vector<std::int64_t> shape = {};  ///< of the output
+  double flops = 0;                      ///< of both passes
+  double kept = 0;                       ///< elements that the backward pass needs
 
   bool linear() const { return outputs > 0; }
   /// The rows of a linear block's strip that has so many parameters.
@@ -50,7 +56,16 @@ struct Block {
 struct Layout {
   std::vector<Parameter> parameters;
   std::vector<Buffer> buffers;
-  std::vector<Block> blocks = {};  ///< none if the worker cannot run single blocks
+  std::vector<Block> blocks = {};                 ///< none if the worker cannot run single blocks
+  std::size_t input_width = 0, target_width = 0;  ///< elements of a sample, for pipelines
+
+  /// The elements of one sample that enter a block, or that leave the last one.
+  std::size_t width_before(std::size_t block) const {
+    if (block == 0) return input_width;
+    std::size_t width = 1;
+    for (const std::int64_t size : blocks[block - 1].shape) width *= std::size_t(size);
+    return width;
+  }
   std::size_t parameter_count() const {
     return parameters.empty() ? 0 : parameters.back().range.end;
   }

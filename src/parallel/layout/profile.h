@@ -18,7 +18,7 @@ struct LayerProfile {
   std::int64_t backward_flops = 0;    ///< twice the forward ones; once where no input needs them
   std::int64_t activation_bytes = 0;  ///< of the output, which the backward pass needs
   bool joined = false;                ///< It is in the same block as the layer before.
-  bool tied = false;                  ///< A later block uses its parameters too.
+  bool tied = false;                  ///< The last block uses its parameters too.
 };
 
 /// The layers in the order of the forward pass.
@@ -35,5 +35,10 @@ struct Profile {
     return sum;
   }
 };
+
+struct Layout;
+
+/// Gives each block the costs of its layers, and the shape of its last one.
+void add_costs(const Profile& profile, Layout& model);
 
 }  // namespace parajoule::layout

@@ -5,5 +5,5 @@ list(FILTER sources EXCLUDE REGEX "_test\\.cpp$")
 list(FILTER tests INCLUDE REGEX "_test\\.cpp$")
 part(methods FAST
   FILES ${sources}
-  USES base layout kernels comm
+  USES base layout schedule kernels comm
   TESTS ${tests})

@@ -13,9 +13,15 @@ namespace parajoule::methods {
 /// rank a sample is computed.
 using Samples = std::span<const std::int64_t>;
 
-/// Activations and their gradients lie sample after sample. A result is valid until the next call.
-/// A method hands it on as it is; only before and after a linear block may it bring other values,
-/// and an input that it brings must stay until that block's backward pass.
+/// A rank's part of a microbatch. A method without microbatches has only number 0.
+struct Microbatch {
+  Samples samples;  ///< not empty
+  int number = 0;
+};
+
+/// Activations and their gradients lie sample after sample. A result is valid until the next pass.
+/// A method may bring other values in its place beside a linear block, or where the layout has the
+/// shape. An input that it brings must stay until that block's backward pass.
 class Blocks {
  public:
   virtual ~Blocks() = default;
@@ -29,14 +35,26 @@ class Blocks {
   /// This rank's batch, which may be empty.
   virtual Samples samples() const = 0;
   virtual base::Vector inputs() = 0;
+  virtual base::Vector targets() = 0;
 
-  /// `samples` is not empty.
-  virtual base::Vector forward(int block, Samples samples, base::Vector input) = 0;
-  /// Takes the last block's output for this rank's batch. Returns the gradient of `weight` times
-  /// the mean loss.
-  virtual base::Vector loss(base::Vector output, double weight) = 0;
-  /// Overwrites the block's gradients. Returns the gradient of its input, except for block 0.
-  virtual base::Vector backward(int block, base::Vector gradient) = 0;
+  /// Between these two calls, backward passes add up a block's gradients from zero.
+  virtual void begin_gradients(int block) = 0;
+  virtual void end_gradients(int block) = 0;
+
+  virtual base::Vector forward(int block, Microbatch part, base::Vector input) = 0;
+  /// Frees what `forward` has kept for the backward pass.
+  virtual void discard(int block, Microbatch part) = 0;
+  /// Takes the last block's output, and returns the gradient of `weight` times the mean loss. That
+  /// stays valid until the microbatch's backward pass.
+  virtual base::Vector loss(Microbatch part, base::Vector output, base::Vector targets,
+                            double weight) = 0;
+  /// Returns the gradient of the block's input, except for block 0 and for the pass `weights`.
+  virtual base::Vector backward(int block, Microbatch part, base::Vector gradient,
+                                schedule::Pass pass) = 0;
+
+  base::Vector loss_of_batch(base::Vector output, double weight) {
+    return loss({samples()}, output, targets(), weight);
+  }
 };
 
 }  // namespace parajoule::methods

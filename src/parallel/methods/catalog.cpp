@@ -38,7 +38,9 @@
   METHOD(noloco) \
   METHOD(prague) \
   METHOD(zero) \
-  METHOD(hybrid)
+  METHOD(hybrid) \
+  METHOD(pipeline) \
+  METHOD(pipelined_backpropagation)
 // clang-format on
 
 namespace parajoule::methods {

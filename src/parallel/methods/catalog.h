@@ -94,6 +94,10 @@ struct Traits {
   bool outer_optimizer = false;
   /// A rank that trains keeps at least this many further vectors of the weights' size.
   int spares = 0;
+  bool stages = false;  ///< It is a pipeline, and needs the blocks' shapes and costs.
+  /// Stages update with different delays, so no gradient of the whole model exists. `leave` applies
+  /// what is in flight, which changes the result.
+  bool drains = false;
 };
 
 /// A choice that several methods can offer. Experiments make it beside the method, as in

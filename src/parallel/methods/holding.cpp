@@ -1,10 +1,23 @@
 #include "parallel/methods/holding.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "parallel/methods/options.h"
 
 namespace parajoule::methods {
+
+std::size_t stage_of(std::size_t block, std::span<const Stage> stages) {
+  const auto end_of = [](const Stage& stage) { return stage.blocks.end; };
+  return std::size_t(std::ranges::upper_bound(stages, block, {}, end_of) - stages.begin());
+}
+
+base::Range Holding::loaded_by(int rank, std::size_t samples) const {
+  if (stages.empty()) return {0, samples};
+  const Ranks loaders = stages.front().ranks;
+  return loaders.contains(rank) ? layout::even_part(samples, loaders.count, rank - loaders.first)
+                                : base::Range();
+}
 
 Holding whole_model(const layout::Layout& model) {
   Holding holding;

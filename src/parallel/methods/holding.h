@@ -7,6 +7,7 @@
 
 #include "parallel/layout/shard.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/schedule/schedule.h"
 
 namespace parajoule::methods {
 
@@ -15,6 +16,19 @@ struct Placement {
   int ranks = 1;
   std::int64_t global_batch_size = 1;
 };
+
+struct Ranks {
+  int first = 0, count = 0;
+  bool contains(int rank) const { return rank >= first && rank < first + count; }
+};
+
+/// A pipeline's stage, and its replicas.
+struct Stage {
+  base::Range blocks;
+  Ranks ranks;
+};
+
+std::size_t stage_of(std::size_t block, std::span<const Stage> stages);
 
 struct Holding {
   enum class Kind : std::uint8_t {
@@ -28,7 +42,17 @@ struct Holding {
   std::size_t buffered = 0;  ///< elements in the method's buffers for blocks
   int model_parallel = 1;    ///< ranks that compute one linear layer together
 
+  // The rest describes a pipeline. Its first stage loads the batches for training, and its last
+  // stage those for evaluation.
+  std::vector<Stage> stages = {};  ///< of all ranks
+  schedule::Row actions = {};      ///< of this rank in each step, if there is a schedule
+  int microbatches = 1;
+  bool splits_backward = false;
+  double activations = 0;  ///< elements that the rank keeps at most
+
   bool split() const { return kind != Kind::replica; }
+  /// A rank's part of a pipeline's batch of so many samples. Without stages, that is all of them.
+  base::Range loaded_by(int rank, std::size_t samples) const;
 };
 
 Holding whole_model(const layout::Layout& model);

@@ -28,7 +28,8 @@ class Method {
   virtual void enter(Worker&) {}
   /// Of every rank that trains, between two steps, before all ranks meet (an evaluation, a
   /// checkpoint, the end): tells the ranks that serve it, and answers others until all have come.
-  /// Nothing is applied, and training goes on after the meeting as if this had not been called.
+  /// Nothing is applied, and training goes on after the meeting as if this had not been called,
+  /// unless the method `drains`.
   virtual void leave(Worker&) {}
 
   /// Fills copies of what this method would evaluate; all ranks call it together; nothing else is

@@ -91,6 +91,8 @@ class Worker {
   /// mu of an optimizer v <- mu v + g, w <- w - lr v; 0 is plain SGD, which keeps nothing from one
   /// step to the next. None: its rule has another form (Adam).
   virtual std::optional<double> momentum() const = 0;
+  /// That rule's v. It is empty if none is kept, and with Nesterov's momentum.
+  virtual base::Vector velocity() { return {}; }
 
   virtual Progress progress() const = 0;
   virtual base::Seconds now() const = 0;

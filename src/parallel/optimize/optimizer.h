@@ -26,6 +26,9 @@ class Optimizer {
   virtual void step(base::Vector weights, base::Vector gradients, base::Range range,
                     double rate) = 0;
 
+  /// v of a rule v <- mu v + g, w <- w - lr v with mu above 0; otherwise empty.
+  virtual base::Vector velocity() const { return {}; }
+
   /// The state only, not the options. `load` throws Error{input} if it does not fit.
   virtual void save(base::Archive& archive) const = 0;
   virtual void load(const base::Archive& archive) = 0;

@@ -84,6 +84,8 @@ class Sgd final : public Optimizer {
       step_as<float>(weights[range], gradients[range], range, rate);
   }
 
+  base::Vector velocity() const override { return nesterov_ ? base::Vector() : velocity_; }
+
   void save(base::Archive& archive) const override {
     if (momentum_ != 0) archive.lend("velocity", velocity_);
   }

@@ -2,7 +2,7 @@
 
 // The passes of a problem block by block. Each layer is a block.
 
-#include <memory>
+#include <map>
 #include <vector>
 
 #include "parallel/methods/blocks.h"
@@ -11,26 +11,46 @@
 
 namespace parajoule::trace {
 
-/// Only a linear network has activations; the other objectives hand on empty vectors.
+/// Outside of a linear network, a sample's activation is one number: for least squares, the sum so
+/// far. A pipeline's first stage has the samples of all ranks.
 class Blocks final : public methods::Blocks {
  public:
   /// All arguments outlive it.
   Blocks(const methods::Worker& worker, const methods::Held& held, const Problem& problem,
-         const Clock& clock, int trainer);
+         const Clock& clock, int trainer, int trainers);
 
   const methods::Held& held() const override { return held_; }
   void bind(int block, methods::Parameters memory) override;
   methods::Samples samples() const override;
   base::Vector inputs() override;
-  base::Vector forward(int block, methods::Samples samples, base::Vector input) override;
-  base::Vector loss(base::Vector output, double weight) override;
-  base::Vector backward(int block, base::Vector gradient) override;
+  base::Vector targets() override;
+  void begin_gradients(int block) override;
+  void end_gradients(int block) override;
+  base::Vector forward(int block, methods::Microbatch part, base::Vector input) override;
+  void discard(int block, methods::Microbatch part) override;
+  base::Vector loss(methods::Microbatch part, base::Vector output, base::Vector targets,
+                    double weight) override;
+  base::Vector backward(int block, methods::Microbatch part, base::Vector gradient,
+                        schedule::Pass pass) override;
+
+  /// The most microbatches for which one block has kept its input at once.
+  std::size_t peak_activations() const { return peak_; }
 
  private:
+  struct Kept {
+    Row input, weights;
+    std::int64_t step = 0;
+  };
   struct Layer {
     methods::Parameters memory;
-    Row input;
+    std::map<int, Kept> kept;  ///< by microbatch
+    bool stale = false;        ///< The gradients' memory has yet to be cleared.
   };
+  std::size_t rows_of(int trainer) const;
+  std::vector<std::int64_t> batch() const;
+  std::pair<std::size_t, std::size_t> trainer_and_row(std::int64_t sample) const;
+  Row derivative(int block, std::int64_t sample, const Kept& kept) const;
+  void spend(methods::Microbatch part, int thirds) const;
   base::Vector returned(Row values);
 
   const methods::Worker& worker_;
@@ -38,12 +58,14 @@ class Blocks final : public methods::Blocks {
   const Problem& problem_;
   const LinearNetwork* network_;
   const Clock& clock_;
-  int trainer_;
-  std::vector<std::int64_t> samples_;
+  const LeastSquares* squares_;
+  int trainer_, trainers_;
+  mutable std::vector<std::int64_t> samples_;
+  mutable std::int64_t step_of_samples_ = -1;
   std::vector<Layer> layers_;
-  std::unique_ptr<Pass> pass_;
-  double weight_ = 1;
-  Row result_;
+  std::map<int, Row> slopes_;  ///< of the loss, by microbatch
+  Row result_, targets_;
+  std::size_t peak_ = 0;
 };
 
 }  // namespace parajoule::trace

@@ -113,7 +113,10 @@ layout::Layout layout_of(const Problem& problem) {
     if (std::holds_alternative<LinearNetwork>(problem.objective)) {
       block.outputs = std::size_t(shape[0]);
       block.inputs = std::size_t(shape[1]);
+      block.shape = {shape[0]};
     }
+    if (i == 0) layout.input_width = block.linear() ? block.inputs : 1;
+    layout.target_width = block.linear() ? block.outputs : 1;
     layout.blocks.push_back(block);
     begin += count;
   }

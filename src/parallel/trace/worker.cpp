@@ -98,9 +98,7 @@ std::int64_t Worker::largest_batch() const {
   return most;
 }
 
-base::Vector Worker::spare() {
-  return group_.allocate(base::Element::float64, layout_.parameter_count());
-}
+base::Vector Worker::spare() { return group_.allocate(base::Element::float64, weights().count()); }
 
 void Worker::compute_gradients(methods::PassHooks& watch) {
   base::ensure(role_.trainer.has_value(), "a rank that serves has no gradients to compute");
@@ -119,8 +117,8 @@ void Worker::compute_gradients(methods::PassHooks& watch) {
 methods::Blocks& Worker::blocks() {
   base::ensure(held_.split(), "a method that splits the model has its holding");
   if (!blocks_)
-    blocks_ =
-        std::make_unique<Blocks>(*this, held_, problem_, options_.clock, role_.trainer.value());
+    blocks_ = std::make_unique<Blocks>(*this, held_, problem_, options_.clock,
+                                       role_.trainer.value(), role_.trainers);
   return *blocks_;
 }
 

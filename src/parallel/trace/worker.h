@@ -70,6 +70,7 @@ class Worker final : public methods::Worker {
               double learning_rate) override;
   /// None for an optimizer that is not the problem's own.
   std::optional<double> momentum() const override;
+  base::Vector velocity() override { return optimizer_->velocity(); }
   methods::Progress progress() const override { return progress_; }
   /// The training set is the rows of all ranks that train, in their order (samples.h). Refused
   /// where the objective has none.

@@ -52,6 +52,7 @@ base::Range Shards::whole(std::int64_t step) const {
 
 base::Range Shards::share(std::int64_t step) const {
   const auto [begin, end] = whole(step);
+  if (rank == ranks) return {end, end};
   int taking = ranks, place = rank;
   if (!paces.empty()) {
     taking = place = 0;
@@ -85,7 +86,7 @@ Pass training_pass(const Shards& shards, std::uint64_t seed, std::int64_t epoch,
 Pass evaluation_pass(std::int64_t samples, std::int64_t chunk_size, int rank, int ranks) {
   Pass pass{.evaluates = true};
   const std::int64_t chunks = (samples + chunk_size - 1) / chunk_size;
-  for (std::int64_t chunk = rank; chunk < chunks; chunk += ranks) {
+  for (std::int64_t chunk = rank; rank < ranks && chunk < chunks; chunk += ranks) {
     const std::size_t begin = pass.samples.size();
     const std::int64_t end = std::min(samples, (chunk + 1) * chunk_size);
     for (std::int64_t i = chunk * chunk_size; i < end; ++i) pass.samples.push_back(i);

@@ -27,7 +27,7 @@ struct Shards {
   std::int64_t samples = 0;
   std::int64_t global_batch_size = 1;  ///< of a step that all take
   int ranks = 1;                       ///< that train
-  int rank = 0;                        ///< number among those that train
+  int rank = 0;                        ///< number among those that train; `ranks`: it reads nothing
   std::int64_t round = 1;
   std::vector<std::int64_t> paces = {};  ///< of each rank, at most `round`; empty: all take all
   std::int64_t before = 0;               ///< steps before this epoch
@@ -69,6 +69,7 @@ Pass training_pass(const Shards& shards, std::uint64_t seed, std::int64_t epoch,
 
 /// Samples 0 ... samples - 1 in chunks of `chunk_size`, the last one shorter, dealt whole: rank r
 /// of R reads chunks r, r + R, r + 2R ... What a chunk holds does not depend on the ranks.
+/// Rank R reads nothing.
 Pass evaluation_pass(std::int64_t samples, std::int64_t chunk_size, int rank, int ranks);
 
 }  // namespace parajoule::data

@@ -71,6 +71,15 @@ void check_precision(const std::string& strategy, const base::Settings& settings
                                 strategy));
 }
 
+void need_whole_gradient(const std::string& strategy, const base::Settings& settings,
+                         const std::string& key) {
+  if (methods::method(strategy).traits(settings).drains)
+    throw base::Error(base::Fault::usage,
+                      fmt::format("{}: needs the gradient of the whole model, but the stages of {} "
+                                  "update at different times; leave it out",
+                                  key, strategy));
+}
+
 void check_elastic(const std::string& strategy, const base::Settings& settings, int ranks) {
   if (const methods::Entry& method = methods::method(strategy); method.traits(settings).elastic) {
     methods::refuse_auto_speeds(
@@ -99,8 +108,8 @@ void check_elastic(const std::string& strategy, const base::Settings& settings, 
 
 bool equals_one_process(const std::string& strategy) {
   return std::ranges::any_of(methods::methods(), [&](const methods::Entry& method) {
-    return method.name == strategy &&
-           (method.splits() || method.traits(method.defaults()).gradients_only);
+    const methods::Traits traits = method.traits(method.defaults());
+    return method.name == strategy && !traits.drains && (method.splits() || traits.gradients_only);
   });
 }
 

@@ -28,4 +28,8 @@ void check_elastic(const std::string& strategy, const base::Settings& settings, 
 /// run can change between such methods. False for an unknown name.
 bool equals_one_process(const std::string& strategy);
 
+/// Throws Error{usage} that names `key` if the method never has a gradient of the whole model.
+void need_whole_gradient(const std::string& strategy, const base::Settings& settings,
+                         const std::string& key);
+
 }  // namespace parajoule::experiment

@@ -227,6 +227,9 @@ Experiment resolve(const std::vector<Wish>& file, const Request& request,
   e.ranks = ranks_of(request, top);
   check_optimizer(e.strategy.name, e.strategy.settings, e.optimizer.name, e.optimizer.settings);
   check_precision(e.strategy.name, e.strategy.settings, e.precision);
+  if (e.clip_norm || e.precision == "float16")
+    need_whole_gradient(e.strategy.name, e.strategy.settings,
+                        e.clip_norm ? "clip_norm" : "precision = float16");
   if (e.elastic) check_elastic(e.strategy.name, e.strategy.settings, e.ranks);
   const BatchSizes batches = batch_sizes(collected, top, training_ranks(e));
   if (request.records && !collected.table("").contains("records")) e.records = *request.records;

@@ -36,34 +36,46 @@ void Chain::bind(int block, base::Vector weights, base::Vector gradients) {
   }
 }
 
-at::Tensor Chain::forward(int block, const at::Tensor& input, double scale) {
+void Chain::begin_gradients(int block, double scale) {
+  static const Landing::Ready nobody;
+  for (const auto& landing : links_[std::size_t(block)].landings) landing->begin(nobody, scale);
+}
+
+void Chain::end_gradients(int block) {
+  for (const auto& landing : links_[std::size_t(block)].landings) {
+    landing->end();
+    if (!landing->landed()) landing->give_up();
+  }
+}
+
+void Chain::discard(int block, int microbatch) {
+  links_[std::size_t(block)].graphs.erase(microbatch);
+}
+
+at::Tensor Chain::forward(int block, const at::Tensor& input, int microbatch) {
   const auto compute = [&](const at::Tensor& x) {
     Body& body = net_.body();
     return body.is_chain() ? body.blocks()[std::size_t(block)].forward(x) : body.forward(x);
   };
   if (!torch::GradMode::is_enabled()) return compute(input);
-  Link& link = links_[std::size_t(block)];
-  // Gradients may land from here on, because a later block may use these parameters too.
-  static const Landing::Ready nobody;
-  for (const auto& landing : link.landings) landing->begin(nobody, scale);
-  link.input = input.detach().requires_grad_(block > 0);
-  link.output = compute(link.input);
-  return link.output.detach();
+  Graph& graph = links_[std::size_t(block)].graphs[microbatch];
+  graph.input = input.detach().requires_grad_(block > 0);
+  graph.output = compute(graph.input);
+  return graph.output.detach();
 }
 
-at::Tensor Chain::backward(int block, const at::Tensor& gradient,
-                           std::vector<std::string>& missing) {
+at::Tensor Chain::backward(int block, const at::Tensor& gradient, std::vector<std::string>& missing,
+                           int microbatch) {
   Link& link = links_[std::size_t(block)];
-  const at::Tensor output = std::exchange(link.output, at::Tensor());
+  const auto [input, output] = link.graphs.at(microbatch);
+  discard(block, microbatch);
   output.backward(gradient.to(output.scalar_type()));
   for (std::size_t i = 0; i < link.landings.size(); ++i) {
-    link.landings[i]->end();
     if (link.landings[i]->landed()) continue;
-    link.landings[i]->give_up();
     const std::string& name = layout_.parameters[link.parameters.begin + i].name;
     if (std::ranges::count(net_.body().unused(), name) == 0) missing.push_back(name);
   }
-  return std::exchange(link.input, at::Tensor()).grad();
+  return input.grad();
 }
 
 }  // namespace parajoule::nn

@@ -2,6 +2,7 @@
 
 // Passes through a net one block at a time, each block in memory of its own.
 
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -24,19 +25,29 @@ class Chain {
   /// only evaluated. A linear block may get a strip: fewer rows, followed by their biases.
   void bind(int block, base::Vector weights, base::Vector gradients);
 
-  /// Block 0 takes what `Net::prepared` gives. Unless gradients are switched off, this keeps what
-  /// `backward` needs, which then runs on `scale` times the loss (nn/loss_scale.h).
-  at::Tensor forward(int block, const at::Tensor& input, double scale = 1);
+  /// Between these two calls, backward passes on `scale` times the loss (nn/loss_scale.h) add up
+  /// the block's gradients from zero.
+  void begin_gradients(int block, double scale);
+  void end_gradients(int block);
 
-  /// Overwrites the block's gradients, and returns that of its input; block 0 has none. The names
-  /// of parameters that got no gradient are appended to `missing`.
-  at::Tensor backward(int block, const at::Tensor& gradient, std::vector<std::string>& missing);
+  /// Block 0 takes what `Net::prepared` gives. Unless gradients are switched off, this keeps what
+  /// `backward` needs, until that or `discard` is called.
+  at::Tensor forward(int block, const at::Tensor& input, int microbatch = 0);
+  void discard(int block, int microbatch);
+
+  /// Returns the gradient of the block's input; block 0 has none. The names of parameters that got
+  /// no gradient are appended to `missing`.
+  at::Tensor backward(int block, const at::Tensor& gradient, std::vector<std::string>& missing,
+                      int microbatch = 0);
 
  private:
+  struct Graph {
+    at::Tensor input, output;
+  };
   struct Link {
     base::Range parameters;  ///< indices in the layout
     std::vector<std::shared_ptr<Landing>> landings = {};
-    at::Tensor input = {}, output = {};
+    std::map<int, Graph> graphs = {};  ///< by microbatch
   };
 
   Net& net_;

@@ -107,7 +107,8 @@ TEST_F(Decoder, HasTheSameGradientBlockByBlockWithAScaledLoss) {
   int block = 0;
   for (const layout::Block& each : layout.blocks) {
     chain.bind(block, memory.replica().weights[each.range], memory.replica().gradients[each.range]);
-    x = chain.forward(block++, x, 8);
+    chain.begin_gradients(block, 8);
+    x = chain.forward(block++, x);
   }
   x.requires_grad_();
   x = torch::autograd::grad({8 * loss(x)}, {x})[0];

@@ -2,6 +2,8 @@
 
 #include <cstdint>
 
+#include "training/nn/matrix_product.h"
+
 namespace parajoule::nn {
 
 // The number places it before all other nodes that are ready, as libtorch's own accumulators are,
@@ -31,6 +33,12 @@ at::Tensor Landing::claim() {
   if (claimed_ || landed_) return {};
   claimed_ = true;
   return place_;
+}
+
+bool Landing::add_product(const at::Tensor& a, const at::Tensor& b) {
+  if (ready_ == nullptr || !landed_ || scale_ != 1) return false;
+  matrix_product(a, b, place_, /*adds=*/true);
+  return true;
 }
 
 bool Landing::add_rows(const at::Tensor& indices, const at::Tensor& rows) {

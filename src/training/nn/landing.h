@@ -36,6 +36,9 @@ class Landing final : public torch::autograd::Node {
   /// all others. It must then be handed on as the gradient.
   at::Tensor claim();
 
+  /// Adds the product a b to the place if a gradient has landed there; false if not.
+  bool add_product(const at::Tensor& a, const at::Tensor& b);
+
   /// Adds to some rows of the place if it already holds a gradient of this pass; false if not.
   bool add_rows(const at::Tensor& indices, const at::Tensor& rows);
 

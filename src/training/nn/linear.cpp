@@ -55,10 +55,12 @@ class LinearBackward final : public torch::autograd::Node {
     if (through_relu_) g = at::threshold_backward(g, y_.unpack(shared_from_this()), 0);
     if (derivative_.defined()) g = ours(g) ? g.mul_(derivative_) : g * derivative_;
     const at::Tensor x = x_.unpack(), weight = weight_.unpack(), bias = bias_.unpack();
-    at::Tensor dx, dweight = place_of(weight), dbias = bias.defined() ? place_of(bias) : bias;
+    at::Tensor dx, dweight, dbias = bias.defined() ? place_of(bias) : bias;
     const at::Tensor rows = rows_of(g);
     if (bias.defined()) at::sum_out(dbias, rows, {0});
-    matrix_product(rows.t(), rows_of(x), dweight);
+    if (const auto landing = landing_of(weight);
+        !landing || !landing->add_product(rows.t(), rows_of(x)))
+      dweight = matrix_product(rows.t(), rows_of(x), place_of(weight));
     if (task_should_compute_output(0)) dx = shaped(matrix_product(rows, weight), x);
     return {dx, dweight, dbias};
   }

@@ -31,6 +31,12 @@ void mark_blocks(layout::Profile& profile, const std::vector<layout::Block>& blo
   }
 }
 
+at::Tensor one_sample(Net& net) {
+  const Input& input = net.input();
+  const auto device = net.body().shaped_without_values() ? at::kMeta : at::kCPU;
+  return torch::zeros({1, input.channels, input.height, input.width}, device);
+}
+
 }  // namespace
 
 layout::Profile profile_of(Net& net) {
@@ -46,15 +52,27 @@ layout::Profile profile_of(Net& net) {
         });
   }
   net.evaluate();
-  const Input& input = net.input();
-  const auto device = net.body().shaped_without_values() ? at::kMeta : at::kCPU;
-  net.forward(torch::zeros({1, input.channels, input.height, input.width}, device));
+  net.forward(one_sample(net));
   net.train();
   for (const auto& module : modules) {
     if (auto* layer = dynamic_cast<Layer*>(module.value().get())) layer->watch({});
   }
   mark_blocks(result, layout_of(net).blocks);
   return result;
+}
+
+layout::Layout profiled_layout_of(Net& net) {
+  layout::Layout layout = layout_of(net);
+  add_costs(profile_of(net), layout);
+  at::Tensor x = net.prepared(one_sample(net));
+  layout.input_width = std::size_t(x.numel());
+  net.evaluate();
+  for (std::size_t block = 0; net.body().is_chain() && block < layout.blocks.size(); ++block) {
+    x = net.body().blocks()[block].forward(x).detach();
+    layout.blocks[block].shape = x.sizes().slice(1).vec();
+  }
+  net.train();
+  return layout;
 }
 
 layout::Profile describe(const Model& model) {

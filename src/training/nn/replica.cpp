@@ -99,8 +99,11 @@ std::vector<layout::Block> blocks_of(const Body& body, const layout::Layout& lay
   if (!body.is_chain()) return {{.range = {0, layout.parameter_count()}}};
   std::vector<layout::Block> blocks;
   std::size_t first = 0, end = 0;
+  base::Range buffers;
   for (const auto& module : body.modules(/*include_self=*/false)) {
     end += module->parameters(false).size();
+    for (const at::Tensor& buffer : module->buffers(false))
+      if (buffer.is_floating_point()) buffers.end += std::size_t(buffer.numel());
     if (blocks.size() == body.blocks().size()) break;
     const Body::Block& block = body.blocks()[blocks.size()];
     if (module.get() != block.last) continue;
@@ -110,7 +113,8 @@ std::vector<layout::Block> blocks_of(const Body& body, const layout::Layout& lay
     blocks.push_back({.range = {front.range.begin, layout.parameters[first - 1].range.end},
                       .tied = block.kind == Body::Block::Kind::tied,
                       .inputs = linear ? std::size_t(front.shape[1]) : 0,
-                      .outputs = linear ? std::size_t(front.shape[0]) : 0});
+                      .outputs = linear ? std::size_t(front.shape[0]) : 0,
+                      .buffers = std::exchange(buffers, {buffers.end, buffers.end})});
   }
   base::ensure(first == layout.parameters.size(), "every parameter is in a block");
   return blocks;

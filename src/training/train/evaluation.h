@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "parallel/comm/communicator.h"
+#include "parallel/methods/holding.h"
 #include "training/data/dataset.h"
 #include "training/data/loader.h"
 #include "training/nn/net.h"
@@ -26,6 +27,7 @@ class Evaluation {
     data::View view;
     nn::Precision precision = nn::Precision::float32;
     data::Loader::Options loader = {};
+    std::optional<methods::Ranks> readers = {};  ///< The chunks go to these ranks, or to all.
   };
 
   Evaluation(comm::Communicator& group, const data::Dataset& dataset, const nn::Task& task,

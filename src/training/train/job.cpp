@@ -16,6 +16,7 @@
 #include "training/nn/catalog.h"
 #include "training/nn/initialise.h"
 #include "training/nn/precision.h"
+#include "training/nn/profile.h"
 #include "training/train/task_of.h"
 
 namespace parajoule::train {
@@ -54,6 +55,15 @@ nn::Replica bound(nn::Net& net, const methods::Held& held, base::Vector buffers)
   return {held.own.weights, held.own.gradients, buffers};
 }
 
+void require_chain(std::string_view method, nn::Net& net, const data::Dataset& dataset) {
+  if (const std::string_view why = why_no_chain(net, dataset); !why.empty())
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("method = {}: runs each block of the model once, in a chain, but {}; use zero "
+                    "with stage = 1, or a method that does not split the model",
+                    method, why));
+}
+
 }  // namespace
 
 std::unique_ptr<data::Dataset> open_data(const experiment::Experiment& experiment,
@@ -79,19 +89,28 @@ std::string_view why_no_chain(nn::Net& net, const data::Dataset& dataset) {
   return weather && weather->steps() > 1 ? "this loss runs the model for several steps" : "";
 }
 
+layout::Layout layout_for(const experiment::Experiment& experiment, nn::Net& net,
+                          const data::Dataset& dataset) {
+  const experiment::Choice& method = experiment.strategy;
+  if (!methods::method(method.name).traits(method.settings).stages) return nn::layout_of(net);
+  require_chain(method.name, net, dataset);
+  layout::Layout layout = nn::profiled_layout_of(net);
+  layout.target_width = std::size_t(dataset.target().shape.count());
+  return layout;
+}
+
 methods::Holding holding_of(const experiment::Experiment& experiment, nn::Net& net,
-                            const data::Dataset& dataset, int rank, int ranks) {
+                            const layout::Layout& layout, const data::Dataset& dataset, int rank,
+                            int ranks) {
   const methods::Entry& method = methods::method(experiment.strategy.name);
-  methods::Holding holding =
-      methods::holding_of(method, experiment.strategy.settings, nn::layout_of(net),
-                          {rank, ranks, experiment.global_batch_size});
-  if (holding.kind != methods::Holding::Kind::shard) return holding;
-  if (const std::string_view why = why_no_chain(net, dataset); !why.empty())
+  methods::Holding holding = methods::holding_of(method, experiment.strategy.settings, layout,
+                                                 {rank, ranks, experiment.global_batch_size});
+  if (holding.kind == methods::Holding::Kind::shard) require_chain(method.name, net, dataset);
+  if (holding.splits_backward)
     throw base::Error(
         base::Fault::usage,
-        fmt::format("method = {}: runs each block of the model once, in a chain, but {}; use zero "
-                    "with stage = 1, or a method that does not split the model",
-                    method.name, why));
+        "this schedule splits the backward pass into I and W, which the trainer cannot do; "
+        "simulate it, export it to PyTorch, or train with order = \"interleaved\"");
   return holding;
 }
 
@@ -116,9 +135,9 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
       evaluated(method.splits() ? net : make_net(experiment, *training)),
       axes(net.order() == nn::Order::channels_last ? data::Axes::channels_last
                                                    : data::Axes::channels_first),
-      layout(nn::layout_of(net)),
-      held(holding_of(experiment, net, *training, world.rank(), world.size()), layout, world,
-           element),
+      layout(layout_for(experiment, net, *training)),
+      held(holding_of(experiment, net, layout, *training, world.rank(), world.size()), layout,
+           world, element),
       replica(bound(net, held, world.allocate(element, layout.buffer_count()))),
       copies{.weights = traits.one_model ? replica.weights
                                          : world.allocate(element, replica.weights.count()),
@@ -180,6 +199,11 @@ data::Shards Job::shards(std::int64_t epoch, std::int64_t before) const {
                       .rank = part.trains.value_or(0),
                       .round = rounds.length,
                       .before = before};
+  if (!held.stages.empty()) {
+    const methods::Ranks loaders = held.stages.front().ranks;
+    shards.ranks = loaders.count;
+    shards.rank = loaders.contains(group.rank()) ? group.rank() - loaders.first : loaders.count;
+  }
   if (one_pace()) return shards;
   for (const int rank : trainers) shards.paces.push_back(rounds.steps[std::size_t(rank)]);
   return shards;
@@ -208,13 +232,15 @@ std::optional<std::vector<nn::Score>> Job::evaluate(const data::Dataset& dataset
   data::View view = experiment.augment_validation ? data::View::training(experiment.seed, epoch)
                                                   : data::View::evaluation();
   view.axes = axes;
-  Evaluation evaluation{group,
-                        dataset,
-                        *task,
-                        {.chunk_size = experiment.evaluation_batch_size,
-                         .view = view,
-                         .precision = precision,
-                         .loader = loader_options()}};
+  Evaluation evaluation{
+      group,
+      dataset,
+      *task,
+      {.chunk_size = experiment.evaluation_batch_size,
+       .view = view,
+       .precision = precision,
+       .loader = loader_options(),
+       .readers = held.stages.empty() ? std::nullopt : std::optional(held.stages.back().ranks)}};
   if (!held.split()) return evaluation.run(evaluated, between);
   nn::bind_buffers(net, copies.buffers);
   auto scores = evaluation.run(net, between, [this](const at::Tensor& inputs) {

@@ -44,9 +44,14 @@ nn::Net make_net(const experiment::Experiment& experiment, const data::Dataset& 
 /// Why the blocks of `net` cannot run one by one on these data; empty if they can.
 std::string_view why_no_chain(nn::Net& net, const data::Dataset& dataset);
 
+/// The layout of `net`, with all that the experiment's method needs.
+layout::Layout layout_for(const experiment::Experiment& experiment, nn::Net& net,
+                          const data::Dataset& dataset);
+
 /// What a rank holds of `net`. Throws Error{usage} if the method cannot split this model or task.
 methods::Holding holding_of(const experiment::Experiment& experiment, nn::Net& net,
-                            const data::Dataset& dataset, int rank, int ranks);
+                            const layout::Layout& layout, const data::Dataset& dataset, int rank,
+                            int ranks);
 
 class Job {
  public:

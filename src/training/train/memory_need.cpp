@@ -1,6 +1,7 @@
 #include "training/train/memory_need.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -36,12 +37,12 @@ MemoryPlan::MemoryPlan(experiment::Experiment experiment, nn::Net net,
                        const data::Dataset& training, std::int64_t validation_samples)
     : experiment_(std::move(experiment)),
       net_(std::move(net)),
-      layout_(nn::layout_of(net_)),
+      layout_(layout_for(experiment_, net_, training)),
       element_bytes_(double(base::bytes_of(nn::element_of(nn::precision(experiment_.precision))))),
       chain_(why_no_chain(net_, training).empty()),
       batch_(std::min(experiment_.local_batch_size, training.size())),
       validation_samples_(validation_samples) {
-  holding_of(experiment_, net_, training, 0, experiment_.ranks);
+  holding_of(experiment_, net_, layout_, training, 0, experiment_.ranks);
 }
 
 methods::Holding MemoryPlan::holding(const experiment::Choice& method, int rank, int ranks) const {
@@ -60,16 +61,16 @@ MemoryNeed MemoryPlan::certain(const experiment::Choice& method, int rank, int r
                        state_of(experiment_.optimizer, layout::layout_of(layout_, held.shard))};
 }
 
-MemoryNeed MemoryPlan::expected(const experiment::Choice& method, int ranks) {
+MemoryNeed MemoryPlan::expected(const experiment::Choice& method, int rank, int ranks) {
   const methods::Traits traits = methods::method(method.name).traits(method.settings);
-  MemoryNeed need = certain(method, 0, ranks);
+  MemoryNeed need = certain(method, rank, ranks);
+  const methods::Holding held = holding(method, rank, ranks);
   const double weights = need.weights / 2;
-  need.spares =
-      traits.spares * weights + gathered_activations(holding(method, 0, ranks).model_parallel);
+  need.spares = traits.spares * weights + gathered_activations(held.model_parallel);
   // An elastic run keeps another copy for its next generation.
   need.rescue =
       (weights + need.optimizer) * (int(!traits.one_model && ranks > 1) + int(experiment_.elastic));
-  need.activations = activations();
+  need.activations = activations(held, rank);
   return need;
 }
 
@@ -88,21 +89,38 @@ double MemoryPlan::gathered_activations(int members) const {
 
 /// Training keeps the output of every layer. Any pass works on about three of the largest, and
 /// evaluation reuses the memory of training.
-double MemoryPlan::activations() {
-  if (activations_) return *activations_;
-  const layout::Profile profile = nn::profile_of(net_);
-  std::int64_t working = 0;
+double MemoryPlan::activations(const methods::Holding& held, int rank) {
+  const layout::Profile& profile = profile_ ? *profile_ : profile_.emplace(nn::profile_of(net_));
+  double working = 0;
   for (const layout::LayerProfile& layer : profile.layers)
-    working =
-        std::max(working, 3 * std::int64_t(sizeof(float)) * c10::multiply_integers(layer.shape));
-  const double training = double(batch_) * double(profile.total().activation_bytes + working);
-  const double evaluation = evaluation_batch(1) * double(working);
-  return activations_.emplace(std::max(training, evaluation) * element_bytes_ / sizeof(float));
+    working = std::max(working, 3 * double(c10::multiply_integers(layer.shape)));
+  double training =
+      double(batch_) * (double(profile.total().activation_bytes) / sizeof(float) + working);
+  for (const methods::Stage& stage : held.stages)
+    if (stage.ranks.contains(rank))
+      training = held.activations + working * double(experiment_.global_batch_size) /
+                                        held.microbatches / stage.ranks.count;
+  return element_bytes_ * std::max(training, evaluation_batch(1) * working);
+}
+
+/// One rank of each stage of a pipeline; none for other methods.
+std::vector<int> MemoryPlan::distinct_ranks() const {
+  std::set<int> ranks;
+  const methods::Holding held = holding(experiment_.strategy, 0, experiment_.ranks);
+  for (const methods::Stage& stage : held.stages) ranks.insert(stage.ranks.first);
+  return {ranks.begin(), ranks.end()};
 }
 
 std::string MemoryPlan::text() {
   const int ranks = experiment_.ranks;
-  const MemoryNeed need = expected(experiment_.strategy, ranks);
+  MemoryNeed need = expected(experiment_.strategy, 0, ranks);
+  std::string who = "each rank";
+  for (const int rank : distinct_ranks()) {
+    const MemoryNeed own = expected(experiment_.strategy, rank, ranks);
+    if (own.total() < need.total()) continue;
+    need = own;
+    who = fmt::format("the fullest rank, {},", rank);
+  }
   std::vector<std::string> parts;
   for (const auto& [name, bytes] : {std::pair{"weights and gradients", need.weights},
                                     {"optimizer", need.optimizer},
@@ -110,11 +128,16 @@ std::string MemoryPlan::text() {
                                     {"rescue copy", need.rescue},
                                     {"activations", need.activations}})
     if (bytes > 0) parts.push_back(fmt::format("{} {}", name, bytes_text(bytes)));
-  std::string line = fmt::format("each rank needs about {} of memory beside program and data ({})",
+  std::string line = fmt::format("{} needs about {} of memory beside program and data ({})", who,
                                  bytes_text(need.total()), fmt::join(parts, ", "));
   const experiment::Choice& method = experiment_.strategy;
-  if (const methods::Holding held = holding(method, 0, ranks);
-      held.split() && method.settings.entries().contains("groups"))
+  const methods::Holding held = holding(method, 0, ranks);
+  std::vector<std::size_t> cuts;
+  for (const methods::Stage& stage : held.stages)
+    if (stage.blocks.begin > 0) cuts.push_back(stage.blocks.begin);
+  if (!cuts.empty())
+    line += fmt::format("; {}.cuts = {} of {} blocks", method.name, cuts, layout_.blocks.size());
+  if (held.split() && method.settings.entries().contains("groups"))
     line += fmt::format("; {}.groups = {}", method.name, ranks / held.model_parallel);
   for (const MemoryLimit& limit : limits_)
     if (limit.counted(need) > limit.bytes)
@@ -126,7 +149,10 @@ std::string MemoryPlan::text() {
 void MemoryPlan::require_fit(const std::vector<MemoryLimit>& limits, int ranks_on_node) {
   limits_ = limits;
   // The last rank has the smallest shard.
-  const MemoryNeed least = certain(experiment_.strategy, experiment_.ranks - 1, experiment_.ranks);
+  MemoryNeed least = certain(experiment_.strategy, experiment_.ranks - 1, experiment_.ranks);
+  for (const int rank : distinct_ranks())
+    least = std::ranges::min(least, certain(experiment_.strategy, rank, experiment_.ranks), {},
+                             &MemoryNeed::total);
   for (const MemoryLimit& limit : limits) {
     if (limit.counted(least) <= limit.bytes) continue;
     throw base::Error(
@@ -150,10 +176,10 @@ std::string MemoryPlan::remedy(const std::vector<MemoryLimit>& limits, int ranks
   for (int ranks = experiment_.ranks; chain_ && ranks <= most_ranks;
        ranks += ranks_on_node * std::max(1, ranks / ranks_on_node / 4))
     for (const methods::Entry& entry : methods::methods()) {
-      if (!entry.splits()) continue;
+      if (!entry.splits() || entry.traits(entry.defaults()).stages) continue;
       const experiment::Choice method{.name = std::string(entry.name),
                                       .settings = entry.defaults()};
-      if (!fits(certain(method, 0, ranks)) || !fits(expected(method, ranks))) continue;
+      if (!fits(certain(method, 0, ranks)) || !fits(expected(method, 0, ranks))) continue;
       return fmt::format(
           "method = {}{} would fit with ranks = {}{}{}{}", entry.name,
           entry.name == experiment_.strategy.name ? " with its default options" : "", ranks,

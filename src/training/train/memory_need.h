@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "parallel/layout/profile.h"
 #include "parallel/methods/holding.h"
 #include "training/data/dataset.h"
 #include "training/experiment/experiment.h"
@@ -30,8 +31,9 @@ class MemoryPlan {
  private:
   methods::Holding holding(const experiment::Choice& method, int rank, int ranks) const;
   MemoryNeed certain(const experiment::Choice& method, int rank, int ranks) const;
-  MemoryNeed expected(const experiment::Choice& method, int ranks);
-  double activations();
+  MemoryNeed expected(const experiment::Choice& method, int rank, int ranks);
+  std::vector<int> distinct_ranks() const;
+  double activations(const methods::Holding& held, int rank);
   double gathered_activations(int members) const;
   double evaluation_batch(int ranks) const;
   std::string remedy(const std::vector<MemoryLimit>& limits, int ranks_on_node);
@@ -42,7 +44,7 @@ class MemoryPlan {
   double element_bytes_;
   bool chain_;  ///< whether its blocks can run one by one
   std::int64_t batch_, validation_samples_;
-  std::optional<double> activations_;
+  std::optional<layout::Profile> profile_;
   std::vector<MemoryLimit> limits_;
 };
 

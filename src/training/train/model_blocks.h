@@ -22,19 +22,25 @@ class ModelBlocks final : public methods::Blocks {
   void bind(int block, methods::Parameters memory) override;
   methods::Samples samples() const override;
   base::Vector inputs() override;
-  base::Vector forward(int block, methods::Samples samples, base::Vector input) override;
-  base::Vector loss(base::Vector output, double weight) override;
-  base::Vector backward(int block, base::Vector gradient) override;
+  base::Vector targets() override;
+  void begin_gradients(int block) override;
+  void end_gradients(int block) override;
+  base::Vector forward(int block, methods::Microbatch part, base::Vector input) override;
+  void discard(int block, methods::Microbatch part) override;
+  base::Vector loss(methods::Microbatch part, base::Vector output, base::Vector targets,
+                    double weight) override;
+  base::Vector backward(int block, methods::Microbatch part, base::Vector gradient,
+                        schedule::Pass pass) override;
 
  private:
   base::Vector returned(const at::Tensor& result);
-  /// The last result with its shape, or values of the method with a row for each sample.
-  at::Tensor tensor_of(base::Vector values, std::size_t samples) const;
+  /// The last result, or values of the method that enter `block` or leave the one before.
+  at::Tensor tensor_of(base::Vector values, std::size_t samples, std::size_t block) const;
 
   ModelWorker& worker_;
   nn::Chain chain_;
-  std::vector<std::size_t> samples_of_;  ///< each block's forward pass
-  at::Tensor result_;
+  at::Tensor result_, targets_;
+  std::map<int, at::Tensor> loss_gradients_;  ///< by microbatch
 };
 
 }  // namespace parajoule::train

@@ -99,7 +99,7 @@ void Steps::take_step() {
     if (finite) own = {double(worker.samples()), worker.loss_sum(), worker.wrong().value_or(0)};
   }
   const base::Seconds now = monotonic_now();
-  own.seconds = (now - std::exchange(stepped_, now)).count() / shares_.ranks;
+  own.seconds = (now - std::exchange(stepped_, now)).count() / job_.together->size();
   at_.ahead.push_back(own);
   run_.nan.lost() ? run_.rescue.skip() : run_.rescue.keep(at_);
   if (takes) record(job_.worker.samples());

@@ -34,7 +34,7 @@ base::Vector ModelWorker::spare() {
 void ModelWorker::begin_step(const data::Loader::Batch& batch, data::Axes axes,
                              const methods::Progress& progress) {
   progress_ = progress;
-  passes_ = false;
+  scored_ = 0;
   loss_sum_ = 0;
   if (wrong_) wrong_ = 0;
   decided_.reset();
@@ -92,7 +92,6 @@ void ModelWorker::load(const base::Archive& archive) {
 }
 
 void ModelWorker::compute_gradients(methods::PassHooks& watch) {
-  passes_ = true;
   if (progress_.samples == 0) {
     parts_.held.replica.gradients.fill(0);
   } else if (parts_.clip_norm && parts_.clips_own_gradient) {
@@ -107,7 +106,6 @@ void ModelWorker::compute_gradients(methods::PassHooks& watch) {
 }
 
 void ModelWorker::begin_pass() {
-  passes_ = true;
   parts_.fault.reach(FaultPlace::forward, progress_.step);
   parts_.net.train();
 }
@@ -119,17 +117,21 @@ at::Tensor ModelWorker::forward(methods::PassHooks& watch) {
   parts_.net.set_noise({progress_.seed, progress_.step, indices_});
   // Who watches is told once of each layer, however often the task asks the net.
   std::function<void(int)> before = [&](int layer) { watch.before_forward(layer); };
-  return loss_of(parts_.task.outputs(inputs_, [&](const at::Tensor& inputs) {
-    const auto told = std::exchange(before, {});
-    return told ? parts_.net.forward(inputs, told) : parts_.net.forward(inputs);
-  }));
+  return loss_of(parts_.task.outputs(inputs_,
+                                     [&](const at::Tensor& inputs) {
+                                       const auto told = std::exchange(before, {});
+                                       return told ? parts_.net.forward(inputs, told)
+                                                   : parts_.net.forward(inputs);
+                                     }),
+                 targets_);
 }
 
-at::Tensor ModelWorker::loss_of(const at::Tensor& outputs) {
-  at::Tensor loss = parts_.task.loss(outputs, targets_);
-  loss_sum_ = loss.item<double>() * double(progress_.samples);
+at::Tensor ModelWorker::loss_of(const at::Tensor& outputs, const at::Tensor& targets) {
+  at::Tensor loss = parts_.task.loss(outputs, targets);
+  scored_ += targets.size(0);
+  loss_sum_ += loss.item<double>() * double(targets.size(0));
   keep_losses(outputs);
-  wrong_ = parts_.task.wrong(outputs, targets_);
+  if (const auto wrong = parts_.task.wrong(outputs, targets)) wrong_ = wrong_.value_or(0) + *wrong;
   if (parts_.fault.spoils_loss(progress_.step)) {
     loss = loss * std::numeric_limits<double>::quiet_NaN();
     loss_sum_ = std::numeric_limits<double>::quiet_NaN();

@@ -68,9 +68,9 @@ class ModelWorker final : public methods::Worker {
   void save(base::Archive& archive) const;
   void load(const base::Archive& archive);
 
-  /// Of the step: samples that were trained on, none if the method passed over its batch; the sum
+  /// Of the step: samples whose loss this rank has computed; the sum
   /// over them of the loss, and how many first guesses are wrong, if the task guesses.
-  std::int64_t samples() const { return passes_ ? progress_.samples : 0; }
+  std::int64_t samples() const { return scored_; }
   double loss_sum() const { return loss_sum_; }
   std::optional<double> wrong() const { return wrong_; }
 
@@ -84,6 +84,7 @@ class ModelWorker final : public methods::Worker {
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
   std::optional<double> momentum() const override { return parts_.momentum; }
+  base::Vector velocity() override { return parts_.optimizer.velocity(); }
   methods::Progress progress() const override { return progress_; }
   /// Single losses come from the pass that trains: what they cost is in its time.
   base::Vector losses() override;
@@ -99,7 +100,7 @@ class ModelWorker final : public methods::Worker {
   void take(const data::Loader::Batch& batch);
   void keep_losses(const at::Tensor& outputs);
   void begin_pass();
-  at::Tensor loss_of(const at::Tensor& outputs);
+  at::Tensor loss_of(const at::Tensor& outputs, const at::Tensor& targets);
   at::Tensor forward(methods::PassHooks& watch);
   void backward(const at::Tensor& loss, methods::PassHooks& watch);
   void check_gradients(const std::vector<std::string>& without_gradient) const;
@@ -117,7 +118,7 @@ class ModelWorker final : public methods::Worker {
   data::Axes axes_ = data::Axes::channels_first;
   base::Vector losses_;                         ///< of each sample, once a method has asked
   std::optional<nn::LossScale::Step> decided_;  ///< of this step, once it is known
-  bool passes_ = false;                         ///< this step has a pass
+  std::int64_t scored_ = 0;
   double loss_sum_ = 0;
   std::optional<double> wrong_;
 };

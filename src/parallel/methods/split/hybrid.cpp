@@ -50,7 +50,8 @@ class Hybrid final : public Method {
 
   void step(Worker& worker) override {
     base::Vector x = forward(worker);
-    if (worker.progress().samples > 0) x = worker.blocks().loss(x, worker.progress().share());
+    if (worker.progress().samples > 0)
+      x = worker.blocks().loss_of_batch(x, worker.progress().share());
     for (int block = blocks_->count() - 1; block >= 0; --block)
       x = in_strips(block) ? backward_in_strips(block, x) : blocks_->backward(block, x);
     blocks_->update();

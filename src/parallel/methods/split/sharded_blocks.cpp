@@ -62,7 +62,7 @@ ShardedBlocks::ShardedBlocks(Worker& worker, const Sharding& sharding, comm::Com
                 .own = own};
     if (const base::Range all{0, unit.parameters.count()}; unit.owners > 1)
       block.gathered = {block.weights->memory[all], block.gradients->memory[all]};
-    worker.blocks().bind(count(), block.gathered);
+    if (!block.gathered.weights.empty()) worker.blocks().bind(count(), block.gathered);
     blocks_.push_back(block);
   }
 }
@@ -84,32 +84,49 @@ void ShardedBlocks::collect(Buffer& gradients) {
     block->own.gradients.copy(block->gathered.gradients[block->slice]);
 }
 
+void ShardedBlocks::start_gathers() {
+  for (int block = 0; block < count(); ++block) start_gather(block);
+}
+
+void ShardedBlocks::await_weights(int block) {
+  for (std::size_t other = 0; block + 1 == count() && other < blocks_.size(); ++other)
+    if (worker_.layout().blocks[other].tied) blocks_[other].weights->request.wait();
+  blocks_[std::size_t(block)].weights->request.wait();
+}
+
 base::Vector ShardedBlocks::forward(int block, Samples samples, base::Vector input) {
-  const int last = keeps_weights_ && block == 0 ? count() - 1 : block + 1;
-  for (int next = block; next <= last; ++next) start_gather(next);
+  if (keeps_weights_ && block == 0) start_gathers();
+  start_gather(block);
+  start_gather(block + 1);
+  await_weights(block);
   Block& now = blocks_[std::size_t(block)];
-  now.weights->request.wait();
-  now.computed = !samples.empty() && !now.gathered.weights.empty();
-  return now.computed ? worker_.blocks().forward(block, samples, input) : base::Vector();
+  now.computed = now.gathered.weights.empty() ? Samples() : samples;
+  worker_.blocks().begin_gradients(block);
+  return now.computed.empty() ? base::Vector() : worker_.blocks().forward(block, {samples}, input);
 }
 
 base::Vector ShardedBlocks::backward(int block, base::Vector gradient, double factor) {
   start_gather(block - 1);
+  await_weights(block);
   const Block& now = blocks_[std::size_t(block)];
-  now.weights->request.wait();
   collect(*now.gradients);
   base::Vector of_input;
-  if (now.computed)
-    of_input = worker_.blocks().backward(block, gradient);
-  else
-    now.gathered.gradients.fill(0);
-  if (now.owners->size() == 1) return of_input;
+  if (!now.computed.empty())
+    of_input = worker_.blocks().backward(block, {now.computed}, gradient, schedule::Pass::backward);
+  start_reduce(block, factor);
+  return of_input;
+}
+
+void ShardedBlocks::start_reduce(int block, double factor) {
+  const Block& now = blocks_[std::size_t(block)];
+  await_weights(block);
+  worker_.blocks().end_gradients(block);
+  if (now.owners->size() == 1) return;
   now.gradients->holds = &now;
   now.gradients->request = now.owners->start({.kind = comm::Collective::Kind::reduce_scatter,
                                               .values = now.gathered.gradients,
                                               .factor = factor});
   now.gradients->request.done();
-  return of_input;
 }
 
 void ShardedBlocks::update() {

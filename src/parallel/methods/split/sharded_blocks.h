@@ -51,6 +51,11 @@ class ShardedBlocks {
   base::Vector forward(int block, Samples samples, base::Vector input);
   base::Vector backward(int block, base::Vector gradient, double factor = 1);
 
+  // A method with a buffer for each block may run the passes itself, between these calls.
+  void start_gathers();
+  void await_weights(int block);
+  void start_reduce(int block, double factor = 1);
+
   /// Waits for all gradients and takes the optimizer's step on this rank's shard.
   void update();
 
@@ -68,7 +73,7 @@ class ShardedBlocks {
     Parameters gathered;
     base::Range slice;  ///< of `gathered`
     Parameters own;     ///< the same slice in the worker's shard
-    bool computed = false;
+    Samples computed = {};
   };
 
   void start_gather(int block);

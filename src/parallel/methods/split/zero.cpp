@@ -37,7 +37,7 @@ class ShardedOptimizer final : public Method {
     if (blocks.samples().empty()) return {};
     base::Vector x = blocks.inputs();
     for (int block = 0; block < std::ssize(worker.layout().blocks); ++block)
-      x = blocks.forward(block, blocks.samples(), x);
+      x = blocks.forward(block, {blocks.samples()}, x);
     return x;
   }
 
@@ -62,7 +62,7 @@ class ShardedModel final : public Method {
 
   void step(Worker& worker) override {
     base::Vector x = forward(worker);
-    if (worker.progress().samples > 0) x = worker.blocks().loss(x, 1);
+    if (worker.progress().samples > 0) x = worker.blocks().loss_of_batch(x, 1);
     for (int block = blocks_->count() - 1; block >= 0; --block)
       x = blocks_->backward(block, x, worker.progress().share());
     blocks_->update();

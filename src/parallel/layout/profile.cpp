@@ -1,0 +1,21 @@
+#include "parallel/layout/profile.h"
+
+#include "parallel/layout/layout.h"
+
+namespace parajoule::layout {
+
+void add_costs(const Profile& profile, Layout& model) {
+  if (model.blocks.empty()) return;
+  auto block = model.blocks.begin();
+  std::size_t end = 0;
+  for (const LayerProfile& layer : profile.layers) {
+    end += std::size_t(layer.parameters);
+    if (end > block->range.end && block + 1 != model.blocks.end()) ++block;
+    block->flops += double(layer.forward_flops) + double(layer.backward_flops);
+    block->kept += double(layer.activation_bytes) / sizeof(float);
+    block->shape = layer.shape;
+    if (layer.shape.empty()) block->shape = {layer.activation_bytes / std::int64_t(sizeof(float))};
+  }
+}
+
+}  // namespace parajoule::layout

@@ -1,0 +1,80 @@
+#pragma once
+
+// The passes of one rank's stages, with the messages that each needs and causes.
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "parallel/methods/pipeline/mailbox.h"
+#include "parallel/methods/split/sharded_blocks.h"
+#include "parallel/schedule/schedule.h"
+
+namespace parajoule::methods::pipeline {
+
+using schedule::Action;
+using schedule::Pass;
+
+class Stages {
+ public:
+  Stages(Worker& worker, comm::Communicator& world);
+
+  std::span<const Stage> all() const { return blocks_.held().stages; }
+  ShardedBlocks& parameters() { return parameters_; }
+
+  /// All ranks call it. Cuts the first stage's batch into microbatches with the numbers from
+  /// `first` on, and sends their targets to the last stage.
+  void feed(int microbatches, int first = 0);
+  /// Starts to receive the input of an action that comes soon.
+  void expect(Action action);
+  /// With `recompute`, only the stage's input is kept, and `backward` repeats this pass.
+  void forward(Action action, bool recompute = false);
+  /// Adds to the gradients, and calls `done` after each block.
+  void backward(Action action, const std::function<void(int block)>& done);
+  /// Waits until all messages have been sent.
+  void flush() { mailbox_.flush(); }
+
+  /// Collective. Runs the forward passes of `row` on the last stage's batch, and returns its
+  /// output.
+  base::Vector evaluate(const schedule::Row& row, int microbatches);
+  /// Collective. Gives each rank the running statistics of the other stages.
+  void share_statistics();
+
+ private:
+  /// A microbatch as all ranks know it.
+  struct Flight {
+    std::vector<std::int64_t> samples;
+    Spread loaded;      ///< over the ranks that have its data
+    base::Range own;    ///< this rank's rows, in its batch
+    double weight = 0;  ///< of each sample's loss
+  };
+  struct Stash {
+    Mailbox::Buffer input;
+    base::Vector loss_gradient = {};
+    bool recompute = false;
+  };
+
+  comm::Communicator& group_of(const std::vector<int>& ranks);
+  std::vector<std::int64_t> batch_of(Ranks loaders);
+  void send_inputs(Ranks loaders, int microbatches, int first);
+  Spread spread_of(int stage, int microbatch) const;
+  Microbatch own_part(Action action) const;
+  Route route_to(Action action) const;
+  base::Vector run_blocks(Action action, const Stash& stash);
+  void compute_loss(Action action, base::Vector output, Stash& stash);
+  void repeat_forward(Action action, Stash& stash);
+  int last() const { return int(all().size()) - 1; }
+
+  Worker& worker_;
+  Blocks& blocks_;
+  comm::Communicator& world_;
+  std::map<std::vector<int>, std::unique_ptr<comm::Communicator>> groups_;
+  ShardedBlocks parameters_;
+  Mailbox mailbox_;
+  std::map<int, Flight> flights_;                 ///< by microbatch
+  std::map<std::pair<int, int>, Stash> stashes_;  ///< by stage and microbatch
+};
+
+}  // namespace parajoule::methods::pipeline
