@@ -23,7 +23,7 @@ from running import START_SECONDS, Bench, Record
 ANNOUNCED = "stopping after the current step"
 # With other methods, a slow rank must first catch up with the leading one.
 NOBODY_CATCHES_UP = {"synchronous", "bsp", "lsgd", "pipe_sgd", "asp", "easgd", "adpsgd", "prague",
-                     "zero", "hybrid"}
+                     "zero", "hybrid", "pipeline"}
 
 
 class Hosts(Cluster):
@@ -110,6 +110,8 @@ def stops_and_resumes(bench: Hosts, method: str, step: int) -> None:
     settings = [f"method={method}", f"name={method}", ENDLESS, "checkpoint_every_steps=0",
                 "local_batch_size=2", "learning_rate=0.01", "mlp.hidden=[256]", "threads=1",
                 f"sgd.momentum={0 if method == 'hierarchical_parallel_sgd' else 0.5}"]
+    if method.startswith("pipeline"):
+        settings[settings.index("mlp.hidden=[256]")] = "mlp.hidden=[2048, 256]"
     ranks = bench.on(hosts, settings, f"rank=0 step={step} kind=slow_data seconds=0.001")
     ranks[0].awaits(f"step {step}", bench.mark.exists)
     moment = terminate_at_one_moment(ranks)
@@ -129,7 +131,8 @@ def stops_and_resumes(bench: Hosts, method: str, step: int) -> None:
         saved = re.findall(r"saved the weights after step (\d+)", text)
         print(f"{method}: weights saved after {saved}", flush=True)
         # A rank of biased_local_sgd can save only between two rounds.
-        assert saved or method == "biased_local_sgd", text
+        # A stage of a pipeline has only some of the weights.
+        assert saved or method in {"biased_local_sgd", "pipelined_backpropagation"}, text
 
     ranks = bench.on(hosts, settings)
     ranks[0].says(f"resumed after step {step_in(text, 'stopped')} ")

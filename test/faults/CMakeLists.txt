@@ -18,9 +18,9 @@ set(cases
   srun_singletons refused_before_the_start mpirun_starts_the_ranks mpirun_missing_data
   mpirun_different_experiments mpirun_other_ranks
   kill_with_each_overlap_and_sum nan_with_each_overlap_and_sum stop_with_each_overlap_and_sum kill_lsgd_server
-  full_disk_at_a_shard split_changes too_large)
+  full_disk_at_a_shard split_changes too_large delayed_pipeline_ends)
 # A dead rank, no number and a stop, with methods that are not the usual one.
-foreach(method bsp coarse_sparse lsgd pipe_sgd local_sgd oldsgd zero hybrid)
+foreach(method bsp coarse_sparse lsgd pipe_sgd local_sgd oldsgd zero hybrid pipeline)
   list(APPEND cases kill_${method} nan_${method} stop_${method})
 endforeach()
 
@@ -34,6 +34,7 @@ foreach(case IN LISTS cases)
     ENVIRONMENT "PARAJOULE_FULL_DISK=$<TARGET_FILE:full_disk>")
 endforeach()
 set_tests_properties(fault.kill_hybrid fault.nan_hybrid fault.stop_hybrid fault.too_large
+  fault.kill_pipeline fault.nan_pipeline fault.delayed_pipeline_ends
   fault.kill_zero fault.stop_zero fault.full_disk_at_a_shard PROPERTIES LABELS stress)
 # Their limits are a few seconds, which a crowded machine may need for a step.
 set_tests_properties(fault.hang fault.killed_session PROPERTIES PROCESSORS 3)

@@ -414,6 +414,7 @@ METHODS = {
     "oldsgd": ("oldsgd.period=4",),
     "zero": (),
     "hybrid": ("hybrid.groups=1",),
+    "pipeline": (),
 }
 
 
@@ -421,7 +422,7 @@ def of_method(name):
     """The three that every method must end like: a dead rank, no number, a wish to stop."""
     settings = (f"strategy={name}", *METHODS[name])
     return {
-        f"kill_{name}": kills("communication", *settings),
+        f"kill_{name}": kills("forward" if name == "pipeline" else "communication", *settings),
         f"nan_{name}": not_a_number(*settings),
         f"stop_{name}": stops(signal.SIGUSR1, "forward", *settings),
     }
@@ -473,6 +474,8 @@ CASES = {
     "stop_with_each_overlap_and_sum": all_of(
         *(stops(signal.SIGUSR1, "forward", *settings) for settings in SUMS_AND_OVERLAPS)),
     "kill_lsgd_server": server_dies("strategy=lsgd", *METHODS["lsgd"]),
+    "delayed_pipeline_ends": all_of(kills("forward", "method=pipelined_backpropagation"),
+                                    not_a_number("method=pipelined_backpropagation")),
     "full_disk_at_a_checkpoint": full_disk_at_a_checkpoint,
     "full_disk_at_a_shard": all_of(full_disk_at_a_shard("method=zero"),
                                    full_disk_at_a_shard("method=hybrid", *METHODS["hybrid"])),

@@ -24,11 +24,13 @@ import tempfile
 RANKS = 4
 REFERENCE = "synchronous"
 # Those that are synchronous SGD in another order of work: the error must be its error.
-EQUAL = {"synchronous", "lsgd", "bsp", "zero", "hybrid"}
+EQUAL = {"synchronous", "lsgd", "bsp", "zero", "hybrid", "pipeline"}
 MARGIN_EQUAL, MARGIN = 0.5, 1.5  # points of top-1 error
 # What a method needs here that its defaults do not give: DASO is synchronous within one node.
 OPTIONS = {"diloco": {"diloco.period": 20, "diloco.outer_momentum": 0.5},
            "hierarchical_parallel_sgd": {"sgd.momentum": 0, "sgd.nesterov": "false"},
+           "pipeline": {"pipeline.replicas": [3, 1], "pipeline.microbatches": 2},
+           "pipelined_backpropagation": {"ranks": 2, "sgd.nesterov": "false"},
            "daso": {"ranks_per_node": 2}, "hierarchical_adpsgd": {"ranks_per_node": 2}}
 GOOD_FOR = {
     "synchronous": "the reference; fast links and equal devices",
@@ -64,7 +66,9 @@ GOOD_FOR = {
     "noloco": "very slow links, such as between sites",
     "prague": "unequal devices, with faster mixing than pairs",
     "zero": "models that do not fit on one rank",
-    "hybrid": "large linear layers with small batches"}
+    "hybrid": "large linear layers with small batches",
+    "pipeline": "deep models on slow links",
+    "pipelined_backpropagation": "a pipeline without a bubble, with small batches"}
 
 Outcome = collections.namedtuple(
     "Outcome", "error first_loss last_loss seconds bytes_a_step exposed memory busy watt_hours")
@@ -111,8 +115,8 @@ def outcome_of(record, memory):
 def train(arguments, settings, ranks):
     """One run; what it says when it fails is the error."""
     with tempfile.TemporaryDirectory() as folder:
-        words = [arguments.bin / "parajoule", "train", arguments.experiment, "--ranks", str(ranks)]
-        for key, value in {**settings, "records": f"{folder}/records"}.items():
+        words = [arguments.bin / "parajoule", "train", arguments.experiment]
+        for key, value in {"ranks": ranks, **settings, "records": f"{folder}/records"}.items():
             words += ["--set", f"{key}={value}"]
         output = pathlib.Path(folder, "output")
         with open(output, "wb") as file:

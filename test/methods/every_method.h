@@ -171,8 +171,9 @@ inline std::optional<Case> with_defaults(const methods::Entry& method, int ranks
   } catch (const base::Error&) {
     return std::nullopt;
   }
-  const Problem problem = layered(uneven(trainers, 37));
+  Problem problem = layered(uneven(trainers, 37));
   const methods::Traits traits = method.traits(settings);
+  if (traits.stages) problem.shapes = {{4, 5}, {1}, {2}, {3}, {2, 2}, {1}, {2}, {4}};
   return Case{.method = method.name,
               .problem = traits.lead ? in_turns(problem, trainers) : problem,
               .steps = 2 * traits.round};

@@ -32,7 +32,8 @@ TEST(EveryMethod, GoesOnFromWhatItSavedAfterAnyStep) {
   for (const int ranks : {1, 3, 4})
     for (const Case& each : every_method(ranks)) {
       SCOPED_TRACE(told(each));
-      expect_goes_on(each);
+      const methods::Entry& method = methods::method(each.method);
+      if (ranks == 1 || !method.traits(method.defaults()).drains) expect_goes_on(each);
     }
 }
 

@@ -127,7 +127,8 @@ TEST(Meetings, EndWithEveryMethodAndChangeNoBitOfOneThatRepeats) {
   for (Case& made : cases) {
     const methods::Entry& entry = methods::method(made.method);
     const methods::Traits traits = entry.traits({entry.name, entry.options, made.settings});
-    const bool repeats = !traits.lead && !traits.services && &made != &cases.back();
+    const bool repeats =
+        !traits.lead && !traits.services && !traits.drains && &made != &cases.back();
     made.problem.events.clear();
     const std::vector<Row> undisturbed = finished(made, 0);
     for (std::uint64_t seed = first; seed < first + 6; ++seed) {

@@ -6,6 +6,7 @@
 #include "analysis/simulate/profile_file.h"
 #include "analysis/simulate/rehearsal.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/schedule/catalog.h"
 
 namespace parajoule::simulate {
 namespace blocks_test {
@@ -105,6 +106,18 @@ TEST(SimulatedBlocks, ComeFromTheProfileFile) {
   EXPECT_EQ(blocks[1].range, (base::Range{32, 32 + 512 + 2048}));
   EXPECT_FALSE(blocks[0].linear() || blocks[1].linear());
   EXPECT_EQ(std::pair(blocks[2].inputs, blocks[2].outputs), std::pair(32UL, 16UL));
+}
+
+// Four ranks have four samples together, so four of the microbatches have one each.
+TEST(SimulatedPipeline, TakesTheMakespanOfItsSchedule) {
+  std::vector<schedule::Cost> costs(forward.size());
+  for (std::size_t l = 0; l < forward.size(); ++l)
+    costs[l] = {forward[l], backward[l] / 2, backward[l] / 2};
+  for (const schedule::Order& order :
+       {schedule::gpipe(), schedule::one_f_one_b(), schedule::dapple_b()})
+    EXPECT_NEAR(simulated("pipeline", "order", std::string(order.name), infinite).per_step.count(),
+                timeline_of(order.make({4, 4}, costs), costs).makespan(), 1e-9)
+        << order.name;
 }
 
 }  // namespace blocks_test

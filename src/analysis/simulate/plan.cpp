@@ -42,7 +42,7 @@ double Slow::of(int of_rank, std::int64_t step) const {
 methods::Progress Plan::progress(std::int64_t step) const {
   return {.step = step,
           .samples = local_batch_size,
-          .samples_of_all = local_batch_size * ranks_that_train,
+          .samples_of_all = global_batch_size.value_or(local_batch_size * ranks_that_train),
           .batch = local_batch_size,
           .learning_rate = learning_rate,
           .epochs = 1,

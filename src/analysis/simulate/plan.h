@@ -49,6 +49,7 @@ struct Plan {
   std::optional<double> momentum = {};
   double learning_rate = 0;
   std::int64_t local_batch_size = 1;
+  std::optional<std::int64_t> global_batch_size = {};  ///< if the ranks do not divide it
   std::int64_t ranks_that_train = 1;
   std::int64_t steps = 1;    ///< of the ranks with the largest share of the samples
   std::int64_t samples = 0;  ///< in the training set; 0: nobody said

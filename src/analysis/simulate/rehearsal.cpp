@@ -50,6 +50,12 @@ comm::Nodes nodes_of(int ranks, int per_node) {
   return nodes;
 }
 
+/// The steps before the steady state: one, or those that fill a pipeline which stays full.
+std::int64_t filling_steps(const Rehearsal& rehearsal) {
+  const bool fills = methods::method(rehearsal.strategy).traits(rehearsal.options).drains;
+  return fills ? 2 * std::ssize(rehearsal.plan.layout.blocks) : 1;
+}
+
 /// What one run notes down while it goes.
 struct Notes {
   explicit Notes(int ranks) : firsts(std::size_t(ranks)), lasts(std::size_t(ranks)) {}
@@ -82,15 +88,14 @@ class Run {
     const std::int64_t steps = rehearsal.plan.steps;
     const std::int64_t round = std::lcm(rehearsal.round, rounds_.length);
     base::ensure(round > 0, "a round has at least one step");
-    first_ = steps > 1 ? 1 : 0;
+    first_ = std::min(filling_steps(rehearsal), steps - 1);
     end_ = steps - first_ >= round ? first_ + (steps - first_) / round * round : steps;
   }
 
   std::int64_t training() const { return training_; }
 
   void rank(comm::Communicator& group, const Plan& plan) {
-    const methods::Placement placement{group.rank(), group.size(),
-                                       plan.local_batch_size * plan.ranks_that_train};
+    const methods::Placement placement{group.rank(), group.size(), plan.progress(0).samples_of_all};
     Worker worker(world_, group, plan,
                   methods::holding_of(method_, rehearsal_.options, plan.layout, placement));
     methods::Driver driver(method_.make(group, rehearsal_.options), worker,
@@ -125,6 +130,8 @@ class Run {
       first = std::max(first, notes_.firsts[std::size_t(rank)]);
       last = std::max(last, notes_.lasts[std::size_t(rank)]);
     }
+    if (const auto batch = rehearsal_.plan.global_batch_size)
+      outcome_.samples_per_step = double(*batch);
     outcome_.per_step = (last - first) / steps;
     outcome_.bytes_per_step = notes_.counted.bytes / steps / ranks;
     outcome_.messages_per_step = notes_.counted.messages / steps / ranks;
@@ -272,7 +279,7 @@ std::vector<methods::Regime> stages_of(const Rehearsal& rehearsal, const methods
 std::int64_t usual_steps(const Rehearsal& rehearsal, const methods::Course& course) {
   constexpr std::int64_t few = 9;  // after the first
   const std::int64_t round = round_of(stages_of(rehearsal, course));
-  return 1 + (few + round - 1) / round * round;
+  return filling_steps(rehearsal) + (few + round - 1) / round * round;
 }
 
 Outcome run(const Rehearsal& rehearsal, const methods::Course& course) {

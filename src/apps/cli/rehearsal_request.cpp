@@ -366,6 +366,7 @@ simulate::Experiment rehearsal_of(const RehearsalRequest& request) {
       .samples = data::part_of(request.samples, top.number("data_fraction")),
       .seed = std::uint64_t(top.whole("seed")),
       .slow = slow_of(collected, r.ranks)};
+  if (batches.global % training_ranks(r) != 0) r.plan.global_batch_size = batches.global;
   result.course = course_of(collected, words, top, length, batches.global);
   r.plan.steps =
       experiment::whole_if_given(top, "steps").value_or(simulate::usual_steps(r, result.course));

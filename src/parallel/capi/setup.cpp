@@ -163,6 +163,11 @@ parajoule_traits Setup::traits() const {
 }
 
 void check(const Setup& setup) {
+  if (setup.stated.stages)
+    refuse(
+        fmt::format("{}: only `parajoule train` runs pipelines; in PyTorch, use "
+                    "torch.distributed.pipelining with a schedule from `parajoule pipelines`",
+                    setup.method.name));
   if (setup.method.splits())
     refuse(fmt::format(
         "{}: splits the model, which only `parajoule train` does; in PyTorch, use FSDP2 "

@@ -70,6 +70,8 @@ TEST(Setup, EveryMethodRunsOrSaysWhyNot) {
     const std::string why = refusal({.method = method.name.data()});
     if (method.traits(method.defaults()).serving == methods::Serving::sums)
       EXPECT_THAT(why, HasSubstr("rank 1 would train nothing"));
+    else if (method.traits(method.defaults()).stages)
+      EXPECT_THAT(why, HasSubstr("use torch.distributed.pipelining"));
     else if (method.splits())
       EXPECT_THAT(why, HasSubstr("use FSDP2"));
     else

@@ -128,7 +128,7 @@ base::Vector Blocks::forward(int block, methods::Microbatch part, base::Vector i
   kept = {{input.as<double>().begin(), input.as<double>().end()},
           {weights.begin(), weights.end()},
           worker_.progress().step};
-  peak_ = std::max(peak_, layer.kept.size());
+  peak_ = std::max(peak_, ++kept_);
   Row output = kept.input;
   if (network_ != nullptr) {
     const std::size_t columns = kept.input.size() / part.samples.size(),
@@ -144,7 +144,7 @@ base::Vector Blocks::forward(int block, methods::Microbatch part, base::Vector i
 }
 
 void Blocks::discard(int block, methods::Microbatch part) {
-  layers_[std::size_t(block)].kept.erase(part.number);
+  kept_ -= layers_[std::size_t(block)].kept.erase(part.number);
 }
 
 base::Vector Blocks::loss(methods::Microbatch part, base::Vector output, base::Vector targets,

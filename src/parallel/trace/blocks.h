@@ -33,7 +33,7 @@ class Blocks final : public methods::Blocks {
   base::Vector backward(int block, methods::Microbatch part, base::Vector gradient,
                         schedule::Pass pass) override;
 
-  /// The most microbatches for which one block has kept its input at once.
+  /// The most pairs of a block and a microbatch that have been kept at once.
   std::size_t peak_activations() const { return peak_; }
 
  private:
@@ -65,7 +65,7 @@ class Blocks final : public methods::Blocks {
   std::vector<Layer> layers_;
   std::map<int, Row> slopes_;  ///< of the loss, by microbatch
   Row result_, targets_;
-  std::size_t peak_ = 0;
+  std::size_t kept_ = 0, peak_ = 0;
 };
 
 }  // namespace parajoule::trace

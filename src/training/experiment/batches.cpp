@@ -36,6 +36,7 @@ BatchSizes resolve_batches(const WishedBatches& wished, std::int64_t training) {
                     "of the two keys",
                     global, *wished.local, counted(training), *wished.local * training));
   }
+  if (wished.any_size) return {.local = (global - 1) / training + 1, .global = global};
   if (global < training) {
     throw base::Error(base::Fault::usage,
                       fmt::format("global_batch_size = {}: {} need at least one sample each; use "

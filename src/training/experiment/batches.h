@@ -15,6 +15,7 @@ struct BatchSizes {
 struct WishedBatches {
   std::optional<std::int64_t> local;
   std::optional<std::int64_t> global;
+  bool any_size = false;  ///< The ranks need not divide `global`, and `local` is then rounded up.
 };
 
 /// `training`: the ranks that train. Throws Error{usage} that names key, value, and the sizes or

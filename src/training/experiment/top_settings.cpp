@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "parallel/methods/catalog.h"
 
 namespace parajoule::experiment {
 
@@ -30,10 +31,12 @@ std::optional<std::int64_t> whole_if_given(const base::Settings& top, std::strin
 
 BatchSizes batch_sizes(const Collected& collected, const base::Settings& top,
                        std::int64_t training) {
+  const methods::Entry& method = methods::method(collected.chosen("strategy"));
   const auto global = collected.table("").find("global_batch_size");
   try {
     return resolve_batches({.local = whole_if_given(top, "local_batch_size"),
-                            .global = whole_if_given(top, "global_batch_size")},
+                            .global = whole_if_given(top, "global_batch_size"),
+                            .any_size = method.traits(method.defaults()).stages},
                            training);
   } catch (const base::Error& error) {
     throw base::Error(base::Fault::usage,

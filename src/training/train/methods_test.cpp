@@ -21,11 +21,19 @@ namespace methods_test {
 
 class EveryMethod : public Train, public testing::WithParamInterface<std::string_view> {
  protected:
+  static methods::Traits traits() {
+    const methods::Entry& method = methods::method(GetParam());
+    return method.traits(method.defaults());
+  }
   /// `method` with an optimizer that it can work with.
   experiment::Experiment experiment_of(std::string_view name) const {
     const methods::Entry& method = methods::method(GetParam());
     experiment::Experiment made = experiment(name);
     made.strategy = choice(method);
+    if (traits().stages) {
+      made.model = choice(nn::model("mlp"), {{"hidden", std::vector<std::int64_t>{32, 32, 32}}});
+      if (!traits().drains) made.strategy = choice(method, {{"microbatches", std::int64_t(2)}});
+    }
     // Which gradients are dropped depends on time.
     if (method.name == "backup_workers")
       made.strategy = choice(method, {{"backups", std::int64_t(0)}});
@@ -45,10 +53,8 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
   }
   /// So many that each run gives the same bits: where ranks do not wait for each other, one trains.
   static int reproducible() {
-    const methods::Entry& method = methods::method(GetParam());
-    const methods::Traits traits = method.traits(method.defaults());
-    if (traits.services) return 1;
-    return traits.lead ? 2 : 3;
+    if (traits().services) return 1;
+    return traits().lead ? 2 : 3;
   }
   static int trainers(int ranks) {
     const methods::Entry& method = methods::method(GetParam());
@@ -63,10 +69,10 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
 
 TEST_P(EveryMethod, ResumesBitForBitWithTheSameRanks) {
   const int ranks = reproducible();
-  const Result uninterrupted = run(quick("whole"), ranks);
   experiment::Experiment halves = quick("halves");
   halves.checkpoint_every_steps = 9;
-  run(halves, ranks);
+  const Result with_checkpoints = run(halves, ranks);
+  const Result uninterrupted = traits().drains ? with_checkpoints : run(quick("whole"), ranks);
   forget_the_end(halves, 21);
   const Result resumed = run(halves, ranks);
   EXPECT_EQ(resumed.steps.size(), 2u * std::size_t(trainers(ranks)));
@@ -95,7 +101,7 @@ TEST_P(EveryMethod, GoesOnFromWhatARankSavedWhenAnotherWasLost) {
   EXPECT_EQ(std::ranges::count(resumed.steps, 0, &store::Step::rank),
             resumed.outcome.steps - steps);
   const methods::Entry& method = methods::method(GetParam());
-  if (!method.splits() && !method.traits(method.defaults()).gradients_only) return;
+  if (traits().drains || (!method.splits() && !traits().gradients_only)) return;
   EXPECT_EQ(largest_difference(run(quick("whole"), 3).weights, resumed.weights), 0);
 }
 
@@ -165,7 +171,7 @@ TEST_P(EveryMethod, ALastBatchSmallerThanTheRanksIsTakenByAll) {
     EXPECT_EQ(std::isnan(step.loss), step.samples == 0);
   }
   EXPECT_EQ(samples, 250u);
-  EXPECT_EQ(none, training - 1);
+  EXPECT_EQ(none, (traits().stages ? 4 : 1) * (training - 1));
 }
 
 TEST_P(EveryMethod, GoesOnWithAnotherNumberOfRanks) {

@@ -70,16 +70,41 @@ class Split : public Train {
       SCOPED_TRACE(fmt::format("{} {} on {}, {}, {}", method, option, ranks, made.optimizer.name,
                                made.precision));
       made.strategy = choice(entry, {{std::string(entry.options[0].name), option}});
-      const Result found = fresh(made, ranks);
-      std::vector<double> apart = difference(found, wanted);
-      EXPECT_LE(base::Vector(std::span(apart)).largest_magnitude(), tolerance);
-      ASSERT_EQ(found.metrics.size(), wanted.metrics.size());
-      for (std::size_t i = 0; i < found.metrics.size(); ++i) {
-        if (found.metrics[i].metric != "loss") continue;
-        EXPECT_NEAR(found.metrics[i].numerator / wanted.metrics[i].numerator, 1,
-                    std::max(tolerance, 1e-6));
-      }
+      expect_same(fresh(made, ranks), wanted, tolerance);
     }
+  }
+
+  static void expect_same(const Result& found, const Result& wanted, double tolerance) {
+    std::vector<double> apart = difference(found, wanted);
+    EXPECT_LE(base::Vector(std::span(apart)).largest_magnitude(), tolerance);
+    ASSERT_EQ(found.metrics.size(), wanted.metrics.size());
+    for (std::size_t i = 0; i < found.metrics.size(); ++i) {
+      if (found.metrics[i].metric != "loss") continue;
+      EXPECT_NEAR(found.metrics[i].numerator / wanted.metrics[i].numerator, 1,
+                  std::max(tolerance, 1e-6));
+    }
+  }
+
+  Result piped(experiment::Experiment made, const Wholes& replicas, Given options) const {
+    options["replicas"] = replicas;
+    made.strategy = choice(methods::method("pipeline"), options);
+    return fresh(made, int(std::reduce(replicas.begin(), replicas.end())));
+  }
+
+  void expect_pipelines_equal(const char* precision, double tolerance,
+                              const std::vector<Wholes>& shapes) const {
+    experiment::Experiment made = small();
+    made.model = choice(nn::model("mlp"), {{"hidden", Wholes{13, 7, 11, 9, 12, 10, 8}}});
+    made.precision = precision;
+    made.steps = 6;
+    const Result alone = fresh(made, 1);
+    for (const char* order : {"gpipe", "1f1b", "dapple_b", "interleaved", "spp"})
+      for (const Wholes& replicas : shapes) {
+        SCOPED_TRACE(order + base::written(replicas) + precision);
+        expect_same(piped(made, replicas,
+                          {{"order", std::string(order)}, {"microbatches", std::int64_t(5)}}),
+                    alone, tolerance);
+      }
   }
 
   void expect_every_split_equal(const Result& wanted, const experiment::Experiment& made, int ranks,
@@ -106,6 +131,34 @@ TEST_F(SplitLong, EqualsOneProcess) { expect_equal_on({2, 3, 8}); }
 TEST_F(Split, EqualsOneProcess) {
   expect_equal_on({4});
   expect_every_split_equal(fresh(small("adam"), 1), small("adam"), 3, 1e-12);
+}
+
+TEST_F(Split, PipelinesEqualOneProcess) { expect_pipelines_equal("float64", 1e-12, {{3, 2}}); }
+
+TEST_F(SplitLong, PipelinesEqualOneProcess) {
+  for (const auto& [precision, tolerance] : {std::pair{"float64", 1e-12}, {"float32", 1e-6}})
+    expect_pipelines_equal(precision, tolerance, {{1, 1}, {3, 2}, {3, 1}, {1, 1, 1}, {1, 1, 1, 1}});
+}
+
+TEST_F(Split, APipelineHasTheStatisticsOfItsMicrobatchesWithOrWithoutRecomputation) {
+  experiment::Experiment made = small();
+  made.model = choice(nn::model("resnet20"), {{"width", std::int64_t(2)}});
+  made.global_batch_size = made.reference_batch_size = 9;
+  made.evaluation_batch_size = 100;
+  made.steps = 2;
+  Given options{{"microbatches", std::int64_t(2)}, {"order", std::string("gpipe")}};
+  const Result stages = piped(made, {1, 1, 1}, options);
+  expect_same(stages, piped(made, {1}, options), 1e-12);
+  options["recompute"] = true;
+  expect_same(piped(made, {1, 1, 1}, options), stages, 0);
+}
+
+// P2
+TEST_F(Split, ASpikingPipelineWithoutDelaysEqualsOneProcess) {
+  experiment::Experiment made = small();
+  made.model = choice(nn::model("snn"), {{"hidden", Wholes{13, 11}}});
+  made.steps = 4;
+  expect_same(piped(made, {1, 1, 1}, {{"microbatches", std::int64_t(3)}}), fresh(made, 1), 1e-12);
 }
 
 TEST_F(Split, HasTheBatchStatisticsOfSynchronous) {
@@ -141,7 +194,11 @@ TEST_F(Split, DecoderWithTiedEmbeddingAndDropoutEqualsOneProcess) {
     const Result alone = fresh(made, 1);
     expect_equal(alone, made, 3, "zero", {1, 2, 3}, tolerance);
     expect_equal(alone, made, 2, "hybrid", {0}, tolerance);
+    expect_same(piped(made, {1, 1, 2}, {{"recompute", true}}), alone, tolerance);
   }
+  // The second rank loads the data, and has both stages that use the embedding.
+  std::ofstream(folder_ / "v.csv") << "1F0,1F1,1B1,1B0\n0F1,0F0,2F0,2B0,2F1,2B1,0B0,0B1";
+  expect_same(piped(made, {1, 1}, {{"order", (folder_ / "v.csv").string()}}), fresh(made, 1), 1e-6);
 }
 
 #if TORCH_VERSION_MAJOR * 100 + TORCH_VERSION_MINOR >= 207
@@ -172,6 +229,7 @@ TEST_F(Split, RunsFourCastNetOrSaysWhyNot) {
     return made;
   };
   expect_equal(fresh(weather("direct", 1), 1), weather("direct", 1), 3, "zero", {3}, 1e-12);
+  expect_same(piped(weather("direct", 1), {1, 2}, {}), fresh(weather("direct", 1), 1), 1e-12);
   for (experiment::Experiment made : {weather("tendency", 1), weather("direct", 2)}) {
     expect_equal(fresh(made, 1), made, 3, "zero", {1}, 1e-12);
     made.strategy = choice(methods::method("zero"));
@@ -206,6 +264,7 @@ TEST_F(Clipping, LimitsTheStepOfEveryMethod) {
   EXPECT_NEAR(distance(fresh(made, 3), start) / step, 1, 1e-5);
   made.steps = 3;
   for (const methods::Entry& method : methods::methods()) {
+    if (method.traits(method.defaults()).drains) continue;  // It refuses clip_norm.
     made.strategy = choice(method);
     EXPECT_LT(distance(fresh(made, 3), start), 3 * 3 * step) << method.name;
   }

@@ -90,6 +90,7 @@ TEST_F(StoredSplit, ResumesUnderAnyOtherSplitWithTheOptimizer) {
   std::int64_t steps = 0;
   for (const auto& [method, ranks] : {std::pair{whole(), 2},
                                       {zero(3), 3},
+                                      {choice(methods::method("pipeline")), 3},
                                       {zero(1), 3},
                                       {hybrid(2), 4},
                                       {hybrid(1), 5},
