@@ -42,18 +42,26 @@ VGG = Case("vgg11", {}, 4, 6)
 RATIOS = [("zero", "FSDP2"), ("zero", "DDP"), ("synchronous", "DDP"), ("hybrid", "synchronous")]
 
 
-def train(wanted: argparse.Namespace, case: Case, method: str) -> tuple[float, float]:
-    """The seconds of a step, and the loss after the first two updates."""
+class Trained(NamedTuple):
+    step: float  # seconds
+    passes: float  # seconds of a rank's forward and backward passes in a step
+    loss: float  # after the first two updates
+
+
+def experiment(case: Case, method: dict[str, Any]) -> list[str]:
+    settings = {"model": case.model, "optimizer": "adamw", "clip_norm": 1, "learning_rate": 1e-4,
+                "precision": "float32", "steps": case.steps, "threads": 1,
+                "global_batch_size": 2 * case.batch, "data_fraction": 0.03, **method,
+                **{f"{case.model}.{key}": value for key, value in case.options.items()}}
+    return [str(HERE.parent / "examples" / case.experiment),
+            *(f"--set={key}={value}" for key, value in settings.items())]
+
+
+def train(wanted: argparse.Namespace, case: Case, method: dict[str, Any]) -> Trained:
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
-        settings = {"model": case.model, "method": method, "optimizer": "adamw", "clip_norm": 1,
-                    "learning_rate": 1e-4, "precision": "float32", "steps": case.steps, "threads": 1,
-                    "global_batch_size": 2 * case.batch, "data_fraction": 0.03,
-                    "records": folder / "records", "checkpoints": folder,
-                    **{f"{case.model}.{key}": value for key, value in case.options.items()}}
-        words = [str(wanted.build.resolve() / "bin/parajoule"), "train",
-                 str(HERE.parent / "examples" / case.experiment),
-                 *(f"--set={key}={value}" for key, value in settings.items())]
+        words = [str(wanted.build.resolve() / "bin/parajoule"), "train", *experiment(case, method),
+                 f"--set=records={folder}/records", f"--set=checkpoints={folder}"]
         if wanted.python:
             subprocess.run([*words, "--ranks=2"], check=True, stdout=subprocess.DEVNULL)
         else:
@@ -63,35 +71,44 @@ def train(wanted: argparse.Namespace, case: Case, method: str) -> tuple[float, f
             without_mpi(lambda rank: ["taskset", "-c", str(cores[-rank]), *words], secret)
         with contextlib.closing(sqlite3.connect(next(folder.glob("records/*.db")))) as record:
             loss, = record.execute("SELECT avg(loss) FROM step WHERE step = 2").fetchone()
-        return step_seconds(folder, case.steps), loss
+            passes, = record.execute(
+                "SELECT sum(end_seconds - begin_seconds) / 2 FROM phase WHERE name IN ('forward', "
+                "'backward') AND begin_seconds >= (SELECT min(seconds) FROM step WHERE step = ?)",
+                [case.steps // 3]).fetchone()
+        return Trained(step_seconds(folder, case.steps), passes / (case.steps - case.steps // 3 - 1), loss)
 
 
-def pytorch(python: str, case: Case) -> dict[str, float]:
+def pytorch(python: str, script: str, case: dict[str, Any]) -> dict[str, float]:
     output = subprocess.check_output(
-        [python, "-m", "torch.distributed.run", "--nproc-per-node=2", str(HERE / "split_rank.py"),
-         json.dumps(case._asdict())],
+        [python, "-m", "torch.distributed.run", "--nproc-per-node=2", str(HERE / script),
+         json.dumps(case)],
         env={**os.environ, "OMP_NUM_THREADS": "1", "PYTHONPATH": str(HERE.parent / "examples")})
     return dict(json.loads(output))
 
 
 def one_round(wanted: argparse.Namespace, case: Case) -> dict[str, float]:
-    seconds = pytorch(wanted.python, case) if wanted.python else {}
+    seconds = pytorch(wanted.python, "split_rank.py", case._asdict()) if wanted.python else {}
     split = "zero" if wanted.python else "hybrid"
-    seconds["synchronous"], expected = train(wanted, case, "synchronous")
-    seconds[split], loss = train(wanted, case, split)
+    seconds["synchronous"], _, expected = train(wanted, case, {"method": "synchronous"})
+    seconds[split], _, loss = train(wanted, case, {"method": split})
     if not math.isclose(loss, expected, rel_tol=1e-3):
         sys.exit(f"{case.model}: the loss is {loss} with {split}, but {expected} with synchronous")
     return seconds
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(usage=__doc__)
+def arguments(usage: str) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(usage=usage)
     parser.add_argument("build", type=pathlib.Path)
     parser.add_argument("--python")
     parser.add_argument("--rounds", type=int, default=3)
     wanted = parser.parse_args()
     if bool(wanted.python) == ("OMPI_MCA_plm_rsh_agent" in os.environ):
         parser.error("either give --python, or start it with bench/two_hosts.sh --itself")
+    return wanted
+
+
+def main() -> None:
+    wanted = arguments(__doc__)
     for case in [MLP, DECODER] if wanted.python else [VGG]:
         rounds = [one_round(wanted, case) for _ in range(wanted.rounds)]
         for ours, peer in RATIOS:

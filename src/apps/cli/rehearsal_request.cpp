@@ -311,6 +311,11 @@ experiment::Collected collected_of(const RehearsalRequest& request, Sorted& sort
   return collected;
 }
 
+std::string records_of(const experiment::Collected& collected, const base::Settings& top) {
+  return collected.table("").contains("records") ? top.word("records")
+                                                 : store::records_folder("").string();
+}
+
 void use_measured_times(const RehearsalRequest& request, simulate::Plan& plan) {
   if (request.pass_seconds) simulate::stretch(plan.layers, base::Seconds(*request.pass_seconds));
   plan.load = base::Seconds(request.load_seconds.value_or(0));
@@ -331,9 +336,7 @@ simulate::Experiment rehearsal_of(const RehearsalRequest& request) {
                               .length = length,
                               .name = top.word("name"),
                               .model = sorted.model,
-                              .records = collected.table("").contains("records")
-                                             ? top.word("records")
-                                             : store::records_folder("").string(),
+                              .records = records_of(collected, top),
                               .settings = {},
                               .remarks = sorted.remarks(request.profile.has_value())};
   simulate::Rehearsal& r = result.rehearsal;
