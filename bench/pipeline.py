@@ -78,7 +78,8 @@ def beside_pytorch(wanted: argparse.Namespace, program: str, case: Case, machine
 def sleeping_stages(program: str, problem: pathlib.Path) -> None:
     """Four processes and eight microbatches; a forward pass sleeps 10 ms, a backward pass 20."""
     problem.write_text(json.dumps({
-        "objective": "least_squares", "inputs": [[[1, 0, 0, 1]] * 2] * 4, "outputs": [[1, 1]] * 4,
+        "version": 1, "learning_rate": 0.1, "kind": "least_squares",
+        "inputs": [[[1, 0, 0, 1]] * 2] * 4, "outputs": [[1, 1]] * 4,
         "start": [0] * 4, "shapes": [[1]] * 4, "durations": [0.24] * 4}))
 
     def seconds(steps: int) -> float:

@@ -157,6 +157,10 @@ void ModelWorker::check_gradients(const std::vector<std::string>& without_gradie
 
 void ModelWorker::update(base::Vector weights, base::Vector gradients, base::Range range,
                          double learning_rate) {
+  // A stage that ends early waits here for the others' norms, so that the wait counts as bubble.
+  if (!parts_.held.stages.empty() &&
+      (parts_.clip_norm || parts_.precision == nn::Precision::float16))
+    parts_.group.barrier();
   // An update that was still due when an evaluation began is part of it.
   std::optional<Phases::Span> span;
   if (parts_.phases.idle()) span.emplace(parts_.phases.enter(Phase::update));
