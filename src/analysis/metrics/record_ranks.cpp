@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "metering/store/stages.h"
+
 namespace parajoule::metrics {
 namespace {
 
@@ -49,6 +51,31 @@ void add_hosts(const store::Reader& record, report::RunRanks& run) {
       run.other_hosts.push_back(node.host);
 }
 
+/// Every stage computes all samples of a step, but only the last one records them.
+std::map<int, report::RankWork> work_in_stages(const store::Reader& record,
+                                               std::vector<store::Step> steps,
+                                               const std::vector<store::Stage>& stages) {
+  std::map<std::int64_t, std::int64_t> batches;
+  for (const store::Step& step : steps) batches[step.step] += step.samples;
+  for (store::Step& step : steps) step.samples = batches[step.step];
+  auto ranks = report::work_by_rank(record.rows<store::Phase>(), steps);
+  std::map<int, double> of_rank, of_stage;
+  for (auto& [number, rank] : ranks) {
+    std::size_t stage = 0;
+    while (stage < stages.size() && !stages[stage].ranks.contains(number)) ++stage;
+    rank.stage = int(stage);
+    of_rank[number] = double(store::work_in(record, number, int(stage)).samples);
+    of_stage[int(stage)] += of_rank[number];
+  }
+  for (auto& [number, rank] : ranks) {
+    const double share = of_rank[number] / std::max(1.0, of_stage[*rank.stage]);
+    rank.samples *= share;
+    if (share <= 0) rank.blocks.clear();
+    for (double& pace : rank.blocks) pace /= share;
+  }
+  return ranks;
+}
+
 }  // namespace
 
 std::optional<double> number_setting(const store::Reader& record, std::string_view key) {
@@ -72,13 +99,17 @@ report::RunRanks ranks_in(const store::Reader& record) {
   run.per_step = kind == store::Kind::measure && !std::ranges::all_of(steps, &store::Step::samples);
   if (run.per_step)
     for (store::Step& step : steps) step.samples = 1;
-  auto ranks = report::work_by_rank(record.rows<store::Phase>(), steps);
+  const std::vector<store::Stage> stages = store::stages_in(record);
+  auto ranks = store::has_bubble(stages) ? work_in_stages(record, steps, stages)
+                                         : report::work_by_rank(record.rows<store::Phase>(), steps);
   // In a short run, the share of a very slow rank may be less than a step.
   for (int rank = 0; record.setting(fmt::format("speed.{}", rank)); ++rank)
     ranks.try_emplace(rank, report::RankWork{.rank = rank});
-  if (kind == store::Kind::run) add_servers(record, ranks);
+  if (kind == store::Kind::run && stages.empty()) add_servers(record, ranks);
   for (auto& [number, rank] : ranks) {
     rank.speed = number_setting(record, fmt::format("speed.{}", number));
+    if (const std::string key = fmt::format("process.{}.stage", number); record.setting(key))
+      rank.stage = count_setting(record, key, 0);
     run.ranks.push_back(std::move(rank));
   }
   add_hosts(record, run);

@@ -55,7 +55,9 @@ void add_work(const store::Stretch& work, double ranks_for_one, Point& point) {
   if (work.passes == 0 || work.length() <= base::Seconds(0) || work.devices == 0) return;
   if (work.sent_bytes > 0) point.sent_bytes = double(work.sent_bytes) * ranks_for_one;
   // Steps lack the wait after a rank's last one, and some records have no phases.
-  const auto phase = std::ranges::find(work.shares, "exposed_communication", &store::Share::phase);
+  const auto phase = std::ranges::find_if(work.shares, [](const store::Share& share) {
+    return share.phase == "exposed_communication" || share.phase == "pipeline_bubble";
+  });
   point.waiting = std::max(work.waited / (work.length() * work.devices),
                            phase == work.shares.end() ? 0 : phase->fraction);
 }

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "analysis/metrics/record_ranks.h"
+#include "analysis/metrics/record_stages.h"
 #include "analysis/metrics/report_point.h"
 #include "analysis/metrics/report_traced.h"
 
@@ -82,6 +83,7 @@ ReportedRun reported_run(const store::Reader& record, const RunWithSeries& read)
                   .rows = {},
                   .uses = uses_in(record, read.account, read.series),
                   .ranks = {ranks_in(record)}};
+  run.ranks.front().stages = stage_uses_in(record, read);
   count_servers(run.ranks.front(), run.point);
   run.rows = with_energies(record, read.account, run.point);
   return run;

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <functional>
+#include <iterator>
+#include <set>
 
 #include <fmt/format.h>
 
 #include "metering/energy/points.h"
+#include "metering/store/stages.h"
 
 namespace parajoule::metrics {
 namespace {
@@ -74,6 +77,13 @@ std::string unused_speeds(const store::Reader& record) {
   return !in_step && record.setting(method + ".speeds") == "[]" ? method + ".speeds" : "";
 }
 
+/// Whether a process of a measured program begins at a later stage of a pipeline.
+bool has_later_stage(const store::Reader& record) {
+  return std::ranges::any_of(record.rows<store::Setting>(), [](const store::Setting& row) {
+    return row.key.starts_with("process.") && row.key.ends_with(".stage") && row.value != "0";
+  });
+}
+
 /// The label whose total the run is told by.
 std::optional<energy::Label> label_of(const energy::Totals& totals) {
   if (totals.measured) return energy::Label::measured;
@@ -92,15 +102,22 @@ Told total_of(const energy::Totals& totals) {
 }
 
 /// The series that count in the total of a label.
+std::vector<const energy::Series*> counted(const energy::NodeAccount& node,
+                                           const std::vector<energy::Series>& series,
+                                           energy::Label label) {
+  std::vector<const energy::Series*> found;
+  for (std::size_t i = 0; i < std::min(series.size(), node.sources.size()); ++i)
+    if (node.sources[i].counts && node.sources[i].description.label == label)
+      found.push_back(&series[i]);
+  return found;
+}
+
 std::vector<const energy::Series*> counted(const RunAccount& account, const NodeSeries& series,
                                            energy::Label label) {
   std::vector<const energy::Series*> found;
-  for (std::size_t node = 0; node < std::min(series.size(), account.whole.nodes.size()); ++node) {
-    const auto& sources = account.whole.nodes[node].sources;
-    for (std::size_t i = 0; i < std::min(series[node].size(), sources.size()); ++i)
-      if (sources[i].counts && sources[i].description.label == label)
-        found.push_back(&series[node][i]);
-  }
+  for (std::size_t node = 0; node < std::min(series.size(), account.whole.nodes.size()); ++node)
+    std::ranges::copy(counted(account.whole.nodes[node], series[node], label),
+                      std::back_inserter(found));
   return found;
 }
 
@@ -128,6 +145,33 @@ std::optional<EnergyCurve> energy_over_time(const RunAccount& account, const Nod
                           total_of(account.whole.totals).energy);
 }
 
+report::RankEnergies energy_by_rank(const store::Reader& record, const RunAccount& account,
+                                    const NodeSeries& series) {
+  const auto label = label_of(account.whole.totals);
+  const store::Stretch& work = account.summary.whole;
+  if (!label || work.length() <= base::Seconds(0)) return {};
+  std::map<std::string, std::vector<int>> ranks;  // by node
+  for (int rank = 0; const auto node = record.setting(fmt::format("rank.{}.node", rank)); ++rank)
+    ranks[*node].push_back(rank);
+  std::set<int> metered;  // the nodes of `series`
+  for (const store::Source& source : record.rows<store::Source>()) metered.insert(source.node);
+  report::RankEnergies energies;
+  for (std::size_t index = 0; const int number : metered) {
+    const energy::NodeAccount& node = account.whole.nodes.at(index);
+    const auto sources = counted(node, series.at(index++), *label);
+    const std::vector<int>& own = ranks[fmt::to_string(number)];
+    if (sources.empty() || own.empty()) continue;
+    std::vector<EnergyCurve> curves;
+    curves.reserve(sources.size());
+    for (const energy::Series* source : sources) curves.push_back(curve_of(*source));
+    const auto part = std::make_shared<const EnergyCurve>(
+        EnergyCurve::sum(curves, work.begin, work.end, moments_for(sources),
+                         total_of(node.totals).energy * (1 / double(own.size()))));
+    for (const int rank : own) energies[rank] = part;
+  }
+  return energies;
+}
+
 std::optional<report::RunUses> uses_in(const store::Reader& record, const RunAccount& account,
                                        const NodeSeries& series) {
   auto phases = record.rows<store::Phase>();
@@ -140,6 +184,7 @@ std::optional<report::RunUses> uses_in(const store::Reader& record, const RunAcc
   auto energy = energy_over_time(account, series);
   const Told total = total_of(account.whole.totals);
   if (!energy || !(total.energy.value > 0)) return {};
+  const std::vector<store::Stage> stages = store::stages_in(record);
   const report::Traced traced{
       .run = name_of(record),
       .begin = account.summary.whole.begin,
@@ -156,7 +201,9 @@ std::optional<report::RunUses> uses_in(const store::Reader& record, const RunAcc
       .unused_speeds = unused_speeds(record),
       .has_speeds =
           record.setting(record.setting("strategy").value_or("") + ".speeds").value_or("[]") !=
-          "[]"};
+          "[]",
+      .has_bubble = store::has_bubble(stages) || has_later_stage(record),
+      .by_rank = stages.empty() ? report::RankEnergies() : energy_by_rank(record, account, series)};
   auto uses = report::uses_of(traced);
   if (!uses) return {};
   return report::RunUses{.run = traced.run,

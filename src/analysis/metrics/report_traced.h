@@ -15,6 +15,10 @@ namespace parajoule::metrics {
 std::optional<report::EnergyCurve> energy_over_time(const RunAccount& account,
                                                     const NodeSeries& series);
 
+/// The same for each rank of a training whose node counts in that total.
+report::RankEnergies energy_by_rank(const store::Reader& record, const RunAccount& account,
+                                    const NodeSeries& series);
+
 /// Of the measured energy, else the modelled one. None of a run without phases or energy.
 std::optional<report::RunUses> uses_in(const store::Reader& record, const RunAccount& account,
                                        const NodeSeries& series);

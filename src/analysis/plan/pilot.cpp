@@ -13,6 +13,7 @@
 #include "metering/energy/account.h"
 #include "metering/measure/account.h"
 #include "metering/measure/series.h"
+#include "metering/store/stages.h"
 #include "metering/store/summary.h"
 
 namespace parajoule::plan {
@@ -375,6 +376,9 @@ std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
   if (record.run().kind == store::Kind::measure) return command_pilot(record, std::move(pilot));
   if (record.run().kind != store::Kind::run) return "is not of a run that was measured";
   if (record.standing() != store::Standing::done) return "is of a run that did not come to its end";
+  if (store::has_bubble(store::stages_in(record)))
+    return "is of a pipeline, whose stages change with the ranks; `parajoule simulate` predicts "
+           "that";
   const auto steps = with_samples(record.rows<store::Step>());
   if (steps.empty()) return "has no steps";
   const Settled part = settled_part(steps, number_of(pilot.settings, "settling_steps").value_or(0));

@@ -77,12 +77,15 @@ std::map<int, RankWork> work_by_rank(std::span<const store::Phase> phases,
 std::vector<SlowRank> slow_ranks(std::span<const RunRanks* const> repeats, int configurations) {
   std::map<std::pair<int, std::string>, Evidence> all;
   for (const RunRanks* run : repeats) {
-    std::vector<const RankWork*> timed;
+    std::map<int, std::vector<const RankWork*>> stages;
     for (const RankWork& rank : run->ranks)
-      if (rank.blocks.size() > 1 && pace_of(&rank) > 0) timed.push_back(&rank);
-    std::ranges::sort(timed, {}, pace_of);
-    for (const RankWork* rank : timed)
-      all[{rank->rank, rank->host}].add(*rank, *timed[(timed.size() - 1) / 2]);
+      if (rank.blocks.size() > 1 && pace_of(&rank) > 0)
+        stages[rank.stage.value_or(0)].push_back(&rank);
+    for (auto& [stage, timed] : stages) {
+      std::ranges::sort(timed, {}, pace_of);
+      for (const RankWork* rank : timed)
+        all[{rank->rank, rank->host}].add(*rank, *timed[(timed.size() - 1) / 2]);
+    }
   }
   std::vector<SlowRank> slow;
   for (const auto& [who, evidence] : all) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "analysis/report/stages.h"
 #include "metering/store/rows.h"
 
 namespace parajoule::report {
@@ -23,6 +24,7 @@ struct RankWork {
   std::optional<double> speed = {};  ///< samples per second, as `speeds = "auto"` measured them
   /// Its own seconds per sample in up to ten blocks of its steps, without the first step.
   std::vector<double> blocks = {};
+  std::optional<int> stage = {};  ///< its first one in a pipeline
 };
 
 /// The ranks of one record.
@@ -34,6 +36,7 @@ struct RunRanks {
   bool per_step = false;                      ///< samples are unknown, so each step counts as one
   std::vector<std::string> other_hosts = {};  ///< whose ranks are unknown
   bool hosts_share_a_machine = false;         ///< as containers do
+  RunStages stages = {};
 };
 
 /// Whether a rank works on its own batch in this phase: loading, both passes, the update.
@@ -51,7 +54,8 @@ struct SlowRank {
 
 /// The ranks that need over 20 % longer per sample than the median rank (of two, the faster one),
 /// in most repeats of a configuration and by a one-sided t-test over their blocks. The level is 5 %
-/// for all ranks of so many `configurations` together (Bonferroni).
+/// for all ranks of so many `configurations` together (Bonferroni). In a pipeline, the median is
+/// that of the rank's stage.
 std::vector<SlowRank> slow_ranks(std::span<const RunRanks* const> repeats, int configurations);
 
 }  // namespace parajoule::report

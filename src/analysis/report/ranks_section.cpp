@@ -111,7 +111,7 @@ void name_slow_ranks(const RanksByName& all, Page& page) {
   struct Seen {
     std::vector<std::string> names;
     std::vector<double> factors;
-    bool per_step = false;
+    bool per_step = false, staged = false;
   };
   std::map<RankOnHost, Seen> slow;
   for (const auto& [name, repeats] : all)
@@ -119,6 +119,7 @@ void name_slow_ranks(const RanksByName& all, Page& page) {
       Seen& seen = slow[{rank.rank, rank.host}];
       seen.names.push_back(name);
       seen.factors.push_back(rank.factor);
+      seen.staged |= repeats.runs.front()->ranks.front().stage.has_value();
       seen.per_step |= repeats.runs.front()->per_step;
     }
   std::vector<std::string> places;
@@ -128,8 +129,9 @@ void name_slow_ranks(const RanksByName& all, Page& page) {
     if (slow.size() > most_sentences) continue;
     const auto [least, most] = std::ranges::minmax(seen.factors);
     page.answer.push_back(
-        fmt::format("Rank {} is slow: it needs {} times as long per {} as the median rank{}.",
+        fmt::format("Rank {} is slow: it needs {} times as long per {} as the median rank{}{}.",
                     places.back(), range_text(least, most), seen.per_step ? "step" : "sample",
+                    seen.staged ? " of its stage" : "",
                     seen.names.size() < all.size() ? " with " + list_text(seen.names) : ""));
   }
   if (slow.size() > most_sentences)

@@ -23,18 +23,22 @@ struct Spent {
 Spent spent_by(const Traced& run, const std::set<int>& ranks) {
   Spent spent;
   const double share = 1.0 / double(ranks.size());
+  const auto energy = [&](int rank, Seconds begin, Seconds end) {
+    if (run.by_rank.empty()) return run.energy.between(begin, end) * share;
+    return run.by_rank.contains(rank) ? run.by_rank.at(rank)->between(begin, end) : Joules{};
+  };
   std::map<int, Seconds> first;
   for (const store::Phase& phase : run.phases) {
     if (!ranks.contains(phase.rank)) continue;
     const Seconds begin = std::clamp(phase.begin, run.begin, run.end),
                   end = std::clamp(phase.end, run.begin, run.end);
-    spent.phases[phase.name] += run.energy.between(begin, end) * share;
+    spent.phases[phase.name] += energy(phase.rank, begin, end);
     const auto known = first.emplace(phase.rank, begin).first;
     known->second = std::min(known->second, begin);
   }
   // Of a rank without phases all is "other".
   for (const auto& [rank, begin] : first)
-    if (begin < run.end) spent.start += run.energy.between(run.begin, begin) * share;
+    if (begin < run.end) spent.start += energy(rank, run.begin, begin);
   return spent;
 }
 
@@ -96,6 +100,9 @@ std::string change_for(const std::string& use, const Traced& run) {
     return "The ranks wait for communication; try to exchange less often, or a faster network.";
   if (use == "checkpoints")
     return "Writing checkpoints takes long; try a larger checkpoint_every_steps.";
+  if (use == "pipeline bubble")
+    return "The stages wait for each other; try stages of equal cost, or a schedule with more "
+           "microbatches.";
   if (use != "waiting for stragglers") return {};
   if (run.has_speeds)
     return "The ranks still wait for slower ones; list speeds that give those fewer samples.";
@@ -168,7 +175,7 @@ std::vector<Seconds> cuts_of(const Traced& run) {
 std::set<int> training_ranks_of(const Traced& run) {
   std::set<int> ranks;
   for (const store::Step& step : run.steps)
-    if (step.samples > 0) ranks.insert(step.rank);
+    if (step.samples > 0 || run.has_bubble) ranks.insert(step.rank);
   return ranks;
 }
 
@@ -177,7 +184,8 @@ std::optional<Uses> uses_by(const Traced& run, const std::set<int>& ranks) {
   if (ranks.empty() || !(uses.total.value > 0)) return {};
 
   Spent spent = spent_by(run, ranks);
-  const Joules exposed = spent.phases["exposed_communication"];
+  const Joules bubble = run.has_bubble ? spent.phases["exposed_communication"] : Joules{};
+  const Joules exposed = spent.phases["exposed_communication"] - bubble;
   const Joules waiting = exposed * part_of_stragglers(run, ranks);
   const Joules useful = spent.phases["forward"] + spent.phases["backward"] + spent.phases["update"];
   // The slow rank would also compute less, by as long as each of the others waits for it.
@@ -192,9 +200,10 @@ std::optional<Uses> uses_by(const Traced& run, const std::set<int>& ranks) {
   uses.uses.push_back({"waiting for stragglers", waiting, waiting + slowness});
   add("checkpoints", spent.phases["checkpoint"]);
   add("start-up", spent.start);
-  Joules named = {};
+  Joules named = bubble;
   for (const Use& use : uses.uses) named += use.energy;
   uses.uses.push_back({"idle and other", uses.total - named});
+  if (run.has_bubble) add("pipeline bubble", bubble);
   add_suggestions(uses, run);
   return uses;
 }
@@ -205,14 +214,17 @@ std::optional<Uses> uses_of(const Traced& run) { return uses_by(run, training_ra
 
 Uses& Uses::operator+=(const Uses& other) {
   total += other.total;
-  for (std::size_t i = 0; i < uses.size(); ++i) {
+  const std::size_t common = std::min(uses.size(), other.uses.size());
+  uses.insert(uses.end(), other.uses.begin() + std::ptrdiff_t(common), other.uses.end());
+  for (std::size_t i = 0; i < common; ++i) {
     uses[i].energy += other.uses[i].energy;
     if (uses[i].if_removed) *uses[i].if_removed += *other.uses[i].if_removed;
   }
   for (Suggestion& own : suggestions) {
-    const Suggestion& same = *std::ranges::find(other.suggestions, own.use, &Suggestion::use);
-    own.saving += same.saving;
-    own.half_width += same.half_width;
+    const auto same = std::ranges::find(other.suggestions, own.use, &Suggestion::use);
+    if (same == other.suggestions.end()) continue;
+    own.saving += same->saving;
+    own.half_width += same->half_width;
   }
   std::ranges::stable_sort(suggestions, std::greater<>(), &Suggestion::saving);
   return *this;
@@ -240,6 +252,8 @@ std::vector<Savings> savings_by_epoch(const Traced& run) {
                 .steps = {}};
     part.evaluation_of_training_set = run.evaluation_of_training_set;
     part.of_pytorch = run.of_pytorch;
+    part.has_bubble = run.has_bubble;
+    part.by_rank = run.by_rank;
     parts.push_back(std::move(part));
   }
   const auto part_at = [&](Seconds at) {

@@ -3,6 +3,7 @@
 // Where the energy of a run went: training, evaluation, waiting, starting; and what to change.
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -12,6 +13,9 @@
 #include "metering/store/rows.h"
 
 namespace parajoule::report {
+
+/// Each rank's equal part of the energy of its node. The ranks of a node share one curve.
+using RankEnergies = std::map<int, std::shared_ptr<const EnergyCurve>>;
 
 /// What a run is, for this question.
 struct Traced {
@@ -30,8 +34,10 @@ struct Traced {
   bool evaluates_within_epochs = false;
   bool could_overlap = false;  ///< its method can overlap communication, but did not
   std::string unused_speeds =
-      {};                   ///< the key by which its method could give slow ranks fewer samples
-  bool has_speeds = false;  ///< it does so already
+      {};                     ///< the key by which its method could give slow ranks fewer samples
+  bool has_speeds = false;    ///< it does so already
+  bool has_bubble = false;    ///< Its ranks hold different stages of a pipeline.
+  RankEnergies by_rank = {};  ///< if empty, all ranks have equal parts of `energy`
 };
 
 struct Use {
@@ -51,7 +57,7 @@ struct Suggestion {
 
 struct Uses {
   base::Joules total;
-  std::vector<Use> uses;                     ///< their sum is `total`
+  std::vector<Use> uses;  ///< their sum is `total`; a pipeline has one more, at the end
   std::vector<Suggestion> suggestions = {};  ///< for uses that a setting changes, largest first
 
   /// Adds another part of the same run.

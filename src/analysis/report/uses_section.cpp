@@ -54,16 +54,22 @@ std::string percent_column(const Use& use) {
   return csv;
 }
 
+/// Only pipelines have the last use.
+const std::vector<Use>& every_use(const std::vector<RunUses>& runs) {
+  return std::ranges::max_element(runs, {}, [](const RunUses& run) { return run.uses.uses.size(); })
+      ->uses.uses;
+}
+
 Table all_runs(const std::vector<RunUses>& runs) {
   Table table{.id = "uses",
               .title = "What each run used its energy for, in %",
               .columns = {{"run", "run"}, {"energy", "label"}, {"Wh", "wh"}},
               .aside = true};
-  for (const Use& use : runs.front().uses.uses)
-    table.columns.push_back({use.name, percent_column(use)});
+  for (const Use& use : every_use(runs)) table.columns.push_back({use.name, percent_column(use)});
   for (const RunUses& run : runs) {
     std::vector<Cell> cells = {{run.run}, {run.label}, {supported(run.uses.total.value / 3600, 0)}};
     for (const Use& use : run.uses.uses) cells.push_back({percent(use.energy / run.uses.total)});
+    cells.resize(table.columns.size(), {percent(0)});
     table.rows.push_back(std::move(cells));
   }
   return table;
@@ -82,13 +88,14 @@ Table by_configuration(const Request& request) {
   Table table{.id = "uses-by-configuration",
               .title = "What the energy was used for, in %",
               .columns = {{"run", "run"}}};
-  const std::vector<Use>& uses = request.uses.front().uses.uses;
+  const std::vector<Use>& uses = every_use(request.uses);
   for (const Use& use : uses) table.columns.push_back({use.name, percent_column(use)});
   for (const std::string& name : order) {
     std::vector<Cell> cells = {{name}};
     for (std::size_t i = 0; i < uses.size(); ++i) {
       double part = 0;
-      for (const RunUses* run : runs[name]) part += run->uses.uses[i].energy / run->uses.total;
+      for (const RunUses* run : runs[name])
+        if (i < run->uses.uses.size()) part += run->uses.uses[i].energy / run->uses.total;
       cells.push_back({percent(part / double(runs[name].size()))});
     }
     table.rows.push_back(std::move(cells));
@@ -108,10 +115,11 @@ Change mean_change(const std::string& series, const std::vector<RunUses>& runs,
   Change change{series, {use, "", {}, {}}};
   const double share = 1 / double(runs.size());
   for (const RunUses& run : runs) {
-    const Suggestion& own = *std::ranges::find(run.uses.suggestions, use, &Suggestion::use);
-    change.mean.change = own.change;
-    change.mean.saving += own.saving * share;
     change.total += run.uses.total * share;
+    const auto own = std::ranges::find(run.uses.suggestions, use, &Suggestion::use);
+    if (own == run.uses.suggestions.end()) continue;
+    change.mean.change = own->change;
+    change.mean.saving += own->saving * share;
   }
   return change;
 }
@@ -187,6 +195,9 @@ void add_uses(const Request& request, Page& page) {
   section.say(
       "The power at each moment is divided equally among the ranks that train, and each part is "
       "assigned to the phase that its rank is in.");
+  if (std::ranges::any_of(request.ranks,
+                          [](const RunRanks& run) { return !run.stages.label.empty(); }))
+    section.say("With stages, each node's power is divided among its own ranks.");
   Table advice = advice_table(changes);
   advice.aside = by_series.size() == 1 || changes.empty();
   section.parts.emplace_back(std::move(advice));

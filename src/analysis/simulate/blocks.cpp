@@ -3,6 +3,16 @@
 #include <algorithm>
 
 namespace parajoule::simulate {
+namespace {
+
+/// A pipeline's spans have the names of their actions, such as 0F3.
+std::string span_name(const methods::Held& held, int block, schedule::Pass pass, int microbatch) {
+  if (held.stages.size() < 2) return pass == schedule::Pass::forward ? "forward" : "backward";
+  return schedule::Action{int(methods::stage_of(std::size_t(block), held.stages)), pass, microbatch}
+      .text();
+}
+
+}  // namespace
 
 Blocks::Blocks(const methods::Worker& worker, const methods::Held& held, const Plan& plan,
                virtual_time::World& world, comm::Communicator& group)
@@ -56,7 +66,8 @@ base::Seconds Blocks::time_of(int block, methods::Microbatch part,
 }
 
 base::Vector Blocks::forward(int block, methods::Microbatch part, base::Vector) {
-  world_.spend(time_of(block, part, &LayerTime::forward), "forward");
+  world_.spend(time_of(block, part, &LayerTime::forward),
+               span_name(held_, block, schedule::Pass::forward, part.number));
   const layout::Block& shape = plan_.layout.blocks[std::size_t(block)];
   if (!shape.linear() || !held_.stages.empty())
     return input_of(std::size_t(block) + 1, part.samples.size());
@@ -68,7 +79,7 @@ base::Vector Blocks::backward(int block, methods::Microbatch part, base::Vector,
                               schedule::Pass pass) {
   world_.spend(
       time_of(block, part, &LayerTime::backward) / (pass == schedule::Pass::backward ? 1 : 2),
-      "backward");
+      span_name(held_, block, pass, part.number));
   return input_of(std::size_t(block), part.samples.size());
 }
 

@@ -4,4 +4,4 @@ part(summary SEQUENTIAL
     perun.cpp perun_file.cpp quality.cpp rehearsal_summary.cpp run_text.cpp runs_list.cpp summary.cpp
     timeline.cpp told.cpp training.cpp waste.cpp whole_training.cpp
   USES metrics base energy importers launch measure meter simulate store terminal
-  TESTS beside_test.cpp energy_text_test.cpp perun_test.cpp timeline_test.cpp told_test.cpp whole_training_test.cpp)
+  TESTS beside_test.cpp energy_text_test.cpp perun_test.cpp stages_test.cpp timeline_test.cpp told_test.cpp whole_training_test.cpp)

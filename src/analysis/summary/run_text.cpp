@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "analysis/metrics/record_ranks.h"
+#include "analysis/metrics/record_stages.h"
 #include "analysis/metrics/run_account.h"
 #include "analysis/report/moments.h"
 #include "analysis/summary/beside.h"
@@ -47,6 +48,32 @@ std::string rank_paces_text(const store::Reader& record, terminal::Look look) {
   return table.text(look);
 }
 
+std::string stages_text(const report::RunStages& run, terminal::Look look) {
+  if (run.stages.empty()) return {};
+  constexpr auto right = terminal::Table::Align::right;
+  terminal::Table table({{"stage"},
+                         {"blocks"},
+                         {"ranks"},
+                         {"forward, s", right},
+                         {"backward, s", right},
+                         {"bubble, s", right},
+                         {"memory", right},
+                         {"Wh " + run.label, right},
+                         {"in bubble", right}});
+  for (int number = 0; const report::StageUse& stage : run.stages) {
+    const auto energy = [&](base::Joules joules) {
+      return stage.metered ? terminal::rounded(joules.value / 3600) : "-";
+    };
+    table.add({std::to_string(number++), stage.blocks, stage.ranks,
+               terminal::rounded(stage.forward.count()), terminal::rounded(stage.backward.count()),
+               terminal::rounded(stage.bubble.count()),
+               stage.peak_bytes ? terminal::amount(*stage.peak_bytes, "B") : "-",
+               energy(stage.energy), energy(stage.bubble_energy)});
+  }
+  return table.text(look) + (run.bubble.empty() ? "" : indented(run.bubble)) +
+         lines_text(run.notes);
+}
+
 /// A row for each rank, and a column for each number that the method has.
 std::string staleness_text(const store::Reader& record, terminal::Look look) {
   using report::RankStaleness;
@@ -85,8 +112,10 @@ std::string run_text(const std::filesystem::path& file, terminal::Look look, std
                         {conversions_in(account), again, look, std::min(columns, most_columns)});
   }
   if (record.run().kind == store::Kind::rehearsal) return rehearsal_summary(record, again, look);
-  const metrics::RunAccount account = metrics::account_of(record);
+  const metrics::RunWithSeries read = metrics::account_with_series(record);
+  const metrics::RunAccount& account = read.account;
   return summary_text(account, again, look) +
+         section("stages", stages_text(metrics::stage_uses_in(record, read), look), look) +
          section("ranks", rank_paces_text(record, look), look) +
          section("staleness of gradients", staleness_text(record, look), look) +
          section("energy by both definitions", beside_text(record, account, look), look) +

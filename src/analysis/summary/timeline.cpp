@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "metering/store/stages.h"
 #include "metering/store/tables.h"
 
 namespace parajoule::summary {
@@ -38,10 +39,13 @@ void Timeline::name(int process, std::string_view kind, int number) {
                     process, kind, number));
   named_.insert(process);
   if (kind != "rank") return;
-  for (int lane : {0, 1})
-    event(
-        fmt::format(R"({{"ph":"M","name":"thread_name","pid":{},"tid":{},"args":{{"name":"{}"}}}})",
-                    process, lane, lane == 0 ? "device" : "link"));
+  thread(process, Lane::device, "device");
+  thread(process, Lane::link, "link");
+}
+
+void Timeline::thread(int rank, Lane lane, std::string_view title) {
+  event(fmt::format(R"({{"ph":"M","name":"thread_name","pid":{},"tid":{},"args":{{"name":"{}"}}}})",
+                    rank, int(lane), title));
 }
 
 void Timeline::span(int rank, Lane lane, std::string_view what, base::Seconds begin,
@@ -118,11 +122,21 @@ void write_power(const store::Reader& record, Timeline& timeline) {
 
 void write_timeline(const store::Reader& record, const std::filesystem::path& file) {
   Timeline timeline(file);
+  const bool bubble = store::has_bubble(store::stages_in(record));
+  std::set<int> ranks;
   record.each<store::Phase>([&](const store::Phase& phase) {
-    std::string what = phase.name;
+    ranks.insert(phase.rank);
+    std::string what =
+        bubble && phase.name == "exposed_communication" ? "pipeline bubble" : phase.name;
     std::ranges::replace(what, '_', ' ');
     timeline.span(phase.rank, Timeline::Lane::device, what, phase.begin, phase.end);
   });
+  for (const int rank : ranks) {
+    const auto passes = store::passes_in(record, rank);
+    if (!passes.empty()) timeline.thread(rank, Timeline::Lane::microbatches, "microbatches");
+    for (const auto& [action, begin, end] : passes)
+      timeline.span(rank, Timeline::Lane::microbatches, action, begin, end);
+  }
   write_power(record, timeline);
   record.each<store::Note>(
       [&](const store::Note& note) { timeline.word(note.text, note.seconds); });

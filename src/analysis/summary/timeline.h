@@ -18,11 +18,13 @@ namespace parajoule::summary {
 /// threads `device` and `link`, and a node is one of its own that holds the values of its meters.
 class Timeline {
  public:
-  enum class Lane : std::uint8_t { device, link };
+  enum class Lane : std::uint8_t { device, link, microbatches };
 
   /// Throws as OutputFile does, at any time.
   explicit Timeline(const std::filesystem::path& file);
 
+  /// Names a further thread of a rank that has a span already.
+  void thread(int rank, Lane lane, std::string_view title);
   /// A stretch of a rank's time.
   void span(int rank, Lane lane, std::string_view what, base::Seconds begin, base::Seconds end);
   /// The value of a curve from this moment on.

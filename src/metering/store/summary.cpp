@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include "metering/store/stages.h"
+
 namespace parajoule::store {
 namespace {
 
@@ -46,13 +48,16 @@ struct Steps {
   std::vector<Step> rows;
   std::int64_t first = std::numeric_limits<std::int64_t>::max();
   std::set<int> training = {};  ///< ranks that took samples
+  bool bubble;  ///< The ranks form a pipeline, in which only the last stage records samples.
 
-  explicit Steps(std::vector<Step> all) : rows(std::move(all)) {
+  explicit Steps(const Reader& record)
+      : rows(record.rows<Step>()), bubble(has_bubble(stages_in(record))) {
     for (const Step& step : rows) {
       first = std::min(first, step.step);
-      if (step.samples > 0) training.insert(step.rank);
+      if (trains(step)) training.insert(step.rank);
     }
   }
+  bool trains(const Step& step) const { return bubble || step.samples > 0; }
   std::int64_t place(const Step& step) const { return step.step - first; }
 };
 
@@ -60,7 +65,7 @@ void add_steps(const Steps& steps, std::int64_t left_out, Stretch& stretch) {
   for (const Step& step : steps.rows) {
     if (steps.place(step) < left_out) continue;
     stretch.samples += step.samples;
-    stretch.passes += step.samples > 0 ? 1 : 0;
+    stretch.passes += steps.trains(step) ? 1 : 0;
     stretch.sent_bytes += step.sent_bytes;
     stretch.waited += step.waited;
   }
@@ -80,7 +85,8 @@ void add_shares(const std::vector<Phase>& spans, const Steps& steps, Stretch& st
   base::Seconds known{0};
   for (const std::string_view name : phases) {
     const base::Seconds time = spent[std::string(name)];
-    stretch.shares.push_back({std::string(name), time / all});
+    const bool bubble = steps.bubble && name == "exposed_communication";
+    stretch.shares.push_back({std::string(bubble ? "pipeline_bubble" : name), time / all});
     known += time;
   }
   stretch.shares.push_back({"other", std::max(0.0, (all - known) / all)});
@@ -117,7 +123,7 @@ std::map<int, std::int64_t> peaks_in(const Reader& record) {
 
 Summary summarise(const Reader& record,
                   const std::optional<std::pair<base::Seconds, base::Seconds>>& metered) {
-  const Steps steps(record.rows<Step>());
+  const Steps steps(record);
   std::vector<Epoch> epochs = record.rows<Epoch>();
   // An evaluation within an epoch is no result of it.
   std::erase_if(epochs, [](const Epoch& row) { return row.set == "interim"; });

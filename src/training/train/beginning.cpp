@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "metering/store/stages.h"
 #include "training/data/appearance.h"
 #include "training/nn/backend.h"
 #include "training/train/learnt.h"
@@ -17,6 +18,15 @@ void say_what_computes(Recorder& recorder) {
   recorder.found("blas", backend.blas);
   recorder.found("blas_kernel", backend.kernel);
   recorder.found("onednn", backend.onednn);
+}
+
+void record_stages(const Job& job, Recorder& recorder) {
+  std::vector<store::Stage> stages;
+  for (const auto& [blocks, ranks] : job.held.stages)
+    stages.push_back({.blocks = {int(blocks.begin), int(blocks.end) - 1},
+                      .ranks = {ranks.first, ranks.first + ranks.count - 1}});
+  const store::Setting row = store::stages_setting(stages);
+  recorder.found(row.key, row.value);
 }
 
 /// What an archive says of weights that do not fit is meant for a run that is resumed.
@@ -66,7 +76,9 @@ void warn_of_appearance(const Job& job, Recorder& recorder) {
 
 void begin(Job& job, Position& position, Checkpoints& checkpoints, Recorder& recorder) {
   say_what_computes(recorder);
-  if (job.held.split())
+  if (job.held.stages.size() > 1)
+    record_stages(job, recorder);
+  else if (job.held.split())
     recorder.found("data_parallel_groups",
                    fmt::to_string(job.group.size() / job.held.model_parallel));
   warn_of_large_batch(job, recorder);

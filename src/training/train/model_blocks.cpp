@@ -6,6 +6,16 @@
 #include "training/train/worker.h"
 
 namespace parajoule::train {
+namespace {
+
+std::optional<Phases::Part> staged(const methods::Held& held, std::size_t block,
+                                   methods::Microbatch part) {
+  if (held.stages.size() < 2) return {};
+  return Phases::Part{int(methods::stage_of(block, held.stages)), part.number,
+                      std::ssize(part.samples)};
+}
+
+}  // namespace
 
 ModelBlocks::ModelBlocks(ModelWorker& worker)
     : worker_(worker), chain_(worker.parts_.net, worker.layout()) {}
@@ -70,7 +80,7 @@ base::Vector ModelBlocks::forward(int block, methods::Microbatch part, base::Vec
   const at::Tensor x = tensor_of(input, part.samples.size(), std::size_t(block));
   if (!torch::GradMode::is_enabled()) return returned(chain_.forward(block, x));
   const ModelWorker::Parts& parts = worker_.parts_;
-  const auto span = parts.phases.enter(Phase::forward);
+  const auto span = parts.phases.enter(Phase::forward, staged(held(), std::size_t(block), part));
   const nn::Lowered lowered(parts.precision);
   parts.net.set_noise({worker_.progress_.seed, worker_.progress_.step, part.samples});
   return returned(chain_.forward(block, x, part.number));
@@ -79,7 +89,8 @@ base::Vector ModelBlocks::forward(int block, methods::Microbatch part, base::Vec
 base::Vector ModelBlocks::loss(methods::Microbatch part, base::Vector output, base::Vector targets,
                                double weight) {
   const ModelWorker::Parts& parts = worker_.parts_;
-  const auto span = parts.phases.enter(Phase::forward);
+  const auto span =
+      parts.phases.enter(Phase::forward, staged(held(), parts.layout.blocks.size() - 1, part));
   const at::Tensor outputs =
       tensor_of(output, part.samples.size(), parts.layout.blocks.size()).detach().requires_grad_();
   std::vector<std::int64_t> shape = worker_.targets_.sizes().vec();
@@ -102,7 +113,8 @@ base::Vector ModelBlocks::loss(methods::Microbatch part, base::Vector output, ba
 base::Vector ModelBlocks::backward(int block, methods::Microbatch part, base::Vector gradient,
                                    schedule::Pass pass) {
   base::ensure(pass == schedule::Pass::backward, "the trainer refuses split backward passes");
-  const auto span = worker_.parts_.phases.enter(Phase::backward);
+  const auto span =
+      worker_.parts_.phases.enter(Phase::backward, staged(held(), std::size_t(block), part));
   std::vector<std::string> missing;
   const at::Tensor of_input =
       chain_.backward(block, tensor_of(gradient, part.samples.size(), std::size_t(block) + 1),

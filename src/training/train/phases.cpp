@@ -14,16 +14,16 @@ base::Seconds monotonic_now() {
   return base::Seconds(double(now.tv_sec)) + base::Seconds(double(now.tv_nsec) * 1e-9);
 }
 
-Phases::Span Phases::enter(Phase phase) {
+Phases::Span Phases::enter(Phase phase, std::optional<Part> part) {
   base::ensure(!open_, "a rank is in one phase at a time");
-  open_ = Open{phase, monotonic_now()};
+  open_ = Open{phase, monotonic_now(), part};
   return Span(*this);
 }
 
 void Phases::leave() {
   const base::Seconds end = monotonic_now();
   totals_[std::size_t(open_->phase)] += end - open_->begin;
-  ended_.push_back({open_->phase, open_->begin, end});
+  ended_.push_back({open_->phase, open_->begin, end, open_->part});
   open_.reset();
 }
 

@@ -30,10 +30,18 @@ base::Seconds monotonic_now();
 /// entering a second one is a bug, so no time is counted twice.
 class Phases {
  public:
+  /// What a pass of a pipeline works on.
+  struct Part {
+    int stage, microbatch;
+    std::int64_t samples;
+    bool operator==(const Part&) const = default;
+  };
+
   struct Interval {
     Phase phase;
     base::Seconds begin;  ///< of the monotonic clock
     base::Seconds end;
+    std::optional<Part> part = {};
   };
 
   /// Ends its phase when it goes out of scope, or earlier by `end`.
@@ -52,7 +60,7 @@ class Phases {
     Phases* phases_;
   };
 
-  Span enter(Phase phase);
+  Span enter(Phase phase, std::optional<Part> part = {});
 
   /// Of all intervals that have ended since the start of the run.
   base::Seconds total(Phase phase) const { return totals_[std::size_t(phase)]; }
@@ -67,6 +75,7 @@ class Phases {
   struct Open {
     Phase phase;
     base::Seconds begin;
+    std::optional<Part> part;
   };
 
   void leave();

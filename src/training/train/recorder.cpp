@@ -49,6 +49,7 @@ Recorder::Recorder(const experiment::Experiment& experiment, comm::Communicator&
       origin_(begin(experiment)),
       stream_(group, [this](Rows rows) { write_rows(std::move(rows)); }),
       merged_(group.rank(), origin_),
+      passes_(group.rank(), origin_),
       bad_samples_([this](std::string_view line) { reporter_.note(line); }) {
   start_meter(experiment, hardware);
 }
@@ -214,6 +215,7 @@ void Recorder::step(store::Step row, const std::vector<Phases::Interval>& phases
 }
 
 void Recorder::phases(const std::vector<Phases::Interval>& phases) {
+  passes_.add(phases, stream_.waiting().settings);
   merged_.add(phases, stream_.waiting().phases);
   move();
 }
@@ -297,6 +299,7 @@ void Recorder::tell_unwritten() {
 }
 
 void Recorder::write() {
+  passes_.flush(stream_.waiting().settings);
   merged_.flush(stream_.waiting().phases);
   gather_readings();
   stream_.drain();
@@ -344,6 +347,7 @@ void Recorder::fail(std::string_view why, store::State state) noexcept {
   if (!record_ || finished_) return;  // what ended the run is that it could not be finished
   attempt([&] {
     merged_.flush(stream_.waiting().phases);
+    passes_.flush(stream_.waiting().settings);
     write_rows(std::exchange(stream_.waiting(), {}));
   });
   attempt([&] { bad_samples_.finish(); });

@@ -26,6 +26,7 @@
 #include "training/train/place.h"
 #include "training/train/reporter.h"
 #include "training/train/rows.h"
+#include "training/train/stage_passes.h"
 
 namespace parajoule::train {
 
@@ -115,6 +116,7 @@ class Recorder {
   base::Seconds origin_;  ///< of the record, on this rank's monotonic clock
   RowStream stream_;
   MergedPhases merged_;
+  StagePasses passes_;
   BadSamples bad_samples_;               ///< of all ranks, on rank 0
   std::map<int, LiveEnergy> elsewhere_;  ///< by node, on rank 0
   std::mutex mutex_;

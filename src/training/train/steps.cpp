@@ -176,16 +176,18 @@ void Steps::show() {
   const double to_last_epoch = double(experiment.epochs - at_.epoch) * (samples + evaluated) -
                                double(shares_.taken(at_.step));
   const double to_last_step = double(steps_left) * samples / double(steps_of_epoch_) + evaluated;
-  run_.reporter.live(
-      {.epoch = at_.epoch,
-       .epochs = experiment.epochs,
-       .step = at_.step,
-       .steps = std::min(steps_of_epoch_, at_.step + steps_left),
-       .loss = pace_.loss(),
-       .top1_error = job_.worker.wrong() ? std::optional(pace_.top1_error()) : std::nullopt,
-       .samples_per_second = pace_.samples_per_second(),
-       .left = pace_.time_for(std::min(to_last_epoch, to_last_step)),
-       .energy = run_.recorder.energy()});
+  // The task is asked, because rank 0 of a pipeline sees no outputs.
+  const bool classifies =
+      std::ranges::count(job_.task->metrics(), "top1_error", &nn::Metric::name) > 0;
+  run_.reporter.live({.epoch = at_.epoch,
+                      .epochs = experiment.epochs,
+                      .step = at_.step,
+                      .steps = std::min(steps_of_epoch_, at_.step + steps_left),
+                      .loss = pace_.loss(),
+                      .top1_error = classifies ? std::optional(pace_.top1_error()) : std::nullopt,
+                      .samples_per_second = pace_.samples_per_second(),
+                      .left = pace_.time_for(std::min(to_last_epoch, to_last_step)),
+                      .energy = run_.recorder.energy()});
 }
 
 }  // namespace parajoule::train

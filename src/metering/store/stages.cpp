@@ -1,0 +1,96 @@
+#include "metering/store/stages.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "base/error.h"
+
+namespace parajoule::store {
+namespace {
+
+std::string work_key(int rank, int stage) { return fmt::format("rank.{}.stage.{}", rank, stage); }
+std::string passes_key(int rank) { return fmt::format("rank.{}.microbatches", rank); }
+
+void read_json_setting(const Reader& record, const std::string& key, const auto& read) {
+  try {
+    if (const auto text = record.setting(key)) read(nlohmann::json::parse(*text));
+  } catch (const nlohmann::json::exception&) {
+    throw base::Error(base::Fault::input,
+                      fmt::format("'{}' is not a valid record: its setting {} is damaged",
+                                  record.path().string(), key));
+  }
+}
+
+base::Seconds json_seconds(const nlohmann::json& value) {
+  return base::Seconds(value.get<double>());
+}
+
+Stage::Numbers json_numbers(const nlohmann::json& ends) {
+  return {ends.at(0).get<int>(), ends.at(1).get<int>()};
+}
+
+}  // namespace
+
+std::string Stage::Numbers::text() const {
+  return first == last ? fmt::to_string(first) : fmt::format("{}-{}", first, last);
+}
+
+Setting stages_setting(std::span<const Stage> stages) {
+  auto all = nlohmann::json::array();
+  for (const auto& [blocks, ranks] : stages)
+    all.push_back({{"blocks", {blocks.first, blocks.last}}, {"ranks", {ranks.first, ranks.last}}});
+  return {"stages", all.dump(), "found"};
+}
+
+Setting work_setting(int rank, int stage, const StageWork& work) {
+  const nlohmann::json value = {{"forward_seconds", work.forward.count()},
+                                {"backward_seconds", work.backward.count()},
+                                {"samples", work.samples}};
+  return {work_key(rank, stage), value.dump(), "found"};
+}
+
+Setting passes_setting(int rank, std::span<const MicrobatchPass> passes) {
+  auto all = nlohmann::json::array();
+  for (const auto& [action, begin, end] : passes)
+    all.push_back({action, begin.count(), end.count()});
+  return {passes_key(rank), all.dump(), "found"};
+}
+
+std::vector<Stage> stages_in(const Reader& record) {
+  std::vector<Stage> stages;
+  // The settings of a measured or imported program may have any names.
+  if (record.run().kind != Kind::run) return stages;
+  read_json_setting(record, "stages", [&](const nlohmann::json& all) {
+    for (const auto& stage : all)
+      stages.push_back({json_numbers(stage.at("blocks")), json_numbers(stage.at("ranks"))});
+  });
+  return stages;
+}
+
+StageWork work_in(const Reader& record, int rank, int stage) {
+  StageWork work;
+  read_json_setting(record, work_key(rank, stage), [&](const nlohmann::json& value) {
+    work = {json_seconds(value.at("forward_seconds")), json_seconds(value.at("backward_seconds")),
+            value.at("samples").get<std::int64_t>()};
+  });
+  return work;
+}
+
+std::vector<MicrobatchPass> passes_in(const Reader& record, int rank) {
+  std::vector<MicrobatchPass> passes;
+  read_json_setting(record, passes_key(rank), [&](const nlohmann::json& all) {
+    for (const auto& pass : all)
+      passes.push_back(
+          {pass.at(0).get<std::string>(), json_seconds(pass.at(1)), json_seconds(pass.at(2))});
+  });
+  return passes;
+}
+
+bool has_bubble(std::span<const Stage> stages) {
+  return std::ranges::any_of(
+      stages, [&](const Stage& stage) { return stage.ranks.first != stages.front().ranks.first; });
+}
+
+}  // namespace parajoule::store
