@@ -25,6 +25,7 @@
 #include "training/experiment/alternatives.h"
 #include "training/experiment/collected.h"
 #include "training/experiment/method_settings.h"
+#include "training/experiment/scaled_momentum.h"
 #include "training/experiment/top_settings.h"
 #include "training/experiment/wishes.h"
 
@@ -257,11 +258,12 @@ class Rates {
 
 methods::Course course_of(const experiment::Collected& collected,
                           const experiment::Vocabulary& words, const base::Settings& top,
-                          const simulate::Length& length, std::int64_t global_batch_size) {
+                          const simulate::Length& length, std::int64_t global_batch_size,
+                          double learning_rate) {
   const std::string name = collected.chosen("schedule");
   Rates rates(
       name, {name, words.alternative(name)->options, collected.values(name)},
-      {.learning_rate = top.number("learning_rate"),
+      {.learning_rate = learning_rate,
        .reference_batch_size =
            experiment::whole_if_given(top, "reference_batch_size").value_or(global_batch_size),
        .global_batch_size = global_batch_size,
@@ -350,11 +352,11 @@ simulate::Experiment rehearsal_of(const RehearsalRequest& request) {
   r.sum = virtual_time::sum_named(sum);
   r.expand = request.expand;
   check_leaders(options_of(sum, collected, words));
-
   const std::string optimizer = collected.chosen("optimizer");
   const base::Settings rule = options_of(optimizer, collected, words);
   experiment::check_optimizer(r.strategy, r.options, optimizer, rule);
   const experiment::BatchSizes batches = experiment::batch_sizes(collected, top, training_ranks(r));
+  const auto scaled = experiment::scaled_momentum(top, {optimizer, rule}, batches.global);
   const auto profile =
       simulate::read_profile(request.profile ? *request.profile : profile_of_model(sorted.model));
   r.plan = {
@@ -363,14 +365,14 @@ simulate::Experiment rehearsal_of(const RehearsalRequest& request) {
       .memory_bytes_per_second = *r.machine.device.memory_bytes_per_second,
       .state_vectors = state_vectors(optimizer, rule),
       .activation_bytes = simulate::activation_bytes(profile, top.word("precision"), batches.local),
-      .momentum = optimize::momentum(rule),
-      .learning_rate = top.number("learning_rate"),
+      .momentum = optimize::momentum(scaled.optimizer),
+      .learning_rate = scaled.learning_rate,
       .local_batch_size = batches.local,
       .samples = data::part_of(request.samples, top.number("data_fraction")),
       .seed = std::uint64_t(top.whole("seed")),
       .slow = slow_of(collected, r.ranks)};
   if (batches.global % training_ranks(r) != 0) r.plan.global_batch_size = batches.global;
-  result.course = course_of(collected, words, top, length, batches.global);
+  result.course = course_of(collected, words, top, length, batches.global, scaled.learning_rate);
   r.plan.steps =
       experiment::whole_if_given(top, "steps").value_or(simulate::usual_steps(r, result.course));
   use_measured_times(request, r.plan);

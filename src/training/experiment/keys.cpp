@@ -146,6 +146,11 @@ const std::vector<Key> table = {
       most_counted}},
     {rate,
      decides,
+     {"scale_momentum", Kind::flag, "false",
+      "for small batches (Kosson et al.): sgd.momentum becomes m = momentum^(global_batch_size / "
+      "reference_batch_size), and learning_rate is also multiplied by (1 - m) / (1 - momentum)"}},
+    {rate,
+     decides,
      {"clip_norm",
       Kind::number,
       "",

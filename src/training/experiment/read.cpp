@@ -13,6 +13,7 @@
 #include "training/experiment/batches.h"
 #include "training/experiment/collected.h"
 #include "training/experiment/method_settings.h"
+#include "training/experiment/scaled_momentum.h"
 #include "training/experiment/top_settings.h"
 
 namespace parajoule::experiment {
@@ -109,7 +110,6 @@ void take_top(Experiment& e, const base::Settings& top) {
   e.evaluate_every_steps = whole_if_given(top, "evaluate_every_steps");
   if (top.entries().contains("target_error")) e.target_error = top.number("target_error");
   if (top.entries().contains("target_loss")) e.target_loss = top.number("target_loss");
-  e.learning_rate = top.number("learning_rate");
   if (top.entries().contains("clip_norm")) e.clip_norm = top.number("clip_norm");
   if (e.clip_norm == 0.0)
     throw wrong("clip_norm = 0: must be above 0; leave it out for no clipping");
@@ -238,6 +238,10 @@ Experiment resolve(const std::vector<Wish>& file, const Request& request,
   e.reference_batch_size = whole_if_given(top, "reference_batch_size").value_or(batches.global);
   e.threads = int(whole_if_given(top, "threads").value_or(part_of(request.cores, e.ranks)));
   note_origins(e, collected, top, request, vocabulary);
+  // The record keeps the values as they were given, so scaling comes after it.
+  const UpdateRule rule = scaled_momentum(top, e.optimizer, e.global_batch_size);
+  e.optimizer.settings = rule.optimizer;
+  e.learning_rate = rule.learning_rate;
   evaluate_by_tokens(e, collected);
   share_cores(e, request.cores, e.ranks - servers_without_cores(e));
   return e;
