@@ -29,6 +29,8 @@ def build(name: str, shape: Sequence[int], outputs: int, **options: Any) -> nn.M
     """For samples of `shape` (channels, height, width), with so many classes, fields or tokens."""
     if name == "mlp":
         return Mlp(shape[0] * shape[1] * shape[2], outputs, **options)
+    if name == "snn":
+        return Snn(shape[0] * shape[1] * shape[2], outputs, **options)
     if name == "fourcastnet":
         return FourCastNet(shape, outputs, **options)
     if name == "gpt2":
@@ -38,7 +40,7 @@ def build(name: str, shape: Sequence[int], outputs: int, **options: Any) -> nn.M
     if name in VGG:
         return Vgg(VGG[name], shape, outputs, **options)
     if name not in STAGES:
-        known = ", ".join(["mlp", "fourcastnet", "gpt2", *VGG, *STAGES])
+        known = ", ".join(["mlp", "snn", "fourcastnet", "gpt2", *VGG, *STAGES])
         raise ValueError(f"unknown model {name}; choose {known}")
     if len(STAGES[name]) == 3:
         options = {"width": 16, "groups": 8, "stem": "cifar", "shortcut": "identity", **options}
@@ -52,6 +54,47 @@ class Mlp(nn.Sequential):
             self.add_module(f"layer{number}", nn.Linear(*sizes))
             if number <= len(hidden):
                 self.add_module(f"relu{number}", nn.ReLU())
+
+
+class Spiking(nn.Linear):
+    """Leaky integrate-and-fire neurons; spikes are (samples, time steps, neurons)."""
+
+    def __init__(self, sizes: tuple[int, int], *, synapse_decay: float = 0.5,
+                 membrane_decay: float = 0.8, threshold: float = 1, surrogate_slope: float = 5,
+                 reset_gradient: bool = False) -> None:
+        super().__init__(*sizes)
+        self.synapse_decay, self.membrane_decay = synapse_decay, membrane_decay
+        self.threshold, self.slope, self.reset_gradient = threshold, surrogate_slope, reset_gradient
+
+    def forward(self, x: Tensor) -> Tensor:
+        current = membrane = reset = x.new_zeros(())
+        spikes = []
+        for arriving in super().forward(x).unbind(1):
+            current = self.synapse_decay * current + arriving
+            membrane = self.membrane_decay * membrane + current - self.threshold * reset
+            excess = membrane - self.threshold
+            smooth = excess / (1 + self.slope * excess.abs())
+            spikes.append((excess > 0) + (smooth - smooth.detach()))
+            reset = spikes[-1] if self.reset_gradient else spikes[-1].detach()
+        return torch.stack(spikes, 1)
+
+
+class Snn(nn.Module):
+    def __init__(self, inputs: int, classes: int, hidden: Sequence[int] = (128, 128),
+                 time_steps: int = 8, **neuron: Any) -> None:
+        super().__init__()
+        self.time_steps = time_steps
+        for number, sizes in enumerate(zip((inputs, *hidden), hidden), 1):
+            self.add_module(f"layer{number}", Spiking(sizes, **neuron))
+        self.add_module(f"layer{len(hidden) + 1}", nn.Linear(hidden[-1], classes))
+
+    def forward(self, x: Tensor) -> Tensor:
+        times = torch.arange(self.time_steps + 1).to(x)[:, None]
+        x = ((x.flatten(1) / 2).clamp(-1, 1)[:, None] * times).round().diff(dim=1)
+        *hidden, last = self.children()
+        for layer in hidden:
+            x = layer(x)
+        return last(x.mean(1))
 
 
 def convolution(inputs: int, outputs: int, kernel: int, stride: int = 1) -> nn.Module:

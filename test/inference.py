@@ -136,6 +136,12 @@ class Inference(unittest.TestCase):
             self.command("train", settings)
             self.expect_as_pytorch("pets/val", settings)
 
+    def test_the_spiking_model_equals_its_module(self) -> None:
+        settings = [*IMAGES, *CROP, "model=snn", "precision=float64", "snn.time_steps=5",
+                    "snn.threshold=0.6", "snn.synapse_decay=0.3", "snn.membrane_decay=0.9"]
+        self.command("train", settings)
+        self.expect_as_pytorch("pets/val", settings)
+
     def test_a_split_model_is_read_from_its_shards(self) -> None:
         settings = [*IMAGES, *CROP, "model=resnet20", "resnet20.width=3", "precision=float64",
                     "method=zero", "ranks=2", "local_batch_size=3", "keep_best=true"]

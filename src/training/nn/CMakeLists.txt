@@ -16,7 +16,7 @@ part(nn
   FILES afno.cpp archived.cpp backend.cpp batch_norm.cpp blocks.cpp body.cpp catalog.cpp chain.cpp channel_loops.cpp
     cifar_resnet.cpp forecast.cpp fourcastnet.cpp gelu.cpp gradients.cpp initialise.cpp landing.cpp layers.cpp
     linear.cpp loss_scale.cpp mlp.cpp net.cpp ${parts} precision.cpp profile.cpp replica.cpp
-    resnet.cpp spectrum.cpp task.cpp tokens.cpp
+    resnet.cpp snn.cpp spectrum.cpp task.cpp tokens.cpp
     attention.cpp backward.cpp dropout.cpp embedding.cpp gpt2.cpp matrix_product.cpp token_loops.cpp vgg.cpp
   USES base layout
   TORCH
@@ -24,4 +24,4 @@ part(nn
   TESTS archived_test.cpp backend_test.cpp batch_norm_test.cpp catalog_test.cpp
     channel_loops_test.cpp forecast_test.cpp fourcastnet_test.cpp gelu_test.cpp gradients_test.cpp initialise_test.cpp
     linear_test.cpp loss_scale_test.cpp precision_test.cpp profile_test.cpp replica_test.cpp
-    spectrum_test.cpp task_test.cpp gpt2_test.cpp)
+    snn_test.cpp spectrum_test.cpp task_test.cpp gpt2_test.cpp)

@@ -12,6 +12,7 @@
 #include "training/nn/gpt2.h"
 #include "training/nn/mlp.h"
 #include "training/nn/resnet.h"
+#include "training/nn/snn.h"
 #include "training/nn/vgg.h"
 
 namespace parajoule::nn {
@@ -110,6 +111,36 @@ Net cifar_resnet(const base::Settings& settings, const Input& input, int classes
 
 Net mlp(const base::Settings& settings, const Input& input, int classes) {
   return make_mlp(settings.wholes("hidden"), input, classes);
+}
+
+std::vector<Option> snn_options() {
+  return {
+      {"hidden", Kind::wholes, "[128, 128]", "neurons of each hidden layer", {}, 1, most_wide},
+      {"time_steps", Kind::whole, "8", "length of a spike train", {}, 1, most_deep},
+      {"synapse_decay", Kind::number, "0.5", "factor on the current in each time step", {}, 0, 1},
+      {"membrane_decay",
+       Kind::number,
+       "0.8",
+       "factor on the potential in each time step",
+       {},
+       0,
+       1},
+      {"threshold", Kind::number, "1", "potential above which a neuron fires", {}, 0},
+      {"surrogate_slope", Kind::number, "5", "steepness beta of the surrogate gradient", {}, 0},
+      {"reset_gradient", Kind::flag, "false",
+       "gradients also flow through the reset after a spike"},
+  };
+}
+
+Net snn(const base::Settings& settings, const Input& input, int classes) {
+  return make_snn({.hidden = settings.wholes("hidden"),
+                   .time_steps = settings.whole("time_steps"),
+                   .neuron = {.synapse_decay = settings.number("synapse_decay"),
+                              .membrane_decay = settings.number("membrane_decay"),
+                              .threshold = settings.number("threshold"),
+                              .surrogate_slope = settings.number("surrogate_slope"),
+                              .reset_gradient = settings.flag("reset_gradient")}},
+                  input, classes);
 }
 
 std::vector<Option> fourcastnet_sizes() {
@@ -292,6 +323,8 @@ const std::vector<Model>& table() {
        mnist,
        {{"hidden", Kind::wholes, "[1024, 1024]", "outputs of each hidden layer", {}, 1, most_wide}},
        mlp},
+      {"snn", "fully connected layers of spiking (leaky integrate-and-fire) neurons",
+       "arXiv:2406.06879", mnist, snn_options(), snn},
       {"fourcastnet", "forecasts the weather of the next time step with Fourier layers",
        "arXiv:2202.11214", era5, fourcastnet_options(), fourcastnet},
       {"gpt2", "transformer decoder that predicts the next token of a text", "Radford et al. 2019",

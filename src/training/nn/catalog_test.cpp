@@ -105,7 +105,7 @@ class EveryModel : public testing::TestWithParam<std::string> {};
 TEST_P(EveryModel, TrainsOnSmallImages) {
   std::map<std::string, base::Value> given;
   const bool fields = model(GetParam()).usual.output == Output::fields;
-  if (GetParam() != "mlp") given = {{"width", std::int64_t{4}}};
+  if (GetParam() != "mlp" && GetParam() != "snn") given = {{"width", std::int64_t{4}}};
   if (fields) given.insert({{"patch", std::int64_t{4}}, {"blocks", std::int64_t{2}}});
   if (GetParam().starts_with("vgg")) given.insert({{"hidden", std::int64_t{16}}, {"dropout", 0.0}});
   Net net = toy::make(GetParam(), small, 7, given);
