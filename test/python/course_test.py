@@ -398,6 +398,17 @@ class CourseTest(unittest.TestCase):
         self.check(forward=6 * FORWARD, backward=6 * BACKWARD, update=2 * UPDATE)
         self.assertEqual(self.loop.samples(), [24] * 2)
 
+    def test_a_stage_waits_for_its_replicas(self) -> None:
+        self.loop.mark(Course.microbatch, (0, Input(1, 8, 0)))
+        self.loop.mark(Course.leave, "forward")
+        self.loop.mark(Course.backward)
+        self.loop.lasting(Course.backward, Course.computed, BACKWARD)
+        self.loop.passes(WAIT)
+        self.loop.mark(Course.passed)
+        self.loop.mark(Course.passed)
+        self.loop.update()
+        self.check(backward=BACKWARD, exposed_communication=WAIT, update=UPDATE)
+
     def test_a_short_checkpoint_stays_between_its_steps(self) -> None:
         self.loop.step()
         begin = self.loop.now

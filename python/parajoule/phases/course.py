@@ -209,7 +209,8 @@ class Course:
         self._computed = at
 
     def passed(self, at: float, _: Any) -> None:
-        if self._last < self._computed < at and self._open.count("backward") == 1:
+        depth = 1 if self.steps.stage is None else 2  # a stage's mark encloses that of autograd
+        if self._last < self._computed < at and self._open.count("backward") <= depth:
             self._until(self._computed, "backward")
             self._until(at, WAITING)
         self._leave(at, "backward")
