@@ -409,6 +409,19 @@ class CourseTest(unittest.TestCase):
         self.loop.update()
         self.check(backward=BACKWARD, exposed_communication=WAIT, update=UPDATE)
 
+    def test_an_evaluation_without_a_loader_ends_with_the_next_epoch(self) -> None:
+        for _ in range(2):
+            way = Pass()
+            self.loop.take(way)
+            self.loop.step()
+            self.loop.take(way, None, 0)
+            for _ in range(3):
+                self.loop.mark(Course.infer, 1)
+                self.loop.passes(FORWARD)
+                self.loop.mark(Course.leave, "forward")
+        self.check(data_wait=2 * WAIT, forward=2 * FORWARD, backward=2 * BACKWARD,
+                   update=2 * UPDATE, evaluation=6 * FORWARD)
+
     def test_a_short_checkpoint_stays_between_its_steps(self) -> None:
         self.loop.step()
         begin = self.loop.now

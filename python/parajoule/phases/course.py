@@ -417,8 +417,8 @@ class Course:
             return
         # Two loaders that are read side by side belong together; else one evaluation has ended.
         last = self._undecided[-1] if self._undecided else None
-        if last and (len(last.batches) > 1 or way.gradients and not last.gradients
-                     or self._inferred > 1):
+        if self._inferred > 1 or last and (len(last.batches) > 1
+                                           or way.gradients and not last.gradients):
             self._settle(evaluated=True)
         elif not self._undecided and not self.trained:
             self._settle(evaluated=False)
