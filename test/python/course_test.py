@@ -389,6 +389,7 @@ class CourseTest(unittest.TestCase):
 
     def test_microbatches_of_a_pipeline_are_no_update(self) -> None:
         for _ in range(2):
+            self.loop.mark(Course.schedule, 1)
             for _ in range(3):
                 self.loop.mark(Course.microbatch, (0, Input(1, 8, 0)))
                 self.loop.passes(FORWARD)

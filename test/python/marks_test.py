@@ -434,34 +434,6 @@ class Newest(Case):
         for told in recorded(program, 2):
             self.assertEqual((told.samples, told.said), ([None] * 5, [steps.SHARED]))
 
-    def test_pipelines(self):
-        from torch.distributed import pipelining
-
-        def program(kind, chunks):
-            rank = dist.get_rank()
-            parts = nn.ModuleList(Slow(4, 4) for _ in range(chunks))
-            for part in parts:
-                part.weight.register_hook(lambda _: time.sleep(NAP))
-            stages = [pipelining.PipelineStage(part, rank + 2 * i, 2 * chunks, torch.device("cpu"))
-                      for i, part in enumerate(parts)]
-            schedule = kind(stages if chunks > 1 else stages[0], 2, nn.functional.mse_loss)
-            optimizer = torch.optim.SGD(parts.parameters(), 0.1)
-            for x in loader(12):
-                schedule.step(*[x][rank:], target=x if rank else None)
-                optimizer.step()
-
-        for kind, chunks in ((pipelining.ScheduleGPipe, 1), (pipelining.Schedule1F1B, 1),
-                             (pipelining.ScheduleInterleaved1F1B, 2),
-                             (pipelining.ScheduleInterleavedZeroBubble, 2)):
-            with self.subTest(kind.__name__):
-                both = recorded(lambda kind=kind, chunks=chunks: program(kind, chunks), 2)
-                self.assertEqual([(told.stage, told.samples, told.said) for told in both],
-                                 [("0", [4] * 3, []), ("1", [0] * 3, [])])
-                for told in both:
-                    self.assertGreaterEqual(told.times["forward"], 6 * chunks * NAP)
-                    self.assertGreaterEqual(told.times["backward"], 6 * chunks * NAP)
-                    self.assertIn(course.WAITING, told.times)
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -24,8 +24,9 @@ SAVERS = {
     "transformers.trainer": ("Trainer._save_checkpoint", "Trainer.save_model")}
 
 _awaited = {"torch", "torch._dynamo.trace_rules", "torch._dynamo.skipfiles",
-            "torch._dynamo.eval_frame", "torch.distributed.pipelining.stage",
-            "torch.distributed.tensor.parallel.api", "parajoule.torch.method", *SAVERS}
+            "torch._dynamo.eval_frame", "torch.distributed.pipelining.schedules",
+            "torch.distributed.pipelining.stage", "torch.distributed.tensor.parallel.api",
+            "parajoule.torch.method", *SAVERS}
 
 
 def begin() -> None:

@@ -161,13 +161,18 @@ class Course:
         self._inferred += self._held is not None and self._after != "batch"
         self._open.append("forward")
 
+    def schedule(self, at: float, model: int) -> None:
+        """A pipeline begins to train on a batch, which is what `call` is to a whole model."""
+        self._model = model
+        self._begin_forward(at)
+
     def microbatch(self, at: float, about: tuple[int, Input]) -> None:
         """A stage of a pipeline begins a forward pass, until `leave`."""
         stage, given = about
         first = self.steps.stage
         self.steps.stage = stage if first is None else min(first, stage)
-        self._calls, self._model = [], given.model
-        self._begin_forward(at)
+        self._until_call(at)
+        self._calls, self._after = [], "call"
         if stage == 0:
             self._inputs.append([given])
         self._open.append("forward")

@@ -385,6 +385,23 @@ def _attach_tensor_parallel(module: Any) -> None:
     module.parallelize_module = parallelize_module
 
 
+def _attach_schedules(module: Any) -> None:
+    """A schedule's `step` is the call of the whole model, with the waits for other stages."""
+    add = _there()[0].add
+
+    def before(schedule: Any) -> None:
+        stage = schedule._stages[0] if hasattr(schedule, "_stages") else schedule._stage
+        mark = Course.schedule if schedule._has_backward else Course.infer
+        add((monotonic(), get_ident(), mark, id(stage.submod)))
+
+    def after(schedule: Any) -> None:
+        if not schedule._has_backward:
+            add((monotonic(), get_ident(), Course.leave, "forward"))
+
+    for kind in (module.PipelineScheduleSingle, module.PipelineScheduleMulti):
+        kind.step = _between(before, kind.step, after)
+
+
 def _attach_pipeline(module: Any) -> None:
     """A stage runs its passes in the order of a schedule, and some by autograd.grad."""
     (recorder, models), stage = _there(), module._PipelineStageBase
@@ -440,6 +457,7 @@ ATTACH: dict[str, Callable[[ModuleType], None]] = {
     "torch._dynamo.trace_rules": _attach_compiler,
     "torch._dynamo.skipfiles": _attach_compiler,  # its name before PyTorch 2.2
     "torch._dynamo.eval_frame": _attach_frames,
+    "torch.distributed.pipelining.schedules": _attach_schedules,
     "torch.distributed.pipelining.stage": _attach_pipeline,
     "torch.distributed.tensor.parallel.api": _attach_tensor_parallel,
     "parajoule.torch.method": _attach_method,
