@@ -50,7 +50,10 @@ void check_optimizer(const std::string& strategy, const base::Settings& options,
                       fmt::format("optimizer = {}: needs the norm of each whole parameter, and {} "
                                   "shards them; use sgd, adam or adamw, or another method",
                                   optimizer, strategy));
-  const std::optional<double> momentum = optimize::momentum(settings);
+  std::optional<double> momentum = optimize::momentum(settings);
+  // The compensation of delays rests on w <- w - lr v, which Nesterov's step is not.
+  if (momentum && methods::method(strategy).traits(options).drains && settings.flag("nesterov"))
+    momentum.reset();
   try {
     methods::method(strategy).check_optimizer(options, momentum);
   } catch (const base::Error& error) {

@@ -133,12 +133,8 @@ Checkpoint shard_with(Job& job, const base::Archive& optimizer) {
   vectors.lend("weights", job.replica.weights);
   for (const auto& [name, entry] : optimizer.entries())
     (entry.element == job.element ? vectors : checkpoint.shared).put("optimizer." + name, entry);
-  Partition partition{job.layout, job.net.order() == nn::Order::channels_last, {}};
-  for (int rank = 0; job.group.rank() == 0 && rank < job.group.size(); ++rank)
-    partition.shards.push_back(
-        methods::holding_of(job.method, job.experiment.strategy.settings, job.layout,
-                            {rank, job.group.size(), job.experiment.global_batch_size})
-            .shard);
+  const Partition partition{job.layout, job.net.order() == nn::Order::channels_last,
+                            job.all_shards};
   put_shard(partition, vectors, checkpoint.shared, checkpoint.own.emplace());
   return checkpoint;
 }

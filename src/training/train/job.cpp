@@ -175,6 +175,8 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
   data::need_alike(*training, *validation);
   nn::initialise(net, experiment.seed, layout, held.shard, replica.weights);
   if (!held.split()) nn::bind_to_values(evaluated, copies);
+  for (int rank = 0; held.split() && world.rank() == 0 && rank < world.size(); ++rank)
+    all_shards.push_back(holding_of(experiment, net, layout, *training, rank, world.size()).shard);
 }
 
 base::Vector Job::optimizer_memory(std::size_t count) {

@@ -116,6 +116,7 @@ class Job {
   data::Axes axes;
   layout::Layout layout;  ///< of the whole model
   methods::Held held;
+  std::vector<layout::Shard> all_shards;  ///< of a split model, on rank 0
   nn::Replica replica;  ///< the weights and gradients of `held.shard`, and all buffers
   nn::Replica copies;   ///< the same to evaluate; the weights may be those of `replica`
   std::deque<std::vector<double>>

@@ -120,12 +120,7 @@ class PipelinedBackpropagation final : public Method {
   void set_up(Worker& worker) {
     if (stages_) return;
     // Without momentum no velocity is stored, and the two forms of prediction are equal.
-    if (worker.momentum() == 0.0)
-      by_weights_ = true;
-    else if ((spike_ || (predicts_ && !by_weights_)) && worker.velocity().empty())
-      refuse(fmt::format(
-          "{}: this compensation does not hold with Nesterov's momentum; set sgd.nesterov = false",
-          method_name));
+    if (worker.momentum() == 0.0) by_weights_ = true;
     stages_ = std::make_unique<pipeline::Stages>(worker, world_);
     const std::span all = stages_->all();
     const std::vector<layout::Block>& model = worker.layout().blocks;
@@ -192,7 +187,7 @@ void check_optimizer(const Settings& settings, std::optional<double> momentum) {
       compensates(settings, "prediction") && settings.word("prediction") == "velocity";
   if (!momentum && (by_velocity || compensates(settings, "spike")))
     refuse(
-        fmt::format("{}.compensation = {}: needs the velocity of sgd; use that optimizer, or "
+        fmt::format("{}.compensation = {}: needs sgd with nesterov = false; use that, or "
                     "compensation = \"none\"",
                     method_name, settings.word("compensation")));
 }
