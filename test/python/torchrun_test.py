@@ -1,6 +1,7 @@
 """Whole programs under torchrun and `parajoule measure --torch`. Needs PyTorch 2.
 
-    torchrun_test.py PARAJOULE [CLASS...]     Frameworks needs Lightning, Accelerate, Transformers
+    torchrun_test.py PARAJOULE [CLASS...]     Frameworks needs Lightning, Accelerate, Transformers;
+                                              Pipeline the newest PyTorch
 """
 
 from __future__ import annotations
@@ -21,13 +22,14 @@ PROGRAM = sys.argv.pop(1)
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
-def measured(script: str, ranks: int = 2) -> tuple[str, dict[str, Any]]:
+def measured(script: str, ranks: int = 2, *arguments: str) -> tuple[str, dict[str, Any]]:
     """What it prints, and what is told of its training."""
     with tempfile.TemporaryDirectory() as folder:
         done = subprocess.run(
             [PROGRAM, "measure", "--torch", "--quiet", "--records", folder, "--json", "told.json",
              "--", sys.executable, "-m", "torch.distributed.run", f"--nproc-per-node={ranks}",
-             "--master-addr=127.0.0.1", f"--master-port={programs.free_port()}", ROOT / script],
+             "--master-addr=127.0.0.1", f"--master-port={programs.free_port()}", ROOT / script,
+             *arguments],
             cwd=folder, env={**os.environ, "HF_HUB_OFFLINE": "1"}, capture_output=True, text=True,
             check=False)
         assert done.returncode == 0, done.stderr
@@ -46,6 +48,17 @@ class Example(unittest.TestCase):
                 printed, training = measured("examples/pytorch.py", ranks)
                 self.assertLess(last_score(printed), 5)
                 self.assertEqual((training["steps"], training["samples"]), (600 // ranks, 12000))
+
+
+class Pipeline(unittest.TestCase):
+    def test_learns_and_its_samples_count_once(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            path = pathlib.Path(folder, "zero_bubble.csv")
+            path.write_text("0F0,0F1,0I0,0W0,0I1,0W1\n1F0,1I0,1F1,1I1,1W0,1W1\n")
+            printed, training = measured("examples/pytorch_pipeline.py", 2, "--cuts", "4",
+                                         "--schedule", str(path))
+        self.assertLess(last_score(printed), 0.3)
+        self.assertEqual((training["steps"], training["samples"]), (123, 123 * 96))
 
 
 class Frameworks(unittest.TestCase):
