@@ -3,6 +3,7 @@
 
 #include <gmock/gmock.h>
 
+#include "every_method.h"
 #include "networks.h"
 #include "parallel/methods/driver.h"
 #include "parallel/schedule/catalog.h"
