@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iostream>
 #include <memory>
+#include <set>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -31,11 +32,11 @@ struct Arguments {
   int ranks = 4, microbatches = 8, chunks = 0;
   std::vector<double> forward, input, weights, transfer;
   bool svg = false, csv = false, json = false;
-  const CLI::App* command = nullptr;
+  std::set<std::string> typed;  ///< the flags on the command line
 
   void refuse(std::initializer_list<const char*> flags, std::string_view why) const {
     for (const char* flag : flags)
-      if (command->count(flag) > 0)
+      if (typed.contains(flag))
         throw base::Error(base::Fault::usage, fmt::format("{}: {}; leave it out", flag, why));
   }
 };
@@ -142,7 +143,7 @@ std::string of_spikepipe(const Arguments& given) {
 std::string output_of(const Arguments& given) {
   if (given.order == "spikepipe") return of_spikepipe(given);
   if (!given.order.empty()) return of_order(given);
-  if (given.command->parse_order().empty()) return listing();
+  if (given.typed.empty()) return listing();
   throw base::Error(base::Fault::usage,
                     "these options need an order, as in `parajoule pipelines 1f1b --ranks 4`");
 }
@@ -154,7 +155,6 @@ void add_pipelines(CLI::App& app, Chosen& chosen) {
   auto* command =
       app.add_subcommand("pipelines", "list the orders of pipelines, or draw a schedule");
   auto given = std::make_shared<pipelines::Arguments>();
-  given->command = command;
   command->add_option("order", given->order, "its name, or a CSV file in PyTorch's notation")
       ->type_name("ORDER");
   const auto count = [&](const char* flag, int& value, const char* help) {
@@ -182,7 +182,8 @@ void add_pipelines(CLI::App& app, Chosen& chosen) {
   auto* csv =
       command->add_flag("--csv", given->csv, "print the schedule for PyTorch")->excludes(svg);
   command->add_flag("--json", given->json, "print the order and its figures")->excludes(svg, csv);
-  command->callback([given, &chosen] {
+  command->callback([command, given, &chosen] {
+    for (const CLI::Option* flag : command->parse_order()) given->typed.insert(flag->get_name());
     chosen = [given] {
       std::cout << pipelines::output_of(*given);
       return int(launch::done);
