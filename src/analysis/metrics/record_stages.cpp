@@ -111,7 +111,7 @@ std::string bubble_sentence(const report::RunStages& run) {
     all += stage.energy;
   }
   if (bubble.value <= 0) return {};
-  return fmt::format("The bubble accounts for {}, or {:.0f} % of the {} energy.",
+  return fmt::format("The bubble accounts for {} Wh, or {:.0f} % of the {} energy.",
                      terminal::watt_hours(bubble), 100 * (bubble / all), run.label);
 }
 

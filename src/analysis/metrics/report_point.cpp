@@ -9,6 +9,7 @@
 #include "analysis/metrics/record_ranks.h"
 #include "analysis/metrics/report_traced.h"
 #include "metering/measure/account.h"
+#include "metering/store/stages.h"
 #include "runs/terminal/numbers.h"
 
 namespace parajoule::metrics {
@@ -189,7 +190,9 @@ Point point_of(const store::Reader& record, const RunAccount& account, const Nod
     point.wall = Measured{.mean = base::hours(work.length())};
   const double nodes = double(std::max<std::size_t>(record.rows<store::Node>().size(), 1));
   if (point.devices > 0) point.devices_per_node = std::ceil(point.devices / nodes);
-  point.local_batch = number_in(record, "local_batch_size");
+  // Every stage of a pipeline computes the whole batch.
+  if (!store::has_bubble(store::stages_in(record)))
+    point.local_batch = number_in(record, "local_batch_size");
   point.global_batch = number_in(record, "global_batch_size");
   point.method = record.setting("strategy").value_or("");
   point.data = record.setting("data").value_or("");

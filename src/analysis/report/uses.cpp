@@ -101,8 +101,8 @@ std::string change_for(const std::string& use, const Traced& run) {
   if (use == "checkpoints")
     return "Writing checkpoints takes long; try a larger checkpoint_every_steps.";
   if (use == "pipeline bubble")
-    return "The stages wait for each other; try stages of equal cost, or a schedule with more "
-           "microbatches.";
+    return "The stages wait for each other; try cuts that balance them, or more microbatches if "
+           "the method has any.";
   if (use != "waiting for stragglers") return {};
   if (run.has_speeds)
     return "The ranks still wait for slower ones; list speeds that give those fewer samples.";

@@ -54,9 +54,9 @@ base::Seconds Blocks::time_of(int block, methods::Microbatch part,
   const double rows =
       double(own.parameters) / double(plan_.layout.blocks[std::size_t(block)].range.size());
   const double samples = double(part.samples.size()) / double(plan_.local_batch_size);
-  // However small a microbatch is, its forward pass reads the weights. The backward pass also
-  // reads and writes their gradients.
-  const double moves = pass == &LayerTime::forward ? 1 : 3;
+  // However small a microbatch is, a matrix product packs the weights: it reads, writes and reads
+  // them.
+  constexpr double moves = 3;
   const base::Seconds moving(moves * double(own.parameters * base::bytes_of(plan_.element)) /
                              plan_.memory_bytes_per_second);
   const base::Seconds fixed =

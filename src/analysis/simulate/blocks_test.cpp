@@ -7,6 +7,7 @@
 #include "analysis/simulate/rehearsal.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/schedule/catalog.h"
+#include "where/PARAJOULE_SOURCE.h"
 
 namespace parajoule::simulate {
 namespace blocks_test {
@@ -106,6 +107,11 @@ TEST(SimulatedBlocks, ComeFromTheProfileFile) {
   EXPECT_EQ(blocks[1].range, (base::Range{32, 32 + 512 + 2048}));
   EXPECT_FALSE(blocks[0].linear() || blocks[1].linear());
   EXPECT_EQ(std::pair(blocks[2].inputs, blocks[2].outputs), std::pair(32UL, 16UL));
+}
+
+TEST(SimulatedPipeline, CutsAfterThePooling) {
+  const layout::Layout vgg = layout_of(read_profile(PARAJOULE_SOURCE "/models/vgg11.toml"));
+  EXPECT_EQ(vgg.width_before(1), 64 * 112 * 112);
 }
 
 // Four ranks have four samples together, so four of the microbatches have one each.

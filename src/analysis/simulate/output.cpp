@@ -11,6 +11,7 @@
 #include "base/option_text.h"
 #include "metering/store/record.h"
 #include "parallel/methods/compression/compressor.h"
+#include "parallel/methods/holding.h"
 #include "runs/terminal/numbers.h"
 
 namespace parajoule::simulate {
@@ -175,6 +176,12 @@ std::string method_text(const Rehearsal& r) {
                     : r.strategy;
 }
 
+std::string cuts_text(const Rehearsal& r) {
+  const auto cuts =
+      holding_of(methods::method(r.strategy), r.options, r.plan.layout, {0, r.ranks}).cuts();
+  return cuts.empty() ? "" : ", cuts = " + base::written(cuts);
+}
+
 void add_whole_run(Details& table) {
   constexpr std::string_view time = "time of the whole run";
   if (std::isnan(table["whole_run_seconds"]))
@@ -209,15 +216,18 @@ terminal::Ending ending_of(const Experiment& experiment, const Outcome& outcome,
   } else {
     time += "; for the whole run give --samples N";
   }
+  const std::string cuts = cuts_text(r);
   std::string uses[] = {
       fmt::format("forward and backward {:.0f} %", 100 * (outcome.pass / outcome.per_step)),
-      fmt::format("exposed communication {:.0f} %", 100 * (outcome.exposed / outcome.per_step))};
+      fmt::format("{} {:.0f} %", cuts.empty() ? "exposed communication" : "pipeline bubble",
+                  100 * (outcome.exposed / outcome.per_step))};
   if (outcome.exposed > outcome.pass) std::swap(uses[0], uses[1]);
   terminal::Ending ending{
       .title = "parajoule simulate",
       .answer =
           {{"simulated", fmt::format("{} with {} on {} of {}", experiment.model, method_text(r),
-                                     counted(r.ranks, "rank"), r.machine.name)},
+                                     counted(r.ranks, "rank"), r.machine.name) +
+                             cuts},
            {"time", time},
            {"speed",
             terminal::rounded(outcome.samples_per_step / outcome.per_step.count()) + " samples/s"},

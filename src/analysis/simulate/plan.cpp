@@ -52,8 +52,9 @@ methods::Progress Plan::progress(std::int64_t step) const {
 base::Seconds Plan::pass() const { return total(layers); }
 
 base::Seconds Plan::update(std::size_t bytes) const {
-  // Reads weights, gradients and state, writes weights and state.
-  const double vectors = 3 + 2 * state_vectors;
+  // Reads weights, gradients and state, writes weights and state. Clipping reads the gradients
+  // for their norm, and scales them.
+  const double vectors = 3 + 2 * state_vectors + (clips ? 3 : 0);
   return base::Seconds(vectors * double(bytes) / memory_bytes_per_second);
 }
 

@@ -47,6 +47,7 @@ struct Plan {
   double state_vectors = 0;     ///< that the optimizer keeps: memory it moves in an update
   double activation_bytes = 0;  ///< that the backward pass needs of a batch
   std::optional<double> momentum = {};
+  bool clips = false;  ///< the gradient, by its norm
   double learning_rate = 0;
   std::int64_t local_batch_size = 1;
   std::optional<std::int64_t> global_batch_size = {};  ///< if the ranks do not divide it

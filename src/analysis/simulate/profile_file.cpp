@@ -1,5 +1,7 @@
 #include "analysis/simulate/profile_file.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -21,6 +23,8 @@ layout::Profile profile_of(base::TomlTable file) {
                               .activation_bytes = layer.whole("activation_bytes", 0),
                               .joined = layer.flag_or("joined", false),
                               .tied = layer.flag_or("tied", false)});
+    if (std::ranges::count(layer.keys(), "block_output") > 0)
+      profile.layers.back().block_output = layer.wholes("block_output");
     layer.finish();
   }
   file.finish();
@@ -40,10 +44,11 @@ std::string written(const layout::Profile& profile, const std::string& name,
   for (const layout::LayerProfile& layer : profile.layers)
     text += fmt::format(
         "  {{name = \"{}\", parameters = {}, shape = [{}], forward_flops = {}, "
-        "backward_flops = {}, activation_bytes = {}{}{}}},\n",
+        "backward_flops = {}, activation_bytes = {}{}{}{}}},\n",
         layer.name, layer.parameters, fmt::join(layer.shape, ", "), layer.forward_flops,
         layer.backward_flops, layer.activation_bytes, layer.joined ? ", joined = true" : "",
-        layer.tied ? ", tied = true" : "");
+        layer.tied ? ", tied = true" : "",
+        layer.block_output.empty() ? "" : fmt::format(", block_output = {}", layer.block_output));
   return text + "]\n";
 }
 

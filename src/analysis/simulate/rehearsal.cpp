@@ -50,10 +50,13 @@ comm::Nodes nodes_of(int ranks, int per_node) {
   return nodes;
 }
 
-/// The steps before the steady state: one, or those that fill a pipeline which stays full.
+/// The steps at each end of a run in which a pipeline with delays is not full; 0 for other methods.
 std::int64_t filling_steps(const Rehearsal& rehearsal) {
-  const bool fills = methods::method(rehearsal.strategy).traits(rehearsal.options).drains;
-  return fills ? 2 * std::ssize(rehearsal.plan.layout.blocks) : 1;
+  const methods::Entry& method = methods::method(rehearsal.strategy);
+  if (!method.traits(rehearsal.options).drains) return 0;
+  const methods::Holding held =
+      holding_of(method, rehearsal.options, rehearsal.plan.layout, {0, rehearsal.ranks});
+  return 4 * std::ssize(held.stages);
 }
 
 /// What one run notes down while it goes.
@@ -85,10 +88,15 @@ class Run {
     rounds_ = methods::rounds_of(roles_);
     training_ = rehearsal.ranks - std::ranges::count(rounds_.steps, 0);
     // The first step is another than the rest: nothing of an earlier one is under way.
-    const std::int64_t steps = rehearsal.plan.steps;
+    const std::int64_t filling = filling_steps(rehearsal), steps = rehearsal.plan.steps - filling;
+    if (steps < 2 * filling)
+      throw base::Error(
+          base::Fault::usage,
+          fmt::format("steps = {}: this pipeline needs more to fill; give --steps {} or more",
+                      rehearsal.plan.steps, 3 * filling));
     const std::int64_t round = std::lcm(rehearsal.round, rounds_.length);
     base::ensure(round > 0, "a round has at least one step");
-    first_ = std::min(filling_steps(rehearsal), steps - 1);
+    first_ = filling + (steps > 1 ? 1 : 0);
     end_ = steps - first_ >= round ? first_ + (steps - first_) / round * round : steps;
   }
 
@@ -222,6 +230,10 @@ virtual_time::Options options_of(const Rehearsal& rehearsal) {
 
 Outcome run(const Rehearsal& rehearsal) {
   base::ensure(rehearsal.plan.steps > 0, "a rehearsal has at least one step");
+  // A pipeline with too many stages is refused before any rank takes memory.
+  if (const auto& method = methods::method(rehearsal.strategy);
+      method.traits(rehearsal.options).stages)
+    holding_of(method, rehearsal.options, rehearsal.plan.layout, {0, rehearsal.ranks});
   virtual_time::World world(rehearsal.ranks, options_of(rehearsal));
   Outcome outcome;
   Run run(rehearsal, world, outcome);
@@ -229,7 +241,8 @@ Outcome run(const Rehearsal& rehearsal) {
   plan.ranks_that_train = run.training();
   world.run([&](comm::Communicator& group) { run.rank(group, plan); });
   outcome.accounts = world.accounts();
-  outcome.pass = plan.pass();
+  outcome.pass = plan.pass() * (double(plan.progress(0).samples_of_all) /
+                                double(plan.local_batch_size * plan.ranks_that_train));
   run.sum_up();
   return outcome;
 }
@@ -279,7 +292,7 @@ std::vector<methods::Regime> stages_of(const Rehearsal& rehearsal, const methods
 std::int64_t usual_steps(const Rehearsal& rehearsal, const methods::Course& course) {
   constexpr std::int64_t few = 9;  // after the first
   const std::int64_t round = round_of(stages_of(rehearsal, course));
-  return filling_steps(rehearsal) + (few + round - 1) / round * round;
+  return 4 * filling_steps(rehearsal) + 1 + (few + round - 1) / round * round;
 }
 
 Outcome run(const Rehearsal& rehearsal, const methods::Course& course) {

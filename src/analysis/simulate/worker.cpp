@@ -74,6 +74,7 @@ methods::Blocks& Worker::blocks() {
 }
 
 void Worker::update(base::Vector weights, base::Vector, base::Range range, double) {
+  if (plan_.clips && held_.split()) group_.barrier();  // stands for the sum of the norms
   world_.spend(plan_.update(weights[range].bytes()), "update");
 }
 

@@ -48,7 +48,7 @@ std::string listing() {
     entries.back().summary = summary;
   };
   for (const schedule::Order& order : schedule::orders()) add(order.name, order.summary);
-  add("spikepipe", "delayed gradients, with a layer's three tasks on different processors");
+  add("spikepipe", "delayed gradients; a layer's tasks run on different processors");
   return list_of(entries);
 }
 
@@ -78,7 +78,8 @@ std::string drawn(const schedule::Timeline& timeline) {
   const std::string drawing = text_drawing(timeline, known ? size.ws_col : 120);
   if (drawing.empty()) return "It is too large to draw here; --svg draws it.\n";
   return '\n' + drawing +
-         "F forward, B backward, I and W its parts for input and weights; dots are idle\n";
+         "F forward, B backward, I and W its parts for input and weights; dots are idle\n"
+         "the microbatch follows the letter, and a number before it is the stage\n";
 }
 
 schedule::Schedule schedule_of(const Arguments& given) {

@@ -318,6 +318,13 @@ std::string records_of(const experiment::Collected& collected, const base::Setti
                                                  : store::records_folder("").string();
 }
 
+void take_clipping(const base::Settings& top, simulate::Rehearsal& r) {
+  r.plan.clips = top.entries().contains("clip_norm");
+  if (r.plan.clips) experiment::need_whole_gradient(r.strategy, r.options, "clip_norm");
+  if (top.word("precision") == "float16")
+    experiment::need_whole_gradient(r.strategy, r.options, "precision = float16");
+}
+
 void use_measured_times(const RehearsalRequest& request, simulate::Plan& plan) {
   if (request.pass_seconds) simulate::stretch(plan.layers, base::Seconds(*request.pass_seconds));
   plan.load = base::Seconds(request.load_seconds.value_or(0));
@@ -376,6 +383,7 @@ simulate::Experiment rehearsal_of(const RehearsalRequest& request) {
   r.plan.steps =
       experiment::whole_if_given(top, "steps").value_or(simulate::usual_steps(r, result.course));
   use_measured_times(request, r.plan);
+  take_clipping(top, r);
   if (request.profile)
     result.settings.push_back({"rehearsal.profile", *request.profile, "rehearsal"});
   add_settings(result.settings, "", top);

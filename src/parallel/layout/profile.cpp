@@ -13,8 +13,8 @@ void add_costs(const Profile& profile, Layout& model) {
     if (end > block->range.end && block + 1 != model.blocks.end()) ++block;
     block->flops += double(layer.forward_flops) + double(layer.backward_flops);
     block->kept += double(layer.activation_bytes) / sizeof(float);
-    block->shape = layer.shape;
-    if (layer.shape.empty()) block->shape = {layer.activation_bytes / std::int64_t(sizeof(float))};
+    block->shape = layer.block_output.empty() ? layer.shape : layer.block_output;
+    if (block->shape.empty()) block->shape = {layer.activation_bytes / std::int64_t(sizeof(float))};
   }
 }
 

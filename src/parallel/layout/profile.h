@@ -19,6 +19,8 @@ struct LayerProfile {
   std::int64_t activation_bytes = 0;  ///< of the output, which the backward pass needs
   bool joined = false;                ///< It is in the same block as the layer before.
   bool tied = false;                  ///< The last block uses its parameters too.
+  /// The shape that leaves the block, if this is its last layer and a pooling or the like follows.
+  std::vector<std::int64_t> block_output = {};
 };
 
 /// The layers in the order of the forward pass.
@@ -38,7 +40,7 @@ struct Profile {
 
 struct Layout;
 
-/// Gives each block the costs of its layers, and the shape of its last one.
+/// Gives each block the costs of its layers, and the shape of its output.
 void add_costs(const Profile& profile, Layout& model);
 
 }  // namespace parajoule::layout

@@ -19,6 +19,13 @@ base::Range Holding::loaded_by(int rank, std::size_t samples) const {
                                 : base::Range();
 }
 
+std::vector<std::int64_t> Holding::cuts() const {
+  std::vector<std::int64_t> firsts;
+  for (const Stage& stage : stages)
+    if (stage.blocks.begin > 0) firsts.push_back(std::int64_t(stage.blocks.begin));
+  return firsts;
+}
+
 Holding whole_model(const layout::Layout& model) {
   Holding holding;
   holding.shard.add({0, model.parameter_count()});

@@ -51,6 +51,7 @@ struct Holding {
   double activations = 0;  ///< elements that the rank keeps at most
 
   bool split() const { return kind != Kind::replica; }
+  std::vector<std::int64_t> cuts() const;
   /// A rank's part of a pipeline's batch of so many samples. Without stages, that is all of them.
   base::Range loaded_by(int rank, std::size_t samples) const;
 };

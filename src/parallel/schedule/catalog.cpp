@@ -19,6 +19,10 @@ std::span<const Order> orders() {
 
 const Order* find_order(std::string_view name) {
   if (name.find_first_of("./") != std::string_view::npos) return nullptr;
+  if (name == "spikepipe")
+    throw base::Error(base::Fault::usage,
+                      "spikepipe delays gradients, so it is not an order of a synchronous "
+                      "pipeline; see examples/spikepipe.toml");
   std::vector<std::string_view> names;
   for (const Order& order : orders()) {
     if (order.name == name) return &order;

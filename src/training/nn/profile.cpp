@@ -52,7 +52,14 @@ layout::Profile profile_of(Net& net) {
         });
   }
   net.evaluate();
-  net.forward(one_sample(net));
+  at::Tensor x = net.prepared(one_sample(net));
+  if (!net.body().is_chain()) net.body().forward(x);
+  for (std::size_t block = 0; net.body().is_chain() && block < net.body().blocks().size();
+       ++block) {
+    x = net.body().blocks()[block].forward(x);
+    const std::vector<std::int64_t> shape = x.sizes().slice(1).vec();
+    if (shape != result.layers.back().shape) result.layers.back().block_output = shape;
+  }
   net.train();
   for (const auto& module : modules) {
     if (auto* layer = dynamic_cast<Layer*>(module.value().get())) layer->watch({});
@@ -64,14 +71,7 @@ layout::Profile profile_of(Net& net) {
 layout::Layout profiled_layout_of(Net& net) {
   layout::Layout layout = layout_of(net);
   add_costs(profile_of(net), layout);
-  at::Tensor x = net.prepared(one_sample(net));
-  layout.input_width = std::size_t(x.numel());
-  net.evaluate();
-  for (std::size_t block = 0; net.body().is_chain() && block < layout.blocks.size(); ++block) {
-    x = net.body().blocks()[block].forward(x).detach();
-    layout.blocks[block].shape = x.sizes().slice(1).vec();
-  }
-  net.train();
+  layout.input_width = std::size_t(one_sample(net).numel());
   return layout;
 }
 

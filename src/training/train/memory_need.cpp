@@ -132,10 +132,7 @@ std::string MemoryPlan::text() {
                                  bytes_text(need.total()), fmt::join(parts, ", "));
   const experiment::Choice& method = experiment_.strategy;
   const methods::Holding held = holding(method, 0, ranks);
-  std::vector<std::size_t> cuts;
-  for (const methods::Stage& stage : held.stages)
-    if (stage.blocks.begin > 0) cuts.push_back(stage.blocks.begin);
-  if (!cuts.empty())
+  if (const auto cuts = held.cuts(); !cuts.empty())
     line += fmt::format("; {}.cuts = {} of {} blocks", method.name, cuts, layout_.blocks.size());
   if (held.split() && method.settings.entries().contains("groups"))
     line += fmt::format("; {}.groups = {}", method.name, ranks / held.model_parallel);

@@ -102,6 +102,11 @@ class Arrangement {
     if (size_.ranks > ranks)
       refuse(fmt::format("pipeline: the schedule needs at least {} ranks, and there are {}",
                          size_.ranks, ranks));
+    if (replicas.empty() && ranks % size_.ranks != 0)
+      refuse(
+          fmt::format("pipeline: {} ranks cannot be divided equally among {} rows of the schedule; "
+                      "give each row's number in pipeline.replicas",
+                      ranks, size_.ranks));
     if (replicas.empty()) replicas.assign(std::size_t(size_.ranks), ranks / size_.ranks);
     if (std::ssize(replicas) != size_.ranks ||
         std::accumulate(replicas.begin(), replicas.end(), 0.0) != ranks)
@@ -109,9 +114,11 @@ class Arrangement {
           fmt::format("pipeline.replicas = {}: must have a number for each row of the schedule "
                       "({}), and add up to ranks = {}",
                       base::written(settings.wholes("replicas")), size_.ranks, ranks));
+    std::vector<int> firsts{0};
+    for (const std::int64_t count : replicas) firsts.push_back(firsts.back() + int(count));
     for (int stage = 0; stage < stages; ++stage) {
-      const auto row = replicas.begin() + (file_ ? file_->rank_of(stage) : stage % size_.ranks);
-      ranks_.push_back({int(std::reduce(replicas.begin(), row)), int(*row)});
+      const auto row = std::size_t(file_ ? file_->rank_of(stage) : stage % size_.ranks);
+      ranks_.push_back({firsts[row], int(replicas[row])});
     }
   }
 

@@ -187,16 +187,16 @@ void check_optimizer(const Settings& settings, std::optional<double> momentum) {
       compensates(settings, "prediction") && settings.word("prediction") == "velocity";
   if (!momentum && (by_velocity || compensates(settings, "spike")))
     refuse(
-        fmt::format("{}.compensation = {}: needs sgd with nesterov = false; use that, or "
-                    "compensation = \"none\"",
+        fmt::format("{}.compensation = {}: needs sgd with nesterov = false; otherwise use "
+                    "compensation = \"none\", or \"prediction\" with prediction = \"weights\"",
                     method_name, settings.word("compensation")));
 }
 
 }  // namespace
 
 Entry entry() {
-  base::Option cuts =
-      wholes("cuts", "[]", "the first block of each later stage; none: a stage on each rank", 0);
+  base::Option cuts = wholes(
+      "cuts", "[]", "the first block of each later stage, or \"all\"; none: a stage per rank", 0);
   cuts.choices = {"all"};
   return {.name = "pipelined_backpropagation",
           .summary = "a pipeline that stays full: each stage updates with delayed gradients",

@@ -49,7 +49,7 @@ Order spp() {
       return row;
     });
   };
-  return {"spp", "a list schedule for the stages' times: no rank idles while it has work", rows};
+  return {"spp", "a list schedule: no rank idles while it has work", rows};
 }
 
 }  // namespace parajoule::schedule
