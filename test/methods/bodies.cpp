@@ -97,8 +97,9 @@ Outcome outcome_of(const Case& wanted, comm::Communicator& world, const trace::C
       const base::Vector weights = worker.spare();
       const base::Vector buffers =
           world.allocate(base::Element::float64, worker.layout().buffer_count());
-      driver.evaluation_weights(weights[{0, worker.weights().count()}], buffers);
+      driver.evaluation_weights(weights, buffers);
       evaluated = loaded(weights);
+      evaluated.resize(worker.layout().parameter_count());  // Shards differ, and rows must not.
     };
   trace::check(setting.run, world.nodes());
   const auto before = world.traffic();  // of a process: of all that it has run
