@@ -1,5 +1,6 @@
 #include "training/nn/backend.h"
 
+#include <csignal>
 #include <cstdlib>
 #include <memory>
 #include <new>
@@ -11,6 +12,7 @@
 #include <torch/torch.h>
 #include <torch/version.h>
 
+#include "training/nn/parts.h"
 #include "training/nn/torch_versions.h"
 
 namespace parajoule::nn {
@@ -56,6 +58,15 @@ class Reused final : public torch_versions::Allocator {
   }
 };
 
+/// The stack is never freed, because a signal may come while the thread ends.
+void give_thread_a_signal_stack() {
+  stack_t stack{};
+  if (sigaltstack(nullptr, &stack) != 0 || (stack.ss_flags & SS_DISABLE) == 0) return;
+  constexpr std::size_t bytes = 1 << 16;
+  stack = {.ss_sp = new char[bytes], .ss_flags = 0, .ss_size = bytes};
+  sigaltstack(&stack, nullptr);
+}
+
 }  // namespace
 
 Backend backend() {
@@ -75,6 +86,9 @@ Backend backend() {
 void use_threads(int threads) {
   at::set_num_threads(threads);
   if (auto* const set = of_openblas<void(int)>("openblas_set_num_threads")) set(threads);
+  // oneDNN's sgemm moves the stack pointer into the heap (seen in 2.6, reported for 3.11), where a
+  // signal handler would overwrite other allocations.
+  in_parts(std::size_t(threads), [](std::size_t) { give_thread_a_signal_stack(); });
 }
 
 void keep_memory() {

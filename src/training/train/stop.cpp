@@ -57,7 +57,8 @@ Stop::Stop() {
   interrupts = 0;
   announcement = "";
   struct sigaction action {};
-  action.sa_flags = SA_RESTART;  // reads and waits of libraries go on
+  // Reads and waits of libraries go on. nn::use_threads says why the handler needs its own stack.
+  action.sa_flags = SA_RESTART | SA_ONSTACK;
   sigemptyset(&action.sa_mask);
   for (std::size_t i = 0; i < listened.size(); ++i) {
     action.sa_handler = listened[i] == SIGXFSZ ? SIG_IGN : note;

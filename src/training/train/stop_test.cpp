@@ -1,5 +1,7 @@
 #include "training/train/stop.h"
 
+#include <vector>
+
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -21,6 +23,16 @@ TEST(Stop, NoticesEachSignalAndKeepsTheFirst) {
     raise(SIGUSR1);
     EXPECT_EQ(stop.signal(), first);
   }
+}
+
+TEST(Stop, HandlesSignalsOnTheSignalStack) {
+  std::vector<char> memory(1 << 18);
+  stack_t own{.ss_sp = memory.data(), .ss_flags = 0, .ss_size = memory.size()}, before{};
+  ASSERT_EQ(sigaltstack(&own, &before), 0);
+  const Stop stop;
+  raise(SIGTERM);
+  sigaltstack(&before, nullptr);
+  EXPECT_TRUE(memory != std::vector<char>(memory.size()));
 }
 
 TEST(Stop, PutsBackWhatWasThere) {
