@@ -88,7 +88,7 @@ std::string svg_drawing(const Timeline& timeline) {
   const double width = std::clamp(makespan * labels.scale() * letter, 640.0, 4000.0);
   const double bottom = top + row_height * double(timeline.ranks.size());
   std::string svg = fmt::format(
-      "<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {:.0f} {:.0f}' "
+      "<svg xmlns='http://www.w3.org/2000/svg' width='{0:.0f}' viewBox='0 0 {0:.0f} {1:.0f}' "
       "font-family='sans-serif' font-size='12' text-anchor='middle'>\n<rect width='100%' "
       "height='100%' fill='white'/>\n",
       left + width + 30, bottom + 28);
