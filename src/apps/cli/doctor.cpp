@@ -23,6 +23,9 @@ namespace parajoule::cli {
 namespace {
 
 struct DoctorArguments {
+  std::string experiment;
+  std::optional<int> ranks;
+  std::vector<std::string> set;
   bool admin = false;
   bool json = false;
 };
@@ -36,7 +39,11 @@ void say_what_is_waited_for(const launch::Command& command, base::Seconds limit)
 
 int examine(const DoctorArguments& arguments) {
   constexpr std::size_t fewest_columns = 40;
-  const Patient patient = this_machine(say_what_is_waited_for);
+  Patient patient = this_machine(say_what_is_waited_for);
+  std::vector<std::string>& words = patient.experiment;
+  if (arguments.ranks) words.push_back(fmt::format("--ranks={}", *arguments.ranks));
+  for (const std::string& setting : arguments.set) words.push_back("--set=" + setting);
+  if (!arguments.experiment.empty()) words.insert(words.end(), {"--", arguments.experiment});
   if (arguments.admin) {
     const auto lines = admin_lines(patient);
     std::cout << (arguments.json ? admin_json(lines) : admin_text(lines));
@@ -59,6 +66,12 @@ void add_doctor(CLI::App& app, Chosen& chosen) {
   CLI::App* command =
       app.add_subcommand("doctor", "check this machine's setup, and print how to fix each problem");
   const auto arguments = std::make_shared<DoctorArguments>();
+  auto* file = command->add_option("experiment", arguments->experiment,
+                                   "also check that its ranks and batches fit this machine");
+  command->add_option("--ranks", arguments->ranks, "as in `parajoule train`")->needs(file);
+  command->add_option("--set", arguments->set, "as in `parajoule train`")
+      ->allow_extra_args(false)
+      ->needs(file);
   command->add_flag(
       "--admin", arguments->admin,
       "print the commands with which an administrator opens the energy meters to users");

@@ -12,6 +12,7 @@
 
 #include "base/quantity.h"
 #include "metering/meter/open.h"
+#include "runs/launch/blas.h"
 #include "runs/launch/process.h"
 #include "runs/launch/surroundings.h"
 #include "runs/terminal/table.h"
@@ -19,7 +20,7 @@
 namespace parajoule::cli {
 
 struct Finding {
-  enum class State { ok = 1, worth_knowing, wrong };
+  using State = launch::BackendFacts::Line::State;
   State state;
   std::string about;        ///< `memory`, `MPI`
   std::string what;         ///< one line
@@ -57,6 +58,8 @@ struct Patient {
   std::function<Answer(const launch::Command&)> ask;
   /// Size of the file system that holds a path, in bytes.
   std::function<std::optional<std::uint64_t>(const std::filesystem::path&)> size_of;
+  /// The arguments of `parajoule train` that name an experiment to check, if any.
+  std::vector<std::string> experiment = {};
 };
 
 /// This machine.

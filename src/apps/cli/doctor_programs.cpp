@@ -68,6 +68,13 @@ void look_at_blas(const Patient& patient, const launch::BackendFacts& backend, F
        better ? fmt::format("export {}={}", better->variable, better->value) : ""});
 }
 
+void add_line(const char* about, const launch::BackendFacts::Line& line, Findings& findings) {
+  if (line.text.empty()) return;
+  const std::size_t cut = line.state == State::ok ? line.text.npos : line.text.rfind("; ");
+  findings.push_back({line.state, about, line.text.substr(0, cut),
+                      cut == line.text.npos ? "" : line.text.substr(cut + 2)});
+}
+
 /// Whether it is there.
 bool look_at_train(const Patient& patient, Findings& findings) {
   if (std::error_code error; !std::filesystem::exists(patient.train_program, error)) {
@@ -79,7 +86,9 @@ bool look_at_train(const Patient& patient, Findings& findings) {
              patient.train_program)});
     return false;
   }
-  const Answer answer = patient.ask({.words = {patient.train_program, "--backend"}});
+  launch::Command command{.words = {patient.train_program, "--backend"}};
+  command.words.insert(command.words.end(), patient.experiment.begin(), patient.experiment.end());
+  const Answer answer = patient.ask(command);
   if (answer.how == Answer::How::late) {
     findings.push_back(too_late("training", "parajoule-train"));
     return true;
@@ -92,6 +101,8 @@ bool look_at_train(const Patient& patient, Findings& findings) {
   }
   const launch::BackendFacts backend = launch::backend_facts_in(answer.output);
   findings.push_back({State::ok, "training", fmt::format("libtorch {}", backend.torch)});
+  add_line("GPUs", backend.gpus, findings);
+  add_line("experiment", backend.experiment, findings);
   look_at_blas(patient, backend, findings);
   look_at_openmp(patient, backend, findings);
   return true;

@@ -107,6 +107,16 @@ TEST(Doctor, OfAHealthyMachineNothingIsWrong) {
   EXPECT_THAT(healthy.only("MPI").what, HasSubstr("Open MPI) 4.1.4; it can start two ranks"));
 }
 
+TEST(Doctor, ShowsTheTrainersLineAboutGpusWithItsRemedy) {
+  Healthy machine;
+  EXPECT_THAT(machine.about("GPUs"), IsEmpty());
+  launch::BackendFacts facts;
+  facts.gpus = {State::worth_knowing, "the driver is too old; update it"};
+  machine.answers["train --backend"].output = launch::written(facts);
+  EXPECT_THAT(machine.only("GPUs"), testing::FieldsAre(State::worth_knowing, "GPUs",
+                                                       "the driver is too old", "update it"));
+}
+
 TEST(Doctor, FewerProcessorsThanOnlineIsSaid) {
   const Healthy healthy;
   Patient patient = healthy.patient();

@@ -18,7 +18,8 @@ launch::LaunchFacts check(const RankOptions& options) {
   // Ranks that mpirun places look at their own nodes.
   if (!launch::needs_mpirun({.ranks = experiment.ranks, .ranks_on_node = on_a_node})) {
     const int sharing = std::min(on_a_node, experiment.ranks_per_node.value_or(on_a_node));
-    memory.require_fit(train::memory_limits({sharing, on_a_node}), on_a_node);
+    memory.require_fit(train::choose_device(experiment, train::this_machine(), on_a_node),
+                       {sharing, on_a_node}, on_a_node);
   }
   cli::named_meters(options.meters);
   make_folders(experiment);

@@ -9,6 +9,7 @@
 
 #include "apps/cli/tracing.h"
 #include "apps/trainer/rank.h"
+#include "runs/launch/blas.h"
 #include "runs/launch/launch.h"
 #include "runs/study/settings.h"
 #include "training/experiment/read.h"
@@ -19,6 +20,9 @@ namespace parajoule::trainer {
 /// Finds out, without MPI, whether an experiment can be started here, and what its start needs.
 /// Makes the run's folder. Throws base::Error with the reason if not.
 launch::LaunchFacts check(const RankOptions& options);
+
+/// `facts` with the GPUs of this machine, and with how the request's experiment fits them.
+launch::BackendFacts with_gpus(launch::BackendFacts facts, const experiment::Request& request);
 
 /// `points`: assignments as `--set` takes them, a line each, on top of those of `request`.
 std::vector<study::Examined> examine(const experiment::Request& request,

@@ -19,6 +19,7 @@ namespace parajoule::trainer {
 int forecast_run(const experiment::Request& request, const ForecastWords& words) {
   const experiment::Experiment experiment = read_experiment(request, vocabulary());
   report::make_page_folder(words.to);
+  say_if_not_on_gpus(experiment);
   nn::use_threads(request.cores);
   nn::keep_memory();
   const std::string& from = words.from.empty() ? experiment.name : words.from;

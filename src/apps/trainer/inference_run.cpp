@@ -35,6 +35,7 @@ void print_json(const Json& json) {
 /// One process takes the threads of all ranks.
 train::Inference begin_inference(const experiment::Experiment& experiment, int cores,
                                  const std::string& from, train::Wanted wanted) {
+  say_if_not_on_gpus(experiment);
   nn::use_threads(
       int(std::min<std::int64_t>(cores, std::int64_t(experiment.threads) * experiment.ranks)));
   nn::keep_memory();

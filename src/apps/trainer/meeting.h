@@ -19,8 +19,8 @@ class Refused : public base::Error {
   const int rank;
 };
 
-/// Collective. Does `act`, which says nothing to other ranks, on every rank. Where it throws on any
-/// of them, throws Refused on all.
+/// Collective. Does `act`, which throws only after its last collective, on every rank. Where it
+/// throws on any of them, throws Refused on all.
 void together(comm::Communicator& world, const std::function<void()>& act);
 
 /// Collective. The first rank's text.

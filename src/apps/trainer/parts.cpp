@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <iostream>
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -17,7 +18,6 @@
 #include "training/experiment/read.h"
 #include "training/nn/backend.h"
 #include "training/nn/catalog.h"
-#include "training/nn/precision.h"
 #include "training/train/job.h"
 #include "training/train/task_of.h"
 
@@ -66,7 +66,7 @@ void check_settings(const experiment::Experiment& experiment) {
   comm::check({.stall = experiment.stall,
                .give_up = experiment.give_up,
                .ranks_per_node = experiment.ranks_per_node});
-  nn::precision(experiment.precision);
+  train::check_device(experiment);
   if (experiment.target_error &&
       nn::model(experiment.model.name).usual.output != nn::Output::classes)
     throw base::Error(base::Fault::usage,
@@ -117,6 +117,11 @@ fs::path found_weights(const std::string& meant, const fs::path& checkpoints,
 void make_folders(const experiment::Experiment& experiment) {
   make_folder(experiment.records, "records");
   make_folder(experiment.checkpoints, "checkpoints");
+}
+
+void say_if_not_on_gpus(const experiment::Experiment& experiment) {
+  if (experiment.device == "cuda")
+    std::cerr << "parajoule: this command computes on CPUs; only training uses GPUs\n";
 }
 
 launch::BackendFacts backend_here() {

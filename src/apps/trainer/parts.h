@@ -36,6 +36,9 @@ nn::Net make_model(const experiment::Choice& model, const data::Dataset& trainin
 /// Makes the folders that the run will write to. Throws Error{environment} that names the key.
 void make_folders(const experiment::Experiment& experiment);
 
+/// For the commands that use trained weights.
+void say_if_not_on_gpus(const experiment::Experiment& experiment);
+
 /// What this process computes with.
 launch::BackendFacts backend_here();
 

@@ -289,10 +289,12 @@ class Rank {
   /// Returns the line about memory, on the rank that has to print it.
   std::string check_parts(comm::Communicator& world) {
     const train::Neighbours neighbours = neighbours_in(world);
+    train::DeviceChoice device;
+    together(world, [&] { device = train::choose_device(experiment_, hardware_.machine, world); });
     std::string line;
     together(world, [&] {
       train::MemoryPlan memory = make_parts(experiment_);
-      memory.require_fit(train::memory_limits(neighbours), neighbours.on_node);
+      memory.require_fit(device, neighbours, neighbours.on_node);
       if (rank_ == 0 && !options_.folder) line = memory.text();
     });
     return line;

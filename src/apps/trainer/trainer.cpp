@@ -210,7 +210,8 @@ int act(Words& words) {
   if (words.forecast) return forecast(words);
   if (words.evaluate || words.predict || words.generate) return infer(words);
   words.run.begin = words.fresh ? launch::Begin::afresh : launch::Begin::resume_if_possible;
-  if (words.backend) std::cout << launch::written(trainer::backend_here());
+  if (words.backend)
+    std::cout << launch::written(trainer::with_gpus(trainer::backend_here(), words.run.request));
   if (words.example) std::cout << experiment::example(trainer::vocabulary(), words.run.request);
   if (words.keys) std::cout << experiment::page(trainer::vocabulary());
   if (words.models) std::cout << trainer::shown_models(words.name);

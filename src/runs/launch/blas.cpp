@@ -19,6 +19,9 @@ constexpr std::array<std::string_view, 13> sse_kernels = {
     "Prescott", "Core2",   "Penryn",       "Dunnington", "Nehalem", "Atom",   "Nano",
     "Athlon",   "Opteron", "Opteron_SSE3", "Barcelona",  "Bobcat",  "Generic"};
 
+constexpr std::array backend_lines = {std::pair{"gpus", &BackendFacts::gpus},
+                                      std::pair{"experiment", &BackendFacts::experiment}};
+
 }  // namespace
 
 std::string written(const BackendFacts& facts) {
@@ -27,6 +30,9 @@ std::string written(const BackendFacts& facts) {
   fields.put("blas", facts.blas);
   fields.put("kernel", facts.kernel);
   fields.put("openmp", fmt::format("{}", fmt::join(facts.openmp, "\n")));
+  for (const auto& [name, member] : backend_lines)
+    if (const auto& [state, text] = facts.*member; !text.empty())
+      fields.put(name, fmt::format("{} {}", int(state), text));
   return fields.written();
 }
 
@@ -37,6 +43,9 @@ BackendFacts backend_facts_in(std::string_view text) {
                      .kernel = fields.text("kernel").value_or("unknown")};
   std::istringstream openmp(fields.text("openmp").value_or(""));
   for (std::string file; std::getline(openmp, file);) facts.openmp.push_back(file);
+  for (const auto& [name, member] : backend_lines)
+    if (const std::string line = fields.text(name).value_or(""); line.size() > 2)
+      facts.*member = {BackendFacts::Line::State(line[0] - '0'), line.substr(2)};
   return facts;
 }
 

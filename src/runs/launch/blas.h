@@ -29,6 +29,13 @@ struct BackendFacts {
   std::string blas;                      ///< `OpenBLAS 0.3.21`, or `unknown`
   std::string kernel;                    ///< processor whose kernels run, or `unknown`
   std::vector<std::string> openmp = {};  ///< files of the OpenMP runtimes that are loaded
+
+  struct Line {
+    enum class State { ok = 1, worth_knowing, wrong };
+    State state = State::ok;
+    std::string text;  ///< A remedy follows the last semicolon. Empty: there is nothing to say.
+  };
+  Line gpus = {}, experiment = {};
 };
 
 /// As `parajoule-train --backend` prints them, and back; what is missing is `unknown`.

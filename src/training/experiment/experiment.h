@@ -78,6 +78,9 @@ struct Experiment {
   std::string transport;  ///< tls, ucx; empty: as the ranks were started
   bool check_collectives = false;
 
+  std::string device = "cpu";  ///< cpu, cuda, auto
+  bool cudnn = true;
+  bool tf32 = false;
   int threads = 1;  ///< of BLAS and torch, for each rank
   int loader_threads = 1;
   std::string meter_profile = "plain";  ///< plain, study

@@ -49,6 +49,8 @@ constexpr auto guesses = std::to_array<Guess>({
     {"lr_scheduler", "schedule"},
     {"lr_schedule", "schedule"},
     {"all_reduce", "allreduce"},
+    {"accelerator", "device"},
+    {"allow_tf32", "tf32"},
     {"dtype", "precision"},
     {"amp", "precision"},
     {"fp16", "precision"},
@@ -71,9 +73,8 @@ constexpr auto guesses = std::to_array<Guess>({
     {"output_dir", "checkpoints"},
 });
 
-constexpr std::array devices = {"cuda", "device", "devices", "gpu", "gpus", "num_gpus"};
-constexpr std::string_view of_devices =
-    "; training runs on CPUs, and `ranks` is the number of processes";
+constexpr std::array devices = {"cuda", "devices", "gpu", "gpus", "num_gpus"};
+constexpr std::string_view of_devices = "; with device = \"cuda\", `ranks` is the number of GPUs";
 
 const Guess* guess(std::string_view word) {
   const auto found = std::ranges::find(guesses, word, &Guess::word);

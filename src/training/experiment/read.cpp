@@ -126,6 +126,9 @@ void take_top(Experiment& e, const base::Settings& top) {
     e.outage = base::Seconds(top.number("outage_seconds"));
   if (top.word("transport") != "auto") e.transport = top.word("transport");
   e.check_collectives = top.flag("check_collectives");
+  e.device = top.word("device");
+  e.cudnn = top.flag("cudnn");
+  e.tf32 = top.flag("tf32");
   e.loader_threads = int(top.whole("loader_threads"));
   e.meter_profile = top.word("meter_profile");
   e.sampling_hertz = top.number("sampling_hertz");

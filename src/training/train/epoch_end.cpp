@@ -103,6 +103,7 @@ bool evaluate_at(Moment moment, Training& run, std::optional<Best>& best) {
   record_set(run, closes ? "validation" : "interim", *scores, found);
   if (closes) close_epoch(run, best, *scores);
   span.end();
+  job.device->drain();
   if (run.control.rank() == 0)
     run.reporter.evaluated({.epoch = epoch, .ends_run = run.done()}, found);
   run.recorder.phases(job.phases.take());

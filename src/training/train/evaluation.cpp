@@ -56,8 +56,8 @@ std::optional<std::vector<nn::Score>> Evaluation::run(nn::Net& net, const Betwee
 
 void Evaluation::add_chunk(const nn::Input& input, const nn::Task::Forward& forward,
                            const data::Loader::Batch& batch, base::Vector sums) const {
-  const BatchTensors made =
-      tensors(batch, options_.view.axes, input, nn::element_of(options_.precision));
+  const BatchTensors made = options_.upload(
+      tensors(batch, options_.view.axes, input, nn::element_of(options_.precision)));
   const at::Tensor outputs = task_.outputs(made.inputs, forward);
   const auto scores =
       task_.scores({.inputs = made.inputs, .outputs = outputs, .targets = made.targets});

@@ -14,6 +14,7 @@
 #include "training/nn/net.h"
 #include "training/nn/precision.h"
 #include "training/nn/task.h"
+#include "training/train/batch_tensors.h"
 
 namespace parajoule::train {
 
@@ -28,6 +29,8 @@ class Evaluation {
     nn::Precision precision = nn::Precision::float32;
     data::Loader::Options loader = {};
     std::optional<methods::Ranks> readers = {};  ///< The chunks go to these ranks, or to all.
+    std::function<BatchTensors(const BatchTensors&)> upload =
+        std::identity();  ///< to the net's device
   };
 
   Evaluation(comm::Communicator& group, const data::Dataset& dataset, const nn::Task& task,

@@ -114,10 +114,13 @@ methods::Holding holding_of(const experiment::Experiment& experiment, nn::Net& n
   return holding;
 }
 
-Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
+Job::Job(const experiment::Experiment& experiment, comm::Communicator& world,
+         std::optional<int> gpu)
     : experiment(experiment),
+      device(gpu ? open_gpu(*gpu, experiment, world) : std::make_unique<Cpu>(world)),
+      phases(std::bind_front(&Device::when_done, device.get())),
       fault(InjectedFault::of_environment(world.rank())),
-      group(world, phases, fault),
+      group(device->world(), phases, fault),
       method(methods::method(experiment.strategy.name)),
       traits(method.traits(experiment.strategy.settings)),
       part(part_of(experiment, world, world.rank())),
@@ -127,7 +130,7 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
       training(open_data(experiment, data::Split::training)),
       validation(open_data(experiment, data::Split::validation)),
       batches(*training),
-      precision(nn::precision(experiment.precision)),
+      precision(nn::precision(experiment.precision, device->place())),
       loss_scale(precision),
       element(nn::element_of(precision)),
       task(task_of(*training)),
@@ -137,15 +140,15 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
                                                    : data::Axes::channels_first),
       layout(layout_for(experiment, net, *training)),
       held(holding_of(experiment, net, layout, *training, world.rank(), world.size()), layout,
-           world, element),
-      replica(bound(net, held, world.allocate(element, layout.buffer_count()))),
+           group, element),
+      replica(bound(net, held, group.allocate(element, layout.buffer_count()))),
       copies{.weights = traits.one_model ? replica.weights
-                                         : world.allocate(element, replica.weights.count()),
+                                         : group.allocate(element, replica.weights.count()),
              .gradients = {},
-             .buffers = world.allocate(element, layout.buffer_count())},
+             .buffers = group.allocate(element, layout.buffer_count())},
       optimizer(optimize::optimizer(experiment.optimizer.name)
                     .make(experiment.optimizer.settings, layout::layout_of(layout, held.shard),
-                          [this](std::size_t count) { return optimizer_memory(count); })),
+                          [this](std::size_t count) { return device->allocate(element, count); })),
       rate(experiment.schedule.name, experiment.schedule.settings,
            {.learning_rate = experiment.learning_rate,
             .reference_batch_size = experiment.reference_batch_size,
@@ -153,6 +156,8 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
             .epochs = experiment.epochs,
             .samples = training->size()}),
       worker({.group = group,
+              .host = world,
+              .device = *device,
               .net = net,
               .held = held,
               .buffers = replica.buffers,
@@ -171,18 +176,16 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world)
               .clips_own_gradient =
                   traits.accumulates || traits.serving == methods::Serving::updates}),
       driver(method.make(group, experiment.strategy.settings), worker, part) {
+  check_and_initialise();
+}
+
+void Job::check_and_initialise() {
   base::ensure(trainers.front() == 0, "rank 0 tells what is shared: it trains");
   data::need_alike(*training, *validation);
   nn::initialise(net, experiment.seed, layout, held.shard, replica.weights);
   if (!held.split()) nn::bind_to_values(evaluated, copies);
-  for (int rank = 0; held.split() && world.rank() == 0 && rank < world.size(); ++rank)
-    all_shards.push_back(holding_of(experiment, net, layout, *training, rank, world.size()).shard);
-}
-
-base::Vector Job::optimizer_memory(std::size_t count) {
-  const std::size_t bytes = count * base::bytes_of(element);
-  auto& block = optimizer_blocks.emplace_back((bytes + sizeof(double) - 1) / sizeof(double));
-  return {block.data(), count, element};
+  for (int rank = 0; held.split() && group.rank() == 0 && rank < group.size(); ++rank)
+    all_shards.push_back(holding_of(experiment, net, layout, *training, rank, group.size()).shard);
 }
 
 bool Job::one_pace() const {
@@ -242,7 +245,8 @@ std::optional<std::vector<nn::Score>> Job::evaluate(const data::Dataset& dataset
        .view = view,
        .precision = precision,
        .loader = loader_options(),
-       .readers = held.stages.empty() ? std::nullopt : std::optional(held.stages.back().ranks)}};
+       .readers = held.stages.empty() ? std::nullopt : std::optional(held.stages.back().ranks),
+       .upload = std::bind_front(&Device::upload, device.get())}};
   if (!held.split()) return evaluation.run(evaluated, between);
   nn::bind_buffers(net, copies.buffers);
   auto scores = evaluation.run(net, between, [this](const at::Tensor& inputs) {
@@ -311,8 +315,9 @@ void Job::load(std::string_view part, const base::Archive& archive) {
 
 void Job::load_model(const base::Archive::Entry& flat_weights, const base::Archive& buffers) {
   nn::load_buffers(net, buffers);
-  base::selected(flat_weights, held.shard.ranges)
-      .read(0, {static_cast<std::byte*>(replica.weights.data()), replica.weights.bytes()});
+  base::Archive own;
+  own.put("weights", base::selected(flat_weights, held.shard.ranges));
+  own.get("weights", replica.weights);
 }
 
 /// An optimizer's entries of the weights' type have one element for each parameter.

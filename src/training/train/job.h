@@ -2,7 +2,6 @@
 
 // Everything one rank holds while it trains, made from an experiment.
 
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -55,8 +54,10 @@ methods::Holding holding_of(const experiment::Experiment& experiment, nn::Net& n
 
 class Job {
  public:
-  /// Opens the data, makes the model with its first weights, and gives it memory of `group`.
-  Job(const experiment::Experiment& experiment, comm::Communicator& group);
+  /// Opens the data, makes the model with its first weights, and gives it memory of `group`, or of
+  /// `gpu`.
+  Job(const experiment::Experiment& experiment, comm::Communicator& group,
+      std::optional<int> gpu = {});
 
   bool all_train() const { return int(trainers.size()) == group.size(); }
   /// Whether all that train take the same number of steps, whatever is measured.
@@ -96,6 +97,7 @@ class Job {
   void load_model(const base::Archive::Entry& flat_weights, const base::Archive& buffers);
 
   const experiment::Experiment& experiment;
+  std::unique_ptr<Device> device;
   Phases phases;
   InjectedFault fault;
   Timed group;  ///< what the method speaks through
@@ -119,8 +121,6 @@ class Job {
   std::vector<layout::Shard> all_shards;  ///< of a split model, on rank 0
   nn::Replica replica;  ///< the weights and gradients of `held.shard`, and all buffers
   nn::Replica copies;   ///< the same to evaluate; the weights may be those of `replica`
-  std::deque<std::vector<double>>
-      optimizer_blocks;  ///< its state: of this rank alone, never summed
   std::unique_ptr<optimize::Optimizer> optimizer;
   optimize::LearningRate rate;
   ModelWorker worker;
@@ -129,7 +129,7 @@ class Job {
  private:
   void load_optimizer(base::Archive archive);
   void load_speeds(const base::Archive& archive);
-  base::Vector optimizer_memory(std::size_t count);
+  void check_and_initialise();
 };
 
 }  // namespace parajoule::train

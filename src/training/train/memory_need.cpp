@@ -39,7 +39,8 @@ MemoryPlan::MemoryPlan(experiment::Experiment experiment, nn::Net net,
     : experiment_(std::move(experiment)),
       net_(std::move(net)),
       layout_(layout_for(experiment_, net_, training)),
-      element_bytes_(double(base::bytes_of(nn::element_of(nn::precision(experiment_.precision))))),
+      element_bytes_(double(base::bytes_of(
+          nn::element_of(nn::precision(experiment_.precision, base::Place::device))))),
       chain_(why_no_chain(net_, training).empty()),
       batch_(std::min(experiment_.local_batch_size, training.size())),
       validation_samples_(validation_samples) {
@@ -74,6 +75,8 @@ MemoryNeed MemoryPlan::expected(const experiment::Choice& method, int rank, int 
   need.rescue =
       (weights + need.optimizer) * (int(!traits.one_model && ranks > 1) + int(experiment_.elastic));
   need.activations = activations(held, rank);
+  if (on_gpu_) need.rescue = 0;  // That copy is on the host.
+  if (on_gpu_ && experiment_.precision.ends_with("16")) need.activations /= 2;
   return need;
 }
 
@@ -98,16 +101,28 @@ std::vector<int> MemoryPlan::distinct_ranks() const {
   return {ranks.begin(), ranks.end()};
 }
 
+int MemoryPlan::fullest_rank() {
+  const auto total = [&](int rank) {
+    return expected(experiment_.strategy, rank, experiment_.ranks).total();
+  };
+  int fullest = 0;
+  for (const int rank : distinct_ranks())
+    if (total(rank) >= total(fullest)) fullest = rank;
+  return fullest;
+}
+
+const MemoryLimit* MemoryPlan::exceeded_limit() {
+  const MemoryNeed need = expected(experiment_.strategy, fullest_rank(), experiment_.ranks);
+  for (const MemoryLimit& limit : limits_)
+    if (limit.counted(need) > limit.bytes) return &limit;
+  return nullptr;
+}
+
 std::string MemoryPlan::text() {
-  const int ranks = experiment_.ranks;
-  MemoryNeed need = expected(experiment_.strategy, 0, ranks);
-  std::string who = "each rank";
-  for (const int rank : distinct_ranks()) {
-    const MemoryNeed own = expected(experiment_.strategy, rank, ranks);
-    if (own.total() < need.total()) continue;
-    need = own;
-    who = fmt::format("the fullest rank, {},", rank);
-  }
+  const int ranks = experiment_.ranks, fullest = fullest_rank();
+  const MemoryNeed need = expected(experiment_.strategy, fullest, ranks);
+  const std::string who =
+      distinct_ranks().empty() ? "each rank" : fmt::format("the fullest rank, {},", fullest);
   std::vector<std::string> parts;
   for (const auto& [name, bytes] : {std::pair{"weights and gradients", need.weights},
                                     {"optimizer", need.optimizer},
@@ -115,19 +130,28 @@ std::string MemoryPlan::text() {
                                     {"rescue copy", need.rescue},
                                     {"activations", need.activations}})
     if (bytes > 0) parts.push_back(fmt::format("{} {}", name, bytes_text(bytes)));
-  std::string line = fmt::format("{} needs about {} of memory beside program and data ({})", who,
-                                 bytes_text(need.total()), fmt::join(parts, ", "));
+  std::string line =
+      fmt::format("{} needs about {} of {}memory beside program and data ({})", who,
+                  bytes_text(need.total()), on_gpu_ ? "GPU " : "", fmt::join(parts, ", "));
   const experiment::Choice& method = experiment_.strategy;
   const methods::Holding held = holding(method, 0, ranks);
   if (const auto cuts = held.cuts(); !cuts.empty())
     line += fmt::format("; {}.cuts = {} of {} blocks", method.name, cuts, layout_.blocks.size());
   if (held.split() && method.settings.entries().contains("groups"))
     line += fmt::format("; {}.groups = {}", method.name, ranks / held.model_parallel);
-  for (const MemoryLimit& limit : limits_)
-    if (limit.counted(need) > limit.bytes)
-      return fmt::format("{}; that may not fit, because {} leaves it {}", line, limit.name,
-                         bytes_text(limit.bytes));
+  if (const MemoryLimit* limit = exceeded_limit())
+    return fmt::format("{}; that may not fit, because {} leaves it {}", line, limit->name,
+                       bytes_text(limit->bytes));
   return line;
+}
+
+void MemoryPlan::require_fit(const DeviceChoice& device, Neighbours neighbours, int ranks_on_node) {
+  on_gpu_ = device.gpu.has_value();
+  if (device.gpu)
+    return require_fit({{"the GPU", MemoryLimit::Covers::all, double(device.gpu->bytes)}},
+                       ranks_on_node);
+  nn::precision(experiment_.precision);  // `auto` has come to CPUs, which may lack it
+  require_fit(memory_limits(neighbours), ranks_on_node);
 }
 
 void MemoryPlan::require_fit(const std::vector<MemoryLimit>& limits, int ranks_on_node) {

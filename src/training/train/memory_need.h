@@ -10,6 +10,7 @@
 #include "training/data/dataset.h"
 #include "training/experiment/experiment.h"
 #include "training/nn/net.h"
+#include "training/train/device_choice.h"
 #include "training/train/memory_limits.h"
 
 namespace parajoule::train {
@@ -28,7 +29,13 @@ class MemoryPlan {
   /// to allocate exceeds a limit.
   void require_fit(const std::vector<MemoryLimit>& limits, int ranks_on_node);
 
+  /// The same with the limits of the chosen device.
+  void require_fit(const DeviceChoice& device, Neighbours neighbours, int ranks_on_node);
+  /// After `require_fit`: the limit that the estimate exceeds, if any.
+  const MemoryLimit* exceeded_limit();
+
  private:
+  int fullest_rank();
   methods::Holding holding(const experiment::Choice& method, int rank, int ranks) const;
   MemoryNeed certain(const experiment::Choice& method, int rank, int ranks) const;
   MemoryNeed expected(const experiment::Choice& method, int rank, int ranks);
@@ -41,6 +48,7 @@ class MemoryPlan {
   nn::Net net_;
   layout::Layout layout_;
   double element_bytes_;
+  bool on_gpu_ = false;
   bool chain_;  ///< whether its blocks can run one by one
   std::int64_t batch_, validation_samples_;
   std::optional<layout::Profile> profile_;

@@ -14,17 +14,21 @@ base::Seconds monotonic_now() {
   return base::Seconds(double(now.tv_sec)) + base::Seconds(double(now.tv_nsec) * 1e-9);
 }
 
+Phases::Phases() : clock_([](const Reached& reached) { reached(monotonic_now()); }) {}
+
 Phases::Span Phases::enter(Phase phase, std::optional<Part> part) {
   base::ensure(!open_, "a rank is in one phase at a time");
-  open_ = Open{phase, monotonic_now(), part};
+  open_ = true;
+  clock_([=, this](base::Seconds begin) { begun_ = {phase, begin, begin, part}; });
   return Span(*this);
 }
 
 void Phases::leave() {
-  const base::Seconds end = monotonic_now();
-  totals_[std::size_t(open_->phase)] += end - open_->begin;
-  ended_.push_back({open_->phase, open_->begin, end, open_->part});
-  open_.reset();
+  open_ = false;
+  clock_([this](base::Seconds end) {
+    totals_[std::size_t(begun_.phase)] += end - begun_.begin;
+    ended_.emplace_back(begun_).end = end;
+  });
 }
 
 std::vector<Phases::Interval> Phases::take() { return std::exchange(ended_, {}); }

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -60,6 +61,12 @@ class Phases {
     Phases* phases_;
   };
 
+  /// A clock tells the time of each call: at once, or later and in order (Device::when_done).
+  using Reached = std::function<void(base::Seconds)>;
+  using Clock = std::function<void(Reached)>;
+  Phases();
+  explicit Phases(Clock clock) : clock_(std::move(clock)) {}
+
   Span enter(Phase phase, std::optional<Part> part = {});
 
   /// Of all intervals that have ended since the start of the run.
@@ -72,15 +79,11 @@ class Phases {
   bool idle() const { return !open_; }
 
  private:
-  struct Open {
-    Phase phase;
-    base::Seconds begin;
-    std::optional<Part> part;
-  };
-
   void leave();
 
-  std::optional<Open> open_;
+  Clock clock_;
+  bool open_ = false;
+  Interval begun_{};  ///< the last of which the clock has told the beginning
   std::array<base::Seconds, phase_count> totals_{};
   std::vector<Interval> ended_;
 };

@@ -10,6 +10,19 @@
 namespace parajoule::train {
 namespace phases_test {
 
+TEST(Phases, TakeTheirTimesFromAClockThatAnswersLate) {
+  std::vector<Phases::Reached> marks;
+  Phases phases([&](Phases::Reached reached) { marks.push_back(std::move(reached)); });
+  phases.enter(Phase::forward).end();
+  phases.enter(Phase::backward).end();
+  EXPECT_TRUE(phases.idle());
+  EXPECT_TRUE(phases.take().empty());
+  for (std::size_t i = 0; i < marks.size(); ++i) marks[i](base::Seconds(double(i * i)));
+  EXPECT_EQ(phases.total(Phase::forward), base::Seconds(1));
+  EXPECT_EQ(phases.total(Phase::backward), base::Seconds(5));
+  EXPECT_EQ(phases.take().at(1).begin, base::Seconds(4));
+}
+
 TEST(Phases, KeepWhatTheyWereTold) {
   Phases phases;
   const base::Seconds begin = monotonic_now();

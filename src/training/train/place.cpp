@@ -22,9 +22,6 @@ Machine this_machine() {
           .gpu_files = meter::own_gpu_files()};
 }
 
-namespace {
-
-/// The texts of all ranks, in their order.
 std::vector<std::string> gathered(comm::Communicator& group, const std::string& own) {
   std::vector<double> sizes(std::size_t(group.size()));
   sizes[group.rank()] = double(own.size());
@@ -43,6 +40,8 @@ std::vector<std::string> gathered(comm::Communicator& group, const std::string& 
   }
   return texts;
 }
+
+namespace {
 
 /// The processors of the ranks of `node` together.
 std::vector<int> cores_of(comm::Communicator& group, const std::vector<int>& own, int node,

@@ -23,6 +23,9 @@ struct Machine {
 };
 Machine this_machine();
 
+/// Collective. The texts of all ranks, in their order.
+std::vector<std::string> gathered(comm::Communicator& group, const std::string& own);
+
 /// Where one rank is among all.
 struct Place {
   int nodes = 1;               ///< machines

@@ -209,6 +209,11 @@ void Recorder::found(std::string_view key, std::string_view value) {
   if (record_) put(store::Setting{std::string(key), std::string(value), "found"});
 }
 
+void Recorder::found_here(const std::map<std::string, std::string>& settings) {
+  for (const auto& [key, value] : settings)
+    stream_.waiting().settings.push_back({key, value, "found"});
+}
+
 void Recorder::step(store::Step row, const std::vector<Phases::Interval>& phases) {
   stream_.waiting().steps.push_back(row);
   this->phases(phases);

@@ -42,6 +42,8 @@ class Recorder {
   /// What was not set but found, and by rank 0: a row of the record's settings.
   void found(std::string_view key, std::string_view value);
 
+  /// The same of any rank. Rows replace earlier ones.
+  void found_here(const std::map<std::string, std::string>& settings);
   /// One step of this rank and the phases that ended since the last call. Does not wait.
   void step(store::Step row, const std::vector<Phases::Interval>& phases);
 
@@ -72,7 +74,8 @@ class Recorder {
   void fail(std::string_view why, store::State state = store::State::failed) noexcept;
 
   /// Seconds on the record's clock, on every rank.
-  base::Seconds now() const { return monotonic_now() - origin_; }
+  base::Seconds now() const { return time_of(monotonic_now()); }
+  base::Seconds time_of(base::Seconds monotonic) const { return monotonic - origin_; }
 
   /// Of all nodes so far, for the live line: on rank 0. Of other nodes as they last told.
   LiveEnergy energy() const;

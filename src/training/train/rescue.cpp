@@ -44,6 +44,8 @@ std::string without_rescue(const std::string& folder) {
 
 Rescue::Rescue(Job& job) : job_(job), keeps_(keeps_a_copy(job)) {
   buffers_.nest("model", nn::lend_buffers(job.net));
+  if (!on_cpus()) least_interval_ = std::chrono::minutes(1);  // A copy stops the GPU.
+  due_ = monotonic_now() + least_interval_;
 }
 
 void Rescue::keep(const Position& position) {
@@ -52,7 +54,7 @@ void Rescue::keep(const Position& position) {
 
 void Rescue::renew(const Position& position) {
   if (job_.held.split()) return;
-  if (job_.traits.one_model) {
+  if (job_.traits.one_model && on_cpus()) {
     base::Archive schedule;
     job_.rate.save(schedule);
     last_step_ = LastStep{position, buffers_.owning()};
@@ -63,6 +65,7 @@ void Rescue::renew(const Position& position) {
   if (job_.traits.pace == methods::Pace::own ? position.steps == 0
                                              : steps % job_.rounds.length != 0)
     return;
+  job_.device->drain();
   const base::Seconds before = time_of_this_thread();
   if (job_.worker.weights().finite() && job_.worker.buffers().finite()) {
     copy_.reset();
@@ -71,7 +74,8 @@ void Rescue::renew(const Position& position) {
     copy_ = std::move(lent);
   }
   constexpr double share_of_time = 0.005;
-  due_ = monotonic_now() + (time_of_this_thread() - before) / share_of_time;
+  due_ =
+      monotonic_now() + std::max(least_interval_, (time_of_this_thread() - before) / share_of_time);
 }
 
 std::optional<Checkpoint> Rescue::take() {

@@ -14,7 +14,8 @@ namespace parajoule::train {
 /// A failure in a step can leave weights partly summed or received, so what is saved is a copy from
 /// between two steps. Only two ranks keep one, because all others may wait while a rank copies:
 /// rank 0, and one on another node if there is any. If all ranks have one model, only the optimizer
-/// writes to the weights, and neither needs a copy. A split model cannot be rescued.
+/// writes to the weights, and neither needs a copy; but a GPU applies queued updates even if their
+/// all-reduce has failed. A split model cannot be rescued.
 class Rescue {
  public:
   explicit Rescue(Job& job);
@@ -38,6 +39,7 @@ class Rescue {
     base::Archive state;
   };
 
+  bool on_cpus() const { return job_.device->place() == base::Place::host; }
   void renew(const Position& position);
   std::optional<Checkpoint> take();
   std::optional<std::string> write(const Checkpoints& checkpoints, std::string_view advice);
@@ -47,6 +49,7 @@ class Rescue {
   std::optional<Checkpoint> copy_;
   base::Archive buffers_;  ///< lent by the net
   std::optional<LastStep> last_step_;
+  base::Seconds least_interval_{0};
   base::Seconds due_{0};
 };
 

@@ -299,7 +299,7 @@ TEST_F(SingleLosses, AreThoseOfSamplesThatWereDrawn) {
 
   double mean = 0;
   for (int i = 0; i < 10; ++i) mean += loss_of(chosen[std::size_t(i)]) / 10;
-  EXPECT_NEAR(job_->worker.loss_sum() / 10, mean, 1e-12);
+  EXPECT_NEAR(job_->worker.step_losses().sum().loss / 10, mean, 1e-12);
 }
 
 }  // namespace shares_test

@@ -38,10 +38,12 @@ data::Pass trial_batches(const Job& job) {
 /// the method, which would change the weights.
 base::Seconds communication_per_step(Job& job) {
   base::Seconds shortest = base::Seconds::max();
+  const auto trainers = job.device->world().group(job.trainers);
   for (int trial = 0; trial < 2; ++trial) {
     job.together->barrier();
     const base::Seconds begin = monotonic_now();
-    job.together->all_reduce(job.worker.gradients());
+    trainers->all_reduce(job.worker.gradients());
+    job.device->drain();
     shortest = std::min(shortest, monotonic_now() - begin);
   }
   const base::Settings& settings = job.experiment.strategy.settings;

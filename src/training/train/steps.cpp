@@ -65,10 +65,15 @@ void Steps::take_stretch(std::int64_t steps) {
   };
   while (goes_on()) take_step();
   const auto waiting = job_.phases.enter(Phase::exposed_communication);
-  std::array wishes{double(stop_), double(checkpoint_), double(run_.nan.lost())};
+  job_.device->drain();
+  const Standing late = std::exchange(counted_, {});
+  std::array wishes{double(stop_), double(checkpoint_), double(run_.nan.lost()), late.samples,
+                    late.loss};
   job_.together->all_reduce(base::Vector(std::span<double>(wishes)));
   stop_ = wishes[0] > 0;
   checkpoint_ = wishes[1] > 0;
+  at_.loss_samples += wishes[3];
+  at_.loss_sum += wishes[4];
   run_.nan.judge(wishes[2]);
 }
 
@@ -89,20 +94,18 @@ void Steps::take_step() {
   // Whoever asked for the stop may not wait until a slow rank has caught up.
   if (stop_ && ++steps_since_stop_ == 3 && !run_.nan.lost())
     if (const auto saved = run_.rescue.save_now(at_, run_.checkpoints)) run_.reporter.note(*saved);
-  Standing own;
   const bool takes = shares_.takes(own_step());
   if (takes) {
     compute();
-    const ModelWorker& worker = job_.worker;
-    const bool finite = std::isfinite(worker.loss_sum());
-    run_.nan.see(own_steps() + 1, finite);
-    if (finite) own = {double(worker.samples()), worker.loss_sum(), worker.wrong().value_or(0)};
+    count();
   }
+  Standing own = std::exchange(counted_, {});
   const base::Seconds now = monotonic_now();
   own.seconds = (now - std::exchange(stepped_, now)).count() / job_.together->size();
   at_.ahead.push_back(own);
   run_.nan.lost() ? run_.rescue.skip() : run_.rescue.keep(at_);
-  if (takes) record(job_.worker.samples());
+  if (takes) record();
+  job_.device->poll();
 }
 
 void Steps::compute() {
@@ -141,17 +144,31 @@ methods::Progress Steps::progress(std::int64_t samples) {
       .seed = experiment.seed};
 }
 
-void Steps::record(std::int64_t samples) {
-  const base::Seconds waited = job_.phases.total(Phase::exposed_communication);
-  const std::uint64_t sent = job_.group.traffic().bytes;
-  run_.recorder.step({.rank = run_.control.rank(),
-                      .step = own_steps() - 1,
-                      .seconds = run_.recorder.now(),
-                      .samples = samples,
-                      .loss = job_.worker.loss_sum() / double(samples),  // NaN without samples
-                      .sent_bytes = std::int64_t(sent - std::exchange(sent_, sent)),
-                      .waited = waited - std::exchange(waited_, waited)},
-                     job_.phases.take());
+/// A GPU delivers the loss some steps late. It then goes into the sum of a later step.
+void Steps::count() {
+  job_.device->when_done([this, step = own_steps(), losses = job_.worker.step_losses()](auto) {
+    const Standing own = losses.sum();
+    run_.nan.see(step + 1, std::isfinite(own.loss));
+    if (std::isfinite(own.loss))
+      counted_ = {counted_.samples + own.samples, counted_.loss + own.loss,
+                  counted_.wrong + own.wrong};
+  });
+}
+
+void Steps::record() {
+  job_.device->when_done([this, step = own_steps() - 1, losses = job_.worker.step_losses(),
+                          sent = job_.group.traffic().bytes](base::Seconds end) {
+    const Standing own = losses.sum();
+    const base::Seconds waited = job_.phases.total(Phase::exposed_communication);
+    run_.recorder.step({.rank = run_.control.rank(),
+                        .step = step,
+                        .seconds = run_.recorder.time_of(end),
+                        .samples = std::int64_t(own.samples),
+                        .loss = own.loss / own.samples,  // NaN without samples
+                        .sent_bytes = std::int64_t(sent - std::exchange(sent_, sent)),
+                        .waited = waited - std::exchange(waited_, waited)},
+                       job_.phases.take());
+  });
 }
 
 void Steps::absorb(const Standing& standing) {

@@ -28,7 +28,8 @@ class Steps {
   void take_step();
   void compute();
   methods::Progress progress(std::int64_t samples);
-  void record(std::int64_t samples);
+  void count();
+  void record();
   void absorb(const Standing& standing);
   void show();
   /// This rank's own position, in the epoch and in the run.
@@ -46,6 +47,7 @@ class Steps {
   bool stop_ = false, checkpoint_ = false;  ///< this rank's wishes; after a meeting, those of all
   bool interim_ = false;                    ///< An evaluation within the epoch is due.
   base::Seconds stepped_ = monotonic_now();
+  Standing counted_;  ///< losses that the device has delivered, and no sum has taken yet
   Pace pace_;
   base::Seconds waited_{0};  ///< exposed communication until the last step
   int steps_since_stop_ = 0;

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "parallel/comm/everyone.h"
+#include "training/train/device_choice.h"
 #include "training/train/epoch_end.h"
 #include "training/train/speeds.h"
 #include "training/train/steps.h"
@@ -17,8 +18,11 @@ namespace {
 
 void save_checkpoint(Training& run, Checkpoints::Need need) {
   const auto span = run.job.phases.enter(Phase::checkpoint);
+  run.job.device->drain();
   run.nan.check_weights(run.at.steps);
-  run.checkpoints.save(gather(run.job, run.at), need);
+  Checkpoint checkpoint = gather(run.job, run.at);
+  run.job.device->poll();
+  run.checkpoints.save(std::move(checkpoint), need);
 }
 
 bool anyone_stops(Training& run) {
@@ -100,6 +104,7 @@ Outcome conclude(Training& run, bool elastic) {
   if (run.done()) run.job.finish();
   save_checkpoint(run, Checkpoints::Need::now);
   record_staleness(run);
+  run.recorder.found_here(run.job.device->facts());
   if (run.done()) run.nan.fail_if_any_was_fenced();
   const char* by = elastic ? "a signal or a change of ranks" : "a signal";
   run.recorder.finish(
@@ -108,13 +113,36 @@ Outcome conclude(Training& run, bool elastic) {
   return {.stopped = !run.done(), .steps = run.at.steps, .record = run.recorder.path()};
 }
 
+/// The meters then take only the ranks' GPUs. A MIG instance keeps the name that NVML knows it by.
+Hardware narrowed(Hardware hardware, const DeviceChoice& choice) {
+  std::optional<std::string>& visible = hardware.machine.gpus.cuda;
+  if (choice.gpu && !visible.value_or("").starts_with("MIG-")) visible = choice.gpu->uuid;
+  return hardware;
+}
+
+std::unique_ptr<Job> make_job(const experiment::Experiment& experiment, comm::Communicator& world,
+                              const DeviceChoice& choice, Recorder& recorder) {
+  recorder.found("device_used", choice.gpu ? "cuda" : "cpu");
+  if (world.rank() == 0 && !choice.remark.empty())
+    recorder.note(store::Severity::note, choice.remark);
+  std::unique_ptr<Job> job;
+  explaining_gpu_errors(experiment, [&] {
+    job = std::make_unique<Job>(experiment, world,
+                                choice.gpu ? std::optional(choice.gpu->index) : std::nullopt);
+  });
+  recorder.found_here(job->device->facts());
+  return job;
+}
+
 /// With a `handover` it is one generation of an elastic run. The record says why it throws.
 Outcome run_rank(const experiment::Experiment& experiment, comm::Communicator& world,
                  Reporter& reporter, const AskedToStop& asked_to_stop, const Hardware& hardware,
                  Handover* handover) {
   const auto control = world.group(everyone(world));
-  Recorder recorder(experiment, *control, reporter, hardware);
-  Job job(experiment, world);
+  const DeviceChoice choice = choose_device(experiment, hardware.machine, *control);
+  Recorder recorder(experiment, *control, reporter, narrowed(hardware, choice));
+  const std::unique_ptr<Job> made = make_job(experiment, world, choice, recorder);
+  Job& job = *made;
   Training run{experiment, reporter, asked_to_stop, *control, recorder, job};
   if (output_for(*job.training) == nn::Output::tokens)
     recorder.found("tokens_per_sample", fmt::to_string(job.training->shape().width));
@@ -123,10 +151,13 @@ Outcome run_rank(const experiment::Experiment& experiment, comm::Communicator& w
   run.checkpoints.on_unwritten([&](auto why) { recorder.unwritten_checkpoint(why); });
   Elasticity elasticity(run, handover);
   try {
-    elasticity.begin();
-    share_by_speed(run);
-    loop(run, elasticity);
-    Outcome outcome = conclude(run, elasticity.on());
+    Outcome outcome;
+    explaining_gpu_errors(experiment, [&] {
+      elasticity.begin();
+      share_by_speed(run);
+      loop(run, elasticity);
+      outcome = conclude(run, elasticity.on());
+    });
     elasticity.hand_over();
     return outcome;
   } catch (const std::exception& error) {

@@ -21,6 +21,16 @@ nn::Replica allocate_replica(comm::Communicator& group, const layout::Layout& la
           .buffers = group.allocate(element, layout.buffer_count())};
 }
 
+Standing StepLosses::sum() const {
+  Standing all;
+  for (const auto& [samples, mean, wrong] : parts) {
+    all.samples += double(samples);
+    all.loss += mean.item<double>() * double(samples);
+    if (wrong.defined()) all.wrong += wrong.item<double>();
+  }
+  return all;
+}
+
 ModelWorker::ModelWorker(Parts parts) : parts_(std::move(parts)), blocks_(*this) {
   if (const methods::Parameters& replica = parts_.held.replica; !replica.weights.empty())
     backward_ = std::make_unique<nn::Gradients>(
@@ -34,9 +44,7 @@ base::Vector ModelWorker::spare() {
 void ModelWorker::begin_step(const data::Loader::Batch& batch, data::Axes axes,
                              const methods::Progress& progress) {
   progress_ = progress;
-  scored_ = 0;
-  loss_sum_ = 0;
-  if (wrong_) wrong_ = 0;
+  step_losses_ = {};
   decided_.reset();
   axes_ = axes;
   take(batch);
@@ -46,11 +54,14 @@ void ModelWorker::trial_pass(const data::Loader::Batch& batch, data::Axes axes) 
   const methods::Progress before = progress_;
   begin_step(batch, axes, {.samples = batch.count});
   compute_gradients();
+  parts_.device.drain();
   progress_ = before;
 }
 
 void ModelWorker::take(const data::Loader::Batch& batch) {
-  const BatchTensors made = tensors(batch, axes_, parts_.net.input(), weights().element());
+  const auto waiting = parts_.phases.enter(Phase::data_wait);
+  const BatchTensors made =
+      parts_.device.upload(tensors(batch, axes_, parts_.net.input(), weights().element()));
   inputs_ = made.inputs;
   targets_ = made.targets;
   indices_.assign(batch.indices.begin(), batch.indices.end());
@@ -58,7 +69,7 @@ void ModelWorker::take(const data::Loader::Batch& batch) {
 
 base::Vector ModelWorker::losses() {
   if (losses_.empty()) {
-    losses_ = parts_.group.allocate(base::Element::float64, std::size_t(parts_.samples));
+    losses_ = parts_.host.allocate(base::Element::float64, std::size_t(parts_.samples));
     losses_.fill(std::numeric_limits<double>::infinity());
   }
   return losses_;
@@ -66,15 +77,16 @@ base::Vector ModelWorker::losses() {
 
 void ModelWorker::keep_losses(const at::Tensor& outputs) {
   if (losses_.empty()) return;
-  const at::Tensor single = parts_.task.losses(outputs, targets_).contiguous();
+  const at::Tensor single = parts_.task.losses(outputs, targets_).cpu().contiguous();
   const std::span all = losses_.as<double>();
   for (std::size_t i = 0; i < indices_.size(); ++i)
     all[std::size_t(indices_[i])] = single.data_ptr<double>()[i];
 }
 
 void ModelWorker::draw(std::span<const std::int64_t> samples) {
-  const auto waiting = parts_.phases.enter(Phase::data_wait);
+  auto waiting = parts_.phases.enter(Phase::data_wait);
   const data::Loader::Batch batch = parts_.batches.draw(samples);
+  waiting.end();
   progress_.samples = batch.count;
   take(batch);
 }
@@ -128,14 +140,15 @@ at::Tensor ModelWorker::forward(methods::PassHooks& watch) {
 
 at::Tensor ModelWorker::loss_of(const at::Tensor& outputs, const at::Tensor& targets) {
   at::Tensor loss = parts_.task.loss(outputs, targets);
-  scored_ += targets.size(0);
-  loss_sum_ += loss.item<double>() * double(targets.size(0));
   keep_losses(outputs);
-  if (const auto wrong = parts_.task.wrong(outputs, targets)) wrong_ = wrong_.value_or(0) + *wrong;
-  if (parts_.fault.spoils_loss(progress_.step)) {
+  if (parts_.fault.spoils_loss(progress_.step))
     loss = loss * std::numeric_limits<double>::quiet_NaN();
-    loss_sum_ = std::numeric_limits<double>::quiet_NaN();
-  }
+  const auto to_host = [](const at::Tensor& number) {
+    return number.defined() ? number.detach().to(at::device(at::kCPU), /*non_blocking=*/true)
+                            : number;
+  };
+  step_losses_.parts.push_back(
+      {targets.size(0), to_host(loss), to_host(parts_.task.wrong(outputs, targets))});
   return loss;
 }
 
@@ -175,8 +188,19 @@ double ModelWorker::of_whole_model(double own) {
 
 /// The small term is that of PyTorch's clip_grad_norm_. A gradient that is not finite stays so.
 void ModelWorker::clip(base::Vector gradients) {
+  if (gradients.place() == base::Place::device) return clip_on_gpu(gradients);
   const double norm = std::sqrt(of_whole_model(gradients.dot(gradients))) + 1e-6;
   if (norm > parts_.clip_norm.value()) gradients.scale(*parts_.clip_norm / norm);
+}
+
+/// The norm stays on the GPU, so the host does not wait for it.
+void ModelWorker::clip_on_gpu(base::Vector gradients) {
+  if (squared_norm_.empty()) squared_norm_ = parts_.group.allocate(base::Element::float64, 1);
+  const at::Tensor values = nn::view(gradients, {std::int64_t(gradients.count())});
+  const at::Tensor square = nn::view(squared_norm_, {});
+  square.copy_(values.norm()).square_();
+  if (parts_.held.split()) parts_.group.all_reduce(squared_norm_);
+  values.mul_((parts_.clip_norm.value() / (square.sqrt() + 1e-6)).clamp_max(1));
 }
 
 bool ModelWorker::takes_step(base::Vector gradients) {

@@ -19,8 +19,9 @@
 #include "training/nn/precision.h"
 #include "training/nn/replica.h"
 #include "training/nn/task.h"
-#include "training/train/batch_tensors.h"
+#include "training/train/agreement.h"
 #include "training/train/batches.h"
+#include "training/train/device.h"
 #include "training/train/fault.h"
 #include "training/train/model_blocks.h"
 #include "training/train/phases.h"
@@ -32,10 +33,24 @@ namespace parajoule::train {
 nn::Replica allocate_replica(comm::Communicator& group, const layout::Layout& layout,
                              base::Element element);
 
+/// The losses of a step, on their way to the host.
+struct StepLosses {
+  struct Part {
+    std::int64_t samples;
+    at::Tensor mean, wrong;
+  };
+  std::vector<Part> parts;
+
+  /// Their sum, which may be NaN. The device must have finished the step.
+  Standing sum() const;
+};
+
 class ModelWorker final : public methods::Worker {
  public:
   struct Parts {
     comm::Communicator& group;
+    comm::Communicator& host;  ///< the same ranks, with memory on the host
+    Device& device;
     nn::Net& net;  ///< bound to the replica, if the rank holds one
     const methods::Held& held;
     base::Vector buffers;
@@ -68,11 +83,8 @@ class ModelWorker final : public methods::Worker {
   void save(base::Archive& archive) const;
   void load(const base::Archive& archive);
 
-  /// Of the step: samples whose loss this rank has computed; the sum
-  /// over them of the loss, and how many first guesses are wrong, if the task guesses.
-  std::int64_t samples() const { return scored_; }
-  double loss_sum() const { return loss_sum_; }
-  std::optional<double> wrong() const { return wrong_; }
+  /// Those that this rank has computed in this step.
+  const StepLosses& step_losses() const { return step_losses_; }
 
   base::Vector weights() override { return parts_.held.own.weights; }
   base::Vector gradients() override { return parts_.held.own.gradients; }
@@ -106,6 +118,7 @@ class ModelWorker final : public methods::Worker {
   void check_gradients(const std::vector<std::string>& without_gradient) const;
   double of_whole_model(double own);
   void clip(base::Vector gradients);
+  void clip_on_gpu(base::Vector gradients);
   bool takes_step(base::Vector gradients);
 
   Parts parts_;
@@ -118,9 +131,8 @@ class ModelWorker final : public methods::Worker {
   data::Axes axes_ = data::Axes::channels_first;
   base::Vector losses_;                         ///< of each sample, once a method has asked
   std::optional<nn::LossScale::Step> decided_;  ///< of this step, once it is known
-  std::int64_t scored_ = 0;
-  double loss_sum_ = 0;
-  std::optional<double> wrong_;
+  StepLosses step_losses_;
+  base::Vector squared_norm_;  ///< one number on the GPU
 };
 
 }  // namespace parajoule::train

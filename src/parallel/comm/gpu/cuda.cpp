@@ -16,9 +16,11 @@ constexpr int host_to_device = 1, capability_major = 75;
 constexpr unsigned stream_non_blocking = 1, event_blocking_sync = 1, event_disable_timing = 2;
 
 /// cudaDeviceProp has begun like this since CUDA 10, and has about 1,000 bytes.
-struct alignas(8) Properties {
+struct Properties {
   std::array<char, 256> name;
   std::array<unsigned char, 16> uuid;
+  std::array<char, 12> windows_identifiers;
+  std::size_t bytes;
   std::array<char, 8000> rest;
 };
 
@@ -67,6 +69,13 @@ base::Error failure(const std::string& text) {
   return {base::Fault::environment, fmt::format("CUDA has failed: {}; {}", text, remedy)};
 }
 
+bool finds_gpu() {
+  constexpr const char* driver = "cudaDriverGetVersion";
+  if (dlsym(RTLD_DEFAULT, driver) == nullptr || version_of(driver) == 0) return false;
+  int count = 0;
+  return status_of("cudaGetDeviceCount", &count) == insufficient_driver || count > 0;
+}
+
 int gpu_count() {
   const auto refuse = [](const std::string& why) {
     throw base::Error(base::Fault::environment, why);
@@ -89,7 +98,11 @@ int gpu_count() {
 Description describe(int gpu) {
   Properties properties{};
   call("cudaGetDeviceProperties", &properties, gpu);
-  Description found{.name = properties.name.data(), .uuid = "GPU", .generation = 0};
+  Description found{.index = gpu,
+                    .name = properties.name.data(),
+                    .uuid = "GPU",
+                    .generation = 0,
+                    .bytes = properties.bytes};
   std::span<const unsigned char> left = properties.uuid;
   for (const std::size_t bytes : {4, 2, 2, 2, 6}) {
     found.uuid += fmt::format("-{:02x}", fmt::join(left.first(bytes), ""));

@@ -19,13 +19,17 @@ void* function(const char* name);
 /// The error for CUDA's message `text`, with a remedy. All calls below throw these.
 base::Error failure(const std::string& text);
 
+/// Whether CUDA is loaded and finds a GPU, or at least a driver that is too old to tell.
+bool finds_gpu();
 /// The visible GPUs, at least one. Like `describe`, it makes no context.
 int gpu_count();
 
 struct Description {
+  int index;  ///< among the visible ones
   std::string name;
   std::string uuid;  ///< as NVML writes it
   int generation;    ///< the major number of the compute capability
+  std::size_t bytes;
 };
 Description describe(int gpu);
 

@@ -1,0 +1,71 @@
+#pragma once
+
+// What a rank computes on.
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "parallel/comm/communicator.h"
+#include "training/experiment/experiment.h"
+#include "training/train/batch_tensors.h"
+#include "training/train/phases.h"
+
+namespace parajoule::train {
+
+/// A device may still be working on what it was given some steps ago.
+class Device {
+ public:
+  virtual ~Device() = default;
+
+  virtual base::Place place() const = 0;
+  /// All ranks. Its vectors are on this device.
+  virtual comm::Communicator& world() = 0;
+  /// Zeros that no other rank needs. They live as long as this object.
+  virtual base::Vector allocate(base::Element element, std::size_t count) = 0;
+  /// The batch on this device, for use until the next call.
+  virtual BatchTensors upload(const BatchTensors& batch) = 0;
+
+  /// Gives `reached` the time at which the device finished its work so far: at once, or in a later
+  /// `poll`. Calls keep their order.
+  virtual void when_done(Phases::Reached reached) = 0;
+  /// Both throw if the device or its communication has failed. `drain` waits for all work.
+  virtual void poll() = 0;
+  virtual void drain() = 0;
+
+  /// Settings for the record.
+  virtual std::map<std::string, std::string> facts() const = 0;
+};
+
+class Cpu final : public Device {
+ public:
+  explicit Cpu(comm::Communicator& world) : world_(world) {}
+
+  base::Place place() const override { return base::Place::host; }
+  comm::Communicator& world() override { return world_; }
+  base::Vector allocate(base::Element element, std::size_t count) override {
+    return {blocks_.emplace_back(count * base::bytes_of(element)).data(), count, element};
+  }
+  BatchTensors upload(const BatchTensors& batch) override { return batch; }
+  void when_done(Phases::Reached reached) override { reached(monotonic_now()); }
+  void poll() override {}
+  void drain() override {}
+  std::map<std::string, std::string> facts() const override { return {}; }
+
+ private:
+  comm::Communicator& world_;
+  std::deque<std::vector<std::byte>> blocks_;
+};
+
+/// Collective. Makes `gpu` the calling thread's.
+std::unique_ptr<Device> open_gpu(int gpu, const experiment::Experiment& experiment,
+                                 comm::Communicator& host);
+
+/// Runs `work`, and turns libtorch's errors about a GPU into one line with a remedy.
+void explaining_gpu_errors(const experiment::Experiment& experiment,
+                           const std::function<void()>& work);
+
+}  // namespace parajoule::train

@@ -1,0 +1,35 @@
+#pragma once
+
+// What the key `device` comes to on the machines of a run.
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "parallel/comm/gpu/cuda.h"
+#include "training/experiment/experiment.h"
+#include "training/train/place.h"
+
+namespace parajoule::train {
+
+struct DeviceChoice {
+  std::optional<comm::cuda::Description> gpu = {};  ///< none: the CPUs
+  std::string remark = {};                          ///< why a GPU stands idle
+};
+
+/// Throws Error{usage} for settings that the experiment's device cannot have on any machine.
+void check_device(const experiment::Experiment& experiment);
+
+/// Whether this process may use an NVIDIA GPU, even if this build or the driver cannot.
+bool has_gpu(const Machine& machine);
+/// Throws Error{environment} with a remedy if there is none that libtorch can use.
+std::vector<comm::cuda::Description> usable_gpus();
+
+/// The choice of the last of `ranks` that this process is going to start on its machine.
+DeviceChoice choose_device(const experiment::Experiment& experiment, const Machine& machine,
+                           int ranks);
+/// Collective. Either all ranks get a GPU or none does, and all throw alike.
+DeviceChoice choose_device(const experiment::Experiment& experiment, const Machine& machine,
+                           comm::Communicator& world);
+
+}  // namespace parajoule::train
