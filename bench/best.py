@@ -4,13 +4,12 @@
     bench/best.py BUILD [--models mlp vgg decoder] [--settings host 1gbit 100mbit memory]
                         [--rounds 1] [--keep FOLDER]
 
-All rankings are written before the first training. The two networks need root. The setting `memory`
-has larger models on one host. Its limit is not enforced, but compared with the recorded resident
-peaks, which also count the pages of the other rank that a rank has touched.
+All rankings are written before the first training. The setting `memory` has larger models on one host,
+and trains each row once more with each rank in a control group. It and the two networks need root.
+Resident peaks also count shared libraries and touched pages of the other rank; the groups do not.
 
 The status is 1 unless the first row is within 10 % of the fastest in five settings of six, the median
-error is at most 15 %, all rows of a setting have the same loss, and all fit a limit that synchronous
-exceeds.
+error is at most 15 %, all rows of a setting have the same loss, and all finish within the limit.
 """
 
 from __future__ import annotations
@@ -30,6 +29,7 @@ import tomllib
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from memory_cgroup import runs_within
 from split import DECODER, MLP, VGG, Case, on_both_hosts
 from without_mpi import HERE, step_seconds
 
@@ -45,6 +45,7 @@ LARGE = {"mlp": MLP._replace(options={"hidden": [1536] * 12}),
              options=DECODER.options | {"layers": 10, "width": 480, "context": 16}, shape=(1, 1, 16))}
 LINKS = {"host": "host", "1gbit": "1gbit", "100mbit": "100mbit", "memory": "host"}  # by setting
 PROGRAM_BYTES = 300e6  # what `--best` allows for program and data
+LIBRARY_BYTES = 150e6  # of those: libraries in the page cache, which a new group is not charged for
 LIMIT_PER_WEIGHT = 12  # AdamW needs 16 bytes in a replica, and 8 in each of two equal shards.
 TRAINING_SECONDS, FEWEST_STEPS, MOST_STEPS = 2.5, 6, 48
 INSIDE = "--on-both-hosts"  # how this script calls itself under two_hosts.sh
@@ -133,16 +134,27 @@ def steps_of(row: dict[str, Any]) -> int:
     return max(FEWEST_STEPS, min(MOST_STEPS, int(TRAINING_SECONDS / row["seconds_per_step"])))
 
 
-def train(program: str, ranking: Ranking, name: str, steps: int) -> Run:
+def training(program: str, ranking: Ranking, name: str, steps: int) -> list[str]:
     """All rows get the same data, whose epoch just outlasts them, so that evaluation is short."""
     case = ranking.case
     samples = 2e6 / case.options["context"] if case.model == "gpt2" else 60000
     fraction = (max(map(steps_of, ranking.rows)) + 2) * 2 * case.batch / samples
+    return [program, "train", f"{ranking.folder}/{name}.toml", f"--set=steps={steps}",
+            f"--set=data_fraction={fraction}"]
+
+
+def fits(program: str, ranking: Ranking, name: str) -> bool:
+    with tempfile.TemporaryDirectory() as folder:
+        return runs_within(int(ranking.limit - LIBRARY_BYTES), 2, [
+            *training(program, ranking, name, FEWEST_STEPS), f"--set=records={folder}/records",
+            f"--set=checkpoints={folder}"])
+
+
+def train(program: str, ranking: Ranking, name: str, steps: int) -> Run:
     folder = Path(tempfile.mkdtemp(prefix=f"{name}-", dir=ranking.folder))
     with tempfile.TemporaryDirectory() as checkpoints:
         on_two_ranks(LINKS[ranking.setting],
-                     [program, "train", f"{ranking.folder}/{name}.toml", f"--set=steps={steps}",
-                      f"--set=data_fraction={fraction}", f"--set=records={folder}/records",
+                     [*training(program, ranking, name, steps), f"--set=records={folder}/records",
                       f"--set=checkpoints={checkpoints}"])
     with contextlib.closing(sqlite3.connect(next(folder.glob("records/*.db")))) as record:
         loss, = record.execute("SELECT avg(loss) FROM step WHERE step = 2").fetchone()
@@ -163,16 +175,13 @@ def compare(program: str, ranking: Ranking, count: int) -> Outcome:
               f"{row['description']}")
         times.append(seconds)
         errors.append(abs(error))
-        if peak > ranking.limit:
-            faults.append(f"row {row['row']} exceeds the memory limit")
+        if ranking.setting == "memory" and not fits(program, ranking, f"row{row['row']}"):
+            faults.append(f"row {row['row']} ran out of memory")
         faults += [f"the loss is {run.loss} in row {row['row']}, but {loss} in the first"
                    for run in runs if not math.isclose(run.loss, loss, rel_tol=1e-3)]
     if ranking.setting == "memory":
-        peak = train(program, ranking, "plain", 3).peak
-        print(f"limit {ranking.limit / 1e6:.0f} MB, compared with resident peaks and not enforced; "
-              f"synchronous has {peak / 1e6:.0f} MB")
-        if peak <= ranking.limit:
-            faults.append("the memory limit does not exclude synchronous")
+        print(f"under the limit of {ranking.limit / 1e6:.0f} MB, synchronous, said not to fit,",
+              "finishes" if fits(program, ranking, "plain") else "runs out of memory")
     ratio = times[0] / min(times)
     print(f"first row / fastest: {ratio:.2f}", flush=True)
     return Outcome(ratio, errors, [f"{ranking.folder.name}: {fault}" for fault in faults])

@@ -246,7 +246,7 @@ TEST(Experiment, KeysOfOtherToolsLeadToTheRealOnes) {
   EXPECT_THAT(refusal("lr = 0.1"), EndsWith("unknown key; did you mean 'learning_rate'?"));
   EXPECT_THAT(refusal("", {.set = {"batch_size=8"}}),
               EndsWith("did you mean 'local_batch_size' or 'global_batch_size'?"));
-  EXPECT_THAT(refusal("device = \"cuda\""), HasSubstr("training runs on CPUs"));
+  EXPECT_THAT(refusal("gpus = 2"), HasSubstr("`ranks` is the number of GPUs"));
   EXPECT_EQ(as_setting("--epochs=3"), "; write --set epochs=3");
   EXPECT_EQ(as_setting("--learning-rate"), "; write --set learning_rate=VALUE");
   EXPECT_EQ(as_setting("--lr"), "; write --set learning_rate=VALUE");
