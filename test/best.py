@@ -162,6 +162,26 @@ class Rankings(Simulations):
         self.assertLess(tomllib.loads(self.program(*words))["evaluation_batch_size"], 500)
         self.assertIn("its own profile", self.program(*words, "--set=vgg16.width=8", status=2))
 
+    def test_batch_sizes_must_agree_under_the_given_method(self):
+        self.write("e.toml", "ranks = 4\nglobal_batch_size = 12\nlocal_batch_size = 4\n")
+        refusal = self.simulate("--best", status=2)
+        self.assertIn("leave out one", refusal)
+        self.assertEqual(refusal, self.simulate(status=2))
+        for agreeing in (["--ranks=3"], ["--set=method=bsp", "--set=servers=1"]):
+            self.assertEqual(tomllib.loads(self.simulate("--best", "--write=1", *agreeing))["global_batch_size"], 12)
+
+    def test_written_values_have_the_type_of_their_key(self):
+        given = ["text.path=2024", "text.validation=true", "text.ending=.010", "images.size=32", "resnet20.norm=\"group\""]
+        written = tomllib.loads(self.simulate("--best", "--write=1", "--ranks=1", *(f"--set={one}" for one in given)))
+        self.assertEqual(written["text"], {"path": "2024", "validation": "true", "ending": ".010"})
+        self.assertEqual((written["images"], written["resnet20"]), ({"size": 32}, {"norm": "group"}))
+
+    def test_only_a_ranking_needs_a_device_for_each_rank(self):
+        self.machine(devices=2)
+        self.assertRegex(self.simulate("--best", "--set=ranks_per_node=4", status=2), r"^.*ranks_per_node = 4: .* has 2;.*\n$")
+        self.best("--set=ranks_per_node=4", "--ranks=2")
+        self.assertAlmostEqual(self.step("--set=ranks_per_node=4"), 0.384, 3)
+
     def test_mistakes_get_one_line(self):
         self.assertRegex(self.simulate("--best", "--ranks=8192", "--set=local_batch_size=1", status=2), r"^.*up to 4096.*\n$")
         for times, cause in [("", "is missing"), ("forward_seconds = [1, -1],", "at least 0"),
@@ -184,6 +204,11 @@ class Times(Simulations):
         within = ["--prefetch=0", "--set=local_batch_size=16"]
         self.assertAlmostEqual(self.step(*within, "--set=overlap=none"), 1 + 0.384 + 0.32, 4)
         self.assertAlmostEqual(self.step(*within, "--set=method=lsgd"), 1 + 0.384, 4)
+
+    def test_a_given_time_grows_with_the_batch_of_a_proposal(self):
+        self.machine(network=1e5)
+        self.profile(width=1000000)
+        self.assertIn("a single device takes only 4.444 s", self.best("--pass-seconds=1.111")["answer"])
 
     def test_scattered_stages_share_the_ports(self):
         self.machine(network=1e5, devices=2)

@@ -1,5 +1,5 @@
 if(PARAJOULE_PROGRAM)  # the libraries for other programs read no such files
-  set(toml toml.cpp toml_table.cpp)
+  set(toml toml.cpp toml_string.cpp toml_table.cpp)
 endif()
 # Compiled one by one, so that a library for other programs links only those that it calls.
 set(system archive_views.cpp descriptor.cpp isolated.cpp process.cpp shared_library.cpp)

@@ -44,7 +44,7 @@ std::string without_a_row(const Answer& answer) {
   if (!smallest) return "No plan was found: " + answer.ranking.excluded.at(0).reason + ".";
   const double batch = smallest->limits.largest_batch;
   return fmt::format("Nothing fits in a device's {}: the smallest, {}, needs {} (simulated). {}",
-                     amount(memory, "B"), smallest->proposal.family,
+                     amount(memory, "B"), smallest->proposal.family.description(),
                      amount(smallest->outcome.peak_bytes, "B"),
                      batch >= 1 ? fmt::format("It would fit with local_batch_size = {:.0f}.", batch)
                      : answer.experiment.rehearsal.plan.overheads.evaluation_batch_size > 1
@@ -198,9 +198,9 @@ std::string Answer::sentence() const {
                      !question.planner.empty() ? "plan of " + question.planner
                      : question.by_energy      ? "way with the least energy"
                                                : "fastest way",
-                     ranks > 1 ? fmt::format(" on {} ranks", ranks) : "", first.proposal.family,
-                     step_time(first.outcome.per_step), amount(first.energy.value, "J"),
-                     bound_of(first));
+                     ranks > 1 ? fmt::format(" on {} ranks", ranks) : "",
+                     first.proposal.family.description(), step_time(first.outcome.per_step),
+                     amount(first.energy.value, "J"), bound_of(first));
 }
 
 std::string Answer::text(terminal::Look look, std::size_t columns) const {

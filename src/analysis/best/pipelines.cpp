@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <bit>
 #include <cmath>
 
 #include "analysis/simulate/block_times.h"
@@ -52,21 +51,6 @@ planners::Problem problem_of(const simulate::Rehearsal& rehearsal) {
   return problem;
 }
 
-/// PyTorch needs equal microbatches, and one for each stage.
-std::vector<int> microbatch_counts(const planners::Problem& problem, bool pytorch) {
-  const int ranks = problem.cluster.devices;
-  const auto batch = std::int64_t(problem.batch);
-  std::vector<int> counts;
-  for (int count = 1; count <= std::min(1024, most_work / ranks) && count <= batch; ++count)
-    if (pytorch
-            ? batch % (std::int64_t(count) * problem.replicas) == 0 &&
-                  count * problem.replicas >= ranks
-            : std::has_single_bit(unsigned(count)) || (count % 3 == 0 && batch % count == 0 &&
-                                                       std::has_single_bit(unsigned(count / 3))))
-      counts.push_back(count);
-  return counts;
-}
-
 struct Planned {
   double makespan;
   methods::PipelineOptions options;
@@ -74,10 +58,11 @@ struct Planned {
 
 /// Tries more and more microbatches, until two numbers in a row have gained nothing.
 void add_plans(std::vector<Planned>& all, const Planner& planner, planners::Problem problem,
-               bool pytorch) {
+               const methods::Proposer& proposer) {
   double least = planners::never;
   int in_vain = 0;
-  for (const int count : microbatch_counts(problem, pytorch)) {
+  const int most = std::min(1024, most_work / problem.cluster.devices);
+  for (const int count : proposer.microbatch_counts(problem.replicas, most)) {
     problem.microbatches = count;
     const std::optional<planners::Plan> plan = planner.plan(problem);
     if (!plan || (problem.recompute && plan->stages.size() == 1)) continue;
@@ -121,6 +106,7 @@ std::span<const Planner> all_planners() {
 }
 
 std::vector<methods::PipelineOptions> planned_pipelines(const Planner& planner,
+                                                        const methods::Proposer& proposer,
                                                         const simulate::Rehearsal& rehearsal,
                                                         const layout::Profile& profile,
                                                         bool tight) {
@@ -128,16 +114,11 @@ std::vector<methods::PipelineOptions> planned_pipelines(const Planner& planner,
   const int ranks = rehearsal.ranks,
             most_stages = profile.no_chain.empty() ? int(problem.blocks.size()) : 1;
   std::vector<Planned> plans;
-  // A single stage is always planned, because the planners' formulas ignore its overlap.
-  std::vector<int> replicas{ranks};
-  for (int stages = 2; profile.pytorch && stages <= most_stages; ++stages)
-    if (ranks % stages == 0) replicas.push_back(ranks / stages);
-  if (!profile.pytorch) replicas.push_back(0);
   for (const bool recompute : {false, true}) {
-    for (const int count : replicas) {
+    for (const int count : proposer.replica_counts(most_stages)) {
       problem.replicas = count;
       problem.recompute = recompute;
-      add_plans(plans, planner, problem, profile.pytorch);
+      add_plans(plans, planner, problem, proposer);
     }
     // Recomputation adds about a sixth to the passes of two stages, and more to those of more.
     const double least = 7.0 / 6 * rehearsal.plan.pass().count();
@@ -162,7 +143,7 @@ std::vector<methods::PipelineOptions> planned_pipelines(const Planner& planner,
     if (stages == 1 || ++several > 3) continue;
     choose(options);
     options.order = planner.order;
-    if (!profile.pytorch) choose(options);
+    if (proposer.offers_order(options.order)) choose(options);
     if (2 * stages <= problem.blocks.size() && options.microbatches % int(stages) == 0)
       choose(interleaved(options, problem));
   }

@@ -21,6 +21,7 @@ std::span<const Planner> all_planners();
 /// The few pipelines that are worth simulating, the most promising first; none if none fits. A
 /// model that is no chain gets one stage. `tight`: memory is short, so recomputation may pay.
 std::vector<methods::PipelineOptions> planned_pipelines(const Planner& planner,
+                                                        const methods::Proposer& proposer,
                                                         const simulate::Rehearsal& rehearsal,
                                                         const layout::Profile& profile, bool tight);
 

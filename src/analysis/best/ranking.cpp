@@ -30,7 +30,7 @@ class Ranker {
     if (!question_.planner.empty()) {
       rows_.clear();
       tried_.clear();
-      result_.excluded.clear();
+      refusals_.clear();
     } else if (at_.ranks > 1) {
       for (const methods::Proposal& proposal : proposer_.sharded()) consider(proposal);
       consider_servers();
@@ -39,16 +39,23 @@ class Ranker {
     }
     consider_pipelines();
     select();
+    for (const auto& [family, reason] : refusals_)
+      result_.excluded.push_back({family.description(), reason});
     return result_;
   }
 
  private:
+  struct Refusal {
+    methods::Family family;
+    std::string reason;
+  };
+
   bool fits(const Row& row) const { return row.outcome.peak_bytes <= given_.machine.memory_bytes; }
   bool tight() const { return !result_.plain || !fits(*result_.plain); }
   double cost(const Row& row) const { return row.cost(question_.by_energy); }
-  void exclude(const std::string& what, const std::string& reason) {
-    if (std::ranges::count(result_.excluded, what, &Excluded::description) == 0)
-      result_.excluded.push_back({what, reason});
+  void exclude(methods::Family family, const std::string& reason) {
+    if (std::ranges::count(refusals_, family, &Refusal::family) == 0)
+      refusals_.push_back({family, reason});
   }
   std::string no_chain() const { return "the model is no chain of blocks: " + profile_.no_chain; }
 
@@ -95,15 +102,15 @@ class Ranker {
     if (const Row row = simulated(proposal); fits(row)) result_.alone = row;
   }
 
-  std::vector<Row>::iterator find(const std::string& family) {
+  std::vector<Row>::iterator find(methods::Family family) {
     return std::ranges::find(rows_, family, [](const Row& row) { return row.proposal.family; });
   }
 
   /// Servers are taken from the ranks: the number nearest to the lemma's that leaves equal batches.
   void consider_servers() {
     constexpr int most_ranks = 64;
-    if (profile_.pytorch) return;
-    const std::string family = proposer_.with_servers(1).family;
+    if (!proposer_.offers_servers()) return;
+    const methods::Family family{methods::Family::Kind::servers};
     if (given_.plan.clips)
       return exclude(family, "they clip each rank's gradient, which changes the result");
     if (at_.ranks > most_ranks)
@@ -120,32 +127,32 @@ class Ranker {
   }
 
   void consider_pipelines() {
-    if (!profile_.no_chain.empty()) exclude("pipelines", no_chain());
-    if (!profile_.no_chain.empty() && !profile_.pytorch) return;
+    const methods::Family family{methods::Family::Kind::any_pipeline};
+    if (!profile_.no_chain.empty()) exclude(family, no_chain());
+    if (!profile_.no_chain.empty() && proposer_.accumulation_needs_chain()) return;
     const bool alone = !question_.planner.empty();
     bool any = false, staged = false;
     for (const Planner& planner : all_planners()) {
       if (alone && planner.name != question_.planner) continue;
       for (const methods::PipelineOptions& options :
-           planned_pipelines(planner, given_, profile_, tight())) {
+           planned_pipelines(planner, proposer_, given_, profile_, tight())) {
         any = true;
         staged = staged || !options.cuts.empty();
         if (!alone || options.order != "interleaved")
           consider(proposer_.pipelined(options), planner.name);
       }
     }
-    const bool uneven = profile_.pytorch && at_.global_batch_size % at_.ranks != 0;
     if (!any)
-      exclude("pipelines", uneven ? "no plan divides the batch equally and fits in memory"
-                                  : "no plan fits in memory");
+      exclude(family, proposer_.can_divide_batch()
+                          ? "no plan fits in memory"
+                          : "no plan divides the batch equally and fits in memory");
     if (!staged && at_.ranks > 1)
-      exclude("pipelines", "none was found that fits and beats a single stage");
+      exclude(family, "none was found that fits and beats a single stage");
   }
 
   /// Plain data parallelism always has a row, and the first unless another gains 2 %.
   void select() {
-    std::erase_if(result_.excluded,
-                  [&](const Excluded& one) { return find(one.description) != rows_.end(); });
+    std::erase_if(refusals_, [&](const Refusal& one) { return find(one.family) != rows_.end(); });
     const auto is_plain = [&](const Row& row) {
       return result_.plain && row.proposal.family == result_.plain->proposal.family;
     };
@@ -185,6 +192,7 @@ class Ranker {
   methods::Proposer proposer_;
   std::set<std::pair<std::string, decltype(methods::Proposal::settings)>> tried_;
   std::vector<Row> rows_;
+  std::vector<Refusal> refusals_;
   Ranking result_;
 };
 
@@ -206,11 +214,21 @@ void check_size(const simulate::Rehearsal& given, const layout::Profile& profile
                       "the profile has no parameters, so there is nothing to train");
 }
 
+void check_devices(const simulate::Rehearsal& given) {
+  if (std::min(given.ranks, given.ranks_per_node) > given.machine.devices)
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("ranks_per_node = {}: --best and --planner need a device for each rank, and a "
+                    "node of this machine has {}; lower it or leave it out",
+                    given.ranks_per_node, given.machine.devices));
+}
+
 }  // namespace
 
 Ranking rank(const Question& question, const simulate::Experiment& given,
              const layout::Profile& profile, const Variant& variant) {
   check_size(given.rehearsal, profile);
+  check_devices(given.rehearsal);
   return Ranker(question, given.rehearsal, profile, variant).run();
 }
 

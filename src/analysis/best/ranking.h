@@ -45,7 +45,7 @@ struct Ranking {
 /// Makes the user's experiment with a proposal's method. Throws Error{usage} if they conflict.
 using Variant = std::function<simulate::Experiment(const methods::Proposal&)>;
 
-/// Throws Error{usage} beyond the limits on ranks, layers and samples.
+/// Throws Error{usage} beyond the limits on ranks, layers and samples, or if ranks share a device.
 Ranking rank(const Question& question, const simulate::Experiment& given,
              const layout::Profile& profile, const Variant& variant);
 

@@ -276,6 +276,17 @@ TEST(Profile, IsReadAsItWasWritten) {
   EXPECT_THAT(text, HasSubstr("source = \"\"\"by a test\"\"\"\n"));
 }
 
+TEST(WrittenProfile, EscapesItsStrings) {
+  const std::string odd = "a \"b\" \\ \x01\n";
+  layout::Profile profile = read_profile(folder + "/models/mlp.toml");
+  profile.no_chain = odd;
+  profile.layers[0].name = "a\"b";
+  const layout::Profile read = profile_in(written(profile, odd, ""), "p.toml");
+  EXPECT_EQ(read.name, odd);
+  EXPECT_EQ(read.no_chain, odd);
+  EXPECT_EQ(read.layers[0].name, profile.layers[0].name);
+}
+
 /// The machine that ships, with `now` in place of `was`.
 std::string told_of_machine_with(const std::string& was, const std::string& now) {
   std::ifstream file(folder + "/machines/a100-hdr.toml");

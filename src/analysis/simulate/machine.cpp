@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
-#include <sstream>
 #include <string_view>
 #include <vector>
 
@@ -12,7 +11,7 @@
 
 #include "base/nearest.h"
 #include "base/text.h"
-#include "base/toml.h"
+#include "base/toml_string.h"
 #include "base/toml_table.h"
 
 namespace parajoule::simulate {
@@ -103,14 +102,6 @@ std::string written(double number) {
   }
 }
 
-std::string written(const std::string& text) {
-  using Formatter = toml::toml_formatter;
-  std::ostringstream quoted;
-  quoted << Formatter(toml::value<std::string>(text),
-                      Formatter::default_flags & ~toml::format_flags::allow_literal_strings);
-  return quoted.str();
-}
-
 std::string written(std::string_view name, const std::optional<virtual_time::Link>& link) {
   if (!link) return "";
   std::string text = fmt::format(
@@ -144,10 +135,10 @@ std::string written(const Machine& machine) {
       "version = 1\nname = {}\nsource = {}\n\n[device]\nkind = {}\nflops_per_second = {{{}}}\n"
       "memory_bytes_per_second = {}\nmemory_bytes = {}\nidle_watts = {}\ncompute_watts = {}\n"
       "communicate_watts = {}\n",
-      written(machine.name), written(machine.source), written(machine.device_kind),
-      fmt::join(flops, ", "), written(device.memory_bytes_per_second.value()),
-      written(machine.memory_bytes), written(device.idle.value), written(device.compute.value),
-      written(device.communicate.value));
+      base::toml_string(machine.name), base::toml_multiline_string(machine.source),
+      base::toml_string(machine.device_kind), fmt::join(flops, ", "),
+      written(device.memory_bytes_per_second.value()), written(machine.memory_bytes),
+      written(device.idle.value), written(device.compute.value), written(device.communicate.value));
   if (device.limit) text += fmt::format("limit_watts = {}\n", written(device.limit->value));
   text += fmt::format("\n[node]\ndevices = {}\ncores = {}\n", machine.devices, machine.cores);
   if (machine.host) text += fmt::format("host_watts = {}\n", written(machine.host->value));

@@ -5,12 +5,6 @@
 namespace parajoule::simulate {
 namespace {
 
-/// This is the trainer's default. A model that begins with an embedding evaluates 1024 tokens.
-std::int64_t usual_evaluation_batch(const layout::LayerProfile& first) {
-  const bool tokens = first.forward_flops == 0 && first.shape.size() == 2;
-  return tokens ? std::max<std::int64_t>(1, 1024 / first.shape[0]) : 500;
-}
-
 double frozen_bytes(const Plan& plan, const methods::Holding& held, int rank) {
   double bytes = 0;
   auto stage = held.stages.begin();
@@ -26,14 +20,12 @@ double frozen_bytes(const Plan& plan, const methods::Holding& held, int rank) {
 }  // namespace
 
 Overheads overheads_of(const layout::Profile& profile, const Machine& machine,
-                       const std::string& precision,
-                       std::optional<std::int64_t> evaluation_batch_size) {
+                       const std::string& precision, std::int64_t evaluation_batch_size) {
   constexpr double margin = 4.0 / 3;  // by which estimates of activations are often off
   return {.program_bytes = machine.device_kind == "gpu" ? 1e9 : 300e6,
           .sample = methods::footprint_of(profile),
           .bytes_per_activation = margin * sizeof(float) * activation_scale(profile, precision),
-          .evaluation_batch_size = evaluation_batch_size.value_or(
-              profile.pytorch ? 0 : usual_evaluation_batch(profile.layers.front())),
+          .evaluation_batch_size = evaluation_batch_size,
           .temporary_vectors = profile.pytorch ? 1.0 : 0.0};
 }
 

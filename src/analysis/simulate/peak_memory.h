@@ -7,10 +7,8 @@
 
 namespace parajoule::simulate {
 
-/// `evaluation_batch_size`: that of the experiment, if it has one.
 Overheads overheads_of(const layout::Profile& profile, const Machine& machine,
-                       const std::string& precision,
-                       std::optional<std::int64_t> evaluation_batch_size);
+                       const std::string& precision, std::int64_t evaluation_batch_size);
 
 struct PeakMemory {
   double fixed = 0;

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "base/text.h"
+#include "base/toml_string.h"
 #include "base/toml_table.h"
 
 namespace parajoule::simulate {
@@ -70,11 +71,12 @@ layout::Profile profile_of(base::TomlTable file) {
 
 std::string optional_keys(const layout::Profile& profile) {
   std::string text;
-  if (!profile.no_chain.empty()) text += fmt::format("no_chain = {:?}\n", profile.no_chain);
+  if (!profile.no_chain.empty())
+    text += fmt::format("no_chain = {}\n", base::toml_string(profile.no_chain));
   if (const auto& measured = profile.measured)
-    text += fmt::format(
-        "measured = {{device = {:?}, kind = {:?}, precision = {:?}, batch_sizes = {}}}\n",
-        measured->device, measured->kind, measured->precision, measured->batch_sizes);
+    text += fmt::format("measured = {{device = {}, kind = {}, precision = {}, batch_sizes = {}}}\n",
+                        base::toml_string(measured->device), base::toml_string(measured->kind),
+                        base::toml_string(measured->precision), measured->batch_sizes);
   return text;
 }
 
@@ -95,17 +97,17 @@ std::string optional_keys(const layout::LayerProfile& layer) {
 std::string written(const layout::Profile& profile, const std::string& name,
                     const std::string& source) {
   std::string text = fmt::format(
-      "version = 1\nname = \"{}\"\nsource = \"\"\"{}\"\"\"\n{}\n"
+      "version = 1\nname = {}\nsource = \"\"\"{}\"\"\"\n{}\n"
       "# Per sample, in the order of the forward pass: outputs of a layer without the batch;\n"
       "# multiplying and adding one product are two operations; normalisation counts none.\n"
       "layers = [\n",
-      name, source, optional_keys(profile));
+      base::toml_string(name), source, optional_keys(profile));
   for (const layout::LayerProfile& layer : profile.layers)
     text += fmt::format(
-        "  {{name = \"{}\", parameters = {}, shape = [{}], forward_flops = {}, "
+        "  {{name = {}, parameters = {}, shape = [{}], forward_flops = {}, "
         "backward_flops = {}, activation_bytes = {}{}}},\n",
-        layer.name, layer.parameters, fmt::join(layer.shape, ", "), layer.forward_flops,
-        layer.backward_flops, layer.activation_bytes, optional_keys(layer));
+        base::toml_string(layer.name), layer.parameters, fmt::join(layer.shape, ", "),
+        layer.forward_flops, layer.backward_flops, layer.activation_bytes, optional_keys(layer));
   return text + "]\n";
 }
 

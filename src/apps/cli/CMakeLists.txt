@@ -22,7 +22,7 @@ part(cli_sweep FILES sweep_placement.cpp sweep_study.cpp USES cli)
 add_executable(parajoule data.cpp doctor.cpp forecast.cpp import.cpp machine.cpp main.cpp measure.cpp
   models.cpp plan.cpp plan_pilots.cpp rehearsal_request.cpp rehearse.cpp report.cpp
   sensors.cpp serve.cpp sweep.cpp trace.cpp train.cpp inference.cpp pipelines.cpp installed_files.cpp
-  simulate_best.cpp)
+  simulate_best.cpp rehearsal_wishes.cpp)
 target_link_libraries(parajoule cli cli_sweep schedule simulate best)
 usual_headers(parajoule)
 light(parajoule)

@@ -1,11 +1,8 @@
 #include "apps/cli/rehearsal_request.h"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
-#include <limits>
 #include <memory>
-#include <set>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -13,6 +10,7 @@
 #include "analysis/simulate/peak_memory.h"
 #include "analysis/simulate/profile_file.h"
 #include "apps/cli/installed_files.h"
+#include "apps/cli/rehearsal_wishes.h"
 #include "base/error.h"
 #include "base/text.h"
 #include "metering/store/folder.h"
@@ -22,7 +20,6 @@
 #include "parallel/optimize/learning_rate.h"
 #include "training/data/known_size.h"
 #include "training/data/subset.h"
-#include "training/experiment/alternatives.h"
 #include "training/experiment/collected.h"
 #include "training/experiment/method_settings.h"
 #include "training/experiment/scaled_momentum.h"
@@ -31,121 +28,6 @@
 
 namespace parajoule::cli {
 namespace {
-
-using base::Option;
-
-constexpr double most_factor = 1e6;  // with which times stay numbers
-
-/// What takes no time that we count: known to parajoule-train alone.
-constexpr std::array elsewhere{"model", "data"};
-bool is_elsewhere(std::string_view key) {
-  return std::ranges::find(elsewhere, key) != elsewhere.end();
-}
-
-const std::vector<Option> slow_options{{.name = "rank",
-                                        .kind = Option::Kind::whole,
-                                        .fallback = "-1",
-                                        .help = "the rank whose device is always slow",
-                                        .least = 0},
-                                       {.name = "factor",
-                                        .kind = Option::Kind::number,
-                                        .fallback = "1",
-                                        .help = "how many times longer it computes",
-                                        .least = 1,
-                                        .most = most_factor}};
-const std::vector<Option> random_options{{.name = "probability",
-                                          .kind = Option::Kind::number,
-                                          .fallback = "0",
-                                          .help = "probability that a step of a rank is slow",
-                                          .least = 0,
-                                          .most = 1},
-                                         {.name = "factor",
-                                          .kind = Option::Kind::number,
-                                          .fallback = "1",
-                                          .help = "how many times longer it computes",
-                                          .least = 1,
-                                          .most = most_factor},
-                                         {.name = "seed",
-                                          .kind = Option::Kind::whole,
-                                          .fallback = "0",
-                                          .help = "seed of the random numbers",
-                                          .least = 0,
-                                          .most = std::numeric_limits<double>::infinity()}};
-
-/// The names of this half of the program, and the slowness of devices beside them.
-experiment::Vocabulary vocabulary() {
-  std::vector<experiment::ChoiceKey> choices = experiment::method_choices();
-  choices.push_back({"slow",
-                     "slow",
-                     "slow devices",
-                     {{"slow", "", "", slow_options}, {"slow.random", "", "", random_options}}});
-  return {.choices = std::move(choices), .recipes = experiment::recipes()};
-}
-
-/// Wishes that a rehearsal has no use for are put aside.
-class Sorted {
- public:
-  explicit Sorted(const experiment::Vocabulary& vocabulary) : vocabulary_(vocabulary) {}
-
-  void take(std::vector<experiment::Wish> wishes) {
-    for (experiment::Wish& wish : wishes) {
-      const bool top = wish.table.empty();
-      if (top ? is_elsewhere(wish.key) : !vocabulary_.alternative(wish.table)) put_aside(wish);
-      if (top && is_elsewhere(wish.key))
-        keep_word(wish.key, base::written(wish.value));
-      else if (top || vocabulary_.alternative(wish.table))
-        file.push_back(std::move(wish));
-      else
-        unused_.insert(fmt::format("[{}]", wish.table));
-    }
-  }
-  void take(const std::vector<std::string>& assignments) {
-    for (const std::string& argument : assignments) {
-      const experiment::Assignment assignment = experiment::assignment_in(argument);
-      const auto& [table, key, value] = assignment;
-      if (table.empty() ? is_elsewhere(key) : !vocabulary_.alternative(table))
-        take(
-            std::vector<experiment::Wish>{{table, key, experiment::guessed_value(value), "--set"}});
-      else
-        set.push_back(argument);
-    }
-  }
-  /// `profiled`: the layers are of a file that was named.
-  std::vector<std::string> remarks(bool profiled, bool sized) const {
-    std::vector<std::string> lines;
-    std::set<std::string> unused = unused_;
-    if (profiled) unused.erase(fmt::format("[{}]", model));
-    if (data::known_size(data_set) == 0 && !sized) unused.insert("data");
-    if (!unused.empty())
-      lines.push_back(fmt::format("a simulation ignores {}", fmt::join(unused, ", ")));
-    if (!profiled && unused_.contains(fmt::format("[{}]", model)))
-      lines.push_back(
-          fmt::format("the layers are those of {0} with its default options, not with [{0}]; for "
-                      "these write a profile with `parajoule models {0} --profile --set KEY=VALUE` "
-                      "and name it with --profile",
-                      base::shown(model)));
-    return lines;
-  }
-
-  std::vector<experiment::Wish> file, aside;
-  std::vector<std::string> set;
-  std::string model{experiment::usual_model};
-  std::string data_set{data::usual_data};
-
- private:
-  void put_aside(const experiment::Wish& wish) {
-    std::erase_if(aside, [&](const auto& other) {
-      return other.table == wish.table && other.key == wish.key;
-    });
-    aside.push_back(wish);
-  }
-  void keep_word(std::string_view key, const std::string& value) {
-    (key == "model" ? model : data_set) = value;
-  }
-
-  const experiment::Vocabulary& vocabulary_;
-  std::set<std::string> unused_;
-};
 
 /// How many vectors the optimizer keeps, by making one of a single number.
 double state_vectors(const std::string& name, const base::Settings& settings) {
@@ -158,26 +40,6 @@ double state_vectors(const std::string& name, const base::Settings& settings) {
     return base::Vector(numbers.data(), std::min(count, numbers.size()), base::Element::float64);
   });
   return vectors;
-}
-
-simulate::Slow slow_of(const experiment::Collected& collected, int ranks) {
-  const base::Settings always("slow", slow_options, collected.values("slow"));
-  const base::Settings now("slow.random", random_options, collected.values("slow.random"));
-  simulate::Slow slow;
-  if (!collected.table("slow").empty()) {
-    if (!always.entries().at("rank").given)
-      throw base::Error(base::Fault::usage,
-                        "slow.factor: also say which rank is slow: slow.rank = 0");
-    slow.rank = int(std::min<std::int64_t>(always.whole("rank"), ranks));
-    slow.factor = always.number("factor");
-  }
-  if (slow.rank && *slow.rank >= ranks)
-    throw base::Error(base::Fault::usage, fmt::format("slow.rank = {}: the last of {} ranks is {}",
-                                                      always.whole("rank"), ranks, ranks - 1));
-  if (!collected.table("slow.random").empty())
-    slow.random = {now.number("probability"), now.number("factor"),
-                   std::uint64_t(now.whole("seed"))};
-  return slow;
 }
 
 /// The formula of two levels is that of halving and doubling among the nodes.
@@ -285,18 +147,11 @@ std::int64_t samples_of_epoch(const RehearsalRequest& request, const std::string
   return double(known) * fraction < 1 ? 0 : data::part_of(known, fraction);
 }
 
-std::string word_in(const std::vector<experiment::Wish>& wishes, std::string_view table,
-                    std::string_view key) {
-  for (const experiment::Wish& wish : wishes)
-    if (wish.table == table && wish.key == key) return base::written(wish.value);
-  return "";
-}
-
 /// Also notes after how many steps the run ends, if the experiment says so.
-experiment::Collected collected_of(const RehearsalRequest& request, const Sorted& sorted,
+experiment::Collected collected_of(const RehearsalRequest& request, const SortedWishes& sorted,
                                    const experiment::Vocabulary& words, simulate::Length& length) {
   experiment::Collected collected(words);
-  collected.add(sorted.file);
+  collected.add(sorted.known);
   // `--steps` is not about the run, but about how much of it is rehearsed.
   const auto& top = collected.table("");
   if (const auto steps = top.find("steps"); steps != top.end())
@@ -306,23 +161,8 @@ experiment::Collected collected_of(const RehearsalRequest& request, const Sorted
   return collected;
 }
 
-/// A PyTorch model is trained as it was measured, and with AdamW, unless the experiment says
-/// otherwise.
-void add_defaults(std::vector<experiment::Wish>& wishes, const layout::Profile& profile) {
-  const auto suggest = [&](const std::string& key, const base::Value& value) {
-    if (word_in(wishes, "", key).empty()) wishes.push_back({"", key, value, "the profile"});
-  };
-  suggest("model", profile.name);
-  if (profile.pytorch && word_in(wishes, "", "recipe").empty())
-    suggest("optimizer", std::string("adamw"));
-  if (!profile.measured) return;
-  if (profile.measured->precision != "tf32") suggest("precision", profile.measured->precision);
-  if (word_in(wishes, "", "global_batch_size").empty())
-    suggest("local_batch_size", profile.measured->batch_sizes.back());
-}
-
 /// The name under which the size of the data set may be known.
-std::string known_as(const Sorted& sorted, bool only_if_named) {
+std::string known_as(const SortedWishes& sorted, bool only_if_named) {
   if (only_if_named && word_in(sorted.aside, "", "data").empty()) return "";
   const std::string folder = word_in(sorted.aside, sorted.data_set, "folder");
   return sorted.data_set == "images" && data::is_imagenet(folder) ? "imagenet" : sorted.data_set;
@@ -361,9 +201,14 @@ simulate::Rehearsal rehearsal_with(const experiment::Collected& collected,
   return r;
 }
 
-std::optional<std::int64_t> evaluation_batch(const base::Settings& top) {
-  if (!top.entries().at("evaluation_batch_size").given) return {};
-  return top.whole("evaluation_batch_size");
+/// A model that begins with an embedding is a language model. PyTorch programs have no default.
+std::int64_t evaluation_batch(const base::Settings& top, const layout::Profile& profile) {
+  const std::int64_t size = top.whole("evaluation_batch_size");
+  if (top.entries().at("evaluation_batch_size").given) return size;
+  if (profile.pytorch) return 0;
+  const layout::LayerProfile& first = profile.layers.front();
+  const bool tokens = first.forward_flops == 0 && first.shape.size() == 2;
+  return tokens ? experiment::evaluation_batch_for_context(first.shape[0]) : size;
 }
 
 void take_clipping(const base::Settings& top, simulate::Rehearsal& r) {
@@ -375,25 +220,17 @@ void take_clipping(const base::Settings& top, simulate::Rehearsal& r) {
 
 }  // namespace
 
-RehearsalFiles::RehearsalFiles(const RehearsalRequest& request) : request_(request) {
-  const experiment::Vocabulary words = vocabulary();
-  Sorted sorted(words);
-  if (!request.experiment.empty()) sorted.take(experiment::read_wishes(request.experiment));
-  sorted.take(request.set);
-  experiment::Collected collected(words);
-  collected.add(sorted.file);
-  collected.add(sorted.set);
-  if (request.ranks) collected.add_option("ranks", *request.ranks);
-  wishes_ = sorted.aside;
-  for (const auto& [table, keys] : collected.tables())
-    for (const auto& [key, given] : keys) wishes_.push_back({table, key, given.value, given.place});
-  machine_ = simulate::read_machine(file_of_machine(request.machine));
-  profile_ =
-      simulate::read_profile(request.profile ? *request.profile : profile_of_model(sorted.model));
-  if (profile_.pytorch || request.experiment.empty()) add_defaults(wishes_, profile_);
+RehearsalFiles::RehearsalFiles(const RehearsalRequest& request)
+    : request_(request),
+      wishes_(merged_wishes(request.experiment, request.set, request.ranks)),
+      machine_(simulate::read_machine(file_of_machine(request.machine))),
+      profile_(simulate::read_profile(
+          request.profile
+              ? *request.profile
+              : profile_of_model(sorted_wishes(wishes_, rehearsal_vocabulary()).model))) {
+  if (profile_.pytorch || request.experiment.empty()) add_profile_defaults(wishes_, profile_);
 }
 
-/// `timed_batch` is the batch that the times on the command line are for.
 void RehearsalFiles::use_times(simulate::Experiment& result, const std::string& data_set,
                                std::int64_t timed_batch) const {
   simulate::Plan& plan = result.rehearsal.plan;
@@ -411,19 +248,18 @@ void RehearsalFiles::use_times(simulate::Experiment& result, const std::string& 
 
 simulate::Experiment RehearsalFiles::variant(const simulate::Experiment& given,
                                              const std::vector<experiment::Wish>& wishes) const {
-  simulate::Experiment result = simulated(wishes);
+  simulate::Experiment result = simulated(wishes, given.rehearsal.plan.local_batch_size);
   const simulate::Rehearsal& r = result.rehearsal;
   experiment::check_precision(r.strategy, r.options, result.precision);
   if (word_in(wishes, "", "elastic") == "true")
     experiment::check_elastic(r.strategy, r.options, r.ranks);
-  use_times(result, word_in(wishes, "", "data"), given.rehearsal.plan.local_batch_size);
   return result;
 }
 
-simulate::Experiment RehearsalFiles::simulated(const std::vector<experiment::Wish>& wishes) const {
-  const experiment::Vocabulary words = vocabulary();
-  Sorted sorted(words);
-  sorted.take(wishes);
+simulate::Experiment RehearsalFiles::simulated(const std::vector<experiment::Wish>& wishes,
+                                               std::optional<std::int64_t> timed_batch) const {
+  const experiment::Vocabulary words = rehearsal_vocabulary();
+  const SortedWishes sorted = sorted_wishes(wishes, words);
   simulate::Length length;
   const experiment::Collected collected = collected_of(request_, sorted, words, length);
   const base::Settings top = experiment::top_settings(collected, words);
@@ -463,13 +299,13 @@ simulate::Experiment RehearsalFiles::simulated(const std::vector<experiment::Wis
       .samples = data::part_of(request_.samples, top.number("data_fraction")),
       .seed = std::uint64_t(top.whole("seed")),
       .slow = slow_of(collected, r.ranks),
-      .overheads =
-          simulate::overheads_of(profile_, r.machine, result.precision, evaluation_batch(top))};
+      .overheads = simulate::overheads_of(profile_, r.machine, result.precision,
+                                          evaluation_batch(top, profile_))};
   if (batches.global % training_ranks(r) != 0) r.plan.global_batch_size = batches.global;
   result.course = course_of(collected, words, top, length, batches.global, scaled.learning_rate);
   r.plan.steps =
       experiment::whole_if_given(top, "steps").value_or(simulate::usual_steps(r, result.course));
-  use_times(result, sorted.data_set, batches.local);
+  use_times(result, sorted.data_set, timed_batch.value_or(batches.local));
   take_clipping(top, r);
   if (request_.profile)
     result.settings.push_back({"rehearsal.profile", *request_.profile, "rehearsal"});

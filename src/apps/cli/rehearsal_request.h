@@ -35,7 +35,9 @@ class RehearsalFiles {
   /// The experiment, with what the command line changes.
   const std::vector<experiment::Wish>& wishes() const { return wishes_; }
 
-  simulate::Experiment simulated(const std::vector<experiment::Wish>& wishes) const;
+  /// The times on the command line are for `timed_batch`, or else for the local batch.
+  simulate::Experiment simulated(const std::vector<experiment::Wish>& wishes,
+                                 std::optional<std::int64_t> timed_batch = {}) const;
   /// The same for another method than that of `given`, whose batch the measured times are for. It
   /// also refuses what only training would.
   simulate::Experiment variant(const simulate::Experiment& given,

@@ -58,8 +58,14 @@ Baseline baseline_of(const RehearsalFiles& files) {
   const auto erase = [&](std::string_view key) {
     std::erase_if(wishes, [&](const auto& wish) { return wish.key == key; });
   };
-  if (whole("global_batch_size", 0) > 0) erase("local_batch_size");
-  const bool even = whole("global_batch_size", 0) % whole("ranks", 1) == 0;
+  const std::int64_t global = whole("global_batch_size", 0), local = whole("local_batch_size", 0),
+                     ranks = whole("ranks", 1);
+  const bool even = global % ranks == 0;
+  if (global > 0 && local > 0) {
+    // The experiment's own method refuses such sizes, unless its servers explain them.
+    if (!even || global / ranks != local) files.simulated(files.wishes());
+    erase("local_batch_size");
+  }
   base.experiment =
       files.simulated(even ? wishes : with_proposal(wishes, methods::with_any_batch()));
   simulate::Rehearsal& r = base.experiment.rehearsal;

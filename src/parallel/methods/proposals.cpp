@@ -1,6 +1,7 @@
 #include "parallel/methods/proposals.h"
 
 #include <algorithm>
+#include <bit>
 #include <set>
 
 #include <fmt/format.h>
@@ -20,7 +21,37 @@ std::string abridged(const base::Value& value) {
 
 }  // namespace
 
-Proposal with_any_batch() { return {"", "pipeline"}; }
+std::string Family::description() const {
+  switch (kind) {
+    case Kind::one_rank:
+      return "plain training on the one rank";
+    case Kind::data_parallel:
+      return "plain data parallelism with overlap";
+    case Kind::sharded_optimizer:
+      return "data parallelism with a sharded optimizer";
+    case Kind::fully_sharded:
+      return "fully sharded data parallelism";
+    case Kind::hybrid_layers:
+      return "hybrid parallelism";
+    case Kind::servers:
+      return "training with parameter servers";
+    case Kind::accumulation:
+      return "gradient accumulation";
+    case Kind::compressed:
+      return "compression";
+    case Kind::local_steps:
+      return "local steps";
+    case Kind::asynchrony:
+      return "asynchrony";
+    case Kind::any_pipeline:
+      return "pipelines";
+    case Kind::staged:
+      break;
+  }
+  return fmt::format("a pipeline of {} stages", stages);
+}
+
+Proposal with_any_batch() { return {Family{Family::Kind::any_pipeline}, "pipeline"}; }
 
 const std::string& first_layer(const layout::Layout& model, std::size_t block) {
   const auto begin = [](const layout::Parameter& parameter) { return parameter.range.begin; };
@@ -51,7 +82,7 @@ Proposal Proposer::described(Proposal proposal) const {
 
 std::vector<Proposal> Proposer::data_parallel() const {
   if (at_.ranks == 1)
-    return {described({"plain training on the one rank",
+    return {described({Family{Family::Kind::one_rank},
                        "synchronous",
                        {},
                        "one process",
@@ -60,7 +91,7 @@ std::vector<Proposal> Proposer::data_parallel() const {
   for (const std::int64_t mebibytes :
        pytorch_ ? std::vector{25, 4, 100} : std::vector{4, 1, 25, 100})
     all.push_back(described(
-        {"plain data parallelism with overlap",
+        {Family{Family::Kind::data_parallel},
          "synchronous",
          {{"merged.bucket_bytes", mebibytes << 20}},
          fmt::format("DDP, bucket_cap_mb={}", mebibytes),
@@ -76,8 +107,8 @@ std::vector<Proposal> Proposer::sharded() const {
   for (std::int64_t stage = pytorch_ ? 2 : 1; stage <= 3; ++stage) {
     const std::string argument = stage == 2 ? ", reshard_after_forward=False" : "";
     all.push_back(described(
-        {.family = stage == 3 ? "fully sharded data parallelism"
-                              : "data parallelism with a sharded optimizer",
+        {.family = stage == 3 ? Family{Family::Kind::fully_sharded}
+                              : Family{Family::Kind::sharded_optimizer},
          .method = "zero",
          .settings = {{"zero.stage", stage}},
          .description = "FSDP2" + argument,
@@ -90,7 +121,7 @@ std::vector<Proposal> Proposer::sharded() const {
   for (const int groups :
        std::set{hybrid::best_groups(model_, at_), std::max(1, at_.ranks / ranks_per_node_)})
     if (groups < at_.ranks && at_.ranks % groups == 0)
-      all.push_back(described({.family = "hybrid parallelism",
+      all.push_back(described({.family = Family{Family::Kind::hybrid_layers},
                                .method = "hybrid",
                                .settings = {{"hybrid.groups", std::int64_t(groups)}},
                                .needs_chain = true}));
@@ -99,11 +130,11 @@ std::vector<Proposal> Proposer::sharded() const {
 
 std::vector<Proposal> Proposer::approximate() const {
   std::vector<Proposal> all{
-      {"compression", "synchronous", {{"compression", std::string("half")}}},
-      {"compression", "synchronous", {{"compression", std::string("powersgd")}}},
-      {"local steps", "local_sgd", {{"local_sgd.period", std::int64_t(8)}}},
-      {"asynchrony", "pipe_sgd"},
-      {"asynchrony", "adpsgd"}};
+      {Family{Family::Kind::compressed}, "synchronous", {{"compression", std::string("half")}}},
+      {Family{Family::Kind::compressed}, "synchronous", {{"compression", std::string("powersgd")}}},
+      {Family{Family::Kind::local_steps}, "local_sgd", {{"local_sgd.period", std::int64_t(8)}}},
+      {Family{Family::Kind::asynchrony}, "pipe_sgd"},
+      {Family{Family::Kind::asynchrony}, "adpsgd"}};
   for (Proposal& proposal : all) {
     proposal = described(proposal);
     proposal.exact = false;
@@ -113,15 +144,15 @@ std::vector<Proposal> Proposer::approximate() const {
 
 Proposal Proposer::with_servers(int servers) const {
   return described(
-      {"training with parameter servers", "bsp", {{"bsp.servers", std::int64_t(servers)}}});
+      {Family{Family::Kind::servers}, "bsp", {{"bsp.servers", std::int64_t(servers)}}});
 }
 
 Proposal Proposer::pipelined(const PipelineOptions& options) const {
   const std::size_t stages = options.cuts.size() + 1;
-  Proposal proposal{.family = stages == 1 ? "gradient accumulation"
-                                          : fmt::format("a pipeline of {} stages", stages),
+  Proposal proposal{.family = stages == 1 ? Family{Family::Kind::accumulation}
+                                          : Family{Family::Kind::staged, stages},
                     .method = "pipeline",
-                    .needs_chain = stages > 1 || !pytorch_};
+                    .needs_chain = stages > 1 || accumulation_needs_chain()};
   if (stages == 1 && options.microbatches == 1) {
     if (at_.ranks == 1) return data_parallel().front();
     if (pytorch_) return sharded().front();
@@ -140,6 +171,38 @@ Proposal Proposer::pipelined(const PipelineOptions& options) const {
   if (options.recompute) set("recompute", true);
   if (pytorch_) describe_for_pytorch(proposal, options);
   return described(proposal);
+}
+
+bool Proposer::can_divide_batch() const {
+  return !pytorch_ || at_.global_batch_size % at_.ranks == 0;
+}
+
+bool Proposer::offers_order(std::string_view order) const {
+  return !pytorch_ || order == "1f1b" || order == "interleaved";
+}
+
+/// A single stage is always planned, because the planners' formulas ignore its overlap.
+std::vector<int> Proposer::replica_counts(int most_stages) const {
+  if (!pytorch_) return {at_.ranks, 0};
+  std::vector<int> counts{at_.ranks};
+  for (int stages = 2; stages <= most_stages; ++stages)
+    if (at_.ranks % stages == 0) counts.push_back(at_.ranks / stages);
+  return counts;
+}
+
+/// PyTorch needs equal microbatches, and one for each stage.
+std::vector<int> Proposer::microbatch_counts(int replicas, int most) const {
+  const std::int64_t batch = at_.global_batch_size;
+  const auto suits = [&](int count) {
+    if (pytorch_)
+      return batch % (std::int64_t(count) * replicas) == 0 && count * replicas >= at_.ranks;
+    return std::has_single_bit(unsigned(count)) ||
+           (count % 3 == 0 && batch % count == 0 && std::has_single_bit(unsigned(count / 3)));
+  };
+  std::vector<int> counts;
+  for (int count = 1; count <= most && count <= batch; ++count)
+    if (suits(count)) counts.push_back(count);
+  return counts;
 }
 
 void Proposer::describe_for_pytorch(Proposal& proposal, const PipelineOptions& options) const {

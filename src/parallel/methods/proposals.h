@@ -2,7 +2,9 @@
 
 // The methods and options among which `simulate --best` chooses, and what PyTorch calls them.
 
+#include <cstdint>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -11,8 +13,31 @@
 
 namespace parajoule::methods {
 
+/// Proposals that are alike, of which only the best is shown.
+struct Family {
+  enum class Kind : std::uint8_t {
+    one_rank,
+    data_parallel,
+    sharded_optimizer,
+    fully_sharded,
+    hybrid_layers,
+    servers,
+    accumulation,
+    compressed,
+    local_steps,
+    asynchrony,
+    any_pipeline,
+    staged
+  };
+  Kind kind = Kind::data_parallel;
+  std::size_t stages = 1;
+
+  std::string description() const;
+  bool operator==(const Family&) const = default;
+};
+
 struct Proposal {
-  std::string family;  ///< in words; of each, only the best is shown
+  Family family;
   std::string method;
   std::vector<std::pair<std::string, base::Value>> settings = {};  ///< keys of an experiment
   std::string description = {};
@@ -45,6 +70,16 @@ class Proposer {
   std::vector<Proposal> approximate() const;
   Proposal with_servers(int servers) const;
   Proposal pipelined(const PipelineOptions& options) const;
+
+  bool offers_servers() const { return !pytorch_; }
+  bool accumulation_needs_chain() const { return !pytorch_; }
+  /// Whether some pipeline can divide the batch among the ranks.
+  bool can_divide_batch() const;
+  bool offers_order(std::string_view order) const;
+  /// The replicas of every stage to plan with, first for a single stage; 0 lets stages differ.
+  std::vector<int> replica_counts(int most_stages) const;
+  /// The numbers of microbatches to try with one of `replica_counts`, in ascending order.
+  std::vector<int> microbatch_counts(int replicas, int most) const;
 
  private:
   Proposal described(Proposal proposal) const;

@@ -4,6 +4,8 @@
 #include <cmath>
 #include <numeric>
 
+#include "parallel/schedule/activation_memory.h"
+
 namespace parajoule::planners {
 namespace {
 
@@ -138,12 +140,15 @@ std::vector<Resource> Costs::resources(const std::vector<Stage>& stages) const {
 int Costs::depth(base::Range blocks, int replicas) const {
   const bool first = blocks.begin == 0, last = blocks.end == problem_.blocks.size();
   const double bytes = sum(blocks, &Block::parameter_bytes) + (last && !first ? tied_bytes_ : 0);
-  const double rows = std::ceil(samples(replicas)), kept = rows * sum(blocks, &Block::kept_bytes);
+  const double rows = std::ceil(samples(replicas));
+  const schedule::ActivationMemory memory{
+      .input = first ? 0 : rows * problem_.blocks[blocks.begin - 1].output_bytes,
+      .kept = rows * sum(blocks, &Block::kept_bytes),
+      .recompute = problem_.recompute};
   const double free = problem_.cluster.memory_bytes - sum(blocks, &Block::frozen_bytes) -
                       bytes * ((replicas > 1 ? 2 : 0) + (2 + problem_.state_vectors) / replicas) -
-                      rows * problem_.working_bytes - (problem_.recompute ? kept : 0);
-  const double stash = (first ? 0 : rows * problem_.blocks[blocks.begin - 1].output_bytes) +
-                       (problem_.recompute ? 0 : kept);
+                      rows * problem_.working_bytes - memory.transient();
+  const double stash = memory.stashed();
   if (free < 0) return 0;
   return free >= stash * problem_.microbatches ? problem_.cluster.devices : int(free / stash);
 }

@@ -10,12 +10,20 @@
 
 #include "base/error.h"
 #include "training/data/catalog.h"
+#include "training/data/word_options.h"
 
 namespace parajoule::data {
 namespace text_test {
 
 using namespace std::string_literals;
 using testing::HasSubstr;
+
+TEST(WordOptions, AreThoseOfTheCatalog) {
+  for (const Kind& set : kinds())
+    for (const base::Option& option : set.options)
+      EXPECT_EQ(is_word_option(option.name), option.kind == base::Option::Kind::word)
+          << set.name << '.' << option.name;
+}
 
 class Texts : public testing::Test {
  protected:

@@ -1,5 +1,6 @@
 #include "training/experiment/batches.h"
 
+#include <algorithm>
 #include <string>
 
 #include <fmt/format.h>
@@ -50,6 +51,11 @@ BatchSizes resolve_batches(const WishedBatches& wished, std::int64_t training) {
                                   global, counted(training), neighbours(global, training)));
   }
   return {.local = global / training, .global = global};
+}
+
+std::int64_t evaluation_batch_for_context(std::int64_t context) {
+  constexpr std::int64_t tokens = 1024;
+  return std::max<std::int64_t>(1, tokens / context);
 }
 
 }  // namespace parajoule::experiment

@@ -22,4 +22,7 @@ struct WishedBatches {
 /// ranks that would do.
 BatchSizes resolve_batches(const WishedBatches& wished, std::int64_t training);
 
+/// The default of a language model. It counts tokens, whose logits take up to 200 kB each.
+std::int64_t evaluation_batch_for_context(std::int64_t context);
+
 }  // namespace parajoule::experiment

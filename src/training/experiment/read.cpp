@@ -132,12 +132,10 @@ void take_top(Experiment& e, const base::Settings& top) {
   e.records = top.word("records");
 }
 
-/// A language model's logits take up to 200 kB for each token, so its default counts tokens.
 void evaluate_by_tokens(Experiment& e, const Collected& collected) {
-  constexpr std::int64_t tokens = 1024;
   const std::string key = "evaluation_batch_size";
   if (!e.model.settings.entries().contains("context") || collected.table("").contains(key)) return;
-  e.evaluation_batch_size = std::max<std::int64_t>(1, tokens / e.model.settings.whole("context"));
+  e.evaluation_batch_size = evaluation_batch_for_context(e.model.settings.whole("context"));
   *std::ranges::find(e.settings, key, &Setting::key) = {
       key, fmt::to_string(e.evaluation_batch_size), "context"};
 }

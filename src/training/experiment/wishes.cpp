@@ -8,7 +8,6 @@
 #include <iterator>
 #include <map>
 #include <set>
-#include <sstream>
 
 #include <fmt/format.h>
 
@@ -18,6 +17,8 @@
 #include "base/public_names.h"
 #include "base/text.h"
 #include "base/toml.h"
+#include "base/toml_string.h"
+#include "training/data/word_options.h"
 
 namespace parajoule::experiment {
 namespace {
@@ -105,21 +106,16 @@ std::vector<Wish> read_wishes(const std::string& path, const std::string& table)
 }
 
 std::string written(const std::vector<Wish>& wishes) {
-  const auto quoted = [](const std::string& text) {
-    std::ostringstream out;
-    out << toml::toml_formatter(toml::value(text), toml::format_flags::allow_unicode_strings);
-    return out.str();
-  };
-  const auto name = [&](const std::string& text) {
+  const auto name = [](const std::string& text) {
     return text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_.") == text.npos
                ? text
-               : quoted(text);
+               : base::toml_string(text);
   };
   std::map<std::string, std::string> tables;
   for (const Wish& wish : wishes) {
     const auto* word = std::get_if<std::string>(&wish.value);
     tables[wish.table] += fmt::format("{} = {}\n", name(base::public_name(wish.key)),
-                                      word ? quoted(*word) : base::written(wish.value));
+                                      word ? base::toml_string(*word) : base::written(wish.value));
   }
   std::string text;
   for (const auto& [table, lines] : tables)
@@ -127,11 +123,12 @@ std::string written(const std::vector<Wish>& wishes) {
   return text;
 }
 
-base::Value guessed_value(const std::string& text) {
+base::Value model_or_data_value(const Assignment& said) {
   using enum base::Option::Kind;
-  for (const auto kind : {whole, number, flag, wholes, numbers})
-    if (const auto value = base::value_in(kind, text); value && !text.empty()) return *value;
-  return text;
+  if (!said.table.empty() && !data::is_word_option(said.key) && !said.value.empty())
+    for (const auto kind : {whole, number, flag, wholes, numbers})
+      if (const auto value = base::value_in(kind, said.value)) return *value;
+  return base::value_in(word, said.value).value_or(said.value);
 }
 
 Assignment assignment_in(const std::string& argument) {

@@ -34,9 +34,6 @@ std::vector<Wish> wishes_in(std::string_view text, const std::string& path,
 /// The text of a file with these wishes.
 std::string written(const std::vector<Wish>& wishes);
 
-/// The value of an assignment whose option is not known here: as in a file, or else a word.
-base::Value guessed_value(const std::string& text);
-
 /// `table.key=value` or `key=value` of the command line, taken apart.
 struct Assignment {
   std::string table;
@@ -44,6 +41,10 @@ struct Assignment {
   std::string value;
 };
 Assignment assignment_in(const std::string& argument);
+
+/// The value of `model`, `data` or one of their options, for a program without their catalogs.
+/// Names and paths stay strings; the rest is read as in a file.
+base::Value model_or_data_value(const Assignment& said);
 
 /// The options of one entry of a catalog with what the command line sets of them, as `key=value` or
 /// `name.key=value`. Throws Error{usage}.

@@ -16,6 +16,7 @@
 #include "parallel/methods/options.h"
 #include "parallel/methods/pipeline/placement.h"
 #include "parallel/methods/pipeline/stages.h"
+#include "parallel/schedule/activation_memory.h"
 #include "parallel/schedule/catalog.h"
 #include "parallel/schedule/csv.h"
 
@@ -158,11 +159,12 @@ double peak_of(const Holding& held, const layout::Layout& model, bool recompute)
   double stashed = 0, peak = 0;
   for (const Action& action : held.actions) {
     const base::Range blocks = held.stages[std::size_t(action.stage)].blocks;
-    const double kept = kept_by(model, blocks);
-    const double stash = double(model.width_before(blocks.begin)) + (recompute ? 0 : kept);
-    if (action.pass == Pass::forward) stashed += stash;
-    peak = std::max(peak, stashed + (recompute ? kept : 0));
-    if (action.frees()) stashed -= stash;
+    const schedule::ActivationMemory memory{.input = double(model.width_before(blocks.begin)),
+                                            .kept = kept_by(model, blocks),
+                                            .recompute = recompute};
+    if (action.pass == Pass::forward) stashed += memory.stashed();
+    peak = std::max(peak, stashed + memory.transient());
+    if (action.frees()) stashed -= memory.stashed();
   }
   return peak;
 }
