@@ -45,7 +45,7 @@ LARGE = {"mlp": MLP._replace(options={"hidden": [1536] * 12}),
              options=DECODER.options | {"layers": 10, "width": 480, "context": 16}, shape=(1, 1, 16))}
 LINKS = {"host": "host", "1gbit": "1gbit", "100mbit": "100mbit", "memory": "host"}  # by setting
 PROGRAM_BYTES = 300e6  # what `--best` allows for program and data
-LIBRARY_BYTES = 150e6  # of those: libraries in the page cache, which a new group is not charged for
+LIBRARY_BYTES = 121e6  # of those: a rank's RssFile, which is cached and not charged to a new group
 LIMIT_PER_WEIGHT = 12  # AdamW needs 16 bytes in a replica, and 8 in each of two equal shards.
 TRAINING_SECONDS, FEWEST_STEPS, MOST_STEPS = 2.5, 6, 48
 INSIDE = "--on-both-hosts"  # how this script calls itself under two_hosts.sh

@@ -90,8 +90,8 @@ std::string basis(const Answer& answer) {
 
 std::string checked(const Answer& answer) {
   return fmt::format(
-      "Simulated steps were checked against runs on up to {} CPU ranks, and data parallelism "
-      "against published runs on 256 GPUs{} (docs/best.md).",
+      "Simulated steps were checked against runs on up to {} CPU ranks, rankings on 2, and data "
+      "parallelism against published runs on 256 GPUs{} (docs/best.md).",
       simulate::checked_ranks,
       answer.profile.pytorch ? "; FSDP2 and PyTorch's schedules were not" : "");
 }
