@@ -119,11 +119,19 @@ bool is_study(const fs::path& path, std::string_view text) {
   return text.find("\nexperiment = ") != text.npos || text.find("\n[experiment]") != text.npos;
 }
 
+void add_published_runs(const study::Published& published, ReportInput& input) {
+  report::FromCsv read;
+  if (!published.runs.empty()) read = report::read_csv(published.runs, input.notation);
+  input.published.push_back({published.source, published.note, report::grouped(read.rows)});
+  input.missing.insert(input.missing.end(), read.missing.begin(), read.missing.end());
+}
+
 void add_study(const fs::path& path, ReportInput& input) {
   const std::size_t before = input.rows.size();
   const study::Study study = study::read_study(path);
   for (const auto& [method, quantity, than, published] : study.findings)
     input.findings.push_back({method, quantity, than, published});
+  if (study.published) add_published_runs(*study.published, input);
   for (const fs::path& record : study::records_of(study.folder)) add_file(record, input);
   put_in_order(std::span(input.rows).subspan(before));
 }

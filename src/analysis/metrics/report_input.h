@@ -14,6 +14,7 @@
 #include "analysis/report/point.h"
 #include "analysis/report/predicted.h"
 #include "analysis/report/profile.h"
+#include "analysis/report/published.h"
 #include "analysis/report/ranks.h"
 #include "analysis/report/staleness.h"
 #include "analysis/report/uses.h"
@@ -33,6 +34,7 @@ struct ReportInput {
   std::vector<report::RunStaleness> staleness = {};  ///< likewise
   std::vector<report::RunRanks> ranks = {};
   std::vector<report::Finding> findings = {};
+  std::vector<report::Published> published = {};
   std::vector<std::string> missing = {};  ///< lines of tables that could not be used
   Causes left_out = {};                   ///< runs that are in no row
   Causes lacking = {};                    ///< runs in a row that lacks a number

@@ -34,13 +34,15 @@ void add_staleness(const Request& request, Page& page);    // staleness_section.
 void add_uses(const Request& request, Page& page);         // uses_section.cpp
 void add_inputs(const Request& request, Page& page);       // inputs.cpp
 
-void add_findings(const Request& request, Page& page);  // findings.cpp
+void add_findings(const Request& request, Page& page);   // findings.cpp
+void add_published(const Request& request, Page& page);  // published_section.cpp
 
 /// In the order of the page. With a target, `add_cost` puts its section first.
 inline constexpr void (*sections[])(const Request&, Page&) = {
-    add_answer,     add_caveats,  add_runs,      add_findings, add_ranks,       add_predictions,
-    add_uses,       add_stages,   add_staleness, add_scaling,  add_energy_line, add_intensity,
-    add_node_model, add_hardware, add_cost,      add_profiles, add_coverage,    add_inputs};
+    add_answer,  add_caveats,     add_runs,      add_published,  add_findings,
+    add_ranks,   add_predictions, add_uses,      add_stages,     add_staleness,
+    add_scaling, add_energy_line, add_intensity, add_node_model, add_hardware,
+    add_cost,    add_profiles,    add_coverage,  add_inputs};
 
 /// The columns that say which configuration a row is of.
 std::vector<Column> configuration_columns();

@@ -12,6 +12,7 @@
 #include "analysis/report/point.h"
 #include "analysis/report/predicted.h"
 #include "analysis/report/profile.h"
+#include "analysis/report/published.h"
 #include "analysis/report/ranks.h"
 #include "analysis/report/relation.h"
 #include "analysis/report/staleness.h"
@@ -42,6 +43,7 @@ struct Request {
   std::vector<RunStaleness> staleness = {};  ///< of the first run of some configurations
   std::vector<RunRanks> ranks = {};
   std::vector<Finding> findings = {};
+  std::vector<Published> published = {};
   std::map<std::string, int> unfinished = {};  ///< trainings that are left out, by method
   Assumptions assumed = {};
   Target target = {};       ///< overrides that of the runs

@@ -61,6 +61,7 @@ report::Request request_of(const ReportArguments& arguments, metrics::ReportInpu
                           .staleness = std::move(input.staleness),
                           .ranks = std::move(input.ranks),
                           .findings = std::move(input.findings),
+                          .published = std::move(input.published),
                           .assumed = arguments.assumed,
                           .population = arguments.population};
   if (arguments.target_error > 0) request.target.error = arguments.target_error;

@@ -34,6 +34,8 @@ study::Job job_of(const study::Study& study, const study::Run& run) {
                  .train = base::shell_command(train_command(study, run).words),
                  .resume = study.resume,
                  .elastic = is_elastic(run)};
+  if (const auto fraction = run.settings.find("data_fraction"); fraction != run.settings.end())
+    job.data_fraction = std::stod(fraction->second.value);
   if (study.idle > base::Seconds(0)) job.idle = base::shell_command(idle_command(study, run).words);
   return job;
 }

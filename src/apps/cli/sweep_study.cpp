@@ -154,6 +154,16 @@ void bring_up_to_date(const study::Study& study, study::Program& program) {
     }
 }
 
+/// Jobs without GPUs would fail only after their wait in the queue.
+void check_gpus_are_requested(const study::Study& study, const study::Program& program) {
+  if (!study.slurm || study.slurm->gpus.has_value()) return;
+  for (const study::Run& run : program.runs)
+    if (run.settings.contains("device") && run.settings.at("device").value == "cuda")
+      throw base::Error(base::Fault::usage,
+                        "device = cuda, but the jobs ask for no GPUs; set gpus = true in [slurm], "
+                        "or gpus = false if they get them in another way");
+}
+
 void make_folder(const study::Study& study) {
   std::error_code failed;
   fs::create_directories(study.folder, failed);
@@ -180,6 +190,7 @@ int sweep_study(study::Study study, const SweepRequest& request, const RunStarte
   std::cout << study_text(study, program, terminal::look_of(STDOUT_FILENO)) << '\n' << std::flush;
   if (program.runs.empty())
     throw base::Error(base::Fault::usage, request.file + ": none of its runs can be started");
+  check_gpus_are_requested(study, program);
   if (study.slurm) choose_mpi(*study.slurm);
   if (request.dry_run) {
     if (study.slurm) std::cout << scripts_text(study, program);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cmath>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -37,10 +38,19 @@ std::string without_percent(const fs::path& path) {
   return text;
 }
 
+/// GPUs are asked for by node, so that a task sees those of its neighbours, as NCCL needs. srun(1):
+/// a step gets the job's --gres, whereas --gpus-per-task binds each task to its own GPU.
+std::string gpu_option(const Slurm& slurm, std::int64_t on_a_node) {
+  if (!slurm.gpus.value_or(false)) return "";
+  const std::string type = slurm.gpu_type.empty() ? "" : slurm.gpu_type + ':';
+  return " --gres=" + base::shell_word(fmt::format("gpu:{}{}", type, on_a_node));
+}
+
 std::string size_options(const Slurm& slurm, std::int64_t ranks) {
   const std::int64_t on_a_node = std::min(ranks, slurm.ranks_per_node);
   const std::int64_t nodes = (ranks + on_a_node - 1) / on_a_node;
-  return fmt::format("--nodes={} --ntasks={} --ntasks-per-node={}", nodes, ranks, on_a_node);
+  return fmt::format("--nodes={} --ntasks={} --ntasks-per-node={}{}", nodes, ranks, on_a_node,
+                     gpu_option(slurm, on_a_node));
 }
 
 void add_size(const Slurm& slurm, std::int64_t ranks, Header& header) {
@@ -52,7 +62,9 @@ void add_size(const Slurm& slurm, std::int64_t ranks, Header& header) {
 void add_wishes(const Slurm& slurm, const Job& job, Header& header) {
   header.add("partition", slurm.partition);
   header.add("exclude", slurm.exclude);
-  header.add_if(slurm.minutes > 0, fmt::format("--time={}", slurm.minutes));
+  const double share = double(slurm.rank_minutes) * job.data_fraction / double(job.ranks);
+  const std::int64_t minutes = slurm.minutes + std::int64_t(std::ceil(share));
+  header.add_if(minutes > 0, fmt::format("--time={}", minutes));
   header.add_if(job.resume, fmt::format("--signal=USR1@{} --requeue", slurm.stop_seconds));
   header.add_if(job.elastic, "--no-kill");
   header.add_if(!slurm.options.empty(), slurm.options);
@@ -173,7 +185,7 @@ std::string array_script(const Slurm& slurm, const std::vector<Job>& jobs, int o
   header.add_if(true, "--open-mode=append");
   header.add_if(true, fmt::format("--array={}{}", fmt::join(numbers, ","), at_once));
   add_size(slurm, first.ranks, header);
-  add_wishes(slurm, first, header);
+  add_wishes(slurm, *std::ranges::max_element(jobs, {}, &Job::data_fraction), header);
   const std::string folder = base::shell_word(runs.string());
   if (offset == 0)
     return header.text() +

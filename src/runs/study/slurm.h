@@ -25,6 +25,7 @@ struct Job {
   bool resume = false;                   ///< a run that was stopped goes on as the same job
   bool starts_ranks = false;             ///< `train` is started once and sees to its ranks itself
   bool elastic = false;                  ///< the run goes on if a task or a node fails
+  double data_fraction = 1;
 };
 
 /// The words before a command that start it as `ranks` tasks, in a job that may be larger.

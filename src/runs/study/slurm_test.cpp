@@ -68,6 +68,23 @@ srun --cpus-per-task=19 --mpi=pmix parajoule train x.toml
 )");
 }
 
+TEST(JobScript, AsksForAGpuForEachRankOfANode) {
+  Slurm slurm{.ranks_per_node = 4, .gpus = true};
+  EXPECT_THAT(job_script(slurm, job(1, 2)), HasSubstr("--ntasks-per-node=2 --gres=gpu:2\n"));
+  EXPECT_THAT(array_script(slurm, {job(1, 256)}), HasSubstr("--ntasks-per-node=4 --gres=gpu:4\n"));
+  slurm.gpu_type = "a100";
+  EXPECT_EQ(step_words(slurm, 1).back(), "--gres=gpu:a100:1");
+  EXPECT_THAT(job_script({.gpus = false}, job(1, 2)), Not(HasSubstr("gpu")));
+}
+
+TEST(JobScript, HasTimeForItsShareOfTheWork) {
+  const Slurm slurm{.minutes = 10, .rank_minutes = 100};
+  Job half = job(1, 4);
+  half.data_fraction = 0.5;
+  EXPECT_THAT(job_script(slurm, half), HasSubstr("--time=23\n"));
+  EXPECT_THAT(array_script(slurm, {half, job(2, 4)}), HasSubstr("--time=35\n"));
+}
+
 TEST(JobScript, LeavesTheRanksToACommandThatStartsThemItself) {
   Job starts = job(1, 4);
   starts.starts_ranks = true;

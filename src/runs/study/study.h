@@ -37,6 +37,13 @@ struct Finding {
   std::string method, quantity, than, published;
 };
 
+/// Results of others, which the report shows beside the study's runs.
+struct Published {
+  std::string source;
+  std::filesystem::path runs = {};  ///< a table; empty: none
+  std::string note = {};
+};
+
 /// How the data set and the batch go with the number of ranks: the four experiments of a scaling
 /// study.
 struct Regime {
@@ -63,6 +70,10 @@ struct Slurm {
   std::string mpi = {};             ///< of `srun --mpi`
   std::string options = {};         ///< more of sbatch
   std::string setup = {};           ///< shell lines before a run: `module load ...`
+
+  std::optional<bool> gpus = {};  ///< a job asks for one for each rank; none: the file does not say
+  std::string gpu_type = {};      ///< empty: any
+  std::int64_t rank_minutes = 0;  ///< for all data on one rank; a run's share is added to `minutes`
 };
 
 struct Study {
@@ -88,6 +99,7 @@ struct Study {
   std::optional<Slurm> slurm = {};  ///< none: the runs are this machine's
   std::vector<std::string> hosts =
       {};  ///< share each run, without Slurm; this machine is the first
+  std::optional<Published> published = {};
 };
 
 /// Throws Error{usage}, one line that names file, line and key.

@@ -59,10 +59,18 @@ const std::vector<Option> of_findings = {
     {"than", Kind::word, "", "the other method"},
     {"published", Kind::word, "", "the paper's figure"}};
 
+const std::vector<Option> of_published = {
+    {"source", Kind::word, "", "authors and paper"},
+    {"runs", Kind::word, "", "a table of their runs"},
+    {"note", Kind::word, "", "what a reader must know to compare"}};
+
 const std::vector<Option> of_slurm = {
     {"partition", Kind::word, "", "of the cluster"},
     {"exclude", Kind::word, "", "nodes that are left out"},
     {"minutes", Kind::whole, "0", "that a run may take", {}, 0, 1e6},
+    {"rank_minutes", Kind::whole, "0", "more minutes, which the ranks share", {}, 0, 1e6},
+    {"gpus", Kind::flag, "false", "ask for one GPU for each rank"},
+    {"gpu_type", Kind::word, "", "as the cluster calls it"},
     {"ranks_per_node", Kind::whole, "1", "at most", {}, 1, 4096},
     {"cores_per_rank", Kind::whole, "0", "0: as the cluster says", {}, 0, 4096},
     {"exclusive", Kind::flag, "true", "no other job on the nodes"},
@@ -73,8 +81,8 @@ const std::vector<Option> of_slurm = {
     {"options", Kind::word, "", "more of sbatch"},
     {"setup", Kind::word, "", "shell lines before a run"}};
 
-constexpr std::array tables = {"experiment", "set",   "axes",  "cases",
-                               "regimes",    "slurm", "hosts", "findings"};
+constexpr std::array tables = {"experiment", "set",   "axes",     "cases",    "regimes",
+                               "slurm",      "hosts", "findings", "published"};
 
 /// A key with its value.
 struct Entry {
@@ -122,6 +130,7 @@ class Reader {
   void read_axes(const toml::table& table, const std::string& before, Study& study) const;
   void read_regime(const std::string& name, const toml::table& table, Study& study) const;
   Slurm read_slurm(const toml::table& table) const;
+  Published read_published(const toml::table& table) const;
   void read_hosts(const toml::node& node, Study& study) const;
   void read_findings(const toml::node& node, Study& study) const;
   void check_axes(const toml::table& file, const Study& study) const;
@@ -282,6 +291,8 @@ void Reader::read_regime(const std::string& name, const toml::table& all, Study&
 
 Slurm Reader::read_slurm(const toml::table& all) const {
   const base::Settings read = settings(all, "slurm", of_slurm);
+  if (all.contains("gpu_type") && !read.flag("gpus"))
+    throw wrong(*all.get("gpu_type"), "gpu_type: also needs gpus = true");
   return {.partition = read.word("partition"),
           .exclude = read.word("exclude"),
           .minutes = read.whole("minutes"),
@@ -293,7 +304,20 @@ Slurm Reader::read_slurm(const toml::table& all) const {
           .stop_seconds = read.whole("stop_seconds"),
           .mpi = read.word("mpi"),
           .options = read.word("options"),
-          .setup = read.word("setup")};
+          .setup = read.word("setup"),
+          .gpus = all.contains("gpus") ? std::optional(read.flag("gpus")) : std::nullopt,
+          .gpu_type = read.word("gpu_type"),
+          .rank_minutes = read.whole("rank_minutes")};
+}
+
+Published Reader::read_published(const toml::table& all) const {
+  const base::Settings read = settings(all, "published", of_published);
+  Published published{.source = read.word("source"), .note = read.word("note")};
+  if (!read.word("runs").empty())
+    published.runs = path_.parent_path() / base::from_home(read.word("runs"));
+  if (published.source.empty() || (published.runs.empty() && published.note.empty()))
+    throw wrong(all, "published: needs a `source`, and `runs` or a `note`");
+  return published;
 }
 
 void Reader::read_hosts(const toml::node& node, Study& study) const {
@@ -386,6 +410,8 @@ Study Reader::read(const toml::table& file) const {
   if (const auto* node = file.get("slurm")) study.slurm = read_slurm(table(*node, "slurm"));
   if (const auto* node = file.get("hosts")) read_hosts(*node, study);
   if (const auto* node = file.get("findings")) read_findings(*node, study);
+  if (const auto* node = file.get("published"))
+    study.published = read_published(table(*node, "published"));
   check_axes(file, study);
   return study;
 }

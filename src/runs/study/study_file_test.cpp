@@ -45,6 +45,17 @@ TEST(StudyFile, ReadsFindingsAboutTwoMethods) {
   EXPECT_THAT(refusal("findings = 3"), HasSubstr("[[findings]]"));
 }
 
+TEST(StudyFile, LooksForPublishedRunsBesideItself) {
+  const Study study = read("experiment = 'x.toml'\n[published]\nsource = 'A'\nruns = 'a.csv'");
+  EXPECT_EQ(study.published.value().runs, "studies/a.csv");
+  EXPECT_THAT(refusal("[published]\nruns = 'a.csv'"), HasSubstr(":2: published: needs"));
+  EXPECT_THAT(refusal("[published]\nsource = 'A'"), HasSubstr(":2: published: needs"));
+}
+
+TEST(StudyFile, RefusesATypeOfGpuWithoutGpus) {
+  EXPECT_THAT(refusal("[slurm]\ngpu_type = 'a100'"), HasSubstr(":3: gpu_type: also needs gpus"));
+}
+
 TEST(StudyFile, KeepsSettingsAndAxesInTheOrderOfTheFile) {
   const Study study = read(R"(
 experiment = "x.toml"
