@@ -89,6 +89,12 @@ if(PARAJOULE_TRAIN)
   add_test(NAME plan COMMAND ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/plan.py
     ${PROJECT_BINARY_DIR}/bin ${PROJECT_SOURCE_DIR}/examples/mlp.toml)
   set_tests_properties(plan PROPERTIES LABELS torch PROCESSORS 2 TIMEOUT 300)
+  set(published_study ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/published_study.py
+    ${PROJECT_BINARY_DIR}/bin)
+  add_test(NAME published_study.dry_run COMMAND ${published_study} --dry-run)
+  add_test(NAME published_study.shrunken COMMAND ${published_study})
+  set_tests_properties(published_study.dry_run PROPERTIES LABELS torch TIMEOUT 180)
+  set_tests_properties(published_study.shrunken PROPERTIES LABELS epoch PROCESSORS 2 TIMEOUT 900)
   # The one real training among the tests. Its whole epoch takes minutes, and is left to `./check long`.
   set(quickstart ${PARAJOULE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/quickstart.py
     ${PROJECT_BINARY_DIR}/bin ${PROJECT_SOURCE_DIR}/examples/fashion_mnist.toml)
