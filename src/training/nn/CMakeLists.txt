@@ -18,10 +18,11 @@ part(nn
     linear.cpp loss_scale.cpp mlp.cpp net.cpp ${parts} precision.cpp profile.cpp replica.cpp
     resnet.cpp snn.cpp spectrum.cpp task.cpp tokens.cpp
     attention.cpp backward.cpp dropout.cpp embedding.cpp gpt2.cpp matrix_product.cpp token_loops.cpp vgg.cpp
-  USES base layout
+    cuda_backend.cpp device_kernels.cpp device_operations.cpp device_updates.cpp
+  USES base kernels layout optimize
   TORCH
   LINKS ${CMAKE_DL_LIBS} ${OpenMP_CXX_LIBRARIES}
   TESTS archived_test.cpp backend_test.cpp batch_norm_test.cpp catalog_test.cpp
     channel_loops_test.cpp forecast_test.cpp fourcastnet_test.cpp gelu_test.cpp gradients_test.cpp initialise_test.cpp
     linear_test.cpp loss_scale_test.cpp precision_test.cpp profile_test.cpp replica_test.cpp
-    snn_test.cpp spectrum_test.cpp task_test.cpp gpt2_test.cpp)
+    snn_test.cpp spectrum_test.cpp task_test.cpp gpt2_test.cpp device_test.cpp)

@@ -27,10 +27,24 @@ bool lies_channels_last(const at::Tensor& tensor) {
   return true;
 }
 
+/// The entry reads the tensor's present memory whenever it is read itself.
+base::Archive::Entry lent_from_device(const at::Tensor& tensor) {
+  const base::Vector values = memory_of(tensor);
+  const auto source = [values](std::size_t offset, std::span<std::byte> to) {
+    const std::size_t size = base::bytes_of(values.element());
+    const base::Vector part = values[{offset / size, (offset + to.size()) / size}];
+    values.operations().copy({to.data(), part.count(), part.element()}, part);
+  };
+  return {values.element(), tensor.sizes().vec(), {}, source};
+}
+
 base::Archive lend_all(const Named& values) {
   base::Archive archive = base::Archive::borrowing();
   for (const auto& [name, tensor] : values) {
-    archive.lend(name, memory_of(tensor), tensor.sizes().vec());
+    if (!tensor.is_cpu())
+      archive.put(name, lent_from_device(tensor));
+    else
+      archive.lend(name, memory_of(tensor), tensor.sizes().vec());
     base::Archive::Entry& entry = archive.entries().at(name);
     if (lies_channels_last(tensor)) entry = base::from_channels_last(entry);
   }
@@ -42,11 +56,13 @@ void load_all(const Named& values, const base::Archive& archive) {
   for (const auto& [name, tensor] : values)
     archive.at(name, wanted.at(name).element, wanted.at(name).shape);
   for (const auto& [name, tensor] : values) {
-    const std::span memory(static_cast<std::byte*>(tensor.data_ptr()), tensor.nbytes());
+    const at::Tensor host = tensor.is_cpu() ? tensor : at::empty_like(tensor, at::kCPU);
+    const std::span memory(static_cast<std::byte*>(host.data_ptr()), host.nbytes());
     if (lies_channels_last(tensor))
       base::to_channels_last(archive.at(name)).read(0, memory);
     else
       archive.at(name).read(0, memory);
+    if (!tensor.is_cpu()) memory_of(tensor).copy(memory_of(host));
   }
 }
 

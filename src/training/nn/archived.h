@@ -11,7 +11,8 @@ namespace parajoule::nn {
 /// Stores weights and running statistics under their names, with their shapes, elements in the
 /// order in which the layers see them, whatever the net's memory order.
 void save(Net& net, base::Archive& archive);
-/// The same without a copy: the entries show the memory to which the net is bound now.
+/// The same without a copy: the entries show the memory to which the net is bound now. On a GPU,
+/// reading them waits for it.
 base::Archive lend(Net& net);
 base::Archive lend_buffers(Net& net);
 

@@ -1,12 +1,12 @@
 #include "training/nn/backward.h"
 
-#include <memory>
 #include <utility>
 
 #include <torch/csrc/autograd/functions/utils.h>
 #include <torch/torch.h>
 
 #include "training/nn/precision.h"
+#include "training/nn/torch_versions.h"
 
 namespace parajoule::nn {
 namespace {
@@ -30,8 +30,7 @@ class BackwardNode final : public torch::autograd::Node {
 
 at::Tensor with_backward(const at::Tensor& input, at::Tensor output, Backward backward) {
   if (!torch::GradMode::is_enabled() || !input.requires_grad()) return output;
-  const std::shared_ptr<BackwardNode> node(new BackwardNode(std::move(backward)),
-                                           torch::autograd::deleteNode);
+  const auto node = torch_versions::make_node<BackwardNode>(std::move(backward));
   node->set_next_edges(torch::autograd::collect_next_edges(input));
   torch::autograd::set_history(output, node);
   return output;

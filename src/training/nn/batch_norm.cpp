@@ -2,7 +2,6 @@
 
 #include <cmath>
 #include <cstdint>
-#include <memory>
 #include <span>
 #include <utility>
 #include <vector>
@@ -10,6 +9,7 @@
 #include <torch/csrc/autograd/functions/utils.h>
 
 #include "training/nn/parts.h"
+#include "training/nn/torch_versions.h"
 
 namespace parajoule::nn {
 
@@ -232,7 +232,7 @@ class BatchNormBackward final : public torch::autograd::Node {
     const torch::NoGradGuard no_grad;
     const at::Tensor x = x_.unpack();
     if (!g.is_contiguous(channels_last)) g = g.contiguous(channels_last);
-    if (through_y_) g = masked<T>(g, y_.unpack(shared_from_this()));
+    if (through_y_) g = masked<T>(g, y_.unpack(torch_versions::pointer_to(*this)));
     const Back<T> back(g, x, line_, through_y_ ? Activation::none : activation_);
     const Sums sums = sums_of(back, line_, pixels_of(x));
     const bool has_residual = task_should_compute_output(1);
@@ -255,8 +255,7 @@ at::Tensor trained(const at::Tensor& x, const at::Tensor& residual, const BatchN
   Line line = batch_line<T>(x, norm);
   at::Tensor y = scaled<T>(x, residual, line, activation);
   if (!torch::GradMode::is_enabled()) return y;
-  const std::shared_ptr<BatchNormBackward> node(
-      new BatchNormBackward(x, std::move(line), activation), torch::autograd::deleteNode);
+  const auto node = torch_versions::make_node<BatchNormBackward>(x, std::move(line), activation);
   node->set_next_edges(torch::autograd::collect_next_edges(x, residual, norm.gamma, norm.beta));
   torch::autograd::set_history(y, node);
   if (residual.defined() && activation == Activation::relu) node->keep(y);

@@ -30,9 +30,8 @@ void Chain::bind(int block, base::Vector weights, base::Vector gradients) {
     range = {range.end, range.end + std::size_t(c10::multiply_integers(shape))};
     parameters_[i].set_data(view(weights[range], shape, net_.order()));
     if (gradients.empty()) continue;
-    link.landings.push_back(std::make_shared<Landing>(
+    link.landings.push_back(make_landing(
         parameters_[i], view(gradients[range], shape, net_.order()), layout_.parameters[i]));
-    torch::autograd::impl::set_grad_accumulator(parameters_[i], link.landings.back());
   }
 }
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "training/nn/constant.h"
 #include "training/nn/task.h"
 
 namespace parajoule::nn {
@@ -44,6 +45,20 @@ struct Judged {
   const float* begin;
 };
 Skill skill(const Fields& fields, std::size_t c, const Judged& judged);
+
+/// The same by tensor operations, so that only a few sums leave a GPU.
+class TensorSkills {
+ public:
+  /// `fields` must outlive it.
+  explicit TensorSkills(const Fields& fields);
+  /// The skill of each variable, from float32 fields (C,H,W) of one sample.
+  std::vector<Skill> operator()(const Judgement& sample) const;
+
+ private:
+  const Fields& fields_;
+  Constant mask_, climatology_;  ///< (C,H,W)
+  Constant weights_;             ///< (H)
+};
 
 /// Inputs (B, C, H, W); targets and outputs (B, steps x C, H, W): the next states in turn. The net
 /// is applied once a step, each time to what it gave before, and cells without values stay 0.

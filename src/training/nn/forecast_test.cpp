@@ -112,5 +112,25 @@ TEST(Forecast, GoesOnFromWhatItForecast) {
   EXPECT_NEAR((scores[0].numerator + scores[1].numerator + scores[2].numerator) / 3, sum / 3, 1e-6);
 }
 
+TEST(TensorSkills, AreThoseOfTheLoops) {
+  torch::manual_seed(1);
+  const at::Tensor x = torch::randn({4, 2, 3, 5});
+  const auto at_row = [&](int i) { return x[i].data_ptr<float>(); };
+  Fields grid{.variables = {{"a", "", 2}, {"b", "", 3}},
+              .latitudes = {70, 10, -40},
+              .width = 5,
+              .mask = std::vector<float>(30, 1),
+              .climatology = {at_row(3), at_row(3) + 30}};
+  grid.mask[7] = 0;
+  at_row(1)[7] = std::nanf("");
+  const std::vector<Skill> found =
+      TensorSkills(grid)({.inputs = x[2], .outputs = x[0], .targets = x[1]});
+  for (const std::size_t c : {0, 1})
+    for (const auto value : {&Skill::rmse, &Skill::persistence_rmse, &Skill::climatology_rmse,
+                             &Skill::acc, &Skill::persistence_acc})
+      EXPECT_NEAR(found.at(c).*value, skill(grid, c, {at_row(0), at_row(1), at_row(2)}).*value,
+                  1e-12);
+}
+
 }  // namespace forecast_test
 }  // namespace parajoule::nn

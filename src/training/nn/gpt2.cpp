@@ -67,7 +67,10 @@ class Gpt2Body final : public Body {
     add_block(
         [tokens, positions, drop = next_dropout()](const at::Tensor& input) {
           const at::Tensor x = tokens->forward(input.flatten(1).to(at::kLong));
-          return drop(x + positions->forward(at::arange(x.size(1)).unsqueeze(0).to(x.device())));
+          const at::Tensor places = x.is_meta()
+                                        ? at::empty({x.size(1)}, x.options())
+                                        : at::arange(x.size(1), x.options().dtype(at::kLong));
+          return drop(x + positions->forward(places.unsqueeze(0)));
         },
         Block::Kind::tied);
     const auto layers = add<Module>(*this, "h");
@@ -133,9 +136,10 @@ std::vector<double> next_logits(Net& decoder, std::span<const std::int64_t> toke
   const torch::NoGradGuard no_grad;
   tokens = tokens.last(std::min(tokens.size(), std::size_t(decoder.input().width)));
   at::Tensor x = at::tensor(at::IntArrayRef(tokens.data(), tokens.size()), at::kLong).unsqueeze(0);
+  x = x.to(decoder.body().parameters().front().device());
   const std::span blocks(decoder.body().blocks());
   for (const Body::Block& block : blocks.first(blocks.size() - 1)) x = block.forward(x);
-  x = blocks.back().forward(x.slice(1, -1)).to(at::kDouble);
+  x = blocks.back().forward(x.slice(1, -1)).cpu().to(at::kDouble);
   return {x.data_ptr<double>(), x.data_ptr<double>() + x.numel()};
 }
 

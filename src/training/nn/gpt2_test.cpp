@@ -10,6 +10,7 @@
 #include "training/nn/gradients.h"
 #include "training/nn/initialise.h"
 #include "training/nn/task.h"
+#include "training/nn/torch_versions.h"
 #include "training/testing/toy.h"
 
 namespace parajoule::nn {
@@ -39,6 +40,36 @@ TEST(Attention, IsItsFormulaWithWholeAndPartialTiles) {
                 tolerance)
           << tokens;
     }
+}
+
+TEST(Attention, IsTheSameByTensorOperations) {
+  torch::manual_seed(1);
+  std::vector<Masks> cases = {{{1, 0.3}, {2, 0.3}}, {{3, 0.3}}};
+  if (torch_versions::supports_gpus) cases.emplace_back();
+  for (const Masks& masks : cases)
+    for (const std::int64_t tokens : {1, 64, 150}) {
+      const std::int64_t samples = masks.empty() ? 2 : std::ssize(masks);
+      const at::Tensor qkv = torch::randn({samples, tokens, 36}, at::kDouble).requires_grad_();
+      const at::Tensor expected = causal_attention(qkv, 3, masks);
+      const at::Tensor y = tensor_attention(qkv, 3, masks), dy = torch::randn_like(y);
+      EXPECT_LT(apart(y, expected), 1e-12) << tokens;
+      EXPECT_LT(apart(torch::autograd::grad({y}, {qkv}, {dy})[0],
+                      torch::autograd::grad({expected}, {qkv}, {dy})[0]),
+                1e-12)
+          << tokens;
+    }
+}
+
+TEST(Dropout, IsTheSameByTensorOperations) {
+  Body body;
+  body.noise = {1, 2, numbers};
+  const at::Tensor x = torch::randn({3, 70001});
+  for (const double probability : {0.1, 0.5, 0.9}) {
+    const Dropout dropout{&body, 4, probability};
+    const TensorMasks masks(dropout.masks(3), at::kCPU);
+    const at::Tensor kept = masks.kept(0, 3, at::arange(x.size(1), at::kInt));
+    EXPECT_TRUE(masks.dropped(x, kept).equal(dropout(x))) << probability;
+  }
 }
 
 TEST(Dropout, DropsItsShareIndependently) {

@@ -36,9 +36,7 @@ Gradients::Gradients(Net& net, const Replica& replica)
                "a replica that is trained has a gradient for each weight");
   const std::vector<at::Tensor> parameters = net.body().parameters();
   for (std::size_t i = 0; i < parameters.size(); ++i) {
-    landings_.push_back(
-        std::make_shared<Landing>(parameters[i], parameters[i].grad(), layout_.parameters[i]));
-    torch::autograd::impl::set_grad_accumulator(parameters[i], landings_[i]);
+    landings_.push_back(make_landing(parameters[i], parameters[i].grad(), layout_.parameters[i]));
   }
 }
 

@@ -61,6 +61,12 @@ void initialise(Net& net, std::uint64_t seed) {
 
 void initialise(Net& net, std::uint64_t seed, const layout::Layout& layout,
                 const layout::Shard& shard, base::Vector weights) {
+  if (weights.place() == base::Place::device) {
+    std::vector<std::byte> memory(weights.bytes());
+    const base::Vector drawn(memory.data(), weights.count(), weights.element());
+    initialise(net, seed, layout, shard, drawn);
+    return weights.copy(drawn);
+  }
   const std::vector<Initial> initials = initials_of(net);
   const auto draw = [&]<class T>(std::span<T> values) {
     for (const auto& [p, whole, stored] : layout::pieces_of(layout, shard)) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 
 #include "training/nn/matrix_product.h"
+#include "training/nn/torch_versions.h"
 
 namespace parajoule::nn {
 
@@ -64,13 +65,19 @@ void Landing::land(const at::Tensor& gradient) {
   if (ready_ != nullptr && *ready_) (*ready_)(range_);
 }
 
-std::shared_ptr<Landing> landing_of(const at::Tensor& parameter) {
-  return std::dynamic_pointer_cast<Landing>(
-      torch::autograd::impl::try_get_grad_accumulator(parameter));
+std::shared_ptr<Landing> make_landing(const at::Tensor& parameter, at::Tensor place,
+                                      const layout::Parameter& layout) {
+  const auto node = torch_versions::make_node<Landing>(parameter, std::move(place), layout);
+  torch_versions::set_accumulator(parameter, *node);
+  return {node.get(), [node](Landing*) {}};  // The deleter holds libtorch's kind of pointer.
+}
+
+Landing* landing_of(const at::Tensor& parameter) {
+  return dynamic_cast<Landing*>(torch::autograd::impl::try_get_grad_accumulator(parameter).get());
 }
 
 at::Tensor place_of(const at::Tensor& parameter) {
-  const auto landing = landing_of(parameter);
+  Landing* const landing = landing_of(parameter);
   const at::Tensor place = landing ? landing->claim() : at::Tensor();
   return place.defined() ? place : at::empty_like(parameter);
 }

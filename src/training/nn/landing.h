@@ -55,8 +55,13 @@ class Landing final : public torch::autograd::Node {
   bool landed_ = false;
 };
 
+/// The parameter's gradients go to `place` as long as the result lives. The parameter must be bound
+/// already, because autograd takes its shape, its device and the current stream from this moment.
+std::shared_ptr<Landing> make_landing(const at::Tensor& parameter, at::Tensor place,
+                                      const layout::Parameter& layout);
+
 /// The landing of a parameter, if it has one and a pass is under way.
-std::shared_ptr<Landing> landing_of(const at::Tensor& parameter);
+Landing* landing_of(const at::Tensor& parameter);
 
 /// Memory for the gradient of `parameter`: its place in the replica, if nobody has it yet.
 at::Tensor place_of(const at::Tensor& parameter);

@@ -90,7 +90,8 @@ at::Tensor Norm::separate(const at::Tensor& input) const {
   const bool single = is_training() && input.numel() == input.size(1);
   return at::batch_norm(input, gamma, beta, single ? at::Tensor() : mean,
                         single ? at::Tensor() : variance, is_training(), BatchNorm::momentum,
-                        BatchNorm::epsilon, false);
+                        BatchNorm::epsilon,
+                        input.is_cuda() && at::globalContext().userEnabledCuDNN());
 }
 
 /// Whether the loops of batch_norm.h can take it.

@@ -1,6 +1,5 @@
 #include "training/nn/linear.h"
 
-#include <memory>
 #include <utility>
 #include <vector>
 
@@ -52,13 +51,14 @@ class LinearBackward final : public torch::autograd::Node {
     const torch::NoGradGuard no_grad;
     if (!gradients[0].defined()) return variable_list(3);
     at::Tensor g = std::move(gradients[0]);
-    if (through_relu_) g = at::threshold_backward(g, y_.unpack(shared_from_this()), 0);
+    if (through_relu_)
+      g = at::threshold_backward(g, y_.unpack(torch_versions::pointer_to(*this)), 0);
     if (derivative_.defined()) g = ours(g) ? g.mul_(derivative_) : g * derivative_;
     const at::Tensor x = x_.unpack(), weight = weight_.unpack(), bias = bias_.unpack();
     at::Tensor dx, dweight, dbias = bias.defined() ? place_of(bias) : bias;
     const at::Tensor rows = rows_of(g);
     if (bias.defined()) at::sum_out(dbias, rows, {0});
-    if (const auto landing = landing_of(weight);
+    if (Landing* const landing = landing_of(weight);
         !landing || !landing->add_product(rows.t(), rows_of(x)))
       dweight = matrix_product(rows.t(), rows_of(x), place_of(weight));
     if (task_should_compute_output(0)) dx = shaped(matrix_product(rows, weight), x);
@@ -79,8 +79,10 @@ class LinearBackward final : public torch::autograd::Node {
 at::Tensor product(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,
                    Activation activation) {
   const torch::NoGradGuard no_grad;
-  const at::Tensor y = matrix_product(rows_of(x), weight.t());
-  if (bias.defined()) y.add_(bias);
+  const bool fused = bias.defined() && !x.is_cpu();  // cuBLAS adds the bias in the same kernel
+  const at::Tensor y =
+      fused ? at::addmm(bias, rows_of(x), weight.t()) : matrix_product(rows_of(x), weight.t());
+  if (bias.defined() && !fused) y.add_(bias);
   if (activation == Activation::relu) y.relu_();
   return shaped(y, x);
 }
@@ -105,10 +107,9 @@ Activated gelu_of_product(const at::Tensor& x, const at::Tensor& weight, const a
   return {shaped(product, x), shaped(y, x)};
 }
 
-std::shared_ptr<LinearBackward> way_back(const at::Tensor& x, const at::Tensor& weight,
-                                         const at::Tensor& bias, at::Tensor& y) {
-  std::shared_ptr<LinearBackward> node(new LinearBackward(x, weight, bias),
-                                       torch::autograd::deleteNode);
+auto way_back(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,
+              at::Tensor& y) {
+  auto node = torch_versions::make_node<LinearBackward>(x, weight, bias);
   node->set_next_edges(torch::autograd::collect_next_edges(x, weight, bias));
   torch::autograd::set_history(y, node);
   return node;

@@ -39,8 +39,9 @@ at::ScalarType type_of(Precision precision) {
 
 }  // namespace
 
-Precision precision(std::string_view name) {
+Precision precision(std::string_view name, base::Place place) {
   const Precision wanted = named(name);
+  if (place == base::Place::device) return wanted;
   if (wanted == Precision::float16 && !torch_versions::lowers_to_half) {
     refuse(
         name,

@@ -14,8 +14,9 @@ namespace parajoule::nn {
 enum class Precision : std::uint8_t { float64, float32, bfloat16, float16 };
 
 /// By its name in an experiment. Throws Error{usage} for an unknown one, with the known ones, and
-/// for one that this libtorch or this processor cannot do, with the reason and a way out.
-Precision precision(std::string_view name);
+/// for one that this libtorch or this processor cannot do, with the reason and a way out. On a
+/// device, all are accepted.
+Precision precision(std::string_view name, base::Place place = base::Place::host);
 
 /// Of weights, gradients and buffers.
 base::Element element_of(Precision precision);

@@ -42,6 +42,22 @@ TEST(Precision, HalfIsRefusedWhereLibtorchHasNoProductsForIt) {
   }
 }
 
+TEST(Precision, IsLoweredOnGpusToo) {
+  EXPECT_EQ(precision("float16", base::Place::device), Precision::float16);
+  const auto on_gpus = [] {
+    return !c10::impl::tls_is_dispatch_key_excluded(c10::DispatchKey::AutocastCUDA);
+  };
+  {
+    const Lowered lowered(Precision::bfloat16);
+    {
+      const Unlowered unlowered;
+      EXPECT_FALSE(on_gpus());
+    }
+    EXPECT_TRUE(on_gpus());
+  }
+  EXPECT_FALSE(on_gpus());
+}
+
 TEST(Precision, WeightsAreKeptInFull) {
   EXPECT_EQ(element_of(Precision::float64), base::Element::float64);
   EXPECT_EQ(element_of(Precision::float32), base::Element::float32);

@@ -33,7 +33,9 @@ void mark_blocks(layout::Profile& profile, const std::vector<layout::Block>& blo
 
 at::Tensor one_sample(Net& net) {
   const Input& input = net.input();
-  const auto device = net.body().shaped_without_values() ? at::kMeta : at::kCPU;
+  const at::Device device = net.body().shaped_without_values()
+                                ? at::Device(at::kMeta)
+                                : net.body().parameters().front().device();
   return torch::zeros({1, input.channels, input.height, input.width}, device);
 }
 

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/vector.h"
 #include "training/nn/body.h"
+#include "training/nn/device_operations.h"
 #include "training/nn/embedding.h"
 #include "training/nn/net.h"
 
@@ -123,17 +124,24 @@ std::vector<layout::Block> blocks_of(const Body& body, const layout::Layout& lay
 }  // namespace
 
 at::Tensor view(base::Vector values, at::IntArrayRef shape, Order order) {
-  base::ensure(values.place() == base::Place::host, "tensors are views of host memory");
+  base::ensure(values.place() != base::Place::nowhere, "tensors are views of memory");
   base::ensure(c10::multiply_integers(shape) == std::int64_t(values.count()),
                "a view has as many elements as its memory");
-  return at::from_blob(values.data(), shape, strides_of(shape, order), type_of(values.element()));
+  const bool on_gpu = values.place() == base::Place::device;
+  const auto options = at::dtype(type_of(values.element())).device(on_gpu ? at::kCUDA : at::kCPU);
+  // libtorch finds the GPU from the address, which an empty vector may lack.
+  if (on_gpu && values.empty()) return at::empty(shape, options);
+  return at::from_blob(values.data(), shape, strides_of(shape, order), options);
 }
 
 base::Vector memory_of(const at::Tensor& dense) {
   using enum base::Element;
+  const base::Place place = dense.is_cuda() ? base::Place::device : base::Place::host;
+  const base::Operations& operations =
+      dense.is_cuda() ? device_operations() : base::host_operations();
   for (const base::Element element : {float32, float64, float16, bfloat16, int64, byte})
     if (type_of(element) == dense.scalar_type())
-      return {dense.data_ptr(), std::size_t(dense.numel()), element};
+      return {dense.data_ptr(), std::size_t(dense.numel()), element, place, operations};
   throw base::Error(base::Fault::bug, "a tensor has a type that vectors lack");
 }
 

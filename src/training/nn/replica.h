@@ -22,7 +22,8 @@ layout::Layout layout_of(Net& net);
 
 /// Moves the values of the net into `replica` and makes its parameters, their gradients and its
 /// running statistics views of that memory. From here on the net computes in the element type of
-/// the weights. A parameter of four dimensions lies in the net's memory order.
+/// the weights, and on their device, where its inputs must be too. A parameter of four dimensions
+/// lies in the net's memory order.
 void bind(Net& net, const Replica& replica);
 
 /// The same without moving values: the net takes those that `replica` holds.

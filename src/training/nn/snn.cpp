@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "training/nn/layers.h"
 #include "training/nn/linear.h"
+#include "training/nn/torch_versions.h"
 
 namespace parajoule::nn {
 namespace {
@@ -123,8 +124,7 @@ class SpikingBody final : public Body {
 at::Tensor integrate_and_fire(const at::Tensor& x, const Neuron& neuron) {
   Firing firing = fire(x, neuron);
   if (torch::GradMode::is_enabled() && x.requires_grad()) {
-    const std::shared_ptr<FiringBackward> node(new FiringBackward(firing.excess, neuron),
-                                               torch::autograd::deleteNode);
+    const auto node = torch_versions::make_node<FiringBackward>(firing.excess, neuron);
     node->set_next_edges(torch::autograd::collect_next_edges(x));
     torch::autograd::set_history(firing.spikes, node);
   }

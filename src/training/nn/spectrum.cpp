@@ -36,9 +36,9 @@ Waves waves(const std::vector<std::int64_t>& numbers, std::int64_t length) {
   return {cosine, sine};
 }
 
-/// The same matrix, in the type and on the device of `values`, times each of them.
+/// The same matrix times each of `values`.
 at::Tensor times(const at::Tensor& matrix, const at::Tensor& values) {
-  return matrix.to(values.options()).expand({values.size(0), -1, -1}).bmm(values);
+  return matrix.expand({values.size(0), -1, -1}).bmm(values);
 }
 
 }  // namespace
@@ -50,30 +50,34 @@ Spectrum::Spectrum(std::int64_t height, std::int64_t width, const Modes& modes)
       columns_(modes.columns) {
   // e^{-ikx} of a real value
   const Waves along = waves(first(columns_), width);
-  zonal_ = at::cat({along.cosine, -along.sine});
+  const at::Tensor zonal = at::cat({along.cosine, -along.sine});
+  zonal_ = Constant(zonal);
   // (C - iS)(a + ib) = (Ca + Sb) + i(Cb - Sa)
   const auto [cosine, sine] = waves(modes.rows, height);
-  meridional_ = at::cat({at::stack({cosine, sine}, 2), at::stack({-sine, cosine}, 2)}).flatten(1);
+  meridional_ =
+      Constant(at::cat({at::stack({cosine, sine}, 2), at::stack({-sine, cosine}, 2)}).flatten(1));
   const at::Tensor both = torch::full({columns_}, 2.0, at::kDouble);
   both[0] = 1;
   if (width % 2 == 0 && columns_ == width / 2 + 1) both[-1] = 1;
-  synthesis_ = zonal_.t() * both.repeat(2);
+  synthesis_ = Constant(zonal.t() * both.repeat(2));
 }
 
 at::Tensor Spectrum::transform(const at::Tensor& field) const {
   const std::int64_t batch = field.size(0), depth = field.size(3);
-  const at::Tensor lines = times(zonal_, field.reshape({batch * height_, width_, depth}));
-  return times(meridional_, lines.view({batch, height_ * 2, columns_ * depth}))
+  const at::Tensor lines =
+      times(zonal_.like(field), field.reshape({batch * height_, width_, depth}));
+  return times(meridional_.like(lines), lines.view({batch, height_ * 2, columns_ * depth}))
       .view({batch, 2, rows_, columns_, depth});
 }
 
 at::Tensor Spectrum::inverse(const at::Tensor& parts) const {
   const std::int64_t batch = parts.size(0), depth = parts.size(4);
   const at::Tensor lines =
-      times(meridional_.t(), parts.reshape({batch, 2 * rows_, columns_ * depth}));
+      times(meridional_.like(parts).t(), parts.reshape({batch, 2 * rows_, columns_ * depth}));
   // No view to libtorch: what is added in place to one makes its way back several times as long.
-  return at::_unsafe_view(times(synthesis_, lines.view({batch * height_, 2 * columns_, depth})),
-                          {batch, height_, width_, depth});
+  return at::_unsafe_view(
+      times(synthesis_.like(lines), lines.view({batch * height_, 2 * columns_, depth})),
+      {batch, height_, width_, depth});
 }
 
 }  // namespace parajoule::nn

@@ -7,6 +7,8 @@
 
 #include <torch/torch.h>
 
+#include "training/nn/constant.h"
+
 namespace parajoule::nn {
 
 /// The frequencies that are looked at, of the half spectrum that a real field has: full in latitude
@@ -20,7 +22,7 @@ struct Modes {
 /// middle axes. Each is a product with a matrix of waves for either axis, which skips the
 /// frequencies that nobody wants and keeps the channels side by side. At the sizes of FourCastNet
 /// that is a seventeenth of the operations of a block and takes less time than libtorch's fast
-/// transforms. Computes in the element type of what it is given.
+/// transforms on a CPU. Computes in the element type and on the device of what it is given.
 class Spectrum {
  public:
   Spectrum(std::int64_t height, std::int64_t width, const Modes& modes);
@@ -36,9 +38,9 @@ class Spectrum {
   std::int64_t height_, width_, rows_, columns_;
   // float64; between the two transforms the real and the imaginary part of a latitude are
   // neighbours
-  at::Tensor zonal_;       ///< (2 columns, width)
-  at::Tensor meridional_;  ///< (2 rows, height 2), unitary
-  at::Tensor synthesis_;   ///< (width, 2 columns): of a wave and its mirror image
+  Constant zonal_;       ///< (2 columns, width)
+  Constant meridional_;  ///< (2 rows, height 2), unitary
+  Constant synthesis_;   ///< (width, 2 columns): of a wave and its mirror image
 };
 
 }  // namespace parajoule::nn

@@ -30,13 +30,13 @@ class Classification final : public Task {
 
   const std::vector<Metric>& metrics() const override { return metrics_; }
 
-  std::optional<double> wrong(const at::Tensor& outputs, const at::Tensor& targets) const override {
-    return outputs.argmax(1).ne(targets).sum().item<double>();
+  at::Tensor wrong(const at::Tensor& outputs, const at::Tensor& targets) const override {
+    return outputs.argmax(1).ne(targets).sum();
   }
 
   std::vector<std::vector<Score>> scores(const Judgement& judgement) const override {
-    const at::Tensor values = judgement.outputs.detach().to(at::kDouble).contiguous();
-    const at::Tensor classes = judgement.targets.to(at::kLong).contiguous();
+    const at::Tensor values = judgement.outputs.detach().cpu().to(at::kDouble).contiguous();
+    const at::Tensor classes = judgement.targets.cpu().to(at::kLong).contiguous();
     const std::size_t width = std::size_t(values.size(1));
     std::vector<std::vector<Score>> scores(metrics_.size());
     for (std::int64_t i = 0; i < values.size(0); ++i) {
@@ -84,7 +84,7 @@ class NextToken final : public Task {
   const std::vector<Metric>& metrics() const override { return metrics_; }
 
   std::vector<std::vector<Score>> scores(const Judgement& judgement) const override {
-    const at::Tensor means = losses(judgement.outputs, judgement.targets);
+    const at::Tensor means = losses(judgement.outputs, judgement.targets).cpu();
     const auto tokens = double(judgement.outputs.size(1));
     std::vector<std::vector<Score>> scores(metrics_.size());
     for (const double mean : std::span(means.data_ptr<double>(), std::size_t(means.numel())))

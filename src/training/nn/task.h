@@ -4,7 +4,6 @@
 
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -56,15 +55,16 @@ class Task {
 
   virtual const std::vector<Metric>& metrics() const = 0;
 
-  /// For each metric the scores of the B samples; nothing for those that `conclude` fills in.
+  /// For each metric the scores of the B samples; nothing for those that `conclude` fills in. Only
+  /// this function waits for a GPU in each call.
   virtual std::vector<std::vector<Score>> scores(const Judgement& judgement) const = 0;
 
   /// Fills in the metrics that follow from the sums of others.
   virtual void conclude(std::vector<Score>& /*totals*/) const {}
 
-  /// How many first guesses are wrong; none of a task that does not guess.
-  virtual std::optional<double> wrong(const at::Tensor& /*outputs*/,
-                                      const at::Tensor& /*targets*/) const {
+  /// How many first guesses are wrong: one int64 on the device of the outputs. It is undefined for
+  /// a task that does not guess.
+  virtual at::Tensor wrong(const at::Tensor& /*outputs*/, const at::Tensor& /*targets*/) const {
     return {};
   }
 };

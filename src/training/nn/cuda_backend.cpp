@@ -1,0 +1,73 @@
+#include "training/nn/cuda_backend.h"
+
+#include <filesystem>
+#include <mutex>
+#include <system_error>
+#include <typeinfo>
+
+#include <dlfcn.h>
+#include <fmt/format.h>
+
+#include "base/error.h"
+#include "training/nn/torch_versions.h"
+
+namespace parajoule::nn {
+namespace {
+
+/// Only the library beside the loaded libtorch_cpu.so is sure to be of the same build.
+std::filesystem::path cuda_library() {
+  Dl_info found{};
+  base::ensure(dladdr(&at::globalContext(), &found) != 0, "libtorch is a shared library");
+  return std::filesystem::path(found.dli_fname).replace_filename("libtorch_cuda.so");
+}
+
+base::Error unusable_libtorch(const std::string& why) {
+  return {base::Fault::environment,
+          fmt::format("libtorch {} {}; install PyTorch 2.7 or later with CUDA (`pip install "
+                      "torch`) and run `./quickstart --torch python3`, or set device = \"cpu\"",
+                      TORCH_VERSION, why)};
+}
+
+}  // namespace
+
+bool has_cuda() {
+  std::error_code ignored;
+  return torch_versions::supports_gpus && std::filesystem::exists(cuda_library(), ignored);
+}
+
+void load_cuda() {
+  if (!torch_versions::supports_gpus) throw unusable_libtorch("is too old for GPUs");
+  if (!has_cuda()) throw unusable_libtorch("was built without CUDA");
+  if (dlopen(cuda_library().c_str(), RTLD_NOW | RTLD_GLOBAL) == nullptr)
+    throw unusable_libtorch(fmt::format("cannot load CUDA: {}", dlerror()));
+  const at::CUDAHooksInterface& hooks = at::detail::getCUDAHooks();
+  base::ensure(typeid(hooks) != typeid(at::CUDAHooksInterface),
+               "CUDA is loaded before libtorch first looks for it");
+}
+
+void use_cuda(bool cudnn, bool tf32) {
+  static std::mutex switches;  // Ranks may be threads.
+  const std::scoped_lock lock(switches);
+  at::Context& context = at::globalContext();
+  context.setUserEnabledCuDNN(cudnn);
+  context.setBenchmarkCuDNN(true);
+  context.setAllowTF32CuDNN(tf32);
+  context.setAllowTF32CuBLAS(tf32);
+  torch_versions::start_cuda(context);
+}
+
+std::string cudnn_version() {
+  auto* const property =
+      reinterpret_cast<int (*)(int, int*)>(dlsym(RTLD_DEFAULT, "cudnnGetProperty"));
+  int major = 0, minor = 0, patch = 0;  // libraryPropertyType has them in this order
+  if (property == nullptr || property(0, &major) != 0 || property(1, &minor) != 0 ||
+      property(2, &patch) != 0)
+    return "none";
+  return fmt::format("{}.{}.{}", major, minor, patch);
+}
+
+std::optional<std::int64_t> peak_gpu_bytes(int gpu) {
+  return torch_versions::peak_allocated_bytes(c10::Device(at::kCUDA, c10::DeviceIndex(gpu)));
+}
+
+}  // namespace parajoule::nn
