@@ -48,7 +48,8 @@ class Bench:
 
     def trainer(self, compression: str, run: pathlib.Path) -> Times:
         steps = self.wanted.steps
-        words = [str(HERE.parent / "examples/mlp.toml"), *(f"--set={each}" for each in (
+        words = [str(HERE.parent / "examples/mlp.toml"), "--set=device=cpu",
+                 *(f"--set={each}" for each in (
             f"steps={steps}", "precision=float32", f"mlp.{HIDDEN}", "learning_rate=0.01",
             "data_fraction=0.1", f"compression={compression}"))]
         self.on_both_hosts(self.program, "train", *words, f"--set=records={run}/records",

@@ -53,7 +53,7 @@ def experiment(case: Case, method: dict[str, Any]) -> list[str]:
                 "precision": "float32", "steps": case.steps, "threads": 1,
                 "global_batch_size": 2 * case.batch, "data_fraction": 0.03, **method,
                 **{f"{case.model}.{key}": value for key, value in case.options.items()}}
-    return [str(HERE.parent / "examples" / case.experiment),
+    return [str(HERE.parent / "examples" / case.experiment), "--set=device=cpu",
             *(f"--set={key}={value}" for key, value in settings.items())]
 
 

@@ -91,7 +91,8 @@ def one_round(wanted: argparse.Namespace, folder: pathlib.Path) -> dict[str, flo
         settings = [f"steps={wanted.steps}", "precision=float32", "mlp.hidden=[1024,1024]",
                     "threads=1", f"records={folder / way}/records", f"checkpoints={folder / way}"]
         return [str(wanted.build.resolve() / "bin/parajoule"), "train",
-                str(HERE.parent / "examples/mlp.toml"), *(f"--set={each}" for each in settings)]
+                str(HERE.parent / "examples/mlp.toml"), "--set=device=cpu",
+                *(f"--set={each}" for each in settings)]
 
     under_mpirun(train("mpi"))
     without_mpi(lambda _: [*train("tls"), "--set=transport=tls"], secret)

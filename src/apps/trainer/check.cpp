@@ -14,13 +14,13 @@ launch::LaunchFacts check(const RankOptions& options) {
   const experiment::Experiment experiment = read_experiment(request, vocabulary());
   const int on_a_node = launch::most_on_a_node(base::environment, experiment.ranks);
   experiment::check_ranks_on_node(experiment, on_a_node);
-  train::MemoryPlan memory = make_parts(experiment);
   // Ranks that mpirun places look at their own nodes.
-  if (!launch::needs_mpirun({.ranks = experiment.ranks, .ranks_on_node = on_a_node})) {
-    const int sharing = std::min(on_a_node, experiment.ranks_per_node.value_or(on_a_node));
-    memory.require_fit(train::choose_device(experiment, train::this_machine(), on_a_node),
-                       {sharing, on_a_node}, on_a_node);
-  }
+  const bool here = !launch::needs_mpirun({.ranks = experiment.ranks, .ranks_on_node = on_a_node});
+  train::DeviceChoice device;
+  if (here) device = train::choose_device(experiment, train::this_machine(), on_a_node);
+  train::MemoryPlan memory = make_parts(experiment);
+  const int sharing = std::min(on_a_node, experiment.ranks_per_node.value_or(on_a_node));
+  if (here) memory.require_fit(device, {sharing, on_a_node}, on_a_node);
   cli::named_meters(options.meters);
   make_folders(experiment);
   const launch::RunFolder folder =

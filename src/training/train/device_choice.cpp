@@ -103,7 +103,9 @@ DeviceChoice choose_device(const experiment::Experiment& experiment, const Machi
 DeviceChoice choose_device(const experiment::Experiment& experiment, const Machine& machine,
                            comm::Communicator& world) {
   if (experiment.device == "cpu") return without_gpus(experiment, has_gpu(machine), "");
-  if (experiment.device == "cuda") check_device(experiment);
+  check_device(experiment);
+  if (const std::string why = why_only_cpus(experiment); !why.empty())
+    return without_gpus(experiment, has_gpu(machine), why);
   const auto seen = gathered(world, machine.boot_id + visible_uuids(machine));
   const auto here = seen.begin() + world.rank();
   DeviceChoice own = local_choice(experiment, machine, std::count(seen.begin(), here, *here),
