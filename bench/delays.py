@@ -43,7 +43,7 @@ def top1_error(build: pathlib.Path, settings: list[str]) -> float:
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         given = [*settings, "threads=1", f"records={folder / 'records'}", f"checkpoints={folder}"]
-        subprocess.run([str(build.resolve() / "bin/parajoule"), "train", str(EXPERIMENT),
+        subprocess.run([str(build.resolve() / "bin/parajoule"), "train", str(EXPERIMENT), "--set=device=cpu",
                         *(f"--set={setting}" for setting in given)],
                        check=True, stdout=subprocess.DEVNULL)
         with contextlib.closing(sqlite3.connect(next(folder.glob("records/*.db")))) as record:
