@@ -87,7 +87,8 @@ class Bench:
     def train(self, case):
         """Seconds a step, and seconds of a pass, on the first rank."""
         records = self.folder / "records"
-        call(self.hosts("--itself", self.binaries / "parajoule", "train", *self.experiment(),
+        call(self.hosts("--itself", self.binaries / "parajoule", "train", "--set=device=cpu",
+                        *self.experiment(),
                         *settings(case)),
              env=dict(os.environ, PARAJOULE_RECORDS=str(records)))
         record = max(records.glob("*.db"), key=os.path.getmtime)

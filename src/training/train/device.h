@@ -35,6 +35,8 @@ class Device {
   /// Both throw if the device or its communication has failed. `drain` waits for all work.
   virtual void poll() = 0;
   virtual void drain() = 0;
+  /// Collective. Afterwards no other rank needs this device.
+  virtual void finish() = 0;
 
   /// Settings for the record.
   virtual std::map<std::string, std::string> facts() const = 0;
@@ -53,6 +55,7 @@ class Cpu final : public Device {
   void when_done(Phases::Reached reached) override { reached(monotonic_now()); }
   void poll() override {}
   void drain() override {}
+  void finish() override {}
   std::map<std::string, std::string> facts() const override { return {}; }
 
  private:

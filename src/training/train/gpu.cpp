@@ -47,6 +47,8 @@ class Gpu final : public Device {
     poll();
   }
 
+  void finish() override { nccl_.finish(); }
+
   std::map<std::string, std::string> facts() const override {
     const comm::cuda::Description gpu = comm::cuda::describe(gpu_);
     const std::string own = fmt::format("rank.{}.gpu", rank_);

@@ -103,6 +103,7 @@ Outcome conclude(Training& run, bool elastic) {
   run.nan.see_last_weights(run.at.steps);
   if (run.done()) run.job.finish();
   save_checkpoint(run, Checkpoints::Need::now);
+  run.job.device->finish();
   record_staleness(run);
   run.recorder.found_here(run.job.device->facts());
   if (run.done()) run.nan.fail_if_any_was_fenced();
