@@ -1,6 +1,6 @@
 # Methods on exact problems, in every world. A method's tests are one file here, which needs no line.
 # Under MPI there are as many ranks as the largest case wants.
-set(without_mpi compressor_test.cpp failing_test.cpp meetings_test.cpp own_pace_test.cpp timing_test.cpp
+set(without_mpi compressor_test.cpp failing_test.cpp gpu_order_test.cpp meetings_test.cpp own_pace_test.cpp timing_test.cpp
   waiting_test.cpp)
 file(GLOB everywhere CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *_test.cpp)
 list(REMOVE_ITEM everywhere ${without_mpi} no_lost_update_test.cpp worlds_mpi_test.cpp)

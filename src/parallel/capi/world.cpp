@@ -6,7 +6,6 @@
 
 #include "base/error.h"
 #include "parallel/capi/shared.h"
-#include "parallel/methods/compression/compressor.h"
 
 namespace parajoule::capi {
 namespace {
@@ -119,7 +118,7 @@ comm::Request World::start(const Collective& call) {
   const base::Element element = call.values.element();
   const bool narrow = element == base::Element::float16 || element == base::Element::bfloat16;
   const bool wide = sum && narrow && size() > 1 && !is_gradient(call.values) &&
-                    call.name != methods::compressed_values;
+                    call.name != Collective::compressed_values;
   if (sum && !wide && call.factor != 1) call.values.scale(call.factor);
   parajoule_request asked = request(kind, call.values);
   if (wide) asked.operation = PARAJOULE_ADD;

@@ -24,6 +24,9 @@ if(PARAJOULE_TESTS)
   set_tests_properties(comm_stress_test PROPERTIES LABELS "comm;stress" TIMEOUT 180)
 endif()
 
+# CUDA and NCCL are looked up at run time.
+part(comm_gpu FILES gpu/cuda.cpp gpu/nccl.cpp gpu/nccl_stream.cpp USES comm LINKS ${CMAKE_DL_LIBS})
+
 # Ranks as processes. Apart, so that what needs no OpenSSL links none.
 if(NOT TARGET cluster_libraries)
   return()

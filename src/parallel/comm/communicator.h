@@ -82,6 +82,8 @@ struct Collective {
   /// are checked. At most `longest_name` letters count.
   std::string_view name = {};
   static constexpr std::size_t longest_name = 47;
+  /// The name of an all-reduce of 16-bit floats that a transport may add in 16 bits.
+  static constexpr std::string_view compressed_values = "compressed values";
   /// Of a sum: how values look on their way (sums.h). A bug on communicators that know of none.
   const Codec* codec = nullptr;
 };
@@ -101,7 +103,8 @@ struct Nodes {
 /// once (across nodes once more a node). A NaN on any rank makes the minimum and the maximum NaN.
 /// int64 and bytes (unsigned, modulo 256) have factor 1. After `reduce` the values of ranks other
 /// than the root, after `reduce_scatter` those of other ranks' parts, are left in no particular
-/// state.
+/// state. On GPUs (gpu/nccl.h), NCCL chooses the order of a sum, and its minimum and maximum skip
+/// NaN.
 ///
 /// A communicator and the groups made from it belong to one thread at a time; a service has its
 /// own.
@@ -145,7 +148,8 @@ class Communicator {
   virtual std::unique_ptr<Service> beside();
 
   /// Bytes this rank has sent to others, or read from and written to their memory, and in how many
-  /// messages, since the start: counted where they move, by no formula.
+  /// messages, since the start: counted where they move, by no formula. A collective of NCCL is the
+  /// exception: it counts as one message with the bytes of a ring.
   struct Traffic {
     std::uint64_t bytes = 0;
     std::uint64_t messages = 0;

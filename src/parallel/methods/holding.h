@@ -50,8 +50,9 @@ struct Holding {
 
   // The rest describes a pipeline. Its first stage loads the batches for training, and its last
   // stage those for evaluation.
-  std::vector<Stage> stages = {};  ///< of all ranks
-  schedule::Row actions = {};      ///< of this rank in each step, if there is a schedule
+  std::vector<Stage> stages = {};            ///< of all ranks
+  schedule::Row actions = {};                ///< of this rank in each step, if there is a schedule
+  std::vector<schedule::Row> arrivals = {};  ///< for each of them: `schedule::arrivals_of`
   int microbatches = 1;
   bool splits_backward = false;
   double activations = 0;  ///< elements that the rank keeps at most

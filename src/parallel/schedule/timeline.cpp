@@ -1,6 +1,7 @@
 #include "parallel/schedule/timeline.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace parajoule::schedule {
 
@@ -47,6 +48,32 @@ Timeline timeline_of(const Schedule& schedule, Costs costs) {
         timeline.add(rank, action, ready, costs[std::size_t(action.stage)].of(action.pass));
   }
   return timeline;
+}
+
+std::vector<Row> arrivals_of(const Schedule& schedule, Costs costs, int rank) {
+  // The sequence breaks ties, so that an action never comes before one that it depends on.
+  std::vector<std::pair<double, std::size_t>> turns(schedule.slots());
+  const Timeline timeline = timeline_of(schedule, costs);
+  for (const auto& row : timeline.ranks)
+    for (const Timeline::Entry& entry : row) turns[schedule.slot(entry.action)].first = entry.end;
+  for (std::size_t index = 0; const Action& action : schedule.sequence())
+    turns[schedule.slot(action)].second = index++;
+  const auto turn = [&](Action action) { return turns[schedule.slot(action)]; };
+  const auto sent = [&](Action action) { return turn(schedule.source_of(action)); };
+
+  const Row& own = schedule.rows()[std::size_t(rank)];
+  Row receivers = own;
+  std::erase_if(receivers, [&](Action action) {
+    const int source = schedule.source_of(action).stage;
+    return source < 0 || schedule.rank_of(source) == rank;
+  });
+  std::ranges::sort(receivers, {}, sent);
+  std::vector<Row> arrivals(own.size());
+  for (std::size_t at = 0; const Action& action : receivers) {
+    while (turn(own[at]) < sent(action)) ++at;
+    arrivals[at].push_back(action);
+  }
+  return arrivals;
 }
 
 }  // namespace parajoule::schedule

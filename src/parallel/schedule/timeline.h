@@ -39,4 +39,9 @@ struct Timeline {
 /// Transfers occupy nobody.
 Timeline timeline_of(const Schedule& schedule, Costs costs);
 
+/// Orders all transfers between ranks by the end of the action that sends them. For each action of
+/// `rank`, it lists the rank's actions whose inputs are sent since the previous one ended.
+/// If each rank receives these and then acts, no transfer waits for one that comes later.
+std::vector<Row> arrivals_of(const Schedule& schedule, Costs costs, int rank);
+
 }  // namespace parajoule::schedule

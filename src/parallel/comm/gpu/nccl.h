@@ -1,6 +1,12 @@
 #pragma once
 
-// Communication between GPUs.
+// Communication between GPUs. Vectors on the GPU have stricter rules than communicator.h states:
+//
+// - All ranks start their transfers in one order, across all groups. Tags are ignored.
+// - Messages are queued until the next `done`, `wait`, collective, transfer of the host or `poll`,
+//   and then start together. The peers must group their ends of these messages in the same way.
+// - A start may wait for the peers' starts, so both ends belong to the same step.
+// - `wait` blocks the computing stream, not the host. `arrived` and `await` see no such message.
 
 #include <functional>
 #include <memory>
@@ -29,6 +35,9 @@ class Nccl {
   /// Starts the queued messages. Throws if a rank is lost or NCCL has failed; what the GPU has
   /// finished before a call that does not throw is valid.
   void poll();
+  /// Collective. Waits until the transfers of all ranks have finished. Without it, the destructor
+  /// may cut off values that have left this GPU and not yet reached their receiver.
+  void finish();
   /// Ends NCCL's kernels, so that nothing waits for them any longer.
   void abort() noexcept;
 

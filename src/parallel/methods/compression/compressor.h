@@ -17,9 +17,6 @@
 
 namespace parajoule::methods {
 
-/// The name of an all-reduce of 16-bit floats that a transport may add in 16 bits.
-inline constexpr std::string_view compressed_values = "compressed values";
-
 /// Replaces `values`, which have the worker's layout, by about sum_r factor_r values_r. The factors
 /// add up to at most 1. The result has the same bits on all ranks. If any value is not finite,
 /// neither is the result, and the compressor's state stays as it was.

@@ -28,7 +28,7 @@ class Half final : public Compressor {
       return group_.start_all_reduce(values[bucket], factor);
     if (packed_.empty()) packed_ = group_.allocate(type_, worker.gradients().count());
     kernels::scaled_cast(packed_[bucket], values[bucket], scale_ * factor);
-    return group_.start({.values = packed_[bucket], .name = compressed_values});
+    return group_.start({.values = packed_[bucket], .name = comm::Collective::compressed_values});
   }
 
   void finish(Worker& worker, base::Vector values, double factor) override {

@@ -39,9 +39,21 @@ Mailbox::Buffer Mailbox::take(base::Element element, std::size_t count) {
   return {*found, (**found)[{0, count}]};
 }
 
+Mailbox::Buffer Mailbox::take_list(std::size_t count) {
+  if (!on_gpu_) return take(base::Element::int64, count);
+  const auto list = std::make_shared<std::vector<std::int64_t>>(count);
+  return {list, base::Vector(std::span(*list))};
+}
+
+/// A GPU would start this message together with the next, and its peer might not.
+comm::Request Mailbox::alone(comm::Request message) const {
+  if (on_gpu_) message.done();
+  return message;
+}
+
 void Mailbox::send(Buffer buffer, int to, int tag) {
   Parcel& parcel = outgoing_.emplace_back(Parcel{std::move(buffer)});
-  parcel.requests.push_back(group_.start_send(parcel.buffer.values, to, tag));
+  parcel.requests.push_back(alone(group_.start_send(parcel.buffer.values, to, tag)));
 }
 
 void Mailbox::send(const Route& route, base::Vector rows) {
@@ -71,7 +83,8 @@ void Mailbox::expect(const Route& route) {
     const int rank = route.from.ranks[holder];
     const base::Range part = shared_part(own, route.from.of(rank), route.width);
     if (part.size() > 0 && rank != group_.rank())
-      parcel.requests.push_back(group_.start_receive(parcel.buffer.values[part], rank, route.tag));
+      parcel.requests.push_back(
+          alone(group_.start_receive(parcel.buffer.values[part], rank, route.tag)));
   }
 }
 

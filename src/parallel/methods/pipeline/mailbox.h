@@ -31,18 +31,27 @@ struct Route {
   std::size_t width;  ///< elements in a row
 };
 
-/// Sending never waits, so ranks can follow any valid schedule.
+/// Sending never waits, so ranks can follow any valid schedule. On GPUs, they must also send and
+/// expect their routes in one order.
 class Mailbox {
  public:
   /// Its memory is used again once nobody holds it.
   struct Buffer {
-    std::shared_ptr<base::Vector> memory;
+    std::shared_ptr<void> memory;
     base::Vector values;
   };
 
-  Mailbox(comm::Communicator& group, base::Element element) : group_(group), element_(element) {}
+  /// Rows have the element type and the place of `weights`.
+  Mailbox(comm::Communicator& group, base::Vector weights)
+      : group_(group),
+        element_(weights.element()),
+        on_gpu_(weights.place() == base::Place::device) {}
+
+  bool on_gpu() const { return on_gpu_; }
 
   Buffer take(base::Element element, std::size_t count);
+  /// Whole numbers that the host reads.
+  Buffer take_list(std::size_t count);
   void send(Buffer buffer, int to, int tag);
 
   /// Sends a copy of this rank's rows.
@@ -62,8 +71,11 @@ class Mailbox {
     std::vector<comm::Request> requests = {};
   };
 
+  comm::Request alone(comm::Request message) const;
+
   comm::Communicator& group_;
   base::Element element_;
+  bool on_gpu_;
   std::vector<std::shared_ptr<base::Vector>> pool_;  ///< from the shortest to the longest
   std::map<int, Parcel> incoming_;                   ///< by tag
   std::list<Parcel> outgoing_;

@@ -6,6 +6,9 @@
 //
 // The replicas of a stage share each microbatch. They reduce-scatter a block's gradients after its
 // last backward pass, update one slice each, and all-gather the weights in the next step.
+//
+// On GPUs, all ranks follow one order of transfers: the targets by microbatch, the all-gathers by
+// block, the actions' messages and reduce-scatters by the timeline, and last those of tied blocks.
 #include <algorithm>
 #include <cmath>
 #include <numeric>
@@ -43,8 +46,9 @@ class Pipeline final : public Method {
     for (int block = 0; block < parameters.count(); ++block) worker.blocks().begin_gradients(block);
     std::vector<int> left(held.stages.size(), held.microbatches);
     for (std::size_t at = 0; at < row.size(); ++at) {
-      for (std::size_t soon = at; soon < std::min(at + 3, row.size()); ++soon)
-        stages.expect(row[soon]);
+      const auto soon = std::span(row).subspan(at, std::min<std::size_t>(3, row.size() - at));
+      for (const Action& action : stages.ordered() ? std::span(held.arrivals[at]) : soon)
+        stages.expect(action);
       if (row[at].pass == Pass::forward) {
         stages.forward(row[at], recompute_ && !goes_back_next(row, at));
         continue;
@@ -64,7 +68,7 @@ class Pipeline final : public Method {
 
   base::Vector forward(Worker& worker) override {
     const Held& held = worker.blocks().held();
-    return stages_of(worker).evaluate(held.actions, held.microbatches);
+    return stages_of(worker).evaluate(held.actions, held.microbatches, held.arrivals);
   }
 
  private:
@@ -186,6 +190,7 @@ Holding holding(const layout::Layout& model, const Placement& at, const Settings
   Holding held = sharding_of(model, stages, at.rank).holding();
   held.stages = std::move(stages);
   held.actions = made.rows()[std::size_t(made.rank_of(int(own)))];
+  held.arrivals = schedule::arrivals_of(made, costs, made.rank_of(int(own)));
   held.microbatches = made.microbatches();
   held.splits_backward = made.splits_backward();
   held.activations = std::ceil(double(at.global_batch_size) / held.microbatches / replicas[own]) *

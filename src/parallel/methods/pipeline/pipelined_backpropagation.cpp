@@ -46,13 +46,19 @@ class PipelinedBackpropagation final : public Method {
     set_up(worker);
     stages_->feed(1, slot(fed_));
     rates_[std::size_t(slot(fed_))] = worker.progress().learning_rate;
+    if (stages_->ordered()) stages_->expect({own_.front().number, Pass::forward, slot(fed_)});
+    stages_->send_gradient();
     for (const Own& stage : own_) run_forward(worker, stage, fed_);
     go_back(worker, fed_++);
   }
 
   void leave(Worker& worker) override {
     set_up(worker);
-    for (int late = 0; late < own_.front().delay; ++late) go_back(worker, fed_ + late);
+    stages_->send_gradient();
+    for (int late = 0; late < own_.front().delay; ++late) {
+      go_back(worker, fed_ + late);
+      stages_->send_gradient();
+    }
     fed_ = 0;
     stages_->flush();
     stages_->share_statistics();
@@ -86,11 +92,15 @@ class PipelinedBackpropagation final : public Method {
                     -worker.progress().learning_rate * stage.delay);
     }
     stages_->forward({stage.number, Pass::forward, slot(batch)});
-    stages_->expect({stage.number, Pass::backward, slot(batch)});
+    if (!stages_->ordered()) stages_->expect({stage.number, Pass::backward, slot(batch)});
     if (predicts) weights.copy(scratch_[stage.stored]);
   }
 
   void go_back(Worker& worker, std::int64_t step) {
+    // The next rank sends the gradient of its previous step, which this rank needs in its next.
+    if (const std::int64_t batch = step + 1 - own_.back().delay;
+        stages_->ordered() && batch >= 0 && batch < fed_)
+      stages_->expect({own_.back().number, Pass::backward, slot(batch)});
     for (const Own& stage : own_) {
       const std::int64_t batch = step - stage.delay;
       if (batch < 0 || batch >= fed_) continue;
@@ -121,7 +131,8 @@ class PipelinedBackpropagation final : public Method {
     if (stages_) return;
     // Without momentum no velocity is stored, and the two forms of prediction are equal.
     if (worker.momentum() == 0.0) by_weights_ = true;
-    stages_ = std::make_unique<pipeline::Stages>(worker, world_);
+    stages_ =
+        std::make_unique<pipeline::Stages>(worker, world_, pipeline::Stages::Flow::continuous);
     const std::span all = stages_->all();
     const std::vector<layout::Block>& model = worker.layout().blocks;
     const std::size_t first = worker.blocks().held().shard.ranges.front().begin;

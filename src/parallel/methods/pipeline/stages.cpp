@@ -16,7 +16,7 @@ base::Vector rows_of(base::Vector matrix, base::Range rows, std::size_t width) {
 
 }  // namespace
 
-Stages::Stages(Worker& worker, comm::Communicator& world)
+Stages::Stages(Worker& worker, comm::Communicator& world, Flow flow)
     : worker_(worker),
       blocks_(worker.blocks()),
       world_(world),
@@ -27,7 +27,8 @@ Stages::Stages(Worker& worker, comm::Communicator& world)
             const int rank = world.rank();
             return group_of(std::ranges::binary_search(users, rank) ? users : std::vector{rank});
           }),
-      mailbox_(world, worker.weights().element()) {}
+      mailbox_(world, worker.weights()),
+      relays_(flow == Flow::continuous && ordered()) {}
 
 comm::Communicator& Stages::group_of(const std::vector<int>& ranks) {
   auto& group = groups_[ranks];
@@ -59,11 +60,11 @@ Stages::Batch Stages::batch_of(const Ranks& loaders) {
             .size();
   Mailbox::Buffer list;
   if (const int own = loaders.index_of(world_.rank()); own < loaders.count()) {
-    const Mailbox::Buffer counted = mailbox_.take(base::Element::int64, count);
+    const Mailbox::Buffer counted = mailbox_.take_list(count);
     counted.values.fill(double(blocks_.samples().size()));
     group_of(loaders.all).all_gather(counted.values);
     if (real) std::ranges::copy(counted.values.as<std::int64_t>(), sizes.begin());
-    list = mailbox_.take(base::Element::int64, std::reduce(sizes.begin(), sizes.end(), count));
+    list = mailbox_.take_list(std::reduce(sizes.begin(), sizes.end(), count));
     list.values[{0, count}].copy(counted.values);
     const base::Vector samples = list.values[{count, list.values.count()}];
     if (real)
@@ -74,8 +75,7 @@ Stages::Batch Stages::batch_of(const Ranks& loaders) {
       if (!loaders.contains(rank)) mailbox_.send(list, rank, batch_tag);
   } else {
     const int loader = loaders[world_.rank() % loaders.count()];
-    list = mailbox_.take(base::Element::int64,
-                         world_.await(loader, batch_tag).bytes / sizeof(std::int64_t));
+    list = mailbox_.take_list(world_.await(loader, batch_tag).bytes / sizeof(std::int64_t));
     world_.receive(list.values, loader, batch_tag);
   }
   Batch batch{loaders, {0}, {}};
@@ -95,6 +95,7 @@ void Stages::send_inputs(const Ranks& loaders, int microbatches, int first) {
     const Flight& flight = flights_[first + index] = {batch, index, microbatches};
     const Route route = route_to({0, Pass::forward, first + index});
     mailbox_.send(route, rows_of(inputs, flight.loaded_by(world_.rank()), route.width));
+    if (ordered() && route.to.ranks.contains(world_.rank())) mailbox_.expect(route);
   }
 }
 
@@ -102,10 +103,10 @@ void Stages::feed(int microbatches, int first) {
   send_inputs(all().front().ranks, microbatches, first);
   const base::Vector targets = blocks_.targets();
   for (int microbatch = first; microbatch < first + microbatches; ++microbatch) {
-    const Route route = route_to({last(), Pass::backward, microbatch});
+    const Route route = targets_to(relays_ ? 0 : last(), microbatch);
     mailbox_.send(route,
                   rows_of(targets, flights_.at(microbatch).loaded_by(world_.rank()), route.width));
-    if (all().back().ranks.contains(world_.rank())) mailbox_.expect(route);
+    if (route.to.ranks.contains(world_.rank())) mailbox_.expect(route);
   }
 }
 
@@ -155,9 +156,19 @@ Route Stages::route_to(Action action) const {
                                            : model.width_before(back ? blocks.end : blocks.begin)};
 }
 
+Route Stages::targets_to(int stage, int microbatch) const {
+  if (!relays_) return route_to({stage, Pass::backward, microbatch});
+  Route route = route_to({stage, Pass::forward, microbatch});
+  route.tag = -route.tag;
+  route.width = worker_.layout().target_width;
+  return route;
+}
+
 void Stages::expect(Action action) {
   if (action.pass == Pass::forward || (action.pass != Pass::weights && action.stage < last()))
     mailbox_.expect(route_to(action));
+  if (relays_ && action.pass == Pass::forward)
+    mailbox_.expect(targets_to(action.stage, action.microbatch));
 }
 
 base::Vector Stages::run_blocks(Action action, const Stash& stash) {
@@ -174,8 +185,7 @@ base::Vector Stages::run_blocks(Action action, const Stash& stash) {
 }
 
 void Stages::compute_loss(Action action, base::Vector output, Stash& stash) {
-  const Mailbox::Buffer targets =
-      mailbox_.receive(route_to({last(), Pass::backward, action.microbatch}));
+  const Mailbox::Buffer targets = mailbox_.receive(targets_to(last(), action.microbatch));
   if (const Microbatch part = own_part(action); !part.samples.empty())
     stash.loss_gradient = blocks_.loss(
         part, output, targets.values,
@@ -190,6 +200,10 @@ void Stages::forward(Action action, bool recompute) {
     mailbox_.send(route_to({action.stage + 1, Pass::forward, action.microbatch}), output);
   else if (!recompute)
     compute_loss(action, output, stash);
+  if (relays_ && action.stage < last()) {
+    const Mailbox::Buffer targets = mailbox_.receive(targets_to(action.stage, action.microbatch));
+    mailbox_.send(targets_to(action.stage + 1, action.microbatch), targets.values);
+  }
 }
 
 /// The running statistics have seen this microbatch already.
@@ -216,19 +230,36 @@ void Stages::backward(Action action, const std::function<void(int)>& done) {
     mailbox_.poll();
     if (!part.samples.empty()) gradient = blocks_.backward(block, part, gradient, pass);
     if (block == int(blocks.begin) && stage > 0 && pass != Pass::weights)
-      mailbox_.send(route_to({stage - 1, pass, microbatch}), gradient);
+      send_back({stage - 1, pass, microbatch}, gradient);
     done(block);
   }
   if (action.frees()) stashes_.erase({stage, microbatch});
 }
 
-base::Vector Stages::evaluate(const schedule::Row& row, int microbatches) {
+void Stages::send_back(Action receiver, base::Vector gradient) {
+  const Route route = route_to(receiver);
+  if (!relays_ || route.to.ranks.contains(world_.rank())) return mailbox_.send(route, gradient);
+  const Mailbox::Buffer copy = mailbox_.take(worker_.weights().element(), gradient.count());
+  if (!gradient.empty()) copy.values.cast(gradient);
+  held_back_ = {receiver, copy};
+}
+
+void Stages::send_gradient() {
+  if (const auto held = std::exchange(held_back_, std::nullopt))
+    mailbox_.send(route_to(held->first), held->second.values);
+}
+
+base::Vector Stages::evaluate(const schedule::Row& row, int microbatches,
+                              std::span<const schedule::Row> arrivals) {
   parameters_.start_gathers();
   const std::size_t width = worker_.layout().width_before(worker_.layout().blocks.size());
   const Mailbox::Buffer outputs =
       mailbox_.take(worker_.weights().element(), blocks_.samples().size() * width);
   send_inputs(all().back().ranks, microbatches, 0);
-  for (const Action& action : row) {
+  for (std::size_t at = 0; const Action& action : row) {
+    if (ordered() && !arrivals.empty())
+      for (const Action& receiver : arrivals[at++])
+        if (receiver.pass == Pass::forward) expect(receiver);
     if (action.pass != Pass::forward) continue;
     const Stash stash{mailbox_.receive(route_to(action))};
     const base::Vector output = run_blocks(action, stash);

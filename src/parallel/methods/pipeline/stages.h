@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -19,7 +20,15 @@ using schedule::Pass;
 
 class Stages {
  public:
-  Stages(Worker& worker, comm::Communicator& world);
+  /// In a `continuous` pipeline, each rank is a step ahead of the next. Ordered transfers would
+  /// destroy that lead, unless a rank meets only its neighbours, once in a step. So there, targets
+  /// go from stage to stage with the activations, and a gradient waits for `send_gradient`.
+  enum class Flow : std::uint8_t { flushed, continuous };
+
+  Stages(Worker& worker, comm::Communicator& world, Flow flow = Flow::flushed);
+
+  /// Whether all ranks must start their transfers in one order, as on GPUs (comm/gpu/nccl.h).
+  bool ordered() const { return mailbox_.on_gpu(); }
 
   std::span<const Stage> all() const { return blocks_.held().stages; }
   ShardedBlocks& parameters() { return parameters_; }
@@ -33,12 +42,15 @@ class Stages {
   void forward(Action action, bool recompute = false);
   /// Adds to the gradients, and calls `done` after each block.
   void backward(Action action, const std::function<void(int block)>& done);
+  /// Sends the gradient that `backward` has held back for the previous rank, if there is one.
+  void send_gradient();
   /// Waits until all messages have been sent.
   void flush() { mailbox_.flush(); }
 
   /// Collective. Runs the forward passes of `row` on the last stage's batch, and returns its
-  /// output.
-  base::Vector evaluate(const schedule::Row& row, int microbatches);
+  /// output. Ordered transfers need the row's `arrivals`, unless the ranks form a plain chain.
+  base::Vector evaluate(const schedule::Row& row, int microbatches,
+                        std::span<const schedule::Row> arrivals = {});
   /// Collective. Gives each rank the running statistics of the other stages.
   void share_statistics();
 
@@ -73,6 +85,8 @@ class Stages {
   Spread spread_of(int stage, int microbatch) const;
   Microbatch own_part(Action action);
   Route route_to(Action action) const;
+  Route targets_to(int stage, int microbatch) const;
+  void send_back(Action receiver, base::Vector gradient);
   base::Vector run_blocks(Action action, const Stash& stash);
   void compute_loss(Action action, base::Vector output, Stash& stash);
   void repeat_forward(Action action, Stash& stash);
@@ -84,6 +98,8 @@ class Stages {
   std::map<std::vector<int>, std::unique_ptr<comm::Communicator>> groups_;
   ShardedBlocks parameters_;
   Mailbox mailbox_;
+  bool relays_;  ///< The pipeline is continuous and ordered.
+  std::optional<std::pair<Action, Mailbox::Buffer>> held_back_;
   std::map<int, Flight> flights_;                 ///< by microbatch
   std::map<std::pair<int, int>, Stash> stashes_;  ///< by stage and microbatch
 };

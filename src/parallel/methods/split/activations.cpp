@@ -14,6 +14,12 @@ base::Vector Activations::next_buffer(std::size_t count, base::Element element) 
   return buffer[{0, count}];
 }
 
+base::Vector Activations::next_list(std::size_t count) {
+  if (place_ != base::Place::device) return next_buffer(count, base::Element::int64);
+  list_.resize(count);
+  return base::Vector(std::span(list_));
+}
+
 base::Vector Activations::next_matrix(std::size_t width) {
   return next_buffer(samples_.size() * width, element_);
 }
@@ -22,13 +28,13 @@ base::Vector Activations::next_matrix(std::size_t width) {
 Samples Activations::begin(Samples own) {
   used_ = 0;
   counts_.assign(std::size_t(group_.size()), own.size());
-  const base::Vector counts = next_buffer(counts_.size(), base::Element::int64);
+  const base::Vector counts = next_list(counts_.size());
   const bool real = counts.place() != base::Place::nowhere;
   counts.fill(double(own.size()));
   group_.all_gather(counts);
   if (real) std::ranges::copy(counts.as<std::int64_t>(), counts_.begin());
   samples_.resize(std::reduce(counts_.begin(), counts_.end()));
-  const base::Vector numbers = next_buffer(samples_.size(), base::Element::int64);
+  const base::Vector numbers = next_list(samples_.size());
   if (real) std::ranges::copy(own, own_rows(numbers, 1).as<std::int64_t>().begin());
   group_.all_gather(numbers, counts_);
   if (real) std::ranges::copy(numbers.as<std::int64_t>(), samples_.begin());

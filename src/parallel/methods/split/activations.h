@@ -16,8 +16,9 @@ namespace parajoule::methods::hybrid {
 /// An empty argument counts as zeros.
 class Activations {
  public:
-  Activations(comm::Communicator& group, base::Element element)
-      : group_(group), element_(element) {}
+  /// Activations have the element type and the place of `weights`.
+  Activations(comm::Communicator& group, base::Vector weights)
+      : group_(group), element_(weights.element()), place_(weights.place()) {}
 
   /// Collective. Begins a pass, and returns the samples of the whole group.
   Samples begin(Samples own);
@@ -35,6 +36,8 @@ class Activations {
   enum class Direction : std::uint8_t { into_strips, into_whole };
 
   base::Vector next_buffer(std::size_t count, base::Element element);
+  /// Whole numbers that the host reads. They are valid until the next call.
+  base::Vector next_list(std::size_t count);
   base::Vector next_matrix(std::size_t width);
   std::vector<std::size_t> row_lengths(std::size_t width) const;
   std::vector<std::size_t> strip_lengths(std::size_t width) const;
@@ -44,6 +47,8 @@ class Activations {
 
   comm::Communicator& group_;
   base::Element element_;
+  base::Place place_;
+  std::vector<std::int64_t> list_;
   std::vector<std::int64_t> samples_;
   std::vector<std::size_t> counts_;    ///< of each rank's samples
   std::vector<base::Vector> buffers_;  ///< in the order in which every pass needs them

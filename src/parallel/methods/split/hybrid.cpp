@@ -102,7 +102,7 @@ class Hybrid final : public Method {
     model_ = worker.layout().blocks;
     within_ = group(rank - rank % members, members, 1);
     if (members > 1) across_ = group(rank % members, world_.size() / members, members);
-    activations_ = std::make_unique<Activations>(*within_, worker.weights().element());
+    activations_ = std::make_unique<Activations>(*within_, worker.weights());
     blocks_ = std::make_unique<ShardedBlocks>(
         worker, sharding(worker.layout(), rank, world_.size(), members), world_,
         [this](int block) -> comm::Communicator& { return in_strips(block) ? *across_ : world_; });

@@ -208,9 +208,15 @@ void CoarseSparse::choose(std::int64_t step) {
   const std::size_t chunks = norms_.count();
   // A product that should be whole may lie a little below.
   const auto held_back = std::size_t(sparsity_ * ramp * double(chunks) + 1e-9);
-  std::vector<double> norm(chunks);
+  std::vector<double> norm(chunks), downloaded;
+  Vector norms = norms_;
+  if (norms.place() == base::Place::device) {  // The host waits once, not for each chunk.
+    downloaded.resize(chunks);
+    norms = Vector(downloaded.data(), chunks, norms_.element());
+    norms_.operations().copy(norms, norms_);
+  }
   for (std::size_t c = 0; c < chunks; ++c) {
-    norm[c] = norms_[{c, c + 1}].sum();
+    norm[c] = norms[{c, c + 1}].sum();
     if (std::isnan(norm[c])) norm[c] = std::numeric_limits<double>::infinity();
   }
   std::vector<std::size_t> order(chunks);

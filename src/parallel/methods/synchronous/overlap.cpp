@@ -74,6 +74,12 @@ void keep_least(std::vector<double>& least, const std::vector<double>& now) {
   for (std::size_t i = 0; i < now.size(); ++i) least[i] = std::min(least[i], now[i]);
 }
 
+/// The host runs ahead of a GPU, and waits for it when it reads a value.
+void await_device(Worker& worker) {
+  if (const base::Vector x = worker.gradients(); x.place() == base::Place::device && !x.empty())
+    x[{0, 1}].sum();
+}
+
 /// When each parameter's gradient becomes final in one pass.
 class ReadyTimes final : public PassHooks {
  public:
@@ -85,6 +91,7 @@ class ReadyTimes final : public PassHooks {
 
   void ready(base::Range range) override {
     const auto& parameters = worker_.layout().parameters;
+    await_device(worker_);
     const base::Seconds now = worker_.now();
     auto parameter = std::ranges::upper_bound(parameters, range.begin, {},
                                               [](const auto& each) { return each.range.end; });
@@ -205,9 +212,11 @@ void OverlappedSum::time_sums(Worker& worker) {
   sizes_.clear();
   for (std::size_t count = gradients.count(); count > 0; count /= 4) {
     const base::Vector part = gradients[{0, count}];
+    await_device(worker);
     group_.barrier();
     const base::Seconds begin = worker.now();
     group_.all_reduce(part, 0);
+    await_device(worker);
     seconds.push_back((worker.now() - begin).count());
     sizes_.push_back(double(part.bytes()));
   }
