@@ -104,7 +104,8 @@ class Run {
   std::int64_t training() const { return training_; }
 
   void rank(comm::Communicator& group, const Plan& plan) {
-    const methods::Placement placement{group.rank(), group.size(), plan.progress(0).samples_of_all};
+    const methods::Placement placement{group.rank(), group.size(), plan.progress(0).samples_of_all,
+                                       /*simulated=*/true};
     Worker worker(world_, group, plan,
                   methods::holding_of(method_, rehearsal_.options, plan.layout, placement));
     methods::Driver driver(method_.make(group, rehearsal_.options), worker,

@@ -15,6 +15,7 @@ struct Placement {
   int rank = 0;
   int ranks = 1;
   std::int64_t global_batch_size = 1;
+  bool simulated = false;  ///< Thousands of simulated ranks do without `Holding::arrivals`.
 };
 
 struct Ranks {

@@ -37,6 +37,8 @@ class Device {
   virtual void drain() = 0;
   /// Collective. Afterwards no other rank needs this device.
   virtual void finish() = 0;
+  /// Throws if this device has failed, which may be why another rank gave up.
+  virtual void throw_own_failure() = 0;
 
   /// Settings for the record.
   virtual std::map<std::string, std::string> facts() const = 0;
@@ -56,6 +58,7 @@ class Cpu final : public Device {
   void poll() override {}
   void drain() override {}
   void finish() override {}
+  void throw_own_failure() override {}
   std::map<std::string, std::string> facts() const override { return {}; }
 
  private:

@@ -49,6 +49,14 @@ class Gpu final : public Device {
 
   void finish() override { nccl_.finish(); }
 
+  void throw_own_failure() override {
+    try {
+      nccl_.poll();
+    } catch (const base::Error& error) {
+      if (error.fault != base::Fault::peer) throw;
+    }
+  }
+
   std::map<std::string, std::string> facts() const override {
     const comm::cuda::Description gpu = comm::cuda::describe(gpu_);
     const std::string own = fmt::format("rank.{}.gpu", rank_);

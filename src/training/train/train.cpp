@@ -114,6 +114,18 @@ Outcome conclude(Training& run, bool elastic) {
   return {.stopped = !run.done(), .steps = run.at.steps, .record = run.recorder.path()};
 }
 
+Outcome train_to_end(Training& run, Elasticity& elasticity) {
+  try {
+    elasticity.begin();
+    share_by_speed(run);
+    loop(run, elasticity);
+    return conclude(run, elasticity.on());
+  } catch (const base::Error& error) {
+    if (error.fault == base::Fault::peer) run.job.device->throw_own_failure();
+    throw;
+  }
+}
+
 /// The meters then take only the ranks' GPUs. A MIG instance keeps the name that NVML knows it by.
 Hardware narrowed(Hardware hardware, const DeviceChoice& choice) {
   std::optional<std::string>& visible = hardware.machine.gpus.cuda;
@@ -153,12 +165,7 @@ Outcome run_rank(const experiment::Experiment& experiment, comm::Communicator& w
   Elasticity elasticity(run, handover);
   try {
     Outcome outcome;
-    explaining_gpu_errors(experiment, [&] {
-      elasticity.begin();
-      share_by_speed(run);
-      loop(run, elasticity);
-      outcome = conclude(run, elasticity.on());
-    });
+    explaining_gpu_errors(experiment, [&] { outcome = train_to_end(run, elasticity); });
     elasticity.hand_over();
     return outcome;
   } catch (const std::exception& error) {

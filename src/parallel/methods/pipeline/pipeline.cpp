@@ -192,7 +192,7 @@ Holding holding(const layout::Layout& model, const Placement& at, const Settings
   Holding held = sharding_of(model, stages, at.rank).holding();
   held.stages = std::move(stages);
   held.actions = made.rows()[std::size_t(made.rank_of(int(own)))];
-  held.arrivals = schedule::arrivals_of(made, costs, made.rank_of(int(own)));
+  if (!at.simulated) held.arrivals = schedule::arrivals_of(made, costs, made.rank_of(int(own)));
   held.microbatches = made.microbatches();
   held.splits_backward = made.splits_backward();
   held.activations = std::ceil(double(at.global_batch_size) / held.microbatches / replicas[own]) *
