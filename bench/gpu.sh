@@ -1,10 +1,14 @@
 #!/usr/bin/env bash
 # What only real GPUs can tell, in a few minutes and without a network.
 #
-#   bench/gpu.sh pack FILE.tar.gz     where parajoule is built: all that the next command needs
+#   bench/gpu.sh pack FILE.tar.gz     where parajoule is built: all that the next commands need
 #   bench/gpu.sh python [PYTHON [METHOD...]]
 #                                     on a machine with NVIDIA GPUs and PyTorch, in the unpacked
 #                                     archive or in a checkout: PyTorch programs on all its GPUs
+#   bench/gpu.sh train [PYTHON [CASE...]]
+#                                     the same for `parajoule train`, in at most ten minutes. It
+#                                     needs a build by `./quickstart --torch`, and the same version
+#                                     of PyTorch; CASE limits the comparisons of weights
 #
 # PYTHON has PyTorch (default: python3). To try the script, GPU_TEST=small times a tiny model, and
 # GPU_TEST=cpu does that on CPUs. PARAJOULE_BUILD names another folder than build/release.
@@ -19,18 +23,58 @@ top=$(cd "$(dirname "$0")/.." && pwd)
 build=$top
 [ -e "$build/lib" ] || build=${PARAJOULE_BUILD:-$top/build/release}
 libraries=$build/lib
+trainer=$build/libexec/parajoule/parajoule-train
+
+has_python() {
+  [ -e "$libraries/libparajoule_meter.so.1" ] && [ -e "$libraries/libparajoule_method.so.1" ]
+}
+
+# Only a trainer that is linked to a wheel's libtorch works with the PyTorch of another machine.
+has_train() {
+  [ -e "$trainer" ] && [[ $(ldd "$trainer") == */torch/lib/libtorch_cpu.so* ]]
+}
+
+libtorch_version() {
+  "$trainer" --backend | sed -n 's/^libtorch //p'
+}
+
+pack_python() {
+  mkdir -p "$1"/{python,test/python}
+  cp "$top/bench/gpu.py" "$1/bench"
+  cp "$top/test/python/traces.py" "$1/test/python"
+  cp -r "$top/python/parajoule" "$1/python"
+  cp -L "$libraries"/libparajoule_{meter,method}.so.1 "$1/lib"
+}
+
+# The other machine has its own PyTorch, driver and glibc, which must match its dynamic loader.
+pack_train() {
+  mkdir -p "$1"/{examples,lib/train,libexec/parajoule}
+  cp "$top"/bench/{ddp,gpu_train*}.py "$1/bench"
+  cp "$top"/examples/{read_checkpoint,torch_models}.py "$1/examples"
+  strip --strip-debug "$trainer" -o "$1/libexec/parajoule/parajoule-train"
+  libtorch_version >"$1/libtorch-version"
+  LD_PRELOAD='' ldd "$trainer" | sed -n 's/.* => \(.*\) (0x.*/\1/p' |
+    grep -Ev '/torch/lib/|/nvidia/|/ld-linux|/lib(c|m|mvec|dl|rt|pthread|resolv|util|cuda)\.so' |
+    xargs -d '\n' cp -L -t "$1/lib/train"
+}
 
 pack() {
-  mkdir -p "$work"/parajoule-gpu/{bench,bin,lib,python,test/python}
-  cp "$top"/bench/gpu.{sh,py} "$work/parajoule-gpu/bench"
-  cp "$top/test/python/traces.py" "$work/parajoule-gpu/test/python"
-  cp -r "$top/python/parajoule" "$work/parajoule-gpu/python"
-  cp "$build/bin/parajoule" "$work/parajoule-gpu/bin"
-  for library in meter method; do
-    cp -L "$libraries/libparajoule_$library.so.1" "$work/parajoule-gpu/lib"
+  local to=$work/parajoule-gpu command commands=()
+  mkdir -p "$to"/{bench,bin,lib}
+  for command in python train; do
+    if "has_$command"; then
+      "pack_$command" "$to"
+      commands+=("$command")
+    else
+      echo "gpu.sh: $command is left out: ${lacking[$command]}" >&2
+    fi
   done
-  tar -czf "$1" -C "$work" --exclude=__pycache__ parajoule-gpu
-  echo "$1: unpack it on a machine with GPUs and run parajoule-gpu/bench/gpu.sh python"
+  [ ${#commands[@]} -gt 0 ] || refuse "there is nothing to pack"
+  cp "$top/bench/gpu.sh" "$to/bench"
+  strip --strip-debug "$build/bin/parajoule" -o "$to/bin/parajoule"
+  tar -cf "$1" -I 'gzip -1' -C "$work" --exclude=__pycache__ parajoule-gpu
+  echo "$1: unpack it on a machine with GPUs and run"
+  printf '  parajoule-gpu/bench/gpu.sh %s\n' "${commands[@]}"
 }
 
 # part NAME COMMAND...: one that fails or hangs does not keep the next from running.
@@ -38,9 +82,11 @@ part() {
   timeout 600 "${@:2}" || failed+=("$1")
 }
 
-for file in bin/parajoule lib/libparajoule_{meter,method}.so.1; do
-  [ -e "$build/$file" ] || refuse "$build has no $file; build first"
-done
+declare -A lacking=(
+  [python]="$libraries lacks libparajoule_meter.so.1 or libparajoule_method.so.1; build first"
+  [train]="$build has no trainer for a PyTorch from pip; build with ./quickstart --torch python3"
+)
+[ -e "$build/bin/parajoule" ] || refuse "$build has no bin/parajoule; build first"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -50,6 +96,7 @@ case ${1:-} in
     pack "$2"
     ;;
   python)
+    has_python || refuse "${lacking[python]}"
     python=${2:-python3}
     export PYTHONPATH=$top/python:$top/test/python PYTHONDONTWRITEBYTECODE=1
     export PARAJOULE_LIBRARY=$libraries/libparajoule_meter.so.1
@@ -70,5 +117,17 @@ sys.exit((json.load(open(sys.argv[1]))["training"] or {}).get("steps") != 24)' "
     [ ${#failed[@]} -eq 0 ] || refuse "FAILED: ${failed[*]}" 1
     echo "gpu.sh: passed"
     ;;
-  *) refuse "pack FILE.tar.gz, or python [PYTHON [METHOD...]]" 2 ;;
+  train)
+    python=${2:-python3}
+    command -v "$python" >/dev/null || refuse "there is no $python; name a Python that has PyTorch"
+    if [ -e "$build/libtorch-version" ]; then
+      version=$(<"$build/libtorch-version")
+    else
+      has_train || refuse "${lacking[train]}"
+      version=$(libtorch_version)
+    fi
+    export PYTHONPATH=$top/examples${PYTHONPATH:+:$PYTHONPATH} PYTHONDONTWRITEBYTECODE=1
+    "$python" "$top/bench/gpu_train.py" "$build" "$version" "$work" "${@:3}"
+    ;;
+  *) refuse "pack FILE.tar.gz, python [PYTHON [METHOD...]], or train [PYTHON [CASE...]]" 2 ;;
 esac
