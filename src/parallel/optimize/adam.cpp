@@ -18,6 +18,7 @@
 #include "parallel/optimize/decay.h"
 #include "parallel/optimize/moments.h"
 #include "parallel/optimize/optimizers.h"
+#include "parallel/optimize/updater.h"
 
 namespace parajoule::optimize {
 namespace {
@@ -64,6 +65,18 @@ class Adam final : public Optimizer {
 
   void step(base::Vector weights, base::Vector gradients, base::Range range, double rate) override {
     ensure_whole(weights, gradients, moments_.first.count());
+    if (const Updater* device = updater_of(weights))
+      return device->update(
+          {.rule = kind_ == WeightDecay::coupled ? Update::Rule::adam : Update::Rule::adamw,
+           .weights = weights,
+           .gradients = gradients,
+           .range = range,
+           .rate = rate,
+           .decay = decay_,
+           .first = moments_.first,
+           .second = moments_.second,
+           .betas = betas_,
+           .steps = moments_.steps.advance(range)});
     if (weights.element() == base::Element::float64)
       step_as<double>(weights, gradients, range, rate);
     else

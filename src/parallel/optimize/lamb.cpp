@@ -14,6 +14,7 @@
 #include "parallel/optimize/layers.h"
 #include "parallel/optimize/moments.h"
 #include "parallel/optimize/optimizers.h"
+#include "parallel/optimize/updater.h"
 
 namespace parajoule::optimize {
 namespace {
@@ -51,10 +52,22 @@ class Lamb final : public Optimizer {
         layers_("lamb", settings, layout),
         decay_(settings, layout),
         moments_(layout.parameter_count(), memory),
-        change_(memory(layers_.longest())) {}
+        change_(updater_of(moments_.first) ? base::Vector() : memory(layers_.longest())) {}
 
   void step(base::Vector weights, base::Vector gradients, base::Range range, double rate) override {
     ensure_whole(weights, gradients, moments_.first.count());
+    if (const Updater* device = updater_of(weights))
+      return device->update({.rule = Update::Rule::lamb,
+                             .weights = weights,
+                             .gradients = gradients,
+                             .range = range,
+                             .rate = rate,
+                             .decay = decay_,
+                             .layers = layers_.within(range),
+                             .first = moments_.first,
+                             .second = moments_.second,
+                             .betas = betas_,
+                             .steps = moments_.steps.advance(range)});
     for (const Layers::Layer& layer : layers_.within(range)) {
       const base::Vector w = weights[layer.range];
       const base::Vector u = change_[{0, w.count()}];
@@ -84,7 +97,7 @@ class Lamb final : public Optimizer {
   Layers layers_;
   Decay decay_;
   Moments moments_;
-  base::Vector change_;
+  base::Vector change_;  ///< u of one layer, for the host's loops
 };
 
 }  // namespace

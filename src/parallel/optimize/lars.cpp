@@ -12,6 +12,7 @@
 #include "parallel/optimize/decay.h"
 #include "parallel/optimize/layers.h"
 #include "parallel/optimize/optimizers.h"
+#include "parallel/optimize/updater.h"
 
 namespace parajoule::optimize {
 namespace {
@@ -52,6 +53,17 @@ class Lars final : public Optimizer {
 
   void step(base::Vector weights, base::Vector gradients, base::Range range, double rate) override {
     ensure_whole(weights, gradients, velocity_.count());
+    if (const Updater* device = updater_of(weights))
+      return device->update({.rule = Update::Rule::lars,
+                             .weights = weights,
+                             .gradients = gradients,
+                             .range = range,
+                             .rate = rate,
+                             .decay = decay_,
+                             .layers = layers_.within(range),
+                             .velocity = velocity_,
+                             .momentum = momentum_,
+                             .trust = trust_});
     for (const Layers::Layer& layer : layers_.within(range))
       step_layer(weights, gradients, layer, rate);
   }

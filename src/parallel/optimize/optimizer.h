@@ -9,19 +9,19 @@
 
 namespace parajoule::optimize {
 
-/// Hands out `count` zeros of the weights' element type, on the host, that live as long as the
+/// Hands out `count` zeros of the weights' element type and place, that live as long as the
 /// optimizer.
 using Memory = std::function<base::Vector(std::size_t count)>;
 
 /// An optimizer's rule with its state. The state has the precision of the weights, float32 or
 /// float64, and is kept for each element of the flat vector: a method may update the whole vector
-/// at once or in ranges of any cut and order, with the same bits as result.
+/// at once or in ranges of any cut and order, on the host with the same bits as result.
 class Optimizer {
  public:
   virtual ~Optimizer() = default;
 
   /// One step of the parameters in `range`: moves `weights` there by `gradients`, and the state
-  /// with them; one pass over the memory. Both are vectors of the layout this optimizer was made
+  /// with them; on the host in one pass. Both are vectors of the layout this optimizer was made
   /// for, not cut to the range. `rate` is the learning rate.
   virtual void step(base::Vector weights, base::Vector gradients, base::Range range,
                     double rate) = 0;

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "parallel/optimize/decay.h"
 #include "parallel/optimize/optimizers.h"
+#include "parallel/optimize/updater.h"
 
 namespace parajoule::optimize {
 namespace {
@@ -78,6 +79,15 @@ class Sgd final : public Optimizer {
 
   void step(base::Vector weights, base::Vector gradients, base::Range range, double rate) override {
     ensure_whole(weights, gradients, parameters_);
+    if (const Updater* device = updater_of(weights))
+      return device->update({.rule = nesterov_ ? Update::Rule::nesterov : Update::Rule::sgd,
+                             .weights = weights,
+                             .gradients = gradients,
+                             .range = range,
+                             .rate = rate,
+                             .decay = decay_,
+                             .velocity = velocity_,
+                             .momentum = momentum_});
     if (weights.element() == base::Element::float64)
       step_as<double>(weights[range], gradients[range], range, rate);
     else
