@@ -9,6 +9,7 @@
 #include <expat.h>
 #include <fmt/format.h>
 #include <minizip/unzip.h>
+#include <strings.h>
 
 #include "base/error.h"
 
@@ -19,6 +20,38 @@ namespace {
 void* open_memory(void* bytes, const char*, int) {
   const auto& text = *static_cast<std::string_view*>(bytes);
   return fmemopen(const_cast<char*>(text.data()), text.size(), "rb");
+}
+
+/// All functions for such a file. zlib's minizip and the fork in conda-forge differ in their
+/// integer types, and only the former's own functions take a FILE.
+zlib_filefunc_def memory_functions(std::string_view& bytes) {
+  static_assert(ZLIB_FILEFUNC_SEEK_CUR == SEEK_CUR && ZLIB_FILEFUNC_SEEK_END == SEEK_END);
+  zlib_filefunc_def functions{};
+  functions.opaque = &bytes;
+  functions.zopen_file = open_memory;
+  functions.zread_file = [](void*, void* file, void* into, auto size) {
+    return decltype(size)(std::fread(into, 1, size, static_cast<FILE*>(file)));
+  };
+  functions.zseek_file = [](void*, void* file, auto offset, int origin) {
+    return long(std::fseek(static_cast<FILE*>(file), long(offset), origin));
+  };
+  functions.ztell_file = [](void*, void* file) { return std::ftell(static_cast<FILE*>(file)); };
+  functions.zclose_file = [](void*, void* file) { return std::fclose(static_cast<FILE*>(file)); };
+  functions.zerror_file = [](void*, void* file) { return std::ferror(static_cast<FILE*>(file)); };
+#ifdef ZOPENDISK64  // the fork would call it for an archive that claims to have several parts
+  functions.zopendisk_file = [](void*, void*, auto, int) -> void* { return nullptr; };
+#endif
+  return functions;
+}
+
+/// Goes to a part, whatever the case of its name. The two minizips differ in unzLocateFile too.
+bool locate_part(unzFile zip, const std::string& part) {
+  for (int state = unzGoToFirstFile(zip); state == UNZ_OK; state = unzGoToNextFile(zip)) {
+    std::array<char, 257> name{};
+    unzGetCurrentFileInfo64(zip, nullptr, name.data(), name.size() - 1, nullptr, 0, nullptr, 0);
+    if (strcasecmp(name.data(), part.c_str()) == 0) return true;
+  }
+  return false;
 }
 
 std::string_view without_namespace(const char* name) {
@@ -68,10 +101,7 @@ std::string_view Attributes::operator[](std::string_view name) const {
 }
 
 Package::Package(std::string_view bytes, std::string file) : bytes_(bytes), file_(std::move(file)) {
-  zlib_filefunc_def functions;
-  fill_fopen_filefunc(&functions);
-  functions.zopen_file = open_memory;
-  functions.opaque = &bytes_;
+  zlib_filefunc_def functions = memory_functions(bytes_);
   zip_ = bytes_.empty() ? nullptr : unzOpen2("", &functions);
   if (!zip_)
     throw base::Error(base::Fault::input,
@@ -81,8 +111,7 @@ Package::Package(std::string_view bytes, std::string file) : bytes_(bytes), file
 Package::~Package() { unzClose(zip_); }
 
 bool Package::read(const std::string& part, const Elements& elements) {
-  constexpr int any_case = 2;
-  if (unzLocateFile(zip_, part.c_str(), any_case) != UNZ_OK) return false;
+  if (!locate_part(zip_, part)) return false;
   const auto damaged = [&](std::string_view why) {
     return base::Error(
         base::Fault::input,

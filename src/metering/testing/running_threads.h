@@ -11,6 +11,7 @@
 #include <thread>
 #include <vector>
 
+#include <sys/syscall.h>
 #include <unistd.h>
 
 namespace parajoule::meter {
@@ -41,7 +42,9 @@ inline std::size_t threads_left(const std::vector<std::filesystem::path>& before
 /// first.
 inline std::vector<std::filesystem::path> threads_before() {
   std::filesystem::path first;
-  std::thread([&first] { first = "/proc/self/task/" + std::to_string(gettid()); }).join();
+  std::thread([&first] {
+    first = "/proc/self/task/" + std::to_string(syscall(SYS_gettid));
+  }).join();
   for (int look = 0; look < 10'000 && std::filesystem::exists(first); ++look)
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   return running_threads();

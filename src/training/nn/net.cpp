@@ -1,6 +1,7 @@
 #include "training/nn/net.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/error.h"
 #include "training/nn/body.h"

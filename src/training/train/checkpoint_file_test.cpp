@@ -306,7 +306,11 @@ TEST_F(CheckpointFile, NoFolderIsTheMachinesFault) {
 std::int64_t allocated_bytes() {
   if (__sanitizer_get_current_allocated_bytes)
     return std::int64_t(__sanitizer_get_current_allocated_bytes());
-  const struct mallinfo2 info = mallinfo2();
+#if __GLIBC_PREREQ(2, 33)
+  const auto info = mallinfo2();
+#else
+  const auto info = mallinfo();
+#endif
   return std::int64_t(info.uordblks) + std::int64_t(info.hblkhd);
 }
 
