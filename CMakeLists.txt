@@ -24,12 +24,14 @@ option(CMAKE_UNITY_BUILD "compile the sources of a folder together; OFF: each by
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 12 CACHE STRING "how many sources are compiled together")
 
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
+include(conda)
 include(wheel)
 if(DEFINED SKBUILD)
   program_packages(lacks)
   if(lacks)
     message(WARNING "the program parajoule is left out, as these headers are missing: ${lacks}. "
-      "On Debian, .ci/install installs them")
+      "./quickstart builds it")
+    list(GET lacks 0 PARAJOULE_LACKS)
     set(PARAJOULE_PROGRAM OFF)
   endif()
 endif()

@@ -1,4 +1,5 @@
-# What we build on, as targets. Debian's package names stand in .ci/packages.
+# What we build on, as targets. Debian's package names stand in .ci/packages, conda-forge's in
+# environment.yml.
 
 find_package(Threads REQUIRED)
 
@@ -20,8 +21,9 @@ target_compile_options(ours INTERFACE -Wall -Wextra -Werror -ffp-contract=off
   $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>
   # And an overlap in its own string concatenation (GCC bug 105651).
   $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
-if(NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 16)\\.")
-  # A new warning of a compiler that ./check does not use must not stop an installation.
+if(PARAJOULE_CONDA OR
+   NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 16)\\.")
+  # A new warning from another compiler or from newer libraries must not stop an installation.
   target_compile_options(ours INTERFACE -Wno-error)
 endif()
 if(CMAKE_UNITY_BUILD)
@@ -32,6 +34,8 @@ target_compile_definitions(ours INTERFACE TOML_HEADER_ONLY=1
                            "PARAJOULE_VERSION=\"${PROJECT_VERSION}\"")
 target_include_directories(ours INTERFACE ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(ours INTERFACE Threads::Threads)
+# Before glibc 2.34, dlopen, shm_open and openpty are in libraries of their own.
+link_libraries(${CMAKE_DL_LIBS} rt util)
 
 # Text is formatted by fmt, statically, so that programs run where it is not installed.
 find_path(FMT_INCLUDE fmt/format.h HINTS ${from_pip} REQUIRED)
@@ -89,9 +93,10 @@ endif()
 
 find_package(ZLIB REQUIRED)
 
-# SQLite, statically: a record can be read on a machine that has none.
+# SQLite, statically: a record can be read on a machine that has none. Here and below, a shared
+# library serves where there is no static one, as in conda-forge.
 find_path(SQLITE_INCLUDE sqlite3.h REQUIRED)
-find_library(SQLITE_ARCHIVE libsqlite3.a REQUIRED)
+find_library(SQLITE_ARCHIVE NAMES libsqlite3.a sqlite3 NAMES_PER_DIR REQUIRED)
 add_library(sqlite INTERFACE)
 target_include_directories(sqlite SYSTEM INTERFACE ${SQLITE_INCLUDE})
 target_link_libraries(sqlite INTERFACE ${SQLITE_ARCHIVE} ${CMAKE_DL_LIBS} m)
@@ -99,16 +104,16 @@ target_link_libraries(sqlite INTERFACE ${SQLITE_ARCHIVE} ${CMAKE_DL_LIBS} m)
 # Workbooks, for tables/: what unpacks them and what reads their XML, statically, like SQLite.
 find_path(MINIZIP_INCLUDE minizip/unzip.h REQUIRED)
 find_path(EXPAT_INCLUDE expat.h REQUIRED)
-find_library(MINIZIP_ARCHIVE libminizip.a REQUIRED)
-find_library(EXPAT_ARCHIVE libexpat.a REQUIRED)
-find_library(ZLIB_ARCHIVE libz.a REQUIRED)
+find_library(MINIZIP_ARCHIVE NAMES libminizip.a minizip NAMES_PER_DIR REQUIRED)
+find_library(EXPAT_ARCHIVE NAMES libexpat.a expat NAMES_PER_DIR REQUIRED)
+find_library(ZLIB_ARCHIVE NAMES libz.a z NAMES_PER_DIR REQUIRED)
 add_library(workbooks INTERFACE)
 target_include_directories(workbooks SYSTEM INTERFACE ${MINIZIP_INCLUDE} ${EXPAT_INCLUDE})
 target_link_libraries(workbooks INTERFACE ${MINIZIP_ARCHIVE} ${EXPAT_ARCHIVE} ${ZLIB_ARCHIVE})
 
 # Switching between stacks, for virtual ranks; statically, like SQLite.
 find_path(BOOST_INCLUDE boost/context/detail/fcontext.hpp REQUIRED)
-find_library(BOOST_CONTEXT_ARCHIVE libboost_context.a REQUIRED)
+find_library(BOOST_CONTEXT_ARCHIVE NAMES libboost_context.a boost_context NAMES_PER_DIR REQUIRED)
 add_library(boost_context INTERFACE)
 target_include_directories(boost_context SYSTEM INTERFACE ${BOOST_INCLUDE})
 target_link_libraries(boost_context INTERFACE ${BOOST_CONTEXT_ARCHIVE})

@@ -6,7 +6,6 @@
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <elf.h>
-#include <errno.h>
 #include <link.h>
 #include <pthread.h>
 #include <signal.h>
@@ -14,7 +13,6 @@
 #include <stdlib.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #include "old_glibc.h"
 
@@ -120,29 +118,6 @@ HERE int pthread_mutexattr_settype(pthread_mutexattr_t* kind, int type) {
 HERE int pthread_rwlock_rdlock(pthread_rwlock_t* lock) { return old_pthread_rwlock_rdlock(lock); }
 HERE int pthread_rwlock_wrlock(pthread_rwlock_t* lock) { return old_pthread_rwlock_wrlock(lock); }
 HERE int pthread_rwlock_unlock(pthread_rwlock_t* lock) { return old_pthread_rwlock_unlock(lock); }
-
-// 2.30: waiting by another clock than the condition's. glibc's own, where it has one: setting the
-// wall clock must not change how long is waited. Else the wait is as long, by the wall clock.
-HERE int pthread_cond_clockwait(pthread_cond_t* condition, pthread_mutex_t* mutex, clockid_t clock,
-                                const struct timespec* until) {
-  typedef int Wait(pthread_cond_t*, pthread_mutex_t*, clockid_t, const struct timespec*);
-  Wait* const newer = (Wait*)old_dlsym(RTLD_DEFAULT, "pthread_cond_clockwait");
-  if (newer) return newer(condition, mutex, clock, until);
-  struct timespec now, real;
-  clock_gettime(clock, &now);
-  clock_gettime(CLOCK_REALTIME, &real);
-  const int64_t second = 1000000000;
-  int64_t nanoseconds = real.tv_nsec + until->tv_nsec - now.tv_nsec;
-  real.tv_sec += until->tv_sec - now.tv_sec + nanoseconds / second;
-  nanoseconds %= second;
-  if (nanoseconds < 0) {
-    nanoseconds += second;
-    --real.tv_sec;
-  }
-  if (real.tv_sec < 0) return ETIMEDOUT;
-  real.tv_nsec = nanoseconds;
-  return pthread_cond_timedwait(condition, mutex, &real);
-}
 
 // 2.32: a hint that atomic operations may be spared. Never spared here.
 HERE char __libc_single_threaded = 0;

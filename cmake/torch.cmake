@@ -1,10 +1,30 @@
-# libtorch: Debian's, or a newer one by CMAKE_PREFIX_PATH (the folder `torch` of a wheel will do).
+# libtorch: Debian's, conda-forge's, or another by PARAJOULE_TORCH or CMAKE_PREFIX_PATH (the folder
+# `torch` of a wheel will do).
 # Headers and two libraries are taken directly; the CMake package drags in what we do not need.
 
+set(PARAJOULE_TORCH "" CACHE PATH "the folder with lib/ and include/ of libtorch; empty: search")
+if(PARAJOULE_TORCH)
+  set(TORCH_INCLUDE ${PARAJOULE_TORCH}/include)
+  set(TORCH_API_INCLUDE ${TORCH_INCLUDE}/torch/csrc/api/include)
+  set(TORCH_CPU ${PARAJOULE_TORCH}/lib/libtorch_cpu.so)
+  set(TORCH_C10 ${PARAJOULE_TORCH}/lib/libc10.so)
+endif()
 find_path(TORCH_INCLUDE torch/csrc/autograd/variable.h PATH_SUFFIXES include REQUIRED)
 find_path(TORCH_API_INCLUDE torch/torch.h HINTS ${TORCH_INCLUDE}/torch/csrc/api/include REQUIRED)
 find_library(TORCH_CPU torch_cpu REQUIRED)
 find_library(TORCH_C10 c10 REQUIRED)
+
+# Recent wheels and other conda environments have a fmt of their own, which must not hide ours. Each
+# libtorch gets its own folder of links, so that a change of libtorch compiles its users again.
+if(EXISTS ${TORCH_INCLUDE}/fmt AND NOT TORCH_INCLUDE STREQUAL FMT_INCLUDE)
+  string(MD5 torch_links ${TORCH_INCLUDE})
+  set(torch_links ${PROJECT_BINARY_DIR}/torch_headers/${torch_links})
+  file(MAKE_DIRECTORY ${torch_links})
+  foreach(folder ATen c10 caffe2 torch)
+    file(CREATE_LINK ${TORCH_INCLUDE}/${folder} ${torch_links}/${folder} SYMBOLIC)
+  endforeach()
+  set(TORCH_INCLUDE ${torch_links})
+endif()
 
 add_library(torch_libraries INTERFACE)
 target_include_directories(torch_libraries SYSTEM INTERFACE ${TORCH_INCLUDE} ${TORCH_API_INCLUDE})

@@ -2,13 +2,13 @@
 # python/parajoule looks for them, the program and its data as after `cmake --install`.
 
 # program_packages(LACKS): headers of the packages that only the program needs and that are not there.
-# Without them, pip leaves the program out instead of failing.
+# Without them, pip installs a `parajoule` that says how to get the program.
 function(program_packages result)
   set(lacks "")
   foreach(header sqlite3.h minizip/unzip.h expat.h zlib.h toml++/toml.h CLI/App.hpp
       boost/context/detail/fcontext.hpp boost/math/distributions/non_central_t.hpp
-      eigen3/Eigen/Dense jpeglib.h png.h netcdf.h)
-    find_path(found ${header} NO_CACHE)
+      eigen3/Eigen/Dense jpeglib.h png.h netcdf.h hdf5.h fmt/format.h nlohmann/json.hpp)
+    find_path(found ${header} PATH_SUFFIXES hdf5/serial NO_CACHE)
     if(NOT found)
       list(APPEND lacks ${header})
     endif()
@@ -26,5 +26,9 @@ function(wheel)
     install(PROGRAMS $<TARGET_FILE:parajoule> DESTINATION ${SKBUILD_SCRIPTS_DIR} COMPONENT wheel)
     install(DIRECTORY models machines published
       DESTINATION ${SKBUILD_DATA_DIR}/share/parajoule COMPONENT wheel)
+  else()
+    configure_file(cmake/without_program.in without_program/parajoule @ONLY)
+    install(PROGRAMS ${PROJECT_BINARY_DIR}/without_program/parajoule
+      DESTINATION ${SKBUILD_SCRIPTS_DIR} COMPONENT wheel)
   endif()
 endfunction()

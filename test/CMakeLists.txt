@@ -85,7 +85,8 @@ if(PARAJOULE_TRAIN)
   set_tests_properties(best.training PROPERTIES LABELS torch TIMEOUT 180)
   add_test(NAME forecast COMMAND ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/forecast.py
     $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR}/forecast)
-  set_tests_properties(forecast PROPERTIES LABELS torch TIMEOUT 180)
+  set_tests_properties(forecast PROPERTIES LABELS torch TIMEOUT 180
+    ENVIRONMENT SHARE=${PARAJOULE_PACKAGES}/share)
   add_test(NAME plan COMMAND ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/plan.py
     ${PROJECT_BINARY_DIR}/bin ${PROJECT_SOURCE_DIR}/examples/mlp.toml)
   set_tests_properties(plan PROPERTIES LABELS torch PROCESSORS 2 TIMEOUT 300)
@@ -117,7 +118,8 @@ if(PARAJOULE_TRAIN AND NOT PARAJOULE_SANITIZE)
     $<TARGET_FILE:parajoule> Text)
   add_test(NAME quickstart.text COMMAND ${PARAJOULE_TORCH_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/trigram.py
     $<TARGET_FILE:parajoule> ${PROJECT_SOURCE_DIR}/examples/text.toml)
-  set_tests_properties(quickstart.text PROPERTIES LABELS epoch RUN_SERIAL ON TIMEOUT 900)
+  set_tests_properties(quickstart.text PROPERTIES LABELS epoch RUN_SERIAL ON TIMEOUT 900
+    ENVIRONMENT SHARE=${PARAJOULE_PACKAGES}/share)
   set_tests_properties(inference text PROPERTIES LABELS torch TIMEOUT 300
     ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/examples:${PROJECT_SOURCE_DIR}/bench;OMP_NUM_THREADS=1")
 endif()

@@ -3,13 +3,14 @@
 forecast.py PROGRAM FOLDER"""
 
 import csv
+import os
 import pathlib
 import re
 import shutil
 import subprocess
 import sys
 
-STORM = "/usr/share/ncarg/data/cdf"
+STORM = os.environ.get("SHARE", "/usr/share") + "/ncarg/data/cdf"
 EXPERIMENT = """
 version = 1
 name = "small"

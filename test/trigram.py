@@ -6,6 +6,7 @@ Both learn from the first nine tenths and predict the same bytes of the last. Th
 interpolation are fitted to those very bytes, which favours the 3-gram model.
 """
 
+import os
 import sqlite3
 import subprocess
 import sys
@@ -36,7 +37,7 @@ def trigram_loss(text: bytes, predicted: int) -> float:
 
 def main(program: Path, experiment: Path) -> None:
     options = tomllib.loads(experiment.read_text())["text"]
-    path = Path(options["path"])
+    path = Path(options["path"].replace("/usr/share", os.environ.get("SHARE", "/usr/share")))
     files = sorted(path.rglob("*" + options.get("ending", ""))) or [path]
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run([program, "train", experiment, f"--set=records={folder}",

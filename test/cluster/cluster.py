@@ -117,10 +117,18 @@ def one_machine(bench: Cluster) -> None:
     """The ranks have one port, which other machines cannot reach."""
     run = Process(bench, bench.train([ENDLESS]), {"PARAJOULE_LISTEN": "0.0.0.0"})
     run.awaits("step", lambda: bench.last_step() > 0)
-    sockets = subprocess.run(["ss", "-Hltunp"], check=True, stdout=subprocess.PIPE, text=True).stdout
-    ours = [line.split()[4] for line in sockets.splitlines()
-            if any(f"pid={process}," in line for process in bench.processes())]
-    assert len(ours) == 1 and ours[0].startswith("127.0.0.1:"), ours
+    files = set()
+    for process in bench.processes():
+        for file in pathlib.Path(f"/proc/{process}/fd").iterdir():
+            with contextlib.suppress(FileNotFoundError):
+                files.add(os.readlink(file))
+    sockets = [line.split() for table in pathlib.Path("/proc/net").iterdir()
+               if table.name in {"tcp", "tcp6", "udp", "udp6"}
+               for line in table.read_text().splitlines()[1:]]
+    listening, unconnected, loopback = "0A", "07", "0100007F:"
+    ours = [words[1] for words in sockets
+            if words[3] in {listening, unconnected} and f"socket:[{words[9]}]" in files]
+    assert len(ours) == 1 and ours[0].startswith(loopback), ours
 
 
 def same_weights(bench: Cluster) -> None:

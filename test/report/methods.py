@@ -201,5 +201,6 @@ CASES = {function.__name__: function for function in (
 
 if __name__ == "__main__":
     if sys.argv[-1] != "target_first":
-        os.environ["PATH"] = ""  # gnuplot is slow, and the other cases look at no figure
+        # gnuplot is slow, and the other cases look at no figure.
+        os.environ.update(PATH="", PARAJOULE_CONDA="")
     cases.run(CASES, Bench, sys.argv[1:])

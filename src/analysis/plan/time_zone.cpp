@@ -9,11 +9,18 @@
 
 #include "base/environment.h"
 #include "base/error.h"
+#include "base/packaged.h"
 #include "base/tables/moment.h"
 #include "base/text.h"
 
 namespace parajoule::plan {
 namespace {
+
+std::filesystem::path zone_file(const std::string& name) {
+  std::string folder = base::environment("TZDIR").value_or("");
+  if (folder.empty()) folder = base::packaged_data("/usr/share/zoneinfo");
+  return std::filesystem::absolute(folder) / name;
+}
 
 void set_process_zone(const std::optional<std::string>& zone) {
   if (zone)
@@ -35,10 +42,8 @@ double process_offset_at(double moment) {
 // The C library silently takes a name without a file for UTC (tzset(3)).
 bool TimeZone::is_listed(const std::string& name) {
   if (name.starts_with('/') || name.find('.') != name.npos) return false;
-  const std::string folder = base::environment("TZDIR").value_or("");
   std::string magic(4, '\0');
-  std::ifstream(std::filesystem::path(folder.empty() ? "/usr/share/zoneinfo" : folder) / name)
-      .read(magic.data(), std::ssize(magic));
+  std::ifstream(zone_file(name)).read(magic.data(), std::ssize(magic));
   return magic == "TZif";
 }
 
@@ -54,7 +59,7 @@ TimeZone::TimeZone(const std::string& name)
     throw base::Error(base::Fault::usage,
                       fmt::format("'{}' is not a time zone; write UTC, +01:00 or Europe/Berlin",
                                   base::shown(name)));
-  set_process_zone(":" + name);
+  set_process_zone(":" + zone_file(name).string());
 }
 
 TimeZone::~TimeZone() {

@@ -10,3 +10,4 @@ part(report SEQUENTIAL
   RELEASE_TESTS advice_test.cpp coverage_test.cpp ranks_test.cpp study_trials_test.cpp)
 # Only sources of its own include them, so nobody else is compiled again for them.
 target_link_libraries(report PRIVATE statistics)
+hides_programs(report_test)

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/packaged.h"
 #include "base/plain_file.h"
 #include "base/process.h"
 #include "base/text.h"
@@ -219,7 +220,8 @@ std::filesystem::path written(const std::filesystem::path& file, const std::stri
 
 /// Runs gnuplot over a script; what it said goes into `said`. Gives its status, or 127.
 int run_gnuplot(const std::string& script, const std::string& said) {
-  const pid_t child = base::start_program({"gnuplot", "-d", script}, {}, [&] {
+  const std::string gnuplot = base::packaged_program("gnuplot");
+  const pid_t child = base::start_program({gnuplot, "-d", script}, {}, [&] {
     base::redirect(STDIN_FILENO, "/dev/null", O_RDONLY);
     if (!base::redirect(STDOUT_FILENO, said.c_str(), O_WRONLY | O_CREAT | O_TRUNC)) _exit(127);
     dup2(STDOUT_FILENO, STDERR_FILENO);

@@ -30,6 +30,7 @@ class Read {
  public:
   explicit Read(const std::filesystem::path& file) {
     library_ = ::dlopen("libhdf5_serial.so.103", RTLD_NOW);
+    if (!library_) library_ = ::dlopen("libhdf5.so", RTLD_NOW);
     if (!library_) throw std::runtime_error(::dlerror());
     call<int()>("H5open")();
     file_ = call<Id(const char*, unsigned, Id)>("H5Fopen")(file.c_str(), 0, 0);

@@ -14,6 +14,7 @@ part(cli
     store methods study tables terminal
   TESTS doctor_test.cpp measure_test.cpp other_meters_test.cpp 
     runs_test.cpp sensors_test.cpp sweep_test.cpp)
+hides_programs(cli_test)
 
 # A whole sweep, for bin/parajoule and parajoule-hosts.
 part(cli_sweep FILES sweep_placement.cpp sweep_study.cpp USES cli)

@@ -6,6 +6,7 @@
 
 #include "apps/cli/doctor.h"
 #include "base/error.h"
+#include "base/packaged.h"
 #include "base/text.h"
 #include "metering/meter/machine.h"
 #include "runs/launch/blas.h"
@@ -108,7 +109,7 @@ int cores_of(const Patient& patient) {
 }
 
 void look_at_mpi(const Patient& patient, bool trains, Findings& findings) {
-  const Answer version = patient.ask({.words = {"mpirun", "--version"}});
+  const Answer version = patient.ask({.words = {base::packaged_program("mpirun"), "--version"}});
   if (version.how == Answer::How::not_found) {
     findings.push_back(
         {trains ? State::worth_knowing : State::ok, "MPI",

@@ -62,8 +62,7 @@ int over_processes(const Tracing& tracing, const TraceWords& words, bool mpi) {
   program.insert(program.end(), {"--", words.file});
   if (launch::place_in(base::environment)) launch::become({.words = program});
   const launch::LaunchFacts facts{.ranks = tracing.ranks(), .ranks_on_node = tracing.ranks()};
-  const auto starter =
-      mpi && launch::is_installed("mpirun") ? launch::mpirun_starter : launch::starter;
+  const auto starter = mpi && launch::has_mpirun() ? launch::mpirun_starter : launch::starter;
   const launch::Result result = launch::run(starter(facts, program));
   std::cout << result.output;
   return result.exit.signal ? 128 + *result.exit.signal : result.exit.code;

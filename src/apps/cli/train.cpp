@@ -145,7 +145,7 @@ int report(const launch::Ended& ended, const launch::LaunchFacts& facts,
   const launch::Verdict verdict =
       without_the_lost ? launch::judge({first}, {}) : launch::judge(notes, ended.exit);
   const bool never_began = verdict.status == launch::rank_died && launch::none_started(notes);
-  if (never_began && command.words[0] == "mpirun") {
+  if (never_began && command.words[0].ends_with("mpirun")) {
     std::cerr << launch::own_words(command);
     say("mpirun could not start the ranks; its message is above");
     return launch::no_environment;
@@ -185,7 +185,7 @@ int launch(const TrainArguments& arguments) {
   };
   launch::Seat seat{.signals = signals, .live = live, .listening = listening};
   // Otherwise MPI ends the ranks that hang.
-  if (facts.ranks > 1 && (facts.elastic || command.words[0] != "mpirun"))
+  if (facts.ranks > 1 && (facts.elastic || !command.words[0].ends_with("mpirun")))
     seat.over = [&facts] { return is_over(facts); };
   const launch::Ended ended = launch::run_ranks(command, seat);
   const int status = report(ended, facts, command);

@@ -6,3 +6,4 @@ part(launch
   USES base measure meter store terminal
   TESTS blas_test.cpp cause_test.cpp difference_test.cpp launch_test.cpp notes_test.cpp run_folder_test.cpp
     starter_test.cpp surroundings_test.cpp verdict_test.cpp)
+hides_programs(launch_test)

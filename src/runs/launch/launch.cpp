@@ -17,6 +17,7 @@
 
 #include "base/environment.h"
 #include "base/error.h"
+#include "base/packaged.h"
 #include "runs/launch/spawn.h"
 #include "runs/terminal/fields.h"
 
@@ -54,7 +55,7 @@ class Running {
         listening_(seat.listening),
         over_(seat.over),
         child_(command),
-        under_mpirun_(command.words[0] == mpirun) {}
+        under_mpirun_(command.words[0].ends_with(mpirun)) {}
 
   Ended to_the_end() {
     while (!child_.ended()) {
@@ -214,9 +215,13 @@ LaunchFacts facts_in(std::string_view text) {
   return facts;
 }
 
+bool has_mpirun() {
+  const std::string program = base::packaged_program(std::string(mpirun));
+  return program != mpirun || is_installed(program);
+}
+
 bool needs_mpirun(const LaunchFacts& facts) {
-  return facts.ranks_on_node < facts.ranks ||
-         (open_mpi_places_ranks() && is_installed(std::string(mpirun)));
+  return facts.ranks_on_node < facts.ranks || (open_mpi_places_ranks() && has_mpirun());
 }
 
 Command starter(const LaunchFacts& facts, const std::vector<std::string>& program) {
@@ -237,7 +242,7 @@ Command mpirun_starter(const LaunchFacts& facts, const std::vector<std::string>&
   if (facts.ranks > 1) {
     // Between its TERM and its KILL mpirun waits for a second unless told otherwise: too short for
     // a rank to say that another one died.
-    command.words = {std::string(mpirun),
+    command.words = {base::packaged_program(std::string(mpirun)),
                      "-q",
                      "--mca",
                      "odls_base_sigkill_timeout",
@@ -247,6 +252,10 @@ Command mpirun_starter(const LaunchFacts& facts, const std::vector<std::string>&
                      fmt::format("{}", facts.ranks)};
     if (facts.elastic) command.words.push_back("--enable-recovery");
     std::ranges::copy(binding(facts), std::back_inserter(command.words));
+    // mpirun does not start without an ssh. The system's comes first, as it knows the cluster.
+    if (const std::string conda = base::conda_folder(); !conda.empty())
+      command.environment["PATH"] =
+          base::environment("PATH").value_or("/bin:/usr/bin") + ":" + conda + "/bin";
     if (geteuid() == 0) {
       command.environment.insert(
           {{"OMPI_ALLOW_RUN_AS_ROOT", "1"}, {"OMPI_ALLOW_RUN_AS_ROOT_CONFIRM", "1"}});
@@ -260,7 +269,7 @@ Ended run_ranks(const Command& command, const Seat& seat) {
   try {
     return Running(command, seat).to_the_end();
   } catch (const NotStarted& error) {
-    if (command.words[0] != mpirun || error.code != ENOENT) throw;
+    if (!command.words[0].ends_with(mpirun) || error.code != ENOENT) throw;
     throw base::Error(
         error.fault,
         fmt::format(

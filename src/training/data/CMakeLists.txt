@@ -15,11 +15,12 @@ fuzz(archive FILE ../testing/archive_fuzz.cpp USES data)
 fuzz(image FILE ../testing/image_fuzz.cpp USES data)
 fuzz(idx FILE ../testing/idx_fuzz.cpp USES data)
 
-# Debian's python3 has Debian's PIL.
+# The python3 of our packages has their PIL.
 if(PARAJOULE_TESTS)
   add_executable(show_pictures ../testing/show_pictures.cpp)
   target_link_libraries(show_pictures data)
-  add_test(NAME data.like_pil COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/like_pil_test.py
+  add_test(NAME data.like_pil
+    COMMAND ${PARAJOULE_PACKAGES}/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/like_pil_test.py
     $<TARGET_FILE:show_pictures>)
   set_tests_properties(data.like_pil PROPERTIES LABELS data TIMEOUT 120)
 endif()

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/packaged.h"
 #include "training/data/idx.h"
 #include "training/data/packed_file.h"
 #include "training/data/sets.h"
@@ -20,7 +21,7 @@ const std::vector<std::string> classes = {"t-shirt", "trouser", "pullover", "dre
                                           "sandal",  "shirt",   "sneaker",  "bag",   "boot"};
 
 std::unique_ptr<Dataset> open_fashion_mnist(const base::Settings& settings, Split split) {
-  const std::filesystem::path folder = settings.word("folder");
+  const std::filesystem::path folder = base::packaged_data(settings.word("folder"));
   const std::string part = split == Split::training ? "train" : "t10k";
   const auto pictures = idx_file(folder, part + "-images-idx3-ubyte");
   const auto labels = idx_file(folder, part + "-labels-idx1-ubyte");

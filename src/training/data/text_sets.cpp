@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/packaged.h"
 #include "training/data/file_names.h"
 #include "training/data/read_file.h"
 #include "training/data/sets.h"
@@ -40,7 +41,8 @@ std::vector<fs::path> text_paths(const fs::path& path, const std::string& ending
 
 Text::Part text_part(std::string_view set, const base::Settings& settings, Split split,
                      const std::function<TokenFile(const fs::path&)>& open) {
-  std::string path = settings.word("path"), other = settings.word("validation");
+  std::string path = base::packaged_data(settings.word("path"));
+  std::string other = base::packaged_data(settings.word("validation"));
   if (path.empty())
     throw base::Error(base::Fault::usage,
                       fmt::format("{}.path: is missing; name the file or folder to train on", set));

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/packaged.h"
 #include "training/weather/weather.h"
 
 namespace parajoule::weather {
@@ -37,7 +38,7 @@ std::unique_ptr<Series> open_packaged(const base::Settings& settings, Period per
 // The files name neither units nor the level near the ground, and count hours without saying since
 // when: that stands in their variable `reftime`.
 base::Settings storm_settings(const std::filesystem::path& folder) {
-  return settings(folder, "Pstorm.cdf", "libncarg-data",
+  return settings(base::packaged_data(folder), "Pstorm.cdf", "libncarg-data",
                   {{"files", "{P,T,U,V,U500,V500}storm.cdf"},
                    {"variables", "p t u=Ustorm.u v=Vstorm.v u500=U500storm.u v500=V500storm.v"},
                    {"time_unit", "hours since 1996-01-05"},
@@ -46,7 +47,7 @@ base::Settings storm_settings(const std::filesystem::path& folder) {
 }
 
 base::Settings navy_winds_settings(const std::filesystem::path& folder) {
-  return settings(folder, "monthly_navy_winds.cdf", "ferret-datasets",
+  return settings(base::packaged_data(folder), "monthly_navy_winds.cdf", "ferret-datasets",
                   {{"files", "monthly_navy_winds.cdf"},
                    {"variables", "u=UWND v=VWND"},
                    {"validation_from", "1991-01-01"},
