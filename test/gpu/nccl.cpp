@@ -2,6 +2,7 @@
 // for all ranks, and small broadcasts arrive, which DDP needs; nothing else moves data. Each call
 // is a line of $STANDIN/rank$RANK.log: the communicator, the rank in it, its size, the operations.
 // An all-reduce takes $STANDIN_SUM_SECONDS, at the point where it is put into its stream.
+// With $STANDIN_STREAMS, all data moves (transfers.h), and the lines go to the trace.
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -15,6 +16,7 @@
 #include <unistd.h>
 
 #include "state.h"
+#include "transfers.h"
 
 namespace standin {
 namespace nccl {
@@ -23,7 +25,6 @@ using std::string, std::to_string;
 
 constexpr double patience = 100;  ///< seconds
 constexpr std::size_t longest_broadcast = 1 << 16;
-constexpr std::size_t bytes_of_type[] = {1, 1, 4, 4, 8, 8, 2, 4, 8, 2, 1, 1};  // ncclDataType_t
 
 struct Communicator {
   string name;
@@ -31,6 +32,15 @@ struct Communicator {
   int meetings = 0;
   Stream stream = nullptr;  ///< of its last call
   long call = 0;            ///< the number of that call in its stream
+  bool blocking = true;
+  std::shared_ptr<Links> links = {};  ///< with queues
+};
+
+/// The beginning of ncclConfig_t.
+struct Config {
+  std::size_t size;
+  unsigned magic, version;
+  int blocking;
 };
 
 struct Id {
@@ -40,7 +50,7 @@ struct Id {
 /// The calls between ncclGroupStart and ncclGroupEnd, which start together.
 struct Batch {
   int depth = 0;
-  string operations;
+  std::vector<Call> calls;
   Communicator* communicator = nullptr;
   Stream stream = nullptr;
 };
@@ -54,15 +64,11 @@ std::deque<Communicator>& all() {
 Communicator* added(Communicator communicator) {
   const std::lock_guard lock(state().mutex);
   ++state().counts[communicators];
+  if (queued())
+    communicator.links = std::make_shared<Links>(communicator.name, communicator.rank,
+                                                 communicator.size, communicator.blocking);
   return &all().emplace_back(std::move(communicator));
 }
-
-string variable(const char* name, const char* otherwise) {
-  const char* const value = std::getenv(name);
-  return value ? value : otherwise;
-}
-
-string file_of(const string& name) { return variable("STANDIN", ".") + "/" + name; }
 
 void post(const string& name, const string& text) {
   std::ofstream(file_of(name + "~")) << text;
@@ -90,7 +96,8 @@ std::vector<std::pair<int, int>> meet(const Communicator& own, const string& nam
   return told;
 }
 
-void launch(Communicator& own, Stream stream, const string& operations) {
+/// An operation is written as KIND:BYTES:PEER.
+int launch(Communicator& own, Stream stream, const std::vector<Call>& calls) {
   const std::lock_guard lock(state().mutex);
   Clock& clock = state().streams[stream];
   merge(clock, state().host);
@@ -98,17 +105,22 @@ void launch(Communicator& own, Stream stream, const string& operations) {
     if (&other != &own && clock[other.stream] < other.call) ++state().counts[overlaps];
   own.stream = stream;
   own.call = ++clock[stream];
-  std::ofstream(file_of("rank" + variable("RANK", "0") + ".log"), std::ios::app)
-      << own.name << ' ' << own.rank << ' ' << own.size << operations << '\n';
+  string line = own.name + " " + to_string(own.rank) + " " + to_string(own.size);
+  for (const Call& call : calls)
+    line += " " + call.kind + ":" + to_string(call.bytes()) + ":" + to_string(call.peer);
+  trace("nccl", queue_of(stream).number, line);
+  if (own.links) return own.links->launch(calls, stream);
+  std::ofstream(file_of("rank" + variable("RANK", "0") + ".log"), std::ios::app) << line << '\n';
+  return 0;
 }
 
-/// An operation is written as KIND:BYTES:PEER.
-int start(Communicator* own, Stream stream, const string& kind, std::size_t bytes, int peer = 0) {
-  const string operation = " " + kind + ":" + to_string(bytes) + ":" + to_string(peer);
-  if (batch.depth == 0)
-    launch(*own, stream, operation);
-  else
-    batch = {batch.depth, batch.operations + operation, own, stream};
+int start(Communicator* own, Stream stream, const Call& call) {
+  if (batch.depth == 0) return launch(*own, stream, {call});
+  if (queued() && batch.communicator && (batch.communicator != own || batch.stream != stream))
+    fatal("a group of NCCL has several communicators or streams");
+  batch.calls.push_back(call);
+  batch.communicator = own;
+  batch.stream = stream;
   return 0;
 }
 
@@ -126,8 +138,11 @@ int ncclGetUniqueId(Id* id) {
   std::snprintf(id->text, sizeof id->text, "c%d-%d", getpid(), made++);
   return 0;
 }
-int ncclCommInitRankConfig(Communicator** made, int size, Id id, int rank) {
-  *made = added({.name = id.text, .rank = rank, .size = size});
+int ncclCommInitRankConfig(Communicator** made, int size, Id id, int rank, const Config* config) {
+  if (config && config->magic != 0xcafebeef) return 4;  // ncclInvalidArgument
+  const bool blocking = !queued() || !config || config->blocking != 0;
+  *made = added({.name = id.text, .rank = rank, .size = size, .blocking = blocking});
+  if (!blocking) return 7;  // ncclInProgress
   meet(**made, next_meeting(**made), 0, 0);
   return 0;
 }
@@ -144,11 +159,16 @@ int ncclCommSplit(Communicator* whole, int color, int key, Communicator** made) 
   *made = color < 0 ? nullptr : added(part);
   return 0;
 }
-int ncclCommDestroy() {
+int ncclCommAbort(Communicator* own) {
+  const std::lock_guard lock(state().mutex);
   --state().counts[communicators];
+  if (own && own->links) own->links->abort();
   return 0;
 }
-int ncclCommAbort() { return ncclCommDestroy(); }
+int ncclCommDestroy(Communicator* own) {
+  if (own && own->links) await(own->links->last(), "stream");
+  return ncclCommAbort(own);
+}
 int ncclCommUserRank(const Communicator* own, int* rank) {
   *rank = own->rank;
   return 0;
@@ -157,8 +177,9 @@ int ncclCommCount(const Communicator* own, int* size) {
   *size = own->size;
   return 0;
 }
-int ncclCommGetAsyncError(const Communicator*, int* error) {
-  *error = 0;
+int ncclCommGetAsyncError(const Communicator* own, int* error) {
+  const std::lock_guard lock(state().mutex);
+  *error = own && own->links ? own->links->status() : 0;
   return 0;
 }
 int ncclGroupStart() {
@@ -167,39 +188,51 @@ int ncclGroupStart() {
 }
 int ncclGroupEnd() {
   if (--batch.depth > 0) return 0;
-  if (batch.communicator) launch(*batch.communicator, batch.stream, batch.operations);
-  batch = {};
-  return 0;
+  const Batch whole = std::exchange(batch, {});
+  return whole.communicator ? launch(*whole.communicator, whole.stream, whole.calls) : 0;
 }
 
-int ncclAllReduce(void*, void*, std::size_t count, int type, int, Communicator* own, Stream in) {
+int ncclAllReduce(const void* from, void* to, std::size_t count, int type, int operation,
+                  Communicator* own, Stream in) {
   usleep(useconds_t(1e6 * std::stod(variable("STANDIN_SUM_SECONDS", "0"))));
-  return start(own, in, "sum", count * bytes_of_type[type]);
+  return start(own, in, {"sum", from, to, count, type, 0, operation});
 }
-int ncclAllGather(void*, void*, std::size_t count, int type, Communicator* own, Stream in) {
-  return start(own, in, "gather", count * bytes_of_type[type]);
+int ncclReduce(const void* from, void* to, std::size_t count, int type, int operation, int root,
+               Communicator* own, Stream in) {
+  return start(own, in, {"reduce", from, to, count, type, root, operation});
 }
-int ncclAlltoAll(void*, void*, std::size_t count, int type, Communicator* own, Stream in) {
-  return start(own, in, "alltoall", count * bytes_of_type[type]);
+int ncclReduceScatter(const void* from, void* to, std::size_t count, int type, int operation,
+                      Communicator* own, Stream in) {
+  return start(own, in, {"reduce_scatter", from, to, count, type, 0, operation});
+}
+int ncclAllGather(const void* from, void* to, std::size_t count, int type, Communicator* own,
+                  Stream in) {
+  return start(own, in, {"gather", from, to, count, type});
+}
+int ncclAlltoAll(const void* from, void* to, std::size_t count, int type, Communicator* own,
+                 Stream in) {
+  return start(own, in, {"alltoall", from, to, count, type});
 }
 int ncclBroadcast(const void* from, void* to, std::size_t count, int type, int root,
                   Communicator* own, Stream in) {
-  const std::size_t bytes = count * bytes_of_type[type];
-  if (bytes <= longest_broadcast) {
+  const Call call{"broadcast", from, to, count, type, root};
+  const std::size_t bytes = call.bytes();
+  if (!queued() && bytes <= longest_broadcast) {
     const string name = next_meeting(*own);
     if (own->rank == root) post(name, string(bytes_at(from), bytes));
     awaited(name).copy(bytes_at(to), bytes);
   }
-  return start(own, in, "broadcast", bytes, root);
+  return start(own, in, call);
 }
 int ncclBcast(void* values, std::size_t count, int type, int root, Communicator* own, Stream in) {
   return ncclBroadcast(values, values, count, type, root, own, in);
 }
-int ncclSend(void*, std::size_t count, int type, int peer, Communicator* own, Stream in) {
-  return start(own, in, "send", count * bytes_of_type[type], peer);
+int ncclSend(const void* from, std::size_t count, int type, int peer, Communicator* own,
+             Stream in) {
+  return start(own, in, {"send", from, nullptr, count, type, peer});
 }
-int ncclRecv(void*, std::size_t count, int type, int peer, Communicator* own, Stream in) {
-  return start(own, in, "receive", count * bytes_of_type[type], peer);
+int ncclRecv(void* to, std::size_t count, int type, int peer, Communicator* own, Stream in) {
+  return start(own, in, {"receive", nullptr, to, count, type, peer});
 }
 
 }  // extern "C"

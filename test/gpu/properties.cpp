@@ -12,15 +12,16 @@
 extern "C" int cudaGetDeviceProperties(cudaDeviceProp* properties, int gpu) {
   cudaDeviceProp& own = *properties = {};
   std::strcpy(own.name, "stand-in");
-  std::memset(own.uuid.bytes, 0x11 * (gpu + 1), sizeof own.uuid.bytes);
+  std::memset(own.uuid.bytes, 0x11 * (standin::visible_gpus().at(gpu) + 1), sizeof own.uuid.bytes);
   own.major = 8;
   own.multiProcessorCount = 108;
   own.warpSize = 32;
-  own.totalGlobalMem = standin::device_bytes;
+  own.totalGlobalMem = standin::memory_of_gpu();
   own.maxThreadsPerBlock = 1024;
   own.maxThreadsPerMultiProcessor = 2048;
   own.regsPerMultiprocessor = 65536;
-  own.sharedMemPerBlock = own.sharedMemPerMultiprocessor = own.sharedMemPerBlockOptin = 49152;
+  own.sharedMemPerBlock = 49152;
+  own.sharedMemPerMultiprocessor = own.sharedMemPerBlockOptin = 166912;
   for (int& threads : own.maxThreadsDim) threads = 1024;
   for (int& blocks : own.maxGridSize) blocks = 65535;
   return cudaSuccess;

@@ -5,31 +5,51 @@
 #include <cstdlib>
 #include <cstring>
 #include <deque>
+#include <sstream>
 #include <utility>
 
+#include <dlfcn.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "queues.h"
 #include "state.h"
 
 namespace standin {
 namespace {
 
 constexpr int success = 0, out_of_memory = 2, initialization_error = 3, not_ready = 600;
+constexpr int insufficient_driver = 35, no_device = 100, invalid_device = 101;
+constexpr int invalid_handle = 400, launch_failure = 719;
+constexpr unsigned disable_timing = 2;
+constexpr int runtime_version = 13020;
 constexpr double lag = 0.05;  ///< seconds that the device is behind a host that does not wait
 
 struct Event {
   Clock clock;
   double recorded = 0;
+  Mark mark;
+  bool timed = true;
+};
+
+struct Block {
+  std::size_t bytes;
+  int gpu;
 };
 
 struct Runtime {
-  char* device = nullptr;  ///< addresses that fault; their bytes lie `device_bytes` further on
+  std::atomic<char*> device =
+      nullptr;  ///< addresses that fault; their bytes lie `device_bytes` further on
   std::size_t used = 0;
   std::map<const char*, std::size_t> pinned;
+  std::map<const void*, Block> blocks;
+  std::map<int, std::size_t> taken;  ///< bytes of each GPU
+  long lost_after = number("STANDIN_LOST_AFTER", 0);
+  std::atomic<long> calls = 0;  ///< on GPU 0
+  std::atomic<bool> computes = false;
   std::deque<Event> events;
   std::deque<char> handles;
-  pid_t owner = 0;
+  std::atomic<pid_t> owner = 0;
   double settled = 0;  ///< the device has done all that it was given before this time
 };
 
@@ -38,7 +58,6 @@ Runtime& runtime() {
   return *one;
 }
 
-thread_local int current_gpu = 0;
 thread_local int last_error = success;
 
 bool on_device(const void* address) {
@@ -62,13 +81,40 @@ int call(Body body) {
   return success;
 }
 
+/// The error of a lost GPU stays.
+int health() {
+  const Runtime& own = runtime();
+  const bool lost = own.lost_after > 0 && own.calls > own.lost_after;
+  return lost ? launch_failure : success;
+}
+
 /// A call that makes a context on the thread's GPU.
 template <class Body>
 int in_context(Body body) {
+  if (runtime().lost_after > 0 && visible_gpus().at(std::size_t(thread_gpu())) == 0)
+    ++runtime().calls;
+  if (health() != success) return health();
   return call([&] {
-    state().counts[contexts] |= 1L << current_gpu;
+    const long bit = 1L << thread_gpu();
+    if ((state().counts[contexts].fetch_or(bit) & bit) == 0 && queued())
+      trace("context", 0, std::to_string(visible_gpus().at(std::size_t(thread_gpu()))));
     body();
   });
+}
+
+/// No operator computes before the first allocation, and by then libtorch has registered all.
+void load_kernels() {
+  static std::once_flag once;
+  std::call_once(once, [] {
+    if (!queued() || !dlopen("libtorch_cuda.so", RTLD_LAZY | RTLD_NOLOAD)) return;
+    if (!dlopen(variable("STANDIN_KERNELS", "kernels.so").c_str(), RTLD_NOW)) fatal(dlerror());
+    runtime().computes = true;
+  });
+}
+
+int no_workspace(std::size_t* bytes) {
+  *bytes = 0;
+  return success;
 }
 
 void wait_for(const Clock& clock, double time) {
@@ -83,6 +129,8 @@ int answer(int* result, int value) {
 }
 
 int launched() {
+  if (runtime().computes && !current_operator())
+    fatal("a kernel is launched outside the operators of kernels.cpp");
   ++state().counts[kernels];
   return success;
 }
@@ -108,30 +156,72 @@ char* bytes_at(const void* address) {
   return static_cast<char*>(const_cast<void*>(address)) + (on_device(address) ? device_bytes : 0);
 }
 
+int gpu_of(const void* address) {
+  const std::lock_guard lock(state().mutex);
+  return on_device(address) ? std::prev(runtime().blocks.upper_bound(address))->second.gpu : -1;
+}
+
+std::vector<int> visible_gpus() {
+  std::vector<int> gpus;
+  std::istringstream list(variable("CUDA_VISIBLE_DEVICES", "0,1,2,3,4,5,6,7"));
+  for (std::string name; std::getline(list, name, ',');) {
+    const int gpu = name.starts_with("GPU-") ? name[4] - '1'
+                    : name.size() == 1       ? name[0] - '0'
+                                             : -1;
+    if (gpu < 0 || gpu >= number("STANDIN_GPUS", 4)) break;
+    gpus.push_back(gpu);
+  }
+  return gpus;
+}
+
+std::size_t memory_of_gpu() { return std::size_t(number("STANDIN_MEMORY", device_bytes)); }
+
+std::string variable(const char* name, const char* otherwise) {
+  const char* const value = std::getenv(name);
+  return value ? value : otherwise;
+}
+
+long number(const char* name, long otherwise) {
+  const char* const value = std::getenv(name);
+  return value ? std::stol(value) : otherwise;
+}
+
+std::string file_of(const std::string& name) { return variable("STANDIN", ".") + "/" + name; }
+
 extern "C" {
 
 long standin_count(int counter) { return state().counts[counter]; }
 
 // Errors, devices and versions.
 
-int cudaGetLastError() { return std::exchange(last_error, success); }
+int cudaGetLastError() { return std::max(health(), std::exchange(last_error, success)); }
 const char* cudaGetErrorString(int error) {
+  if (error == out_of_memory) return "out of memory";
+  if (error == not_ready) return "device not ready";
+  if (error == invalid_device) return "invalid device ordinal";
+  if (error == invalid_handle) return "invalid resource handle";
+  if (error == launch_failure) return "unspecified launch failure";
   return error == initialization_error ? "initialization error" : "error of the stand-in";
 }
 const char* cudaGetErrorName(int error) { return cudaGetErrorString(error); }
 int cudaGetDeviceCount(int* count) {
-  const char* const given = std::getenv("STANDIN_GPUS");
-  return answer(count, given ? std::atoi(given) : 4);
+  if (number("STANDIN_DRIVER", 99000) / 1000 < runtime_version / 1000)
+    return last_error = insufficient_driver;
+  *count = int(visible_gpus().size());
+  return *count == 0 ? last_error = no_device : success;
 }
 int cudaGetDevice(int* gpu) {
-  return call([&] { *gpu = current_gpu; });
+  return call([&] { *gpu = thread_gpu(); });
 }
 int cudaSetDevice(int gpu) {
-  current_gpu = gpu;
+  if (queued() && gpu >= std::ssize(visible_gpus())) return last_error = invalid_device;
+  thread_gpu() = gpu;
   return in_context(does_nothing);
 }
-int cudaDriverGetVersion(int* version) { return answer(version, 99000); }
-int cudaRuntimeGetVersion(int* version) { return answer(version, 13020); }
+int cudaDriverGetVersion(int* version) {
+  return answer(version, int(number("STANDIN_DRIVER", 99000)));
+}
+int cudaRuntimeGetVersion(int* version) { return answer(version, runtime_version); }
 int cudaDeviceGetAttribute(int* value) { return answer(value, 8); }
 int cudaDeviceCanAccessPeer(int* can) { return answer(can, 0); }
 int cudaOccupancyMaxActiveBlocksPerMultiprocessorWithFlags(int* count) { return answer(count, 1); }
@@ -149,25 +239,40 @@ int cuCtxGetCurrent(void** context) {
   return success;
 }
 
-// Memory. Nothing is given back.
+// Memory. No address is used twice.
 
 int cudaMemGetInfo(std::size_t* free, std::size_t* total) {
-  *free = *total = device_bytes;
-  return success;
+  *total = memory_of_gpu();
+  return call([&] { *free = *total - runtime().taken[thread_gpu()]; });
 }
 int cudaMalloc(void** address, std::size_t bytes) {
+  load_kernels();
   Runtime& own = runtime();
-  if (own.used + bytes > device_bytes) return last_error = out_of_memory;
+  const std::lock_guard lock(state().mutex);
+  if (own.used + bytes > device_bytes || own.taken[thread_gpu()] + bytes > memory_of_gpu())
+    return last_error = out_of_memory;
   return in_context([&] {
     if (!own.device) {
       void* const both = mmap(nullptr, 2 * device_bytes, PROT_NONE,
                               MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
       if (both == MAP_FAILED) std::abort();
       own.device = static_cast<char*>(both);
-      mprotect(own.device + device_bytes, device_bytes, PROT_READ | PROT_WRITE);
+      mprotect(own.device.load() + device_bytes, device_bytes, PROT_READ | PROT_WRITE);
     }
-    *address = own.device + own.used;
+    *address = own.device.load() + own.used;
     own.used += (bytes + 4095) / 4096 * 4096;
+    own.blocks[*address] = {bytes, thread_gpu()};
+    own.taken[thread_gpu()] += bytes;
+    if (queued()) std::memset(bytes_at(*address), 0xff, bytes);  // NaN
+  });
+}
+int cudaFree(void* address) {
+  if (!address) return success;
+  await_gpu();
+  return call([&] {
+    const Block block = runtime().blocks.at(address);
+    runtime().taken[block.gpu] -= block.bytes;
+    madvise(bytes_at(address), block.bytes, MADV_DONTNEED);
   });
 }
 int cudaHostAlloc(char** address, std::size_t bytes) {
@@ -180,18 +285,35 @@ int cudaHostAlloc(char** address, std::size_t bytes) {
 int cudaPointerGetAttributes(int* attributes, const char* address) {
   return call([&] {
     attributes[0] = on_device(address) ? 2 : int(is_pinned(address));
-    attributes[1] = current_gpu;
+    attributes[1] = on_device(address) ? gpu_of(address) : thread_gpu();
   });
 }
-int cudaMemcpyAsync(char* to, const char* from, std::size_t bytes) {
-  return in_context([&] {
+int cudaMemcpyAsync(char* to, const char* from, std::size_t bytes, int, Stream stream) {
+  if (current_operator() && !on_device(to))
+    fatal(std::string(current_operator()) + " reads its kernels' results; list it in kernels.cpp");
+  Mark pageable;
+  const int error = in_context([&] {
     if (on_device(to) != on_device(from)) state().counts[copied_bytes] += long(bytes);
     if (on_device(from) && !on_device(to) && !is_pinned(to)) ++state().counts[pageable_reads];
-    std::memmove(bytes_at(to), bytes_at(from), bytes);
+    if (!on_device(from)) trace("upload", queue_of(stream).number, std::to_string(bytes));
+    if (!current_operator())
+      in_order(stream, [=] { std::memmove(bytes_at(to), bytes_at(from), bytes); });
+    for (const char* end : {from, static_cast<const char*>(to)})
+      if (!on_device(end) && !is_pinned(end)) pageable = end_of(stream);
   });
+  await(pageable, "pageable");
+  return error;
 }
-int cudaMemsetAsync(void* to, int value, std::size_t bytes) {
-  return in_context([&] { std::memset(bytes_at(to), value, bytes); });
+int cudaMemcpy(char* to, const char* from, std::size_t bytes, int kind) {
+  if (!queued()) return success;
+  const int error = cudaMemcpyAsync(to, from, bytes, kind, nullptr);
+  await(end_of(nullptr), "stream");
+  return error;
+}
+int cudaMemsetAsync(void* to, int value, std::size_t bytes, Stream stream) {
+  return in_context([&] {
+    if (!current_operator()) in_order(stream, [=] { std::memset(bytes_at(to), value, bytes); });
+  });
 }
 
 // Streams and events.
@@ -201,8 +323,10 @@ int cudaDeviceGetStreamPriorityRange(int* least, int* greatest) {
   return answer(greatest, -3);
 }
 int cudaStreamCreateWithPriority(Stream* stream) {
-  return in_context([&] { *stream = &runtime().handles.emplace_back(); });
+  return in_context([&] { queue_of(*stream = &runtime().handles.emplace_back()); });
 }
+int cudaStreamDestroy() { return success; }
+int cudaStreamQuery(Stream stream) { return poll(end_of(stream)) ? success : not_ready; }
 int cudaStreamCreateWithFlags(Stream* stream) { return cudaStreamCreateWithPriority(stream); }
 int cudaStreamIsCapturing(Stream, int* status) {
   return call([&] { *status = 0; });
@@ -211,43 +335,65 @@ int cudaStreamGetCaptureInfo(Stream stream, int* status) {
   return cudaStreamIsCapturing(stream, status);
 }
 int cudaStreamSynchronize(Stream stream) {
+  if (queued() && health() == success) await(end_of(stream), "stream");
   return in_context([&] { wait_for(state().streams[stream], now()); });
 }
 int cudaDeviceSynchronize() {
+  if (queued() && health() == success) await_gpu();
   return in_context([] {
     Clock all;
     for (const auto& [stream, clock] : state().streams) merge(all, clock);
     wait_for(all, now());
   });
 }
-int cudaEventCreateWithFlags(Event** event) {
-  return in_context([&] { *event = &runtime().events.emplace_back(); });
+int cudaEventCreateWithFlags(Event** event, unsigned flags) {
+  return in_context([&] {
+    *event = &runtime().events.emplace_back();
+    (*event)->timed = (flags & disable_timing) == 0;
+  });
 }
 int cudaEventDestroy() { return call(does_nothing); }
 int cudaEventRecord(Event* event, Stream stream) {
-  return in_context([&] { *event = {state().streams[stream], now()}; });
+  return in_context([&] {
+    event->clock = state().streams[stream];
+    event->mark = in_order(stream, [event] { event->recorded = now(); });
+  });
 }
 int cudaEventRecordWithFlags(Event* event, Stream stream) { return cudaEventRecord(event, stream); }
 int cudaStreamWaitEvent(Stream stream, const Event* event) {
-  return call([&] { merge(state().streams[stream], event->clock); });
+  return call([&] {
+    merge(state().streams[stream], event->clock);
+    if (event->mark.passed()) return;
+    enqueue(stream, {[mark = event->mark](Need need) {
+              if (need == Need::awaited) mark.need();
+              return mark.passed();
+            }});
+  });
 }
 int cudaEventSynchronize(const Event* event) {
+  if (health() != success) return health();
+  await(event->mark, "event");
   return call([&] { wait_for(event->clock, event->recorded); });
 }
 int cudaEventQuery(const Event* event) {
+  if (health() != success) return health();
   bool passed = false;
   const int error = call([&] {
-    passed = now() >= event->recorded + lag || runtime().settled >= event->recorded;
+    passed = queued() ? poll(event->mark)
+                      : now() >= event->recorded + lag || runtime().settled >= event->recorded;
     if (passed) merge(state().host, event->clock);
   });
   return error != success || passed ? error : not_ready;
 }
 int cudaEventElapsedTime(float* milliseconds, const Event* begin, const Event* end) {
+  const std::lock_guard lock(state().mutex);
+  if (!begin->timed || !end->timed) return last_error = invalid_handle;
+  if (!begin->mark.passed() || !end->mark.passed()) return not_ready;
   *milliseconds = float(1e3 * (end->recorded - begin->recorded));
   return success;
 }
 
-// Kernels and cuBLAS.
+// Kernels, cuBLAS, cuDNN and cuFFT.
 
 int __cudaLaunchKernel() { return launched(); }
 int cudaLaunchKernel() { return launched(); }
@@ -257,6 +403,24 @@ int cublasCreate_v2(void** handle) {
 int cublasLtMatmulAlgoGetHeuristic(void*, void*, void*, void*, void*, void*, void*, int, void*,
                                    int* found) {
   return answer(found, 1);
+}
+int cudnnGetBatchNormalizationForwardTrainingExWorkspaceSize(void*, void*, void*, void*, void*,
+                                                             void*, void*, void*,
+                                                             std::size_t* bytes) {
+  return no_workspace(bytes);
+}
+int cudnnGetBatchNormalizationBackwardExWorkspaceSize(void*, void*, void*, void*, void*, void*,
+                                                      void*, void*, void*, void*,
+                                                      std::size_t* bytes) {
+  return no_workspace(bytes);
+}
+int cudnnGetBatchNormalizationTrainingExReserveSpaceSize(void*, void*, void*, void*, void*,
+                                                         std::size_t* bytes) {
+  return no_workspace(bytes);
+}
+int cufftXtMakePlanMany(void*, void*, void*, void*, void*, void*, void*, void*, void*, void*, void*,
+                        void*, std::size_t* bytes) {
+  return no_workspace(bytes);
 }
 
 }  // extern "C"

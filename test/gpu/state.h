@@ -3,13 +3,18 @@
 // A stand-in for the CUDA runtime, cuBLAS and NCCL, preloaded under the CUDA build of PyTorch.
 // PyTorch's host code is then the real one: allocator, streams, events, autograd's threads, c10d.
 // Kernels do nothing, so computed numbers mean nothing. Copies are real, and the host cannot touch
-// device memory. `run` makes every function that is not defined here return success.
+// device memory. `libraries` makes every function that is not defined here return success.
+//
+// Under `on` it is the test device, whose numbers are right: see queues.h, transfers.h and
+// kernels.cpp.
 
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <string>
+#include <vector>
 
 namespace standin {
 
@@ -43,6 +48,16 @@ void merge(Clock& into, const Clock& from);
 double now();
 /// Where the bytes behind an address of the device or of the host are.
 char* bytes_at(const void* address);
+/// The GPU that has this address; negative for the host, as in CUDA.
+int gpu_of(const void* address);
+/// The machine's numbers of the GPUs in $CUDA_VISIBLE_DEVICES.
+std::vector<int> visible_gpus();
+std::size_t memory_of_gpu();
+
+std::string variable(const char* name, const char* otherwise);
+long number(const char* name, long otherwise);
+/// A file in $STANDIN.
+std::string file_of(const std::string& name);
 
 inline constexpr std::size_t device_bytes = std::size_t(1) << 35;
 
