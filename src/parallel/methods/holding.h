@@ -15,6 +15,7 @@ struct Placement {
   int rank = 0;
   int ranks = 1;
   std::int64_t global_batch_size = 1;
+  bool simulated = false;  ///< Thousands of simulated ranks do without `Holding::arrivals`.
 };
 
 struct Ranks {
@@ -50,8 +51,9 @@ struct Holding {
 
   // The rest describes a pipeline. Its first stage loads the batches for training, and its last
   // stage those for evaluation.
-  std::vector<Stage> stages = {};  ///< of all ranks
-  schedule::Row actions = {};      ///< of this rank in each step, if there is a schedule
+  std::vector<Stage> stages = {};            ///< of all ranks
+  schedule::Row actions = {};                ///< of this rank in each step, if there is a schedule
+  std::vector<schedule::Row> arrivals = {};  ///< for each of them: `schedule::arrivals_of`
   int microbatches = 1;
   bool splits_backward = false;
   double activations = 0;  ///< elements that the rank keeps at most
