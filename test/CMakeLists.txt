@@ -106,6 +106,7 @@ if(PARAJOULE_TRAIN)
 endif()
 
 add_subdirectory(faults)
+add_subdirectory(gpu)
 add_subdirectory(methods)
 add_subdirectory(measure)
 add_subdirectory(python)

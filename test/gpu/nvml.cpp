@@ -20,7 +20,6 @@ namespace {
 
 }  // namespace
 
-// NOLINTBEGIN(readability-identifier-naming): NVML's names
 extern "C" {
 
 int nvmlDeviceGetTotalEnergyConsumption(void* /*gpu*/, long long* millijoules) {
@@ -39,4 +38,3 @@ int nvmlDeviceGetComputeRunningProcesses(void* /*gpu*/, unsigned* count) {
   return 0;
 }
 }
-// NOLINTEND(readability-identifier-naming)

@@ -1,0 +1,16 @@
+# The program exports the stand-in's functions, because comm/gpu looks them up by name.
+joined_test(nccl_test FILES nccl_test.cpp nccl.cpp queues.cpp runtime.cpp transfers.cpp USES comm_gpu)
+set_target_properties(nccl_test PROPERTIES ENABLE_EXPORTS ON UNITY_BUILD OFF)
+
+# `train` builds and runs this one, with the newest libtorch.
+if(PARAJOULE_TRAIN)
+  add_executable(gpu_numbers_test EXCLUDE_FROM_ALL numbers_test.cpp event_waits.cpp)
+  target_link_libraries(gpu_numbers_test ours train comm_gpu GTest::gmock GTest::gtest_main)
+  target_compile_options(gpu_numbers_test PRIVATE -O0)
+  target_link_options(gpu_numbers_test PRIVATE
+    LINKER:--wrap=_ZNK9parajoule4comm4cuda5Event5blockERKNS1_6StreamE
+    LINKER:--wrap=_ZNK9parajoule4comm4cuda5Event4waitEv)
+  # The linker wraps only calls from one object file to another.
+  set_source_files_properties(${PROJECT_SOURCE_DIR}/src/parallel/comm/gpu/cuda.cpp
+    TARGET_DIRECTORY comm_gpu PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+endif()

@@ -1,0 +1,64 @@
+#include "event_waits.h"
+
+#include <cstdio>
+#include <sstream>
+
+#include <fmt/format.h>
+#include <link.h>
+#include <unistd.h>
+
+#include "base/error.h"
+
+namespace standin {
+namespace {
+
+WaitSite dropped;
+
+bool is_dropped(const void* address) {
+  return dropped.contains(reinterpret_cast<std::uintptr_t>(address) - _r_debug.r_map->l_addr);
+}
+
+std::string output_of(const std::string& command) {
+  std::FILE* const pipe = popen(command.c_str(), "r");
+  parajoule::base::ensure(pipe != nullptr, "a shell starts");
+  std::string text;
+  for (int letter = 0; (letter = std::fgetc(pipe)) != EOF;) text += char(letter);
+  parajoule::base::ensure(pclose(pipe) == 0, "objdump and addr2line find the waits");
+  return text;
+}
+
+}  // namespace
+
+#define BLOCK "_ZNK9parajoule4comm4cuda5Event5blockERKNS1_6StreamE"
+#define WAIT "_ZNK9parajoule4comm4cuda5Event4waitEv"
+void real_block(const void* event, const void* stream) asm("__real_" BLOCK);
+void wrapped_block(const void* event, const void* stream) asm("__wrap_" BLOCK);
+void real_wait(const void* event) asm("__real_" WAIT);
+void wrapped_wait(const void* event) asm("__wrap_" WAIT);
+
+void wrapped_block(const void* event, const void* stream) {
+  if (!is_dropped(__builtin_return_address(0))) real_block(event, stream);
+}
+
+void wrapped_wait(const void* event) {
+  if (!is_dropped(__builtin_return_address(0))) real_wait(event);
+}
+
+std::map<std::string, WaitSite> wait_sites() {
+  const std::string program = fmt::format("/proc/{}/exe", getpid());
+  std::istringstream calls(output_of("objdump -d --no-show-raw-insn " + program +
+                                     " | grep -A1 --no-group-separator -E '<__wrap_(" BLOCK "|" WAIT
+                                     ")>$'"));
+  std::map<std::string, WaitSite> sites;
+  for (std::string call, next; std::getline(calls, call) && std::getline(calls, next);) {
+    const std::uintptr_t address = std::stoul(next, nullptr, 16);
+    const std::string line = output_of(fmt::format("addr2line -se {} {:x}", program, address - 1));
+    parajoule::base::ensure(line.find('?') == std::string::npos, "the build has line numbers");
+    sites[line.substr(0, line.find_first_of(" \n"))].insert(address);
+  }
+  return sites;
+}
+
+void drop_waits(const WaitSite& site) { dropped = site; }
+
+}  // namespace standin

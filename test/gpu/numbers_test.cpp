@@ -1,0 +1,359 @@
+// Training on the test device against training on CPUs. Ranks are threads; `train` runs this.
+#include <atomic>
+#include <cstdlib>
+#include <iostream>
+
+#include <fmt/format.h>
+
+#include "event_waits.h"
+#include "gpu_vectors.h"
+#include "parallel/comm/gpu/nccl.h"
+#include "parallel/methods/gpus.h"
+#include "training/nn/cuda_backend.h"
+#include "training/testing/small_run.h"
+
+namespace parajoule::train::numbers_test {
+
+using namespace std::string_literals;
+using experiment::Experiment;
+using Wholes = std::vector<std::int64_t>;
+using Numbers = std::map<std::string, std::vector<double>>;
+using Modes = std::span<const char* const>;
+
+constexpr double float32_rounding = 1e-5;
+constexpr Modes mixed = Modes(standin::modes).last(2);
+
+/// Those of `wishes` that the entry has options for.
+Given offered(const auto& entry, Given wishes) {
+  std::erase_if(wishes, [&](const auto& wish) {
+    return std::ranges::count(entry.options, wish.first, &base::Option::name) == 0;
+  });
+  return wishes;
+}
+
+testing::AssertionResult agree(const Numbers& found, const Numbers& wanted,
+                               double tolerance = float32_rounding) {
+  for (const auto& [name, values] : wanted) {
+    if (!found.contains(name) || found.at(name).size() != values.size())
+      return testing::AssertionFailure() << name << ": values are missing";
+    for (std::size_t i = 0; i < values.size(); ++i)
+      if (!(std::abs(found.at(name)[i] - values[i]) <= tolerance * (1 + std::abs(values[i]))))
+        return testing::AssertionFailure()
+               << fmt::format("{}[{}] is {}, not {}", name, i, found.at(name)[i], values[i]);
+  }
+  return testing::AssertionSuccess();
+}
+
+class OnGpus : public Train {
+ protected:
+  static void SetUpTestSuite() { nn::load_cuda(); }
+
+  /// The first epoch has seven steps, the last of them with four samples.
+  Experiment small(std::string_view method = "synchronous", const Given& options = {}) const {
+    Experiment made = experiment("gpus");
+    made.model = choice(nn::model("mlp"), {{"hidden", Wholes{13, 7, 11}}});
+    made.data = pictures_;
+    made.strategy = choice(methods::method(method), options);
+    made.precision = "float32";
+    made.global_batch_size = made.reference_batch_size = 41;
+    made.evaluation_batch_size = 9;
+    made.epochs = 2;
+    made.steps = 10;
+    made.give_up = base::Seconds(60);
+    try {
+      methods::method(method).check_optimizer(made.strategy.settings, 0.9);
+    } catch (const base::Error&) {
+      made.optimizer = choice(optimize::optimizer("sgd"), {{"momentum", 0.0}});
+    }
+    return made;
+  }
+
+  Experiment with_model(std::string_view name, Given options = {}) const {
+    Experiment made = small();
+    if (name == "gpt2") {
+      std::ofstream text(folder_ / "text");
+      for (int i = 0; i < 40; ++i) text << i << " squared is " << i * i << ". ";
+      made.data = choice(data::kind("text"), {{"path", (folder_ / "text").string()}});
+      options.insert({{"layers", 3L}, {"width", 16L}, {"heads", 2L}, {"context", 7L}});
+    } else if (name == "fourcastnet") {
+      made.data = choice(data::kind("storm"));
+      options.insert({{"patch", 4L}, {"width", 8L}, {"depth", 2L}, {"blocks", 2L}});
+    } else {
+      options.insert({{"width", 2L}, {"stem", "cifar"s}, {"zero_gamma", true}});
+      if (name.starts_with("vgg"))
+        options["hidden"] = 19L;
+      else
+        options["hidden"] = Wholes{13, 11};
+    }
+    made.model = choice(nn::model(name), offered(nn::model(name), options));
+    made.global_batch_size = made.reference_batch_size = 16;
+    made.evaluation_batch_size = 40;
+    made.steps = 3;
+    return made;
+  }
+
+  static Numbers weights_of(const Experiment& made) {
+    Numbers all;
+    for (auto [name, entry] : weights_in(made.folder)) {
+      std::vector<double>& values = all[name];
+      values.resize(entry.bytes.size() / base::bytes_of(entry.element));
+      base::Vector(std::span(values)).cast({entry.bytes.data(), values.size(), entry.element});
+    }
+    EXPECT_FALSE(all.empty());
+    return all;
+  }
+
+  /// The weights, losses and metrics of a new run.
+  Numbers trained(Experiment made, int ranks, const char* device) const {
+    made.device = device;
+    fs::remove_all(made.folder);
+    fs::remove_all(made.records);
+    fs::path file;
+    comm::Threads(ranks, {.ranks_per_node = made.ranks_per_node}).run([&](auto& world) {
+      Reporter quiet;
+      const Outcome outcome = train::run(made, world, quiet, [] { return false; });
+      if (world.rank() == 0) file = outcome.record;
+    });
+    Numbers all = weights_of(made);
+    const store::Reader record(file);
+    for (const store::Step& row : record.rows<store::Step>())
+      all[fmt::format("losses of rank {}", row.rank)].push_back(row.samples > 0 ? row.loss : 0);
+    for (const store::Epoch& row : record.rows<store::Epoch>())
+      all[row.set + " " + row.metric].push_back(row.numerator / row.denominator);
+    all["the epoch's loss"] = {read_archive(train::weights_in(made.folder, Wanted::last).value())
+                                   .number("position.loss_sum")};
+    return all;
+  }
+
+  void expect_like_cpus(const Experiment& made, int ranks, Modes modes = mixed) const {
+    std::string name = fmt::format("{} ranks, {}", ranks, made.precision);
+    for (const auto* part : {&made.model, &made.optimizer, &made.strategy}) {
+      name += ", " + part->name;
+      for (const auto& [key, entry] : part->settings.entries())
+        if (entry.given) name += fmt::format(" {}={}", key, base::written(entry.value));
+    }
+    const double tolerance = made.precision == "float64" ? 1e-6 : float32_rounding;
+    const char* where = "cpu";
+    try {
+      const Numbers wanted = trained(made, ranks, "cpu");
+      for (const char* mode : modes) {
+        standin::use_streams(where = mode);
+        EXPECT_TRUE(agree(trained(made, ranks, "cuda"), wanted, tolerance)) << name << ", " << mode;
+      }
+    } catch (const std::exception& error) {
+      ADD_FAILURE() << name << ", " << where << ": " << error.what();
+    }
+  }
+
+  const experiment::Choice pictures_ = small_pictures();
+};
+
+/// With these, ten steps reach all parts of a method.
+Given short_periods(const methods::Entry& method) {
+  return offered(method, {{"period", 2L},
+                          {"chunk", 50L},
+                          {"fast_steps", 3L},
+                          {"from_epoch", 1L},
+                          {"warmup_epochs", 0L},
+                          {"cooldown_epochs", 1L},
+                          {"global_skip", 2L},
+                          {"downcast", "none"s},
+                          {"generator", "static"s},
+                          {"microbatches", 3L}});
+}
+
+bool runs_on_gpus(const methods::Entry& method, const Given& given) {
+  return methods::why_not_on_gpus(method, choice(method, given).settings).empty();
+}
+
+std::vector<std::string_view> methods_on_gpus() {
+  std::vector<std::string_view> names;
+  for (const methods::Entry& method : methods::methods())
+    if (runs_on_gpus(method, {}) || runs_on_gpus(method, short_periods(method)))
+      names.push_back(method.name);
+  return names;
+}
+
+class Method : public OnGpus, public testing::WithParamInterface<std::string_view> {};
+
+TEST_P(Method, HasTheNumbersOfCpus) {
+  Experiment made = small(GetParam(), short_periods(methods::method(GetParam())));
+  expect_like_cpus(made, 1, Modes(standin::modes).first(2));
+  expect_like_cpus(made, 2, standin::modes);
+  if (GetParam() == "daso") made.ranks_per_node = 2;
+  expect_like_cpus(made, 4, standin::modes);
+}
+
+// In float32, a last bit could decide which value a compression keeps, or how it is rounded.
+TEST_P(Method, HasThemWithEveryChoice) {
+  const methods::Entry& method = methods::method(GetParam());
+  const Given usual = short_periods(method);
+  for (const base::Option& option : method.options)
+    for (const std::string_view word : option.choices) {
+      if (option.kind != base::Option::Kind::word ||
+          choice(method, usual).settings.word(option.name) == word)
+        continue;
+      Given given = usual;
+      given[std::string(option.name)] = std::string(word);
+      if (option.name == "type") given["compression"] = "half"s;
+      if (!runs_on_gpus(method, given)) continue;
+      Experiment made = small(method.name, given);
+      made.precision = "float64";
+      if (method.name == "daso") made.ranks_per_node = 1;
+      expect_like_cpus(made, 2);
+    }
+}
+
+INSTANTIATE_TEST_SUITE_P(OnGpus, Method, testing::ValuesIn(methods_on_gpus()),
+                         [](const auto& method) { return std::string(method.param); });
+
+TEST_F(OnGpus, OverlapsAndCompressions) {
+  expect_like_cpus(small("synchronous", {{"merge_bytes", 200L}}), 4);
+  expect_like_cpus(small("synchronous", {{"overlap", "lazy"s}, {"threshold_bytes", 200L}}), 4);
+  for (const std::string name : {"half", "topk", "one_bit", "powersgd"}) {
+    Experiment made = small("synchronous", {{"compression", name}});
+    made.precision = "float64";
+    expect_like_cpus(made, 1);
+    // NCCL rounds a sum of 16 bits after each addition, which is the same only for two ranks.
+    if (name != "half") expect_like_cpus(made, 4);
+  }
+}
+
+TEST_F(OnGpus, SlowRanksAndOtherTopologies) {
+  expect_like_cpus(small("biased_local_sgd", {{"slow_ranks", Wholes{1}}, {"fast_steps", 3L}}), 2);
+  expect_like_cpus(small("sgp", {{"late", 2L}}), 4);
+  for (const std::string topology : {"exponential", "shuffled_ring", "complete"})
+    expect_like_cpus(small("dpsgd", {{"topology", topology}}), 4);
+}
+
+TEST_F(OnGpus, SplitModelsWithClipping) {
+  for (Experiment made :
+       {small(), small("zero", {{"stage", 1L}}), small("zero", {{"stage", 2L}}), small("zero"),
+        small("hybrid", {{"groups", 1L}}), small("hybrid", {{"groups", 2L}}), small("pipeline")}) {
+    made.clip_norm = 0.5;
+    expect_like_cpus(made, 4);
+  }
+}
+
+TEST_F(OnGpus, PipelineOrdersAndReplicas) {
+  for (const std::string order : {"gpipe", "1f1b", "dapple_b", "interleaved", "spp"})
+    for (const Wholes& replicas : {Wholes{1, 1, 1, 1}, Wholes{3, 1}}) {
+      Experiment made =
+          small("pipeline", {{"order", order}, {"microbatches", 5L}, {"replicas", replicas}});
+      made.model = choice(nn::model("mlp"), {{"hidden", Wholes{13, 7, 11, 9, 12, 10, 8}}});
+      made.steps = 4;
+      expect_like_cpus(made, 4);
+    }
+}
+
+TEST_F(OnGpus, TiedWeights) {
+  Experiment made = with_model("gpt2");
+  for (const Experiment& other :
+       {small("zero"), small("hybrid"),
+        small("pipeline",
+              {{"replicas", Wholes{1, 1, 2}}, {"recompute", true}, {"microbatches", 3L}})}) {
+    made.strategy = other.strategy;
+    expect_like_cpus(made, 4);
+  }
+}
+
+TEST_F(OnGpus, EveryOptimizer) {
+  for (const optimize::Entry& optimizer : optimize::optimizers()) {
+    Experiment made = small();
+    made.optimizer = choice(optimizer, offered(optimizer, {{"weight_decay", 0.1},
+                                                           {"decay", "matrices"s},
+                                                           {"nesterov", true},
+                                                           {"epsilon", 1e-4},
+                                                           {"trust", 0.1}}));
+    expect_like_cpus(made, 2);
+  }
+}
+
+// Batch statistics of a few values magnify rounding errors, and a spike may depend on a last bit.
+TEST_F(OnGpus, EveryModel) {
+  for (const nn::Model& model : nn::models()) {
+    Experiment made = with_model(model.name);
+    made.precision = "float64";
+    expect_like_cpus(made, 2, mixed.first(1));
+  }
+}
+
+TEST_F(OnGpus, ModelsInFloat32) {
+  for (const Experiment& made : {with_model("fourcastnet"), with_model("gpt2", {{"dropout", 0.0}}),
+                                 with_model("resnet20", {{"norm", "group"s}, {"groups", 2L}}),
+                                 with_model("resnet20", {{"memory_order", "contiguous"s}})})
+    expect_like_cpus(made, 1);
+  Experiment made = with_model("resnet20");
+  for (const bool cudnn : {true, false}) {
+    made.cudnn = cudnn;
+    expect_like_cpus(made, 2);
+  }
+}
+
+TEST_F(OnGpus, CheckpointsMoveBothWays) {
+  standin::use_streams("late");
+  for (Experiment made :
+       {small(), small("zero"), small("pipeline"), small("pipe_sgd"), small("cocod_sgd"),
+        small("synchronous", {{"compression", "powersgd"s}})}) {
+    made.checkpoint_every_steps = 6;
+    for (const auto& [first, second] : {std::pair{"cpu", "cuda"}, {"cuda", "cpu"}}) {
+      SCOPED_TRACE(made.strategy.name + " from " + first);
+      trained(made, 2, first);
+      const Numbers wanted = weights_of(made);
+      forget_the_end(made, std::stol(train::weights_in(made.folder, Wanted::last).value().stem()));
+      made.device = second;
+      EXPECT_EQ(run(made, 2).steps.size(), 2U * 4U);
+      EXPECT_TRUE(agree(weights_of(made), wanted));
+    }
+  }
+}
+
+/// In a training, the last checkpoint has already waited for all that Nccl::finish waits for.
+bool a_last_sum_arrives() {
+  std::atomic<int> right = 0;
+  comm::Threads(2).run([&](comm::Communicator& host) {
+    comm::cuda::use_gpu(host.rank());
+    const double one = 1;
+    const base::Vector x(standin::gpu_bytes(sizeof one), 1, base::Element::float64,
+                         base::Place::device);
+    standin::copy_bytes(x.data(), &one, sizeof one);
+    {
+      comm::Nccl nccl(host, {host.rank(), {}, base::Seconds(60)});
+      nccl.world().all_reduce(x);
+      nccl.finish();
+    }
+    right += standin::downloaded(x)[0] == 2;
+  });
+  return right == 2;
+}
+
+TEST_F(OnGpus, EveryWaitForAnEventIsNeeded) {
+  const Numbers wanted = trained(small(), 2, "cpu");
+  const auto first_fault = [&]() -> std::string {
+    for (const char* mode : standin::modes) {
+      standin::use_streams(mode);
+      try {
+        if (const auto same = agree(trained(small(), 2, "cuda"), wanted); !same)
+          return mode + ": "s + same.message();
+        if (!a_last_sum_arrives()) return mode + ": the last sum is lost"s;
+      } catch (const base::Error& error) {
+        return mode + ": "s + error.what();
+      }
+    }
+    return "";
+  };
+  const auto sites = standin::wait_sites();
+  EXPECT_GE(sites.size(), 7U);
+  setenv("STANDIN_KERNELS_MAY_FAIL", "1", 1);
+  for (const auto& [line, site] : sites) {
+    standin::drop_waits(site);
+    const std::string fault = first_fault();
+    EXPECT_NE(fault, "") << "nothing needs the wait at " << line;
+    std::cout << "without " << line << ", " << fault << '\n';
+    standin::drop_waits({});
+    EXPECT_EQ(first_fault(), "") << "with all waits";
+  }
+  unsetenv("STANDIN_KERNELS_MAY_FAIL");
+}
+
+}  // namespace parajoule::train::numbers_test
