@@ -1,6 +1,9 @@
 #include "event_waits.h"
 
+#include <cstdint>
 #include <cstdio>
+#include <cstdlib>
+#include <cstring>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -12,10 +15,12 @@
 namespace standin {
 namespace {
 
-WaitSite dropped;
+std::string entry_of(std::uintptr_t offset) { return fmt::format(":{:x}:", offset); }
 
 bool is_dropped(const void* address) {
-  return dropped.contains(reinterpret_cast<std::uintptr_t>(address) - _r_debug.r_map->l_addr);
+  static const char* const dropped = std::getenv("STANDIN_DROP");
+  const auto offset = reinterpret_cast<std::uintptr_t>(address) - _r_debug.r_map->l_addr;
+  return dropped != nullptr && std::strstr(dropped, entry_of(offset).c_str()) != nullptr;
 }
 
 std::string output_of(const std::string& command) {
@@ -44,21 +49,19 @@ void wrapped_wait(const void* event) {
   if (!is_dropped(__builtin_return_address(0))) real_wait(event);
 }
 
-std::map<std::string, WaitSite> wait_sites() {
+std::map<std::string, std::string> wait_sites() {
   const std::string program = fmt::format("/proc/{}/exe", getpid());
   std::istringstream calls(output_of("objdump -d --no-show-raw-insn " + program +
                                      " | grep -A1 --no-group-separator -E '<__wrap_(" BLOCK "|" WAIT
                                      ")>$'"));
-  std::map<std::string, WaitSite> sites;
+  std::map<std::string, std::string> sites;
   for (std::string call, next; std::getline(calls, call) && std::getline(calls, next);) {
     const std::uintptr_t address = std::stoul(next, nullptr, 16);
     const std::string line = output_of(fmt::format("addr2line -se {} {:x}", program, address - 1));
     parajoule::base::ensure(line.find('?') == std::string::npos, "the build has line numbers");
-    sites[line.substr(0, line.find_first_of(" \n"))].insert(address);
+    sites[line.substr(0, line.find_first_of(" \n"))] += entry_of(address);
   }
   return sites;
 }
-
-void drop_waits(const WaitSite& site) { dropped = site; }
 
 }  // namespace standin

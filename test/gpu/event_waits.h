@@ -2,20 +2,13 @@
 
 // Our calls of cuda::Event::block and wait, which the linker routes through event_waits.cpp.
 
-#include <cstdint>
 #include <map>
-#include <set>
 #include <string>
 
 namespace standin {
 
-/// Return addresses, relative to the program. An inlined line of source has several.
-using WaitSite = std::set<std::uintptr_t>;
-
-/// All calls in this program's machine code, by FILE:LINE.
-std::map<std::string, WaitSite> wait_sites();
-
-/// From now on these calls, and no others, do nothing. No rank may be running.
-void drop_waits(const WaitSite& site);
+/// All calls in this program's machine code: for each FILE:LINE, the value of $STANDIN_DROP with
+/// which it does nothing. That lists return addresses, of which an inlined line has several.
+std::map<std::string, std::string> wait_sites();
 
 }  // namespace standin

@@ -124,14 +124,12 @@ struct Kernel {
       if (!schema.returns()[i].alias_info()) store(results[i], found[i]);
   }
 
-  /// A test that drops waits expects bad indices.
   void run() const {
     trace("ran", 0, op.schema().name());
     try {
       compute();
     } catch (const std::exception& error) {
-      if (number("STANDIN_KERNELS_MAY_FAIL", 0) == 0)
-        fatal(op.schema().name() + ": " + error.what());
+      fatal(op.schema().name() + ": " + error.what());
     }
   }
 };

@@ -1,7 +1,6 @@
 // Training on the test device against training on CPUs. Ranks are threads; `train` runs this.
 #include <atomic>
 #include <cstdlib>
-#include <iostream>
 
 #include <fmt/format.h>
 
@@ -120,8 +119,10 @@ class OnGpus : public Train {
       all[fmt::format("losses of rank {}", row.rank)].push_back(row.samples > 0 ? row.loss : 0);
     for (const store::Epoch& row : record.rows<store::Epoch>())
       all[row.set + " " + row.metric].push_back(row.numerator / row.denominator);
-    all["the epoch's loss"] = {read_archive(train::weights_in(made.folder, Wanted::last).value())
-                                   .number("position.loss_sum")};
+    if (made.checkpoint_every_steps > 0) {
+      const auto first = fmt::format("{}/{}.ckpt", made.folder, made.checkpoint_every_steps);
+      all["the checkpoint's loss"] = {read_archive(first).number("position.loss_sum")};
+    }
     return all;
   }
 
@@ -327,33 +328,31 @@ bool a_last_sum_arrives() {
   return right == 2;
 }
 
+TEST_F(OnGpus, StreamsWaitForEachOther) {
+  Experiment made = small();
+  made.checkpoint_every_steps = 6;
+  const Numbers wanted = trained(made, 2, "cpu");
+  for (const char* mode : standin::modes) {
+    standin::use_streams(mode);
+    ASSERT_TRUE(a_last_sum_arrives()) << mode;
+    ASSERT_TRUE(agree(trained(made, 2, "cuda"), wanted)) << mode;
+  }
+}
+
+// Each trial has its own process, because a label that is read too early may crash it.
 TEST_F(OnGpus, EveryWaitForAnEventIsNeeded) {
-  const Numbers wanted = trained(small(), 2, "cpu");
-  const auto first_fault = [&]() -> std::string {
-    for (const char* mode : standin::modes) {
-      standin::use_streams(mode);
-      try {
-        if (const auto same = agree(trained(small(), 2, "cuda"), wanted); !same)
-          return mode + ": "s + same.message();
-        if (!a_last_sum_arrives()) return mode + ": the last sum is lost"s;
-      } catch (const base::Error& error) {
-        return mode + ": "s + error.what();
-      }
-    }
-    return "";
+  const auto passes_without = [&](const std::string& site) {
+    const std::string command = fmt::format(
+        "ulimit -c 0; STANDIN_DROP={} TMPDIR='{}' /proc/{}/exe "
+        "--gtest_filter=OnGpus.StreamsWaitForEachOther >/dev/null 2>&1",
+        site, folder_.string(), getpid());
+    return std::system(command.c_str()) == 0;
   };
+  ASSERT_TRUE(passes_without("none"));
   const auto sites = standin::wait_sites();
   EXPECT_GE(sites.size(), 7U);
-  setenv("STANDIN_KERNELS_MAY_FAIL", "1", 1);
-  for (const auto& [line, site] : sites) {
-    standin::drop_waits(site);
-    const std::string fault = first_fault();
-    EXPECT_NE(fault, "") << "nothing needs the wait at " << line;
-    std::cout << "without " << line << ", " << fault << '\n';
-    standin::drop_waits({});
-    EXPECT_EQ(first_fault(), "") << "with all waits";
-  }
-  unsetenv("STANDIN_KERNELS_MAY_FAIL");
+  for (const auto& [line, site] : sites)
+    EXPECT_FALSE(passes_without(site)) << "nothing needs the wait at " << line;
 }
 
 }  // namespace parajoule::train::numbers_test
