@@ -6,16 +6,16 @@ namespace parajoule::train {
 
 BatchTensors GpuUploads::upload(const BatchTensors& batch) {
   const auto compute = comm::cuda::Stream::compute();
-  slots_[0].used.emplace(compute);
-  std::swap(slots_[0], slots_[1]);
-  Slot& slot = slots_[0];
+  slots_[turn_].used.emplace(compute);
+  turn_ = 1 - turn_;
+  Slot& slot = slots_[turn_];
   if (slot.uploaded) slot.uploaded->wait();
 
   constexpr std::size_t alignment = 512;
   const std::size_t targets = (batch.inputs.nbytes() / alignment + 1) * alignment;
   const std::size_t bytes = targets + batch.targets.nbytes();
-  if (!slot.used || slot.device.nbytes() < bytes) {
-    slot = {};
+  if (!slot.used || !slot.device.defined() || slot.device.nbytes() < bytes) {
+    slot.device.reset();
     slot.pinned = at::empty(std::int64_t(bytes), at::dtype(at::kByte).pinned_memory(true));
     slot.device = at::empty(std::int64_t(bytes), at::dtype(at::kByte).device(at::kCUDA));
     slot.used.emplace(compute);  // libtorch hands out memory that earlier kernels still use

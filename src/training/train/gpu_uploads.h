@@ -24,7 +24,8 @@ class GpuUploads {
   };
 
   comm::cuda::Stream stream_ = comm::cuda::Stream::create();
-  std::array<Slot, 2> slots_;  ///< The last batch is in the first.
+  std::array<Slot, 2> slots_;
+  std::size_t turn_ = 0;  ///< the slot of the last batch
 };
 
 }  // namespace parajoule::train

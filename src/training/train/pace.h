@@ -16,9 +16,10 @@ class Pace {
  public:
   void add(const Standing& step);
 
-  double loss() const;                ///< mean over the samples
-  double top1_error() const;          ///< percent
-  double samples_per_second() const;  ///< 0 before there are two steps
+  bool has_samples() const { return sum_.samples > 0; }  ///< The losses of a GPU come late.
+  double loss() const;                                   ///< mean over the samples
+  double top1_error() const;                             ///< percent
+  double samples_per_second() const;                     ///< 0 before there are two steps
   /// Time for `samples` more at this pace.
   std::optional<base::Seconds> time_for(double samples) const;
 

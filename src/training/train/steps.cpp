@@ -177,7 +177,7 @@ void Steps::absorb(const Standing& standing) {
   at_.loss_sum += standing.loss;
   at_.loss_samples += standing.samples;
   pace_.add(standing);
-  if (run_.control.rank() == 0) show();
+  if (run_.control.rank() == 0 && pace_.has_samples()) show();
   if (at_.ahead.size() > 1) run_.recorder.move();  // it may wait long for the others
 }
 
