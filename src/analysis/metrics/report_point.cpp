@@ -25,10 +25,11 @@ std::optional<double> number_in(const store::Reader& record, std::string_view ke
 
 /// The kind of GPU, as its sensor names it, else the processors of the first node.
 std::string hardware_of(const store::Reader& record) {
-  for (const char* const key : {"hardware", "machine"})  // the latter of a rehearsal
+  for (const char* const key :
+       {"hardware", "machine", "rank.0.gpu_name"})  // a rehearsal has "machine"
     if (const auto told = record.setting(key)) return *told;
   for (const store::Source& source : record.rows<store::Source>())
-    if (source.device_kind == "gpu") {
+    if (source.device_kind == "gpu" && record.setting("device_used") != "cpu") {
       // "GPU 0 NVIDIA H200 (GPU-...), ...": what stands between the number and the identity.
       const std::size_t from = source.covers.find(' ', source.covers.find(' ') + 1);
       const std::size_t to = source.covers.find(" (");

@@ -28,6 +28,22 @@ base::Error unusable_libtorch(const std::string& why) {
                       TORCH_VERSION, why)};
 }
 
+/// A GPU that is lost makes each destructor warn, with a stack trace. The next call throws the same
+/// error, which the user gets in one line.
+void drop_warnings_of_a_lost_gpu() {
+#if TORCH_VERSION_MAJOR >= 2
+  struct Filter final : c10::WarningHandler {
+    void process(const c10::Warning& warning) override {
+      const std::string& text = warning.msg();
+      if (text.find("CUDA error: ") == text.npos && !text.starts_with("CUDA warning: "))
+        WarningHandler::process(warning);
+    }
+  };
+  static auto* const filter = new Filter;  // libtorch may warn while the process exits
+  c10::WarningUtils::set_warning_handler(filter);
+#endif
+}
+
 }  // namespace
 
 bool has_cuda() {
@@ -54,6 +70,7 @@ void use_cuda(bool cudnn, bool tf32) {
   context.setAllowTF32CuDNN(tf32);
   context.setAllowTF32CuBLAS(tf32);
   torch_versions::start_cuda(context);
+  drop_warnings_of_a_lost_gpu();
 }
 
 std::string cudnn_version() {

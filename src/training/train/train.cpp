@@ -138,11 +138,15 @@ std::unique_ptr<Job> make_job(const experiment::Experiment& experiment, comm::Co
   recorder.found("device_used", choice.gpu ? "cuda" : "cpu");
   if (world.rank() == 0 && !choice.remark.empty())
     recorder.note(store::Severity::note, choice.remark);
+  if (!choice.gpu) return std::make_unique<Job>(experiment, world);
   std::unique_ptr<Job> job;
-  explaining_gpu_errors(experiment, [&] {
-    job = std::make_unique<Job>(experiment, world,
-                                choice.gpu ? std::optional(choice.gpu->index) : std::nullopt);
-  });
+  try {
+    explaining_gpu_errors(
+        experiment, [&] { job = std::make_unique<Job>(experiment, world, choice.gpu->index); });
+  } catch (const std::exception& error) {
+    recorder.fail(error.what());
+    throw;
+  }
   recorder.found_here(job->device->facts());
   return job;
 }
