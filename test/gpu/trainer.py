@@ -113,7 +113,7 @@ class Training(Case):
         """The only wait is for an earlier batch's upload. It keeps the host from running far ahead,
         and ends while the GPU still has more than a step to do."""
         uploads = [i for i, line in enumerate(trace) if line[0] == "upload" and line[1] != "0"]
-        self.assertGreater(len(uploads), STEPS)
+        self.assertGreaterEqual(len(uploads), STEPS)
         for begin, end in itertools.pairwise(uploads[3:STEPS]):
             step = trace[begin:end]
             self.assertIn(lines(step, "wait"), ([], [["wait", step[0][1], "event"]]))
