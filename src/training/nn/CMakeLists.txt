@@ -11,6 +11,10 @@ set_source_files_properties(channel_loops.cpp gelu.cpp parts.cpp no_parts.cpp to
 # These compute; the others leave that to libtorch.
 set_source_files_properties(channel_loops.cpp gelu.cpp token_loops.cpp PROPERTIES
   COMPILE_OPTIONS $<$<CONFIG:Release>:-O3>)
+# Like BLAS, these fuse multiplications and additions.
+set_source_files_properties(block_product.cpp winograd_transforms.cpp PROPERTIES
+  SKIP_PRECOMPILE_HEADERS ON SKIP_UNITY_BUILD_INCLUSION ON
+  COMPILE_OPTIONS "-ffp-contract=fast;$<$<CONFIG:Release>:-O2>")
 
 part(nn
   FILES afno.cpp archived.cpp backend.cpp batch_norm.cpp blocks.cpp body.cpp catalog.cpp chain.cpp channel_loops.cpp
@@ -19,10 +23,11 @@ part(nn
     resnet.cpp snn.cpp spectrum.cpp task.cpp tokens.cpp
     attention.cpp backward.cpp dropout.cpp embedding.cpp gpt2.cpp matrix_product.cpp token_loops.cpp vgg.cpp
     cuda_backend.cpp device_kernels.cpp device_operations.cpp device_updates.cpp
+    block_product.cpp convolution.cpp gemm_convolution.cpp winograd.cpp winograd_transforms.cpp
   USES base kernels layout optimize
   TORCH
   LINKS ${CMAKE_DL_LIBS} ${OpenMP_CXX_LIBRARIES}
   TESTS archived_test.cpp backend_test.cpp batch_norm_test.cpp catalog_test.cpp
     channel_loops_test.cpp forecast_test.cpp fourcastnet_test.cpp gelu_test.cpp gradients_test.cpp initialise_test.cpp
     linear_test.cpp loss_scale_test.cpp precision_test.cpp profile_test.cpp replica_test.cpp
-    snn_test.cpp spectrum_test.cpp task_test.cpp gpt2_test.cpp device_test.cpp)
+    snn_test.cpp spectrum_test.cpp task_test.cpp gpt2_test.cpp device_test.cpp convolution_test.cpp)

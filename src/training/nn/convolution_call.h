@@ -1,8 +1,9 @@
 #pragma once
 
-// One pass through a convolution layer, as plain memory.
+// What a convolution algorithm is given, as plain memory, and what it tells about itself.
 
 #include <cstdint>
+#include <string_view>
 
 namespace parajoule::nn {
 
@@ -17,6 +18,11 @@ struct ConvolutionShape {
   std::int64_t out_height() const { return (height - 1) / stride + 1; }
   std::int64_t out_width() const { return (width - 1) / stride + 1; }
   std::int64_t out_pixels() const { return batch * out_height() * out_width(); }
+  double activations() const {
+    return double(batch * height * width) * double(in) + double(out_pixels()) * double(out);
+  }
+  double weights() const { return double(out * in * kernel * kernel); }
+  double products() const { return input_gradient ? 3 : 2; }  ///< in both passes
   bool operator==(const ConvolutionShape&) const = default;
 };
 
@@ -33,6 +39,19 @@ struct ConvolutionCall {
   const T* dy = nullptr;    ///< only in the backward pass, like the next two
   T* dx = nullptr;          ///< optional
   T* dweight = nullptr;
+};
+
+struct ConvolutionAlgorithm {
+  std::string_view name;  ///< stored in checkpoints
+  /// Whether it can compute this layer. Batch, height and width do not matter.
+  bool (*applies)(const ConvolutionShape&);
+  /// The estimated time of both passes, in multiply-adds of a large matrix product. It is the same
+  /// on all machines, with constants that were fitted to the layers of ResNets and VGG on one.
+  double (*cost)(const ConvolutionShape&);
+  /// The elements that a pass allocates beside its results. They are freed when the pass ends.
+  std::int64_t (*workspace)(const ConvolutionShape&, int threads);
+  void (*float32)(const ConvolutionCall<float>&);
+  void (*float64)(const ConvolutionCall<double>&);
 };
 
 }  // namespace parajoule::nn
