@@ -42,6 +42,10 @@ def main() -> None:
         layer["activation_bytes"] /= 2
     assert profile["layers"] == tomllib.loads(models(f"{MLP} --profile").stdout)["layers"]
 
+    explained = models("vgg11").stdout
+    assert tomllib.loads(explained).keys() == {"model", "vgg11"}
+    assert re.search(r"# features.8 +256x56x56 +256 +3 +1 +winograd", explained), explained
+
 
 if __name__ == "__main__":
     main()

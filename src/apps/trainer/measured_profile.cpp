@@ -16,6 +16,7 @@
 #include "runs/launch/surroundings.h"
 #include "runs/terminal/numbers.h"
 #include "training/nn/backend.h"
+#include "training/nn/convolution_choice.h"
 #include "training/train/memory_limits.h"
 #include "training/train/pass_times.h"
 
@@ -33,7 +34,8 @@ int timing_threads(const TimingWords& words, int ranks) {
                                 ranks, threads, cores));
 }
 
-void require_timing_memory(const CountedModel& model, const TimingWords& words, int ranks) {
+/// Returns the bytes that are left.
+double require_timing_memory(const CountedModel& model, const TimingWords& words, int ranks) {
   const auto element = double(base::bytes_of(nn::element_of(nn::precision(words.precision))));
   const layout::LayerProfile total = model.profile.total();
   const nn::Input& input = model.net.input();
@@ -42,7 +44,8 @@ void require_timing_memory(const CountedModel& model, const TimingWords& words, 
   // Weights and activations both have gradients.
   const train::MemoryNeed need{.weights = 2 * element * double(total.parameters),
                                .activations = 2 * element * sample * double(words.batch_size)};
-  for (const train::MemoryLimit& limit : train::memory_limits({ranks, ranks}))
+  const auto limits = train::memory_limits({ranks, ranks});
+  for (const train::MemoryLimit& limit : limits)
     if (limit.counted(need) > limit.bytes)
       throw base::Error(
           base::Fault::environment,
@@ -50,10 +53,14 @@ void require_timing_memory(const CountedModel& model, const TimingWords& words, 
                       "smaller batch or model, or count the operations with --profile",
                       words.batch_size, terminal::amount(limit.counted(need), "B"), limit.name,
                       terminal::amount(limit.bytes, "B")));
+  return train::memory_left(limits, need);
 }
 
 layout::Profile timed_profile(comm::Communicator& world, CountedModel& model, nn::Output output,
                               const TimingWords& words) {
+  double left = 0;
+  const int ranks = world.size() / world.nodes().count();
+  together(world, [&] { left = require_timing_memory(model, words, ranks); });
   const nn::Precision precision = nn::precision(words.precision);
   layout::Profile profile = model.profile;
   for (layout::LayerProfile& layer : profile.layers) {
@@ -67,10 +74,16 @@ layout::Profile timed_profile(comm::Communicator& world, CountedModel& model, nn
   sizes.push_back(words.batch_size);
   profile.measured =
       layout::Measurement{meter::machine({}).processor, "cpu", words.precision, sizes};
+  const nn::WorkspaceLimit limit{.bytes = world.minimum(left),
+                                 .element = nn::element_of(precision),
+                                 .threads = nn::backend().threads};
   train::PassTimer timer(world, model.net, {output, model.outputs, precision, regions::now});
   for (const std::int64_t size : sizes) {
     if (world.rank() == 0)
       std::cerr << fmt::format("parajoule: measuring batch size {} of {}\n", size, sizes.back());
+    if (nn::can_choose_convolutions(model.net, precision))
+      nn::use_convolutions(model.net,
+                           nn::fastest_convolutions(nn::convolutions_of(model.net, size), limit));
     train::append_times(profile, timer.measure(size));
   }
   return profile;
@@ -87,7 +100,7 @@ void time_as_rank(comm::Communicator& world, const ProfileWords& wanted, const T
                                     *words.ranks, ranks));
     nn::use_threads(timing_threads(words, sharing));
     nn::keep_memory();
-    require_timing_memory(model.emplace(counted_model(wanted)), words, ranks);
+    model.emplace(counted_model(wanted));
   });
   const layout::Profile profile =
       timed_profile(world, model.value(), nn::model(wanted.name).usual.output, words);

@@ -395,6 +395,7 @@ class Rank {
 
   void train(comm::Communicator& world) {
     describe_network(world);
+    hardware_.memory = train::memory_limits(neighbours_in(world));
     comm::Summing summing(world, comm::sum(experiment_.sum.name), experiment_.sum.settings);
     terminal::Live live(terminal::standard_output());
     Reporting reporting(options_.folder ? to_launcher(STDOUT_FILENO) : to_person(live));

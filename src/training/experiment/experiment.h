@@ -78,7 +78,8 @@ struct Experiment {
   std::string transport;  ///< tls, ucx; empty: as the ranks were started
   bool check_collectives = false;
 
-  std::string device = "cpu";  ///< cpu, cuda, auto
+  std::string device = "cpu";              ///< cpu, cuda, auto
+  std::string convolutions = "estimated";  ///< estimated, measured, libtorch
   bool cudnn = true;
   bool tf32 = false;
   int threads = 1;  ///< of BLAS and torch, for each rank

@@ -127,6 +127,7 @@ void take_top(Experiment& e, const base::Settings& top) {
   if (top.word("transport") != "auto") e.transport = top.word("transport");
   e.check_collectives = top.flag("check_collectives");
   e.device = top.word("device");
+  e.convolutions = top.word("convolutions");
   e.cudnn = top.flag("cudnn");
   e.tf32 = top.flag("tf32");
   e.loader_threads = int(top.whole("loader_threads"));

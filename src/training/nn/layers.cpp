@@ -16,15 +16,7 @@ at::Tensor Convolution::forward(const at::Tensor& input) {
   const auto side = [&](int axis) { return (input.size(axis) - 1) / options_.stride + 1; };
   if (input.is_meta())
     return shown(input, without_values({input.size(0), options_.out, side(2), side(3)}));
-  // In libtorch 1.13, a strided 1x1 convolution in channels-last order corrupts the heap if it has
-  // fewer channels than a vector register has floats. Taking the pixels first gives the same sums.
-  constexpr std::int64_t widest_register = 16;
-  if (const std::int64_t stride = options_.stride;
-      options_.kernel == 1 && stride > 1 && options_.in < widest_register)
-    return shown(input,
-                 at::conv2d(input.slice(2, 0, {}, stride).slice(3, 0, {}, stride), weight_, bias_));
-  const std::int64_t padding = options_.kernel / 2;
-  return shown(input, at::conv2d(input, weight_, bias_, options_.stride, padding));
+  return shown(input, convolve(*algorithm_, input, weight_, bias_, options_.stride));
 }
 
 // He et al. 2015, arXiv:1502.01852, equation 14: keeps the size of the gradients.
@@ -71,6 +63,7 @@ Norm::Norm(const Options& options) : options_(options) {
 
 at::Tensor Norm::forward(const at::Tensor& input, Activation activation,
                          const at::Tensor& residual) {
+  if (input.is_meta()) return shown(input, without_values(input.sizes()));
   if (options_.kind == Kind::batch && fused(input, residual)) {
     return shown(input, is_training() ? batch_norm(input, residual, values_, activation)
                                       : batch_norm_evaluated(input, residual, values_, activation));

@@ -8,6 +8,7 @@
 #include "training/nn/batch_norm.h"
 #include "training/nn/body.h"
 #include "training/nn/channel_loops.h"
+#include "training/nn/convolution.h"
 
 namespace parajoule::nn {
 
@@ -27,8 +28,14 @@ class Convolution final : public Layer {
   std::vector<Initial> initials() const override;
   std::int64_t multiply_adds(const at::Tensor& output) const override;
 
+  const Options& options() const { return options_; }
+  /// The algorithm is libtorch's until `use` is called.
+  const ConvolutionAlgorithm& algorithm() const { return *algorithm_; }
+  void use(const ConvolutionAlgorithm& algorithm) { algorithm_ = &algorithm; }
+
  private:
   Options options_;
+  const ConvolutionAlgorithm* algorithm_ = &convolution_algorithms().front();
   at::Tensor weight_;  ///< (out, in, kernel, kernel)
   at::Tensor bias_;    ///< (out), or undefined
 };

@@ -1,6 +1,7 @@
 #include "training/nn/profile.h"
 
 #include "training/nn/body.h"
+#include "training/nn/convolution_choice.h"
 #include "training/nn/replica.h"
 
 namespace parajoule::nn {
@@ -33,7 +34,7 @@ void mark_blocks(layout::Profile& profile, const std::vector<layout::Block>& blo
 
 at::Tensor one_sample(Net& net) {
   const Input& input = net.input();
-  const at::Device device = net.body().shaped_without_values()
+  const at::Device device = net.body().shaped_without_values() || has_convolutions(net)
                                 ? at::Device(at::kMeta)
                                 : net.body().parameters().front().device();
   return torch::zeros({1, input.channels, input.height, input.width}, device);

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/public_names.h"
 #include "training/experiment/method_settings.h"
+#include "training/train/convolutions.h"
 #include "training/train/learnt.h"
 #include "training/train/weights.h"
 
@@ -119,6 +120,7 @@ base::Archive take_own(base::Archive& all, comm::Communicator& group) {
 void label(Checkpoint& checkpoint, const Job& job, const Position& position) {
   checkpoint.number = position.steps + position.epoch;
   checkpoint.shared.nest("learnt", learnt_by(job.experiment, *job.training));
+  checkpoint.shared.nest("convolutions", job.convolutions);
   checkpoint.shared.put(samples, job.training->size());
   save(checkpoint.shared, position);
   for (const auto& [key, value] : identity(job.experiment))
@@ -258,6 +260,7 @@ std::vector<std::string> take_up(Job& job, Position& position,
   const base::Archive& shared = restored.checkpoint.shared;
   check_identity(job, shared);
   position = load_position(shared);
+  job.convolutions = stored_convolutions(shared);
   if (shared.holds("rescue.rank")) return {take_up_rescued(job, shared)};
   base::Archive all = shared;
   if (is_split(shared)) all.entries().merge(whole_vectors(shared, restored.files).entries());
@@ -305,6 +308,7 @@ Handover::State state_to_hand_over(Job& job, const Position& position) {
   save(state.common, position);
   state.common.put(samples, job.training->size());
   state.common.nest("schedule", schedule);
+  state.common.nest("convolutions", job.convolutions);
   state.own.nest("optimizer", optimizer);
   state.own.nest("loss_scale", loss_scale);
   return state;
@@ -317,6 +321,7 @@ void take_up(Job& job, Position& position, const Handover::State& state) {
                                   "the same data to this machine",
                                   job.training->size(), state.common.whole(samples)));
   position = load_position(state.common);
+  job.convolutions = state.common.part("convolutions").owning();
   job.load("schedule", state.common.part("schedule"));
   for (const std::string_view part : {"optimizer", "loss_scale"})
     job.load(part, state.own.part(part));

@@ -57,7 +57,8 @@ bool reaches_target(const Training& run, const Scores& scores) {
 void keep_best(Training& run, Best& best, double loss) {
   const Weights weights{.values = run.job.lend_evaluated(),
                         .learnt = learnt_by(run.experiment, *run.job.training),
-                        .epoch = run.at.epoch};
+                        .epoch = run.at.epoch,
+                        .convolutions = run.job.convolutions};
   if (run.job.held.split())
     return best.keep_split(weights, loss, shard_of_weights(run.job), run.checkpoints);
   try {

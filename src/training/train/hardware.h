@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "metering/meter/open.h"
+#include "training/train/memory_limits.h"
 #include "training/train/place.h"
 
 namespace parajoule::train {
@@ -20,6 +21,7 @@ struct Hardware {
   std::string transport = {};
   /// This rank's interface, such as "eth0" or "eth0, link of 1 Gbit/s". Empty: not recorded.
   std::string network = {};
+  std::vector<MemoryLimit> memory = {};  ///< They bound the workspace of convolutions.
 };
 
 }  // namespace parajoule::train

@@ -25,6 +25,7 @@
 #include "training/nn/catalog.h"
 #include "training/nn/precision.h"
 #include "training/nn/replica.h"
+#include "training/train/convolutions.h"
 #include "training/train/evaluation.h"
 #include "training/train/found.h"
 #include "training/train/job.h"
@@ -100,6 +101,10 @@ struct LoadedNet {
       if (error.fault != base::Fault::input) throw;
       refuse_changes(inference, "its weights do not fit this model, sample size or precision");
     }
+    if (inference.experiment.convolutions != "libtorch" &&
+        nn::can_choose_convolutions(net, precision))
+      nn::use_convolutions(
+          net, restored_convolutions(nn::convolutions_of(net, 1), weights.convolutions));
     net.evaluate();
   }
 

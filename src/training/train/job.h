@@ -125,6 +125,7 @@ class Job {
   optimize::LearningRate rate;
   ModelWorker worker;
   methods::Driver driver;
+  base::Archive convolutions;  ///< the choice of algorithms as it is stored; empty until it is made
 
  private:
   void load_optimizer(base::Archive archive);

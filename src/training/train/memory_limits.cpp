@@ -1,5 +1,6 @@
 #include "training/train/memory_limits.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <fstream>
 #include <limits>
@@ -46,6 +47,15 @@ std::vector<MemoryLimit> memory_limits(Neighbours neighbours, const meter::Optio
     limits.push_back({"ulimit -d", private_memory, double(data.rlim_cur),
                       bytes_after("VmData:", process).value_or(0)});
   return limits;
+}
+
+double memory_left(const std::vector<MemoryLimit>& limits, const MemoryNeed& need) {
+  constexpr double program = 180e6;  // docs/memory.md
+  double left = std::numeric_limits<double>::infinity();
+  for (const MemoryLimit& limit : limits)
+    if (limit.covers != MemoryLimit::Covers::shared_memory)
+      left = std::min(left, limit.bytes - program - limit.counted(need));
+  return std::max(left, 0.0);
 }
 
 std::optional<double> peak_resident_bytes() { return bytes_after("VmHWM:", "/proc/self/status"); }

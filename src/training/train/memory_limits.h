@@ -20,8 +20,11 @@ struct MemoryNeed {
   double spares = 0;
   double rescue = 0;
   double activations = 0;
+  double workspace = 0;  ///< of convolutions
 
-  double total() const { return weights + buffers + optimizer + spares + rescue + activations; }
+  double total() const {
+    return weights + buffers + optimizer + spares + rescue + activations + workspace;
+  }
 };
 
 struct MemoryLimit {
@@ -43,6 +46,10 @@ struct Neighbours {
 
 /// The limits of this process. Swap counts as memory.
 std::vector<MemoryLimit> memory_limits(Neighbours neighbours, const meter::Options& system = {});
+
+/// The private memory that is left beside `need` and a program of the usual size. It does not
+/// depend on what is in use at the moment.
+double memory_left(const std::vector<MemoryLimit>& limits, const MemoryNeed& need);
 
 /// The most that this process has had resident, with the pages of other ranks that it has touched.
 std::optional<double> peak_resident_bytes();

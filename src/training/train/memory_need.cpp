@@ -43,6 +43,7 @@ MemoryPlan::MemoryPlan(experiment::Experiment experiment, nn::Net net,
           nn::element_of(nn::precision(experiment_.precision, base::Place::device))))),
       chain_(why_no_chain(net_, training).empty()),
       batch_(std::min(experiment_.local_batch_size, training.size())),
+      training_samples_(training.size()),
       validation_samples_(validation_samples) {
   holding_of(experiment_, net_, layout_, training, 0, experiment_.ranks);
 }
@@ -93,6 +94,34 @@ double MemoryPlan::activations(const methods::Holding& held, int rank) {
                                    evaluation_batch(1) * sample.working);
 }
 
+std::int64_t MemoryPlan::batch_of_pass() const {
+  const methods::Holding held = holding(experiment_.strategy, 0, experiment_.ranks);
+  if (held.stages.empty()) return batch_;
+  int replicas = experiment_.ranks;
+  for (const methods::Stage& stage : held.stages)
+    replicas = std::min(replicas, stage.ranks.count());
+  const std::int64_t passes = std::int64_t(held.microbatches) * replicas;
+  return (std::min(experiment_.global_batch_size, training_samples_) + passes - 1) / passes;
+}
+
+nn::WorkspaceLimit MemoryPlan::workspace_limit(const std::vector<MemoryLimit>& limits, int rank) {
+  return {.bytes = memory_left(limits, expected(experiment_.strategy, rank, experiment_.ranks)),
+          .element = nn::element_of(nn::precision(experiment_.precision)),
+          .threads = experiment_.threads,
+          .evaluation_batch = std::int64_t(evaluation_batch(1))};
+}
+
+/// The workspace takes only what is left, so it never decides whether a model fits.
+double MemoryPlan::workspace(int rank) {
+  if (on_gpu_ || experiment_.device == "cuda" || experiment_.convolutions == "libtorch" ||
+      !nn::can_choose_convolutions(net_, nn::precision(experiment_.precision, base::Place::device)))
+    return 0;
+  const nn::WorkspaceLimit limit = workspace_limit(limits_, rank);
+  const nn::Convolutions layers = nn::convolutions_of(net_, batch_of_pass());
+  if (experiment_.convolutions == "measured") return nn::largest_workspace(layers, limit);
+  return limit.needed(nn::fastest_convolutions(layers, limit));
+}
+
 /// One rank of each stage of a pipeline; none for other methods.
 std::vector<int> MemoryPlan::distinct_ranks() const {
   std::set<int> ranks;
@@ -120,7 +149,8 @@ const MemoryLimit* MemoryPlan::exceeded_limit() {
 
 std::string MemoryPlan::text() {
   const int ranks = experiment_.ranks, fullest = fullest_rank();
-  const MemoryNeed need = expected(experiment_.strategy, fullest, ranks);
+  MemoryNeed need = expected(experiment_.strategy, fullest, ranks);
+  need.workspace = workspace(fullest);
   const std::string who =
       distinct_ranks().empty() ? "each rank" : fmt::format("the fullest rank, {},", fullest);
   std::vector<std::string> parts;
@@ -128,7 +158,8 @@ std::string MemoryPlan::text() {
                                     {"optimizer", need.optimizer},
                                     {"method", need.buffers + need.spares},
                                     {"rescue copy", need.rescue},
-                                    {"activations", need.activations}})
+                                    {"activations", need.activations},
+                                    {"workspace", need.workspace}})
     if (bytes > 0) parts.push_back(fmt::format("{} {}", name, bytes_text(bytes)));
   std::string line =
       fmt::format("{} needs about {} of {}memory beside program and data ({})", who,

@@ -9,6 +9,7 @@
 #include "parallel/methods/holding.h"
 #include "training/data/dataset.h"
 #include "training/experiment/experiment.h"
+#include "training/nn/convolution_choice.h"
 #include "training/nn/net.h"
 #include "training/train/device_choice.h"
 #include "training/train/memory_limits.h"
@@ -17,7 +18,7 @@ namespace parajoule::train {
 
 class MemoryPlan {
  public:
-  /// `net` has not been bound, and so takes no memory. Throws as `train::holding_of`.
+  /// `net` need not be bound, and then takes no memory. Throws as `train::holding_of`.
   MemoryPlan(experiment::Experiment experiment, nn::Net net, const data::Dataset& training,
              std::int64_t validation_samples);
 
@@ -34,6 +35,11 @@ class MemoryPlan {
   /// After `require_fit`: the limit that the estimate exceeds, if any.
   const MemoryLimit* exceeded_limit();
 
+  /// The most samples that any rank has in one training pass.
+  std::int64_t batch_of_pass() const;
+  /// What `limits` leave to the convolutions of `rank`.
+  nn::WorkspaceLimit workspace_limit(const std::vector<MemoryLimit>& limits, int rank);
+
  private:
   int fullest_rank();
   methods::Holding holding(const experiment::Choice& method, int rank, int ranks) const;
@@ -41,6 +47,7 @@ class MemoryPlan {
   MemoryNeed expected(const experiment::Choice& method, int rank, int ranks);
   std::vector<int> distinct_ranks() const;
   double activations(const methods::Holding& held, int rank);
+  double workspace(int rank);
   double evaluation_batch(int ranks) const;
   std::string remedy(const std::vector<MemoryLimit>& limits, int ranks_on_node);
 
@@ -50,7 +57,7 @@ class MemoryPlan {
   double element_bytes_;
   bool on_gpu_ = false;
   bool chain_;  ///< whether its blocks can run one by one
-  std::int64_t batch_, validation_samples_;
+  std::int64_t batch_, training_samples_, validation_samples_;
   std::optional<layout::Profile> profile_;
   std::vector<MemoryLimit> limits_;
 };

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "parallel/comm/everyone.h"
+#include "training/train/convolutions.h"
 #include "training/train/device_choice.h"
 #include "training/train/epoch_end.h"
 #include "training/train/speeds.h"
@@ -114,9 +115,10 @@ Outcome conclude(Training& run, bool elastic) {
   return {.stopped = !run.done(), .steps = run.at.steps, .record = run.recorder.path()};
 }
 
-Outcome train_to_end(Training& run, Elasticity& elasticity) {
+Outcome train_to_end(Training& run, Elasticity& elasticity, const Hardware& hardware) {
   try {
     elasticity.begin();
+    choose_convolutions(run, hardware.memory);
     share_by_speed(run);
     loop(run, elasticity);
     return conclude(run, elasticity.on());
@@ -169,7 +171,7 @@ Outcome run_rank(const experiment::Experiment& experiment, comm::Communicator& w
   Elasticity elasticity(run, handover);
   try {
     Outcome outcome;
-    explaining_gpu_errors(experiment, [&] { outcome = train_to_end(run, elasticity); });
+    explaining_gpu_errors(experiment, [&] { outcome = train_to_end(run, elasticity, hardware); });
     elasticity.hand_over();
     return outcome;
   } catch (const std::exception& error) {

@@ -23,6 +23,7 @@ constexpr std::string_view best_name = "best.ckpt";
 void put_best(base::Archive& archive, const Weights& weights, double loss, std::int64_t epoch) {
   archive.nest("model", weights.values);
   archive.nest("learnt", weights.learnt);
+  archive.nest("convolutions", weights.convolutions);
   archive.put("loss", loss);
   archive.put("epoch", epoch);
 }
@@ -56,7 +57,8 @@ Weights read_weights(const fs::path& file) {
   Weights weights{.values = all.part("evaluated"),
                   .learnt = all.part("learnt").owning(),
                   .epoch = evaluated_epoch(all),
-                  .split = is_split(all)};
+                  .split = is_split(all),
+                  .convolutions = all.part("convolutions").owning()};
   if (weights.values.entries().empty()) weights.values = all.part("model");
   if (weights.split)
     weights.values.entries().merge(whole_parameters(all, open_rank_files(file, all)).entries());

@@ -25,8 +25,9 @@ std::optional<std::filesystem::path> weights_in(const std::filesystem::path& run
 struct Weights {
   base::Archive values;  ///< with running statistics, as nn/archived.h stores them
   base::Archive learnt;  ///< what they were trained to do (learnt.h); of earlier versions: nothing
-  std::int64_t epoch = 0;  ///< of their last evaluation, from 0
-  bool split = false;      ///< No rank of their training held all of them.
+  std::int64_t epoch = 0;           ///< of their last evaluation, from 0
+  bool split = false;               ///< No rank of their training held all of them.
+  base::Archive convolutions = {};  ///< the algorithms of their training (convolutions.h)
 };
 
 /// The last epoch that was evaluated before a checkpoint was written; 0 if none was.

@@ -1,0 +1,141 @@
+#include "training/train/convolutions.h"
+
+#include <algorithm>
+#include <sstream>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/error.h"
+#include "base/text.h"
+#include "runs/terminal/numbers.h"
+#include "training/train/memory_need.h"
+
+namespace parajoule::train {
+namespace {
+
+MemoryPlan memory_plan_of(const Job& job) {
+  experiment::Experiment started = job.experiment;
+  const std::int64_t trainers = std::ssize(job.trainers);
+  started.ranks = job.group.size();
+  started.local_batch_size = (started.global_batch_size + trainers - 1) / trainers;
+  return {std::move(started), job.net, *job.training, job.validation->size()};
+}
+
+/// Collective. Servers take part without computing, because they may share the others' cores.
+nn::ConvolutionTime measured_time_in(Training& run) {
+  return [&run](const nn::ConvolutionAlgorithm& algorithm, const nn::ConvolutionShape& shape) {
+    std::function<void()> pass = [] {};
+    if (run.job.part.trains) pass = nn::trial_convolution(algorithm, shape, run.job.element);
+    return agreed_time(run.control, pass).count();
+  };
+}
+
+/// Collective. The key is `estimated` or `measured`.
+nn::Convolutions agreed_convolutions(Training& run, const std::vector<MemoryLimit>& limits) {
+  MemoryPlan plan = memory_plan_of(run.job);
+  nn::WorkspaceLimit limit = plan.workspace_limit(limits, run.control.rank());
+  limit.bytes = run.control.minimum(limit.bytes);
+  limit.threads = int(run.control.maximum(double(limit.threads)));
+  const auto warn = [&](std::string_view what) {
+    if (run.control.rank() != 0) return;
+    run.recorder.note(store::Severity::warning,
+                      fmt::format("about {} of memory is left for convolutions, {}",
+                                  terminal::amount(limit.bytes, "B"), what));
+  };
+  nn::Convolutions layers = nn::convolutions_of(run.job.net, plan.batch_of_pass());
+  if (run.job.convolutions.holds("key")) {
+    layers = restored_convolutions(layers, run.job.convolutions);
+    if (limit.needed(layers) > limit.bytes)
+      warn("less than this run's algorithms need; if it runs out, set convolutions = \"libtorch\"");
+    return layers;
+  }
+  nn::WorkspaceLimit unlimited = limit;
+  unlimited.bytes = nn::WorkspaceLimit().bytes;
+  if (limit.needed(nn::fastest_convolutions(layers, unlimited)) > limit.bytes)
+    warn("so some use slower algorithms; lower local_batch_size or evaluation_batch_size");
+  if (run.experiment.convolutions == "estimated") return nn::fastest_convolutions(layers, limit);
+  return nn::fastest_convolutions(layers, limit, measured_time_in(run));
+}
+
+void keep_convolutions(Training& run, std::string_view key, const nn::Convolutions& layers) {
+  std::vector<std::string> algorithms, by_layer;
+  for (const nn::ConvolutionLayer& layer : layers) {
+    algorithms.emplace_back(layer.algorithm->name);
+    by_layer.push_back(layer.name + "=" + algorithms.back());
+  }
+  base::Archive stored;
+  stored.put("key", key);
+  stored.put("algorithms", std::string_view(fmt::format("{}", fmt::join(algorithms, " "))));
+  run.job.convolutions = std::move(stored);
+  run.recorder.found("convolutions_used", fmt::format("{}", fmt::join(by_layer, " ")));
+}
+
+}  // namespace
+
+void choose_convolutions(Training& run, const std::vector<MemoryLimit>& limits) {
+  Job& job = run.job;
+  if (!nn::has_convolutions(job.net)) return job.convolutions.entries().clear();
+  const auto note = [&](std::string_view text) {
+    if (run.control.rank() == 0) run.recorder.note(store::Severity::note, text);
+  };
+  const bool possible = job.device->place() == base::Place::host &&
+                        nn::can_choose_convolutions(job.net, job.precision);
+  const std::string key = possible ? run.experiment.convolutions : "libtorch";
+  if (!possible && run.experiment.convolutions == "measured")
+    note(
+        "convolutions = measured needs CPUs, float32 or float64, and channels_last; libtorch "
+        "computes all convolutions");
+  if (job.convolutions.holds("key") && job.convolutions.text("key") != key) {
+    if (job.convolutions.holds("algorithms") || key != "libtorch")
+      note(fmt::format("convolutions are chosen anew ({}), which may change the rounding", key));
+    job.convolutions = {};
+  }
+  const nn::Convolutions layers =
+      key == "libtorch" ? nn::convolutions_of(job.net, 1) : agreed_convolutions(run, limits);
+  nn::use_convolutions(job.net, layers);
+  nn::use_convolutions(job.evaluated, layers);
+  keep_convolutions(run, key, layers);
+}
+
+// The ranks meet after each pass, so none waits longer than it would in a step.
+base::Seconds agreed_time(comm::Communicator& group, const std::function<void()>& pass,
+                          const std::function<base::Seconds()>& clock) {
+  pass();
+  base::Seconds best = base::Seconds::max();
+  for (int trial = 0; trial < 3; ++trial) {
+    group.barrier();
+    const base::Seconds start = clock();
+    pass();
+    best = std::min(best, clock() - start);
+  }
+  return base::Seconds(group.maximum(best.count()));
+}
+
+base::Archive stored_convolutions(const base::Archive& checkpoint) {
+  base::Archive stored = checkpoint.part("convolutions").owning();
+  if (!stored.holds("key")) stored.put("key", std::string_view("estimated"));
+  return stored;
+}
+
+nn::Convolutions restored_convolutions(nn::Convolutions layers, const base::Archive& stored) {
+  if (!stored.holds("algorithms")) return layers;
+  const auto known = nn::convolution_algorithms();
+  std::istringstream names(stored.text("algorithms"));
+  for (nn::ConvolutionLayer& layer : layers) {
+    std::string name;
+    names >> name;
+    const auto found = std::ranges::find(known, name, &nn::ConvolutionAlgorithm::name);
+    if (found == known.end() || !found->applies(layer.shape))
+      throw base::Error(base::Fault::input,
+                        fmt::format("the checkpoint computes {} with the algorithm '{}', which "
+                                    "this version cannot do; set convolutions = \"libtorch\"",
+                                    layer.name, base::shown(name)));
+    layer.algorithm = &*found;
+  }
+  return layers;
+}
+
+}  // namespace parajoule::train
