@@ -23,11 +23,11 @@ part(nn
     resnet.cpp snn.cpp spectrum.cpp task.cpp tokens.cpp
     attention.cpp backward.cpp dropout.cpp embedding.cpp gpt2.cpp matrix_product.cpp token_loops.cpp vgg.cpp
     cuda_backend.cpp device_kernels.cpp device_operations.cpp device_updates.cpp
-    block_product.cpp convolution.cpp gemm_convolution.cpp winograd.cpp winograd_transforms.cpp
+    block_product.cpp convolution.cpp convolution_choice.cpp gemm_convolution.cpp winograd.cpp winograd_transforms.cpp
   USES base kernels layout optimize
   TORCH
   LINKS ${CMAKE_DL_LIBS} ${OpenMP_CXX_LIBRARIES}
   TESTS archived_test.cpp backend_test.cpp batch_norm_test.cpp catalog_test.cpp
     channel_loops_test.cpp forecast_test.cpp fourcastnet_test.cpp gelu_test.cpp gradients_test.cpp initialise_test.cpp
     linear_test.cpp loss_scale_test.cpp precision_test.cpp profile_test.cpp replica_test.cpp
-    snn_test.cpp spectrum_test.cpp task_test.cpp gpt2_test.cpp device_test.cpp convolution_test.cpp)
+    snn_test.cpp spectrum_test.cpp task_test.cpp gpt2_test.cpp device_test.cpp convolution_test.cpp convolution_choice_test.cpp)

@@ -103,7 +103,7 @@ class ConvolutionNumbers : public testing::Test {
 };
 
 TEST_F(ConvolutionNumbers, RandomShapes) {
-  std::mt19937 generator(1);  // NOLINT(cert-*)
+  std::mt19937 generator(1);
   const auto up_to = [&](unsigned most) { return std::int64_t(1 + generator() % most); };
   for (int i = 0; i < 90; ++i) {
     const bool usual = i % 3 == 0;

@@ -48,7 +48,7 @@ PARAJOULE_INLINE inline void store(T* to, const V& from, bool adds = false) {
 template <class T>
 PARAJOULE_INLINE inline void prefetch(const T* base, std::int64_t offset) {
   const auto address = reinterpret_cast<std::intptr_t>(base) + offset * std::int64_t{sizeof(T)};
-  __builtin_prefetch(reinterpret_cast<const void*>(address), 0, 2);  // NOLINT(*-int-to-ptr)
+  __builtin_prefetch(reinterpret_cast<const void*>(address), 0, 2);
 }
 
 /// Tests lower this to reach the code for narrower registers.
