@@ -10,6 +10,7 @@ of whole processes over the same steps; ours comes from a long and a short run, 
 the steps. Ratios are medians over the rounds with a 95 % interval from a bootstrap over the rounds.
 """
 
+import argparse
 import json
 import os
 import pathlib
@@ -17,9 +18,11 @@ import sqlite3
 import statistics
 import subprocess
 import sys
+import tempfile
 
 import ddp
 
+PYTHON = "/usr/bin/python3"  # Debian's, which has Debian's torch
 TARGET = 1.1  # ours / the peer, samples a second
 PROOF_STEPS = 10
 CASES = {  # quarter: of the published model, each size; storm: of examples/storm.toml
@@ -91,7 +94,7 @@ class Ours:
 
 
 def run_peer(place, case, steps, settling, states, *checkpoint):
-    words = [ddp.PYTHON, str(pathlib.Path(__file__).with_name("fourcastnet_peer.py")),
+    words = [PYTHON, str(pathlib.Path(__file__).with_name("fourcastnet_peer.py")),
              json.dumps(case["sizes"]), *map(str, (case["batch"], steps, settling, states)),
              *map(str, checkpoint)]
     output = subprocess.run(words, env=place.environment, check=True, stdout=subprocess.PIPE,
@@ -163,5 +166,53 @@ def table(outcome):
     return "\n".join(lines) + f"; target {TARGET}"
 
 
+def surroundings():
+    """One thread, and one BLAS kernel for both."""
+    flags = pathlib.Path("/proc/cpuinfo").read_text()
+    environment = dict(os.environ, OPENBLAS_NUM_THREADS="1", OMP_NUM_THREADS="1",
+                       MKL_NUM_THREADS="1")
+    if " avx2 " in flags:
+        environment["OPENBLAS_CORETYPE"] = "Haswell"
+    return environment
+
+
+def blas_kernel(environment):
+    words = "import ctypes;b=ctypes.CDLL('libopenblas.so.0');" \
+            "b.openblas_get_corename.restype=ctypes.c_char_p;" \
+            "print(b.openblas_get_corename().decode())"
+    return subprocess.run([PYTHON, "-c", words], env=environment, check=True, capture_output=True,
+                          text=True).stdout.strip()
+
+
+class Place:
+    """Where the runs happen: program, environment, folder of the data."""
+
+    def __init__(self, build, folder):
+        self.program = pathlib.Path(build).resolve() / "bin" / "parajoule"
+        self.environment = surroundings()
+        self.kernel = blas_kernel(self.environment)
+        self.folder = pathlib.Path(folder)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
+    parser.add_argument("build", help="folder of the build, which holds bin/parajoule")
+    parser.add_argument("--case", choices=CASES, action="append")
+    parser.add_argument("--rounds", type=int, default=7)
+    parser.add_argument("--json", type=pathlib.Path)
+    arguments = parser.parse_args()
+    outcomes = []
+    for name in arguments.case or CASES:
+        with tempfile.TemporaryDirectory() as folder:
+            place = Place(arguments.build, folder)
+            print(f"OpenBLAS kernel {place.kernel}, OPENBLAS_NUM_THREADS="
+                  f"{place.environment['OPENBLAS_NUM_THREADS']}, load "
+                  f"{os.getloadavg()[0]:.2f}", flush=True)
+            outcomes.append(compare(name, arguments.rounds, place))
+            print(table(outcomes[-1]), flush=True)
+    if arguments.json:
+        arguments.json.write_text(json.dumps(outcomes, indent=1))
+
+
 if __name__ == "__main__":
-    ddp.run_cases(__doc__, CASES, compare, table)
+    main()
