@@ -210,8 +210,9 @@ class Failures(Case):
         run = Run("mlp", PARAJOULE_FAULT="rank=1 step=5 kind=kill_forward")
         self.check_line(run, "rank 1", status=4)
         self.assertEqual(run.column("select state from run"), ["failed"])
-        self.assertEqual(Run("mlp").ends().validation_loss(),
-                         Run("mlp", "name=whole").ends().validation_loss())
+        resumed, whole = Run("mlp").ends(), Run("mlp", "name=whole").ends()
+        self.assertLess(len(resumed.losses()), len(whole.losses()), "the host's copy was saved")
+        self.assertEqual(resumed.validation_loss(), whole.validation_loss())
 
     def test_a_batch_that_does_not_fit(self) -> None:
         self.check_line(Run("resnet50", "local_batch_size=128", ranks=1, STANDIN_MEMORY=30 << 20),

@@ -80,6 +80,15 @@ TEST(Gathered, IdlePowerIsThatBeforeTheRuns) {
   EXPECT_EQ(all.methods[0].model.pilots().waiting.value, 42);
 }
 
+TEST(Gathered, RunsOnAnotherDeviceAreLeftOut) {
+  const MadeUpRun cpu{.settings = {{"device", "auto"}, {"device_used", "cpu"}}};
+  const MadeUpRun gpu{.settings = {{"device", "auto"}, {"device_used", "cuda"}}};
+  EXPECT_THAT(known(of({cpu, gpu}), {.settings = {{"device", "cuda"}}}).left_out,
+              testing::ElementsAre(HasSubstr("had device = cpu, the experiment has cuda")));
+  EXPECT_THAT(unknown(of({cpu, gpu}), {.settings = {{"device", "auto"}}}).why,
+              HasSubstr("device_used"));
+}
+
 TEST(Gathered, RunsOfAnotherExperimentAreLeftOut) {
   const Wanted wanted{.settings = {{"model", "mlp"}, {"mlp.hidden", "[8]"}, {"seed", "1"}}};
   const MadeUpRun fits{.settings = {{"model", "mlp"}, {"mlp.hidden", "[8]"}, {"seed", "2"}}};

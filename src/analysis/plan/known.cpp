@@ -24,8 +24,9 @@ using energy::Label;
 
 /// Whether a setting decides how long a step takes, whatever the method.
 bool decides(const std::string& key, const std::map<std::string, std::string>& settings) {
-  constexpr std::array<std::string_view, 6> always = {"model",     "data",    "precision",
-                                                      "optimizer", "threads", "loader_threads"};
+  constexpr std::array<std::string_view, 10> always = {
+      "model",          "data",        "precision", "optimizer", "threads",
+      "loader_threads", "device_used", "cudnn",     "tf32",      "convolutions"};
   if (std::ranges::find(always, key) != always.end()) return true;
   for (const char* choice : {"model", "data"}) {
     const auto name = settings.find(choice);
@@ -56,8 +57,8 @@ std::optional<std::string> unlike(const Pilot& pilot,
                                   const std::map<std::string, std::string>& settings,
                                   std::string_view whose) {
   for (const auto& [key, value] : settings) {
-    const auto own = pilot.settings.find(key);
-    if (own != pilot.settings.end() && own->second != value && decides(key, settings))
+    const auto own = pilot.settings.find(key == "device" && value != "auto" ? "device_used" : key);
+    if (own != pilot.settings.end() && own->second != value && decides(own->first, settings))
       return fmt::format("had {} = {}, {} has {}", key, own->second, whose, value);
   }
   return {};

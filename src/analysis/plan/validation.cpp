@@ -28,8 +28,9 @@ std::optional<base::Joules> energy_of(const energy::Totals& totals, energy::Labe
 
 bool changes_work(const std::string& key) {
   static const std::set<std::string> keys = {
-      "data",  "data_fraction", "epochs", "global_batch_size", "local_batch_size",
-      "model", "precision",     "steps",  "strategy",          "threads"};
+      "data",   "data_fraction", "epochs", "global_batch_size", "local_batch_size",
+      "model",  "precision",     "steps",  "strategy",          "threads",
+      "device", "cudnn",         "tf32",   "convolutions"};
   return keys.contains(key);
 }
 

@@ -25,7 +25,8 @@ std::string why_only_cpus(const experiment::Experiment& experiment) {
 
 std::string too_few_gpus(std::ptrdiff_t ranks, std::ptrdiff_t gpus) {
   return fmt::format(
-      "{0} ranks on this node need {0} GPUs, but {1} {2} visible; start at most {1} on each node",
+      "{0} ranks on this node need {0} GPUs, but {1} {2} visible; start at most {1} on each node "
+      "(--ranks)",
       ranks, gpus, gpus == 1 ? "is" : "are");
 }
 

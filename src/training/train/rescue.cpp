@@ -45,7 +45,6 @@ std::string without_rescue(const std::string& folder) {
 Rescue::Rescue(Job& job) : job_(job), keeps_(keeps_a_copy(job)) {
   buffers_.nest("model", nn::lend_buffers(job.net));
   if (!on_cpus()) least_interval_ = std::chrono::minutes(1);  // A copy stops the GPU.
-  due_ = monotonic_now() + least_interval_;
 }
 
 void Rescue::keep(const Position& position) {

@@ -87,8 +87,8 @@ int gpu_count() {
   if (status == insufficient_driver)
     refuse(
         fmt::format("the NVIDIA driver is too old: it supports CUDA {0}, and libtorch needs {1}; "
-                    "update it, or build against a PyTorch for CUDA {0}",
-                    version_text(driver), runtime_version()));
+                    "update it, or build against a PyTorch for CUDA {2}.x",
+                    version_text(driver), runtime_version(), driver / 1000));
   if (status != no_device) check(status);
   if (count == 0)
     refuse("no GPU is visible; check CUDA_VISIBLE_DEVICES, or ask Slurm with --gpus-per-node");
