@@ -177,7 +177,8 @@ def check_page(name: str, study: dict[str, Any], runs: int) -> None:
     assert all(abs(a / b - 1) < 0.01 for a, b in zip(shown, wanted, strict=True)), shown
     # The rest of the page has every regime, and no published run.
     regimes = sum(key.endswith(".kind") for key in study)
-    assert f"\n{2 * regimes} configurations:" in said, said
+    assert len(rows_of(Path(name, "tables/behind.csv"))) == 2 * regimes
+    assert f"\n{runs} configurations:" in said, said
     assert len(rows_of(Path(name, "tables/runs.csv"))) == runs
     page = Path(name, "index.html").read_text()
     assert study["published.source"] in page

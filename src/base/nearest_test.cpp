@@ -26,6 +26,14 @@ TEST(Nearest, OverlooksCapitalsHyphensAndUnderscores) {
   EXPECT_EQ(nearest("POST-LOCAL-SGD", all), "post_local_sgd");
 }
 
+TEST(Nearest, PrefersASynonymThatIsAmongTheNames) {
+  constexpr std::array<std::string_view, 4> all{"cpu", "cuda", "float16", "bfloat16"};
+  EXPECT_EQ(nearest("gpu", all), "cuda");
+  EXPECT_EQ(nearest("BF16", all), "bfloat16");
+  EXPECT_EQ(nearest("fp16", all), "float16");
+  EXPECT_EQ(nearest("fp32", all), std::nullopt);
+}
+
 TEST(Nearest, IsSilentWhenNothingIsNear) {
   EXPECT_EQ(nearest("elephant", names), std::nullopt);
   EXPECT_EQ(nearest("", {}), std::nullopt);

@@ -92,6 +92,8 @@ report::RunRanks ranks_in(const store::Reader& record) {
   report::RunRanks run{.run = fmt::format("{} ({})", record.run().name, record.run().id),
                        .ranks = {},
                        .transport = record.setting("transport_used").value_or("")};
+  // Between GPUs, `transport_used` carries only the control messages.
+  if (!run.transport.empty() && record.setting("device_used") == "cuda") run.transport = "NCCL";
   const store::Kind kind = record.run().kind;
   if (kind != store::Kind::run && kind != store::Kind::measure) return run;
   auto steps = record.rows<store::Step>();
@@ -114,6 +116,18 @@ report::RunRanks ranks_in(const store::Reader& record) {
   }
   add_hosts(record, run);
   return run;
+}
+
+std::map<int, std::int64_t> gpu_peaks_in(const store::Reader& record) {
+  // Other records have the peaks from before the first step.
+  const store::Standing standing = record.standing();
+  if (standing != store::Standing::done && standing != store::Standing::stopped) return {};
+  std::map<int, std::int64_t> peaks;
+  for (int rank = 0;; ++rank) {
+    const auto bytes = number_setting(record, fmt::format("rank.{}.gpu_peak_bytes", rank));
+    if (!bytes) return peaks;
+    peaks[rank] = std::int64_t(std::clamp(*bytes, 0.0, 1e18));
+  }
 }
 
 std::vector<report::RankStaleness> staleness_in(const store::Reader& record) {

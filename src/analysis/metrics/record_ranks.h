@@ -2,6 +2,8 @@
 
 // What a record says about each of its ranks.
 
+#include <cstdint>
+#include <map>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -19,6 +21,9 @@ bool is_elastic(const store::Reader& record);
 
 /// The ranks of a training or a measured program, with its servers. It has none without steps.
 report::RunRanks ranks_in(const store::Reader& record);
+
+/// The most bytes in tensors on each rank's GPU. Only a run that is done or stopped has them.
+std::map<int, std::int64_t> gpu_peaks_in(const store::Reader& record);
 
 /// The settings `staleness.R.*`, in the order of the ranks.
 std::vector<report::RankStaleness> staleness_in(const store::Reader& record);

@@ -119,10 +119,18 @@ bool is_study(const fs::path& path, std::string_view text) {
   return text.find("\nexperiment = ") != text.npos || text.find("\n[experiment]") != text.npos;
 }
 
-void add_published_runs(const study::Published& published, ReportInput& input) {
+void add_published_runs(const fs::path& study_file, const study::Published& published,
+                        ReportInput& input) {
   report::FromCsv read;
-  if (!published.runs.empty()) read = report::read_csv(published.runs, input.notation);
-  input.published.push_back({published.source, published.note, report::grouped(read.rows)});
+  std::string note = published.note;
+  try {
+    if (!published.runs.empty()) read = report::read_csv(published.runs, input.notation);
+  } catch (const base::Error& error) {
+    if (error.fault == base::Fault::bug) throw;
+    read.missing = {fmt::format("{}: published.runs: {}", study_file.string(), error.what())};
+    note += " The published runs could not be read; the end of the page says why.";
+  }
+  input.published.push_back({published.source, note, report::grouped(read.rows)});
   input.missing.insert(input.missing.end(), read.missing.begin(), read.missing.end());
 }
 
@@ -131,8 +139,13 @@ void add_study(const fs::path& path, ReportInput& input) {
   const study::Study study = study::read_study(path);
   for (const auto& [method, quantity, than, published] : study.findings)
     input.findings.push_back({method, quantity, than, published});
-  if (study.published) add_published_runs(*study.published, input);
-  for (const fs::path& record : study::records_of(study.folder)) add_file(record, input);
+  const auto records = study::records_of(study.folder);
+  if (records.empty())
+    input.missing.push_back(
+        fmt::format("{0} has no records in '{1}'; make them with: parajoule sweep {0}",
+                    path.string(), study.folder.string()));
+  if (study.published) add_published_runs(path, *study.published, input);
+  for (const fs::path& record : records) add_file(record, input);
   put_in_order(std::span(input.rows).subspan(before));
 }
 
@@ -357,6 +370,13 @@ bool add_generations(const store::Reader& last, ReportedRun& run, ReportInput& i
   return !missing;
 }
 
+void keep_gpu_peak(const store::Reader& record, ReportInput& input) {
+  for (const auto& [rank, bytes] : gpu_peaks_in(record)) {
+    double& most = input.gpu_peak_bytes[run_name(record)];
+    most = std::max(most, double(bytes));
+  }
+}
+
 }  // namespace
 
 void add_record(const store::Reader& record, ReportInput& input) {
@@ -405,6 +425,7 @@ void add_record(const store::Reader& record, ReportInput& input) {
     input.staleness.push_back({ranks.front().run, std::move(stale)});
   for (report::RunRanks& generation : ranks)
     if (!generation.ranks.empty()) input.ranks.push_back(std::move(generation));
+  keep_gpu_peak(record, input);
   tell_partial(account.whole.totals, who, input);
   if (const auto doubt = record.setting("import.doubt")) input.lacking[*doubt].push_back(who);
   if (rows.empty()) {

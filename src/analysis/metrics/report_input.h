@@ -48,7 +48,8 @@ struct ReportInput {
   Records rehearsals = {};  ///< of trainings
 
   std::map<std::string, std::map<std::string, std::string>> settings = {};  ///< by run
-  std::map<std::string, Arguments> commands = {};  ///< that were measured, by run
+  std::map<std::string, Arguments> commands = {};     ///< that were measured, by run
+  std::map<std::string, double> gpu_peak_bytes = {};  ///< of the fullest GPU, by run
   Logs logs = {};
   std::set<std::string> configurations = {};  ///< that a profile was looked for of
   std::set<std::string> counted = {};         ///< runs and tables: a copy is no repeat

@@ -1,5 +1,6 @@
 #include "analysis/metrics/report_input.h"
 
+#include <fstream>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -7,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "analysis/report/html.h"
+#include "analysis/report/runs_section.h"
 #include "analysis/report/study_page.h"
 #include "base/shell.h"
 #include "metering/testing/test_record.h"
@@ -71,6 +73,41 @@ TEST(ReportInput, BringsTheStalenessOfEachRankToThePage) {
   EXPECT_THAT(page.str(), testing::ContainsRegex("Rank 10 of .*: 3.25, and at most 7"));
   EXPECT_THAT(page.str(), testing::ContainsRegex(" 2 \\| +1.00 \\| +1 \\| +- \\|\n"
                                                  ".* 10 \\| +3.25 \\| +7 \\| +4 \\|"));
+}
+
+TEST(ReportInput, ShowsNcclAndBothMemoriesOfARunOnGpus) {
+  const store::TemporaryFolder folder;
+  store::Record record(store::options_in(folder));
+  const base::Seconds end(2);
+  for (const auto& [key, value] : {std::pair("device_used", "cuda"),
+                                   {"transport_used", "shared memory"},
+                                   {"rank.0.gpu_peak_bytes", "789000000"},
+                                   {"rank.1.gpu_peak_bytes", "1000000"}})
+    record.add(store::Setting{key, value, "found"});
+  record.add(store::Step{0, 0, end, 250, 1, 0, base::Seconds(0)});
+  record.add(store::Note{end, 0, store::Severity::note, "peak memory: 345000000 bytes"});
+  record.finish(store::State::done);
+  ReportInput input;
+  add_path(folder.path(), input);
+  EXPECT_EQ(input.ranks.at(0).transport, "NCCL");
+  const auto points = report::grouped(input.rows);
+  report::Pages pages = report::study_pages({.points = points});
+  report::add_gpu_memory(points, input.gpu_peak_bytes, pages);
+  std::ostringstream page;
+  report::write_markdown(pages.shown, page);
+  EXPECT_THAT(page.str(),
+              testing::ContainsRegex("host memory of a rank, MB . 345.*peak GPU memory.* 789"));
+}
+
+TEST(ReportInput, SaysWhatAStudyLacksAndGoesOn) {
+  const store::TemporaryFolder folder;
+  const auto file = folder.path() / "unswept.toml";
+  std::ofstream(file) << "experiment = 'x.toml'\n[published]\nsource = 'A'\nruns = 'gone.csv'";
+  ReportInput input;
+  add_path(file, input);
+  EXPECT_THAT(input.missing,
+              ElementsAre(testing::ContainsRegex("'studies/unswept'.*parajoule sweep"),
+                          testing::ContainsRegex("unswept.toml: published.runs: .*gone.csv")));
 }
 
 TEST(ReportInput, ShowsTheHighestPeakOfMemoryBesideThroughput) {

@@ -209,6 +209,7 @@ Point point_of(const store::Reader& record, const RunAccount& account, const Nod
   if (point.samples && point.epochs && point.label.empty())
     point.data_set = std::round(*point.samples / *point.epochs);
   if (const auto seed = record.setting("seed")) point.seeds = {*seed};
+  point.gpus = record.setting("device_used") == "cuda";
   point.behind = {run_name(record)};
   add_error(record, account, series, point);
   if (account.summary.run.kind == store::Kind::import) add_imported(record, point);

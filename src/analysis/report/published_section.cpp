@@ -39,6 +39,15 @@ std::string energy_basis(const Point& point) {
                      point.partial.empty() ? "" : ", part of the time");
 }
 
+/// The CSV does not round a quotient to the digits of its inputs: 2 hours would be 100 minutes.
+Cell quotient_cell(const std::optional<Derived>& number) {
+  std::optional<Derived> exact = number;
+  if (exact) exact->half_unit = 0;
+  Cell cell = cell_of(exact);
+  cell.number = number;
+  return cell;
+}
+
 Table published_table(const std::vector<AttributedPoint>& all, const Units& units) {
   Table table{.id = "published_runs",
               .title = "This study beside the published results",
@@ -49,7 +58,7 @@ Table published_table(const std::vector<AttributedPoint>& all, const Units& unit
                           {.heading = "epochs", .csv = "epochs", .once = true},
                           {"wall time, " + units.time.name, "wall_minutes", true},
                           {"energy, " + units.energy.name, "energy_kwh", true},
-                          {units.power.name + " per device", "kwh_per_device_hour", true},
+                          {units.power.name + "h per device hour", "kwh_per_device_hour", true},
                           {"energy is", "energy_is"},
                           {"hardware", "hardware"},
                           {"series", "series"},
@@ -58,13 +67,13 @@ Table published_table(const std::vector<AttributedPoint>& all, const Units& unit
                         "half of the 95 % interval of the mean over the repeats."}};
   for (const auto& [origin, point] : all)
     table.rows.push_back({{origin},
-                          {fmt::to_string(point.devices)},
+                          {point.devices > 0 ? fmt::to_string(point.devices) : "-"},
                           cell_of(point.local_batch),
                           cell_of(point.data_set),
                           cell_of(point.epochs),
-                          cell_of(in(units.time, wall_minutes(point))),
+                          quotient_cell(in(units.time, wall_minutes(point))),
                           cell_of(in(units.energy, energy_kwh(point))),
-                          cell_of(in(units.power, energy_per_device_hour(point))),
+                          quotient_cell(in(units.power, energy_per_device_hour(point))),
                           {energy_basis(point)},
                           {point.hardware},
                           {point.series},

@@ -33,6 +33,18 @@ TEST(PublishedSection, PutsEqualConfigurationsTogetherAndSaysWhoseTheyAre) {
                           Field(&Curve::name, "this study (measured, GPUs alone)")));
 }
 
+TEST(PublishedSection, KeepsTheQuotientsOfRoundNumbersAndHasNoZeroDevices) {
+  Point typed = run(1, 0.5);
+  typed.device_hours = Measured{.mean = 2, .half_unit = 0.5};
+  Page page;
+  add_published({.points = {}, .published = {{"A", "", {run(0, 1), typed}}}}, page);
+  const Table& table = std::get<Table>(page.sections.at(0).parts.back());
+  EXPECT_EQ(table.rows.at(0)[1].text, "-");
+  EXPECT_EQ(table.rows.at(1)[5].text, "120");
+  EXPECT_EQ(table.rows.at(1)[7].text, "0.25000");
+  EXPECT_EQ(table.columns[7].heading, "kWh per device hour");
+}
+
 TEST(PublishedSection, HasNoFigureWithoutPublishedRuns) {
   Page page;
   add_published({.points = {run(1, 1)}, .published = {{"A et al.", "It took 200 W."}}}, page);

@@ -1,6 +1,8 @@
 // All runs in one table, a row a configuration: what each took, and what came of it. Where methods
 // are compared, a row a method.
 
+#include "analysis/report/runs_section.h"
+
 #include <algorithm>
 #include <functional>
 #include <set>
@@ -174,7 +176,10 @@ void add_memory_columns(const Request& request, const std::vector<Series>& all, 
   const auto has_peak = [](const Point& point) { return point.peak_bytes.has_value(); };
   if (std::ranges::none_of(request.points, has_peak)) return;
   table.columns.push_back({"samples/s", "samples_per_second"});
-  table.columns.push_back({"peak memory of a rank, MB", "peak_memory_megabytes"});
+  const bool gpus = std::ranges::any_of(
+      request.points, [&](const Point& point) { return point.gpus && has_peak(point); });
+  table.columns.push_back({gpus ? "peak host memory of a rank, MB" : "peak memory of a rank, MB",
+                           "peak_memory_megabytes"});
   auto row = table.rows.begin();
   for (const Series& series : all)
     for (const Point& point : series.points) {
@@ -273,6 +278,25 @@ void add_runs(const Request& request, Page& page) {
   Section section{.id = "runs", .title = "What did each run take?"};
   section.parts.emplace_back(std::move(table));
   page.sections.push_back(std::move(section));
+}
+
+void add_gpu_memory(const std::vector<Point>& points,
+                    const std::map<std::string, double>& peak_bytes, Pages& pages) {
+  if (peak_bytes.empty()) return;
+  Table table{.id = "gpu-memory",
+              .title = "Measured peak of GPU memory",
+              .columns = {{"run", "run"}, {"peak GPU memory, MB", "peak_gpu_memory_megabytes"}},
+              .notes = {"The peak counts tensors, and is the highest of all ranks and repeats."}};
+  for (const NamedPoint& named : named_points({.points = points})) {
+    double most = 0;
+    for (const std::string& run : named.point.behind)
+      if (peak_bytes.contains(run)) most = std::max(most, peak_bytes.at(run));
+    if (most > 0) table.rows.push_back({Cell{named.name}, cell_of(most / 1e6, 0.05)});
+  }
+  if (table.rows.empty()) return;
+  for (Page* page : {&pages.kept, &pages.shown})
+    for (Section& section : page->sections)
+      if (section.id == "runs") section.parts.emplace_back(table);
 }
 
 }  // namespace parajoule::report

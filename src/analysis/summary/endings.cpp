@@ -223,6 +223,8 @@ Ending train_ending(const std::filesystem::path& file) {
                                                work_done(account.whole), work_unit(account.whole),
                                                work.devices, work.devices == 1 ? "" : "s")},
       {"speed", speed_line(account)}};
+  if (const GpuUse gpus = gpu_use_in(record); !gpus.text.empty())
+    ending.answer.push_back({"device", gpus.text});
   add_energy_rows(ending, account.whole.totals, watt_hours, work.length());
   if (const auto tokens = account.whole.tokens)
     ending.answer.push_back({"per token", energy_per_token(account.whole.totals, *tokens)});

@@ -114,7 +114,7 @@ std::string run_text(const std::filesystem::path& file, terminal::Look look, std
   if (record.run().kind == store::Kind::rehearsal) return rehearsal_summary(record, again, look);
   const metrics::RunWithSeries read = metrics::account_with_series(record);
   const metrics::RunAccount& account = read.account;
-  return summary_text(account, again, look) +
+  return summary_text(account, again, look, gpu_use_in(record)) +
          section("stages", stages_text(metrics::stage_uses_in(record, read), look), look) +
          section("ranks", rank_paces_text(record, look), look) +
          section("staleness of gradients", staleness_text(record, look), look) +

@@ -3,12 +3,15 @@
 #include <algorithm>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include "analysis/metrics/record_ranks.h"
 #include "analysis/summary/energy_text.h"
 #include "analysis/summary/quality.h"
 #include "analysis/summary/training.h"
@@ -230,10 +233,30 @@ std::string show_command(const std::filesystem::path& file, std::string_view id,
   return fmt::format("parajoule runs show '{}'", quoted);
 }
 
+GpuUse gpu_use_in(const store::Reader& record) {
+  const auto device = record.setting("device_used");
+  if (device == "cpu" &&
+      std::ranges::count(record.rows<store::Source>(), "gpu", &store::Source::device_kind) > 0)
+    return {.text = "trained on CPUs; the energy includes idle GPUs"};
+  if (device != "cuda") return {};
+  std::set<std::string> names;
+  int count = 0;
+  while (const auto name = record.setting(fmt::format("rank.{}.gpu_name", count))) {
+    names.insert(terminal::shown(*name));
+    ++count;
+  }
+  GpuUse use{.trained = true, .peak_bytes = metrics::gpu_peaks_in(record)};
+  if (count > 0)
+    use.text = fmt::format("trained on {} GPU{} ({})", count, count == 1 ? "" : "s",
+                           fmt::join(names, ", "));
+  return use;
+}
+
 std::string summary_text(const metrics::RunAccount& account, std::string_view show_again,
-                         terminal::Look look) {
+                         terminal::Look look, const GpuUse& gpus) {
   const store::Stretch& work = account.whole.work;
   std::string text = head_text(account.summary.run, state_text(account), show_again, look);
+  if (!gpus.text.empty()) text += section("device", indented(gpus.text), look);
   text += section("quality", quality_text(account.summary.scores, look), look);
   text += section("forecasts, one step ahead", skill_text(account.summary.scores, look), look);
   text += section("work and energy", compared(account, work_lines(account)).text(look), look);
@@ -247,7 +270,9 @@ std::string summary_text(const metrics::RunAccount& account, std::string_view sh
       section("by the rules of the study (Huber et al.)", study_text(account.study, look), look);
   text += section("share of the time of all ranks", compared(account, share_lines(work)).text(look),
                   look);
-  text += section("peak memory, measured", memory_text(account.summary.peak_bytes, look), look);
+  text += section(gpus.trained ? "peak host memory, measured" : "peak memory, measured",
+                  memory_text(account.summary.peak_bytes, look), look);
+  text += section("peak GPU memory in tensors, measured", memory_text(gpus.peak_bytes, look), look);
   text += section("bad samples", bad_samples_text(account.bad_samples, look), look);
   text += section("warnings and errors", notes_text(account.notes, most_notes), look);
   return text;

@@ -57,6 +57,7 @@ void look_at_openmp(const Patient& patient, const launch::BackendFacts& backend,
 }
 
 void look_at_blas(const Patient& patient, const launch::BackendFacts& backend, Findings& findings) {
+  if (backend.blas == "unknown") return;  // only OpenBLAS names its kernels
   const auto better =
       launch::better_kernel({.kernel = backend.kernel, .avx2 = patient.avx2}, patient.environment);
   findings.push_back(
@@ -102,7 +103,10 @@ bool look_at_train(const Patient& patient, Findings& findings) {
   }
   const launch::BackendFacts backend = launch::backend_facts_in(answer.output);
   findings.push_back({State::ok, "training", fmt::format("libtorch {}", backend.torch)});
-  add_line("GPUs", backend.gpus, findings);
+  // The experiment's line repeats why the GPUs cannot be used if it asks for them.
+  if (backend.gpus.state == State::ok ||
+      backend.experiment.text.find(backend.gpus.text) == std::string::npos)
+    add_line("GPUs", backend.gpus, findings);
   add_line("experiment", backend.experiment, findings);
   look_at_blas(patient, backend, findings);
   look_at_openmp(patient, backend, findings);

@@ -117,6 +117,17 @@ TEST(Doctor, ShowsTheTrainersLineAboutGpusWithItsRemedy) {
                                                        "the driver is too old", "update it"));
 }
 
+TEST(Doctor, LeavesOutAnUnknownBlasAndARepeatedCause) {
+  Healthy machine;
+  launch::BackendFacts facts{.torch = "2.7.0", .blas = "unknown", .kernel = "unknown"};
+  facts.gpus = {State::worth_knowing, "the driver is too old; update it"};
+  facts.experiment = {State::wrong, "device = cuda: " + facts.gpus.text};
+  machine.answers["train --backend"].output = launch::written(facts);
+  EXPECT_THAT(machine.about("BLAS"), IsEmpty());
+  EXPECT_THAT(machine.about("GPUs"), IsEmpty());
+  EXPECT_EQ(machine.only("experiment").remedy, "update it");
+}
+
 TEST(Doctor, FewerProcessorsThanOnlineIsSaid) {
   const Healthy healthy;
   Patient patient = healthy.patient();

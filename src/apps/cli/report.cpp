@@ -16,6 +16,7 @@
 
 #include "analysis/metrics/report_input.h"
 #include "analysis/plan/predictions.h"
+#include "analysis/report/runs_section.h"
 #include "analysis/report/study_page.h"
 #include "analysis/report/write_page.h"
 #include "apps/cli/commands.h"
@@ -77,9 +78,12 @@ std::string make(const ReportArguments& arguments, int refresh_seconds) {
   metrics::complete(input);
   plan::add_predictions(input);
   const int running = input.running;
-  report::Request request = request_of(arguments, std::move(input));
-  const std::size_t missing = request.missing.size(), count = request.points.size();
-  report::Pages pages = report::study_pages(std::move(request));
+  const auto gpu_peak_bytes = input.gpu_peak_bytes;
+  const report::Request request = request_of(arguments, std::move(input));
+  const std::size_t missing = request.missing.size(),
+                    count = report::distinct(request.points).size();
+  report::Pages pages = report::study_pages(request);
+  report::add_gpu_memory(request.points, gpu_peak_bytes, pages);
   pages.shown.refresh_seconds = refresh_seconds;
   std::string said;
   for (const std::string& sentence : pages.shown.answer)

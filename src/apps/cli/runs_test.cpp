@@ -11,6 +11,7 @@
 #include <gtest/gtest.h>
 
 #include "analysis/summary/endings.h"
+#include "analysis/summary/run_text.h"
 #include "analysis/summary/runs_list.h"
 #include "analysis/summary/summary.h"
 #include "apps/cli/commands.h"
@@ -104,6 +105,38 @@ TEST(TrainEnding, BeginsWithTheResultAndKeepsTheWarnings) {
   EXPECT_EQ(line_of(text, "warning"), "a sample was skipped");
   EXPECT_EQ(line_of(text, "not metered"), "GPUs");
   EXPECT_THAT(line_of(text, "details"), testing::StartsWith("parajoule runs show "));
+}
+
+TEST(Summary, NamesTheGpusAndKeepsTheirMemoryApartFromTheHosts) {
+  const TemporaryFolder folder;
+  Record record(store::options_in(folder));
+  for (const auto& [key, value] : {std::pair("device_used", "cuda"),
+                                   {"rank.0.gpu_name", "H200"},
+                                   {"rank.1.gpu_name", "H200"},
+                                   {"rank.0.gpu_peak_bytes", "789000000"}})
+    record.add(store::Setting{key, value, "found"});
+  record.add(store::Note{Seconds(1), 0, store::Severity::note, "peak memory: 345000000 bytes"});
+  record.finish(store::State::done);
+  EXPECT_THAT(
+      summary::run_text(record.path(), terminal::Look::plain, 100),
+      testing::ContainsRegex("on 2 GPUs \\(H200\\).*peak host memory.*345.*peak GPU memory.*789"));
+}
+
+TEST(TrainEnding, SaysThatMeteredGpusWereIdle) {
+  for (const std::string_view kind : {"cpu", "gpu"}) {
+    const TemporaryFolder folder;
+    Record record(store::options_in(folder));
+    store::Example example;
+    example.package.device_kind = kind;
+    record.add(example.node);
+    record.add(example.package);
+    record.add(store::Setting{"device_used", "cpu", "found"});
+    record.finish(store::State::done);
+    const std::string text =
+        terminal::ending_text(summary::train_ending(record.path()), terminal::Look::plain, 80);
+    EXPECT_EQ(line_of(text, "device"),
+              kind == "gpu" ? "trained on CPUs; the energy includes idle GPUs" : "no such line");
+  }
 }
 
 TEST(Summary, JoinsWorkAndEnergyWithMeasuredAndModelledApart) {

@@ -82,9 +82,23 @@ std::string configurations_text(const study::Program& program, terminal::Look lo
 
 std::string refused_text(const study::Program& program) {
   std::string text;
-  for (const study::Point& point : program.refused)
-    text += summary::indented(
-        fmt::format("cannot be run: {}: {}", study::spoken(point.set), point.refused));
+  std::vector<std::string> reasons;  // in the order of the study
+  std::map<std::string, std::vector<std::string>> points;
+  for (const study::Point& point : program.refused) {
+    if (!points.contains(point.refused)) reasons.push_back(point.refused);
+    std::vector<std::string>& names = points[point.refused];
+    const std::string name = study::spoken(point.set);
+    if (std::ranges::count(names, name) == 0) names.push_back(name);
+  }
+  for (const std::string& reason : reasons) {
+    const std::vector<std::string>& names = points[reason];
+    if (names.size() == 1) {
+      text += summary::indented(fmt::format("cannot be run: {}: {}", names.front(), reason));
+      continue;
+    }
+    text += summary::indented("cannot be run: " + reason);
+    for (const std::string& name : names) text += summary::indented("- " + name);
+  }
   return text;
 }
 
@@ -164,6 +178,18 @@ void check_gpus_are_requested(const study::Study& study, const study::Program& p
                         "or gpus = false if they get them in another way");
 }
 
+/// The contents are left to `report`, whose options say how its numbers are written.
+void check_published_runs(const study::Study& study, const std::string& file) {
+  if (!study.published || study.published->runs.empty()) return;
+  constexpr std::size_t most_bytes = 1 << 30;
+  try {
+    base::plain_text(study.published->runs, most_bytes);
+  } catch (const base::Error& error) {
+    throw base::Error(base::Fault::usage,
+                      fmt::format("{}: published.runs: {}", file, error.what()));
+  }
+}
+
 void make_folder(const study::Study& study) {
   std::error_code failed;
   fs::create_directories(study.folder, failed);
@@ -176,6 +202,7 @@ void make_folder(const study::Study& study) {
 
 int sweep_study(study::Study study, const SweepRequest& request, const RunStarter& starter) {
   const std::int64_t runs = study::count_runs(study);
+  check_published_runs(study, request.file);
   std::optional<launch::SweepLock> lock;
   if (!request.dry_run) {
     make_folder(study);
@@ -183,8 +210,7 @@ int sweep_study(study::Study study, const SweepRequest& request, const RunStarte
   }
   constexpr std::int64_t quickly_checked = 50;
   if (runs > quickly_checked)
-    std::cerr << fmt::format("parajoule: {} runs; checking which of them are possible\n", runs)
-              << std::flush;
+    std::cerr << "parajoule: checking which runs are possible\n" << std::flush;
   Planned planned = plan(study);
   study::Program& program = planned.program;
   std::cout << study_text(study, program, terminal::look_of(STDOUT_FILENO)) << '\n' << std::flush;

@@ -38,9 +38,9 @@ std::vector<std::string> not_metered(const meter::Opened& opened,
   std::vector<std::string> lines;
   for (const meter::Unavailable& missing : opened.unavailable)
     if (!missing.spare())
-      lines.push_back(fmt::format("{}{}: {}; {}",
-                                  missing.modelled ? store::not_measured : store::not_metered,
-                                  missing.what, missing.reason, missing.remedy));
+      lines.push_back(fmt::format(
+          "{}{}: {}{}", missing.modelled ? store::not_measured : store::not_metered, missing.what,
+          missing.reason, missing.remedy == "none needed" ? "" : "; " + missing.remedy));
   const std::vector<std::string> unmetered = meter::unmetered(sources);
   if (!unmetered.empty())
     lines.push_back(fmt::format("{}{}: nothing here reads them; a meter at the wall plug does",

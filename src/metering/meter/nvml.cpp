@@ -369,9 +369,11 @@ Opened open_nvml(const Options& options) {
       counters += open_gpu(nvml, gpu, modules, opened);
       continue;
     }
+    // The ranks' lists may be the trainer's choice and not the user's.
     opened.unavailable.push_back(
         {.what = fmt::format("{} {}", gpu.title(), gpu.name),
-         .reason = "not used by this run: CUDA_VISIBLE_DEVICES excludes it",
+         .reason = options.gpu_variables ? "not used by this run"
+                                         : "not used by this run: CUDA_VISIBLE_DEVICES excludes it",
          .remedy = "none needed",
          .state = Unavailable::State::left_out});
   }

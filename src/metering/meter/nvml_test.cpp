@@ -121,7 +121,7 @@ TEST_F(Nvml, MetersTheRunsGpusOnlyAndNamesTheOthers) {
   const Opened opened = open_nvml(options({"3"}));
   EXPECT_THAT(devices(opened), ElementsAre("GPU 3"));
   ASSERT_THAT(opened.unavailable, SizeIs(7));
-  EXPECT_THAT(opened.unavailable[0].reason, HasSubstr("not used by this run"));
+  EXPECT_EQ(opened.unavailable[0].reason, "not used by this run");
 }
 
 TEST_F(Nvml, MetersTheUnionOfWhatTheRanksOfANodeSee) {

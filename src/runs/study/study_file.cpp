@@ -14,6 +14,7 @@
 #include "base/environment.h"
 #include "base/error.h"
 #include "base/nearest.h"
+#include "base/option_text.h"
 #include "base/plain_file.h"
 #include "base/public_names.h"
 #include "base/settings.h"
@@ -153,6 +154,8 @@ base::Settings Reader::settings(const toml::table& table, const std::string& nam
       throw wrong(node,
                   fmt::format("{}: unknown key{}", base::shown(word), base::hint(word, names)));
     }
+    if (!base::value_in(node))
+      throw wrong(node, fmt::format("{}: must be {}", word, base::wanted(option->kind)));
     given[word] = value(node, word);
     // The rest of it would be lines of the job's script.
     const auto* text = std::get_if<std::string>(&given[word]);
