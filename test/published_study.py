@@ -10,6 +10,7 @@ import random
 import re
 import shutil
 import sqlite3
+import shutil
 import struct
 import subprocess
 import tempfile
@@ -139,6 +140,9 @@ def dry_run() -> None:
     for name in JOBS:
         check_jobs(name)
     study = read_study(RESNET)
+    trainer = Path(shutil.which("parajoule") or "").parents[1] / "libexec/parajoule/parajoule-train"
+    if not re.search("^cuda", subprocess.check_output([trainer, "--backend"], text=True), re.MULTILINE):
+        assert "cannot use GPUs" in parajoule("sweep", write_study("cpu_build", study), status=3)
     del study["slurm.gpus"]
     said = parajoule("sweep", write_study("without_gpus", study), "--dry-run", status=2)
     assert "set gpus = true" in said, said

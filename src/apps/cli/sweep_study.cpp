@@ -19,8 +19,10 @@
 #include "base/error.h"
 #include "base/plain_file.h"
 #include "base/public_names.h"
+#include "runs/launch/blas.h"
 #include "runs/launch/difference.h"
 #include "runs/launch/exit_status.h"
+#include "runs/launch/process.h"
 #include "runs/launch/signals.h"
 #include "runs/launch/sweep_lock.h"
 #include "runs/study/program.h"
@@ -168,14 +170,24 @@ void bring_up_to_date(const study::Study& study, study::Program& program) {
     }
 }
 
-/// Jobs without GPUs would fail only after their wait in the queue.
-void check_gpus_are_requested(const study::Study& study, const study::Program& program) {
-  if (!study.slurm || study.slurm->gpus.has_value()) return;
-  for (const study::Run& run : program.runs)
-    if (run.settings.contains("device") && run.settings.at("device").value == "cuda")
-      throw base::Error(base::Fault::usage,
-                        "device = cuda, but the jobs ask for no GPUs; set gpus = true in [slurm], "
-                        "or gpus = false if they get them in another way");
+/// Jobs that cannot use GPUs would fail only after their wait in the queue.
+void check_gpus_of_jobs(const study::Study& study, const study::Program& program, bool dry_run) {
+  const auto needs_gpus = [](const study::Run& run) {
+    return !run.record && run.settings.contains("device") &&
+           run.settings.at("device").value == "cuda";
+  };
+  if (!study.slurm || std::ranges::none_of(program.runs, needs_gpus)) return;
+  if (!study.slurm->gpus.has_value())
+    throw base::Error(base::Fault::usage,
+                      "device = cuda, but the jobs ask for no GPUs; set gpus = true in [slurm], "
+                      "or gpus = false if they get them in another way");
+  const launch::Command question{.words = {libexec_program("parajoule-train"), "--backend"}};
+  if (launch::backend_facts_in(launch::run(question).output).cuda) return;
+  const std::string why =
+      "device = cuda, but this build cannot use GPUs; install PyTorch with CUDA and run "
+      "`./quickstart --torch python3 build`";
+  if (!dry_run) throw base::Error(base::Fault::environment, why);
+  std::cerr << "parajoule: warning: " << why << '\n';
 }
 
 /// The contents are left to `report`, whose options say how its numbers are written.
@@ -216,7 +228,7 @@ int sweep_study(study::Study study, const SweepRequest& request, const RunStarte
   std::cout << study_text(study, program, terminal::look_of(STDOUT_FILENO)) << '\n' << std::flush;
   if (program.runs.empty())
     throw base::Error(base::Fault::usage, request.file + ": none of its runs can be started");
-  check_gpus_are_requested(study, program);
+  check_gpus_of_jobs(study, program, request.dry_run);
   if (study.slurm) choose_mpi(*study.slurm);
   if (request.dry_run) {
     if (study.slurm) std::cout << scripts_text(study, program);

@@ -7,6 +7,7 @@
 #include "apps/trainer/parts.h"
 #include "apps/trainer/vocabulary.h"
 #include "runs/launch/surroundings.h"
+#include "training/nn/cuda_backend.h"
 
 namespace parajoule::trainer {
 namespace {
@@ -49,6 +50,7 @@ launch::BackendFacts::Line experiment_line(const experiment::Request& request) {
 }  // namespace
 
 launch::BackendFacts with_gpus(launch::BackendFacts facts, const experiment::Request& request) {
+  facts.cuda = nn::has_cuda();
   if (train::has_gpu(train::this_machine())) facts.gpus = gpus_line();
   if (!request.path.empty()) facts.experiment = experiment_line(request);
   return facts;

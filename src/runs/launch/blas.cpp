@@ -30,6 +30,7 @@ std::string written(const BackendFacts& facts) {
   fields.put("blas", facts.blas);
   fields.put("kernel", facts.kernel);
   fields.put("openmp", fmt::format("{}", fmt::join(facts.openmp, "\n")));
+  if (facts.cuda) fields.put("cuda", std::string("yes"));
   for (const auto& [name, member] : backend_lines)
     if (const auto& [state, text] = facts.*member; !text.empty())
       fields.put(name, fmt::format("{} {}", int(state), text));
@@ -41,6 +42,7 @@ BackendFacts backend_facts_in(std::string_view text) {
   BackendFacts facts{.torch = fields.text("libtorch").value_or("unknown"),
                      .blas = fields.text("blas").value_or("unknown"),
                      .kernel = fields.text("kernel").value_or("unknown")};
+  facts.cuda = fields.text("cuda").has_value();
   std::istringstream openmp(fields.text("openmp").value_or(""));
   for (std::string file; std::getline(openmp, file);) facts.openmp.push_back(file);
   for (const auto& [name, member] : backend_lines)

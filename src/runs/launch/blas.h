@@ -36,6 +36,7 @@ struct BackendFacts {
     std::string text;  ///< A remedy follows the last semicolon. Empty: there is nothing to say.
   };
   Line gpus = {}, experiment = {};
+  bool cuda = false;  ///< whether this build can use GPUs on a machine that has some
 };
 
 /// As `parajoule-train --backend` prints them, and back; what is missing is `unknown`.

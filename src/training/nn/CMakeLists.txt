@@ -6,15 +6,14 @@ if(OpenMP_CXX_FOUND)
   set(parts parts.cpp)
   set_source_files_properties(parts.cpp PROPERTIES COMPILE_OPTIONS "${OpenMP_CXX_FLAGS}")
 endif()
-set_source_files_properties(channel_loops.cpp gelu.cpp parts.cpp no_parts.cpp token_loops.cpp PROPERTIES
-  SKIP_PRECOMPILE_HEADERS ON SKIP_UNITY_BUILD_INCLUSION ON)
 # These compute; the others leave that to libtorch.
-set_source_files_properties(channel_loops.cpp gelu.cpp token_loops.cpp PROPERTIES
-  COMPILE_OPTIONS $<$<CONFIG:Release>:-O3>)
+set(loops channel_loops.cpp gelu.cpp gemm_convolution.cpp token_loops.cpp winograd.cpp)
+set_source_files_properties(${loops} PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:-O3>)
 # Like BLAS, these fuse multiplications and additions.
-set_source_files_properties(block_product.cpp winograd_transforms.cpp PROPERTIES
-  SKIP_PRECOMPILE_HEADERS ON SKIP_UNITY_BUILD_INCLUSION ON
-  COMPILE_OPTIONS "-ffp-contract=fast;$<$<CONFIG:Release>:-O2>")
+set(fused block_product.cpp winograd_transforms.cpp)
+set_source_files_properties(${fused} PROPERTIES COMPILE_OPTIONS "-ffp-contract=fast;$<$<CONFIG:Release>:-O2>")
+set_source_files_properties(${loops} ${fused} ${parts} PROPERTIES
+  SKIP_PRECOMPILE_HEADERS ON SKIP_UNITY_BUILD_INCLUSION ON)
 
 part(nn
   FILES afno.cpp archived.cpp backend.cpp batch_norm.cpp blocks.cpp body.cpp catalog.cpp chain.cpp channel_loops.cpp

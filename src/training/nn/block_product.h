@@ -35,6 +35,10 @@ struct BlockProduct {
   }
 };
 
+/// Multiplies with the library and the threads of `matrix_product`, beside which it is defined.
+template <class T>
+void multiply_by_blas(const BlockProduct<T>& product);
+
 /// Multiplies on the calling thread; the rows of b must be contiguous. It is meant for a series of
 /// small dense matrices: unlike BLAS it packs nothing, and it prefetches what lies behind a and b.
 template <class T>

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "training/nn/block_product.h"
-#include "training/nn/matrix_product.h"
 #include "training/nn/parts.h"
 #include "training/nn/simd.h"
 

@@ -9,6 +9,7 @@
 #include <torch/torch.h>
 
 #include "base/error.h"
+#include "training/nn/block_product.h"
 
 namespace parajoule::nn {
 namespace {

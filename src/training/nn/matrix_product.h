@@ -1,10 +1,8 @@
 #pragma once
 
-// The matrix products of linear layers and convolutions.
+// The matrix products of linear layers.
 
 #include <ATen/core/Tensor.h>
-
-#include "training/nn/block_product.h"
 
 namespace parajoule::nn {
 
@@ -13,9 +11,5 @@ namespace parajoule::nn {
 /// about a tenth faster. This takes oneDNN there, for float32.
 at::Tensor matrix_product(const at::Tensor& a, const at::Tensor& b, at::Tensor out = {},
                           bool adds = false);
-
-/// The same for blocks in the host's memory.
-template <class T>
-void multiply_by_blas(const BlockProduct<T>& product);
 
 }  // namespace parajoule::nn
