@@ -10,7 +10,6 @@ import random
 import re
 import shutil
 import sqlite3
-import shutil
 import struct
 import subprocess
 import tempfile
