@@ -8,7 +8,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -177,16 +176,15 @@ TEST(OutputFile, ThatIsAFifoStaysOneAndIsNotWaitedFor) {
 }
 
 TEST(OutputFile, ThatIsADeviceStaysOne) {
-  const store::TemporaryFolder folder;
-  const fs::path nothing = folder.path() / "nothing";
-  if (mknod(nothing.c_str(), S_IFCHR | 0666, makedev(1, 3)) != 0)
-    GTEST_SKIP() << "only root makes devices";
-  const int file = open(nothing.c_str(), O_WRONLY | O_CLOEXEC);
-  if (file < 0) GTEST_SKIP() << "the folder is on a file system without devices";
-  close(file);
-  write_for_all(nothing, "text\n");
-  EXPECT_TRUE(fs::is_character_file(nothing));
-  EXPECT_EQ(std::distance(fs::directory_iterator(folder.path()), {}), 1);
+  const int master = posix_openpt(O_RDWR | O_NOCTTY);  // the device that needs no root
+  ASSERT_EQ(unlockpt(master), 0);
+  const fs::path device = ptsname(master);
+  write_for_all(device, "text");
+  EXPECT_TRUE(fs::is_character_file(device));
+  std::string written(4, ' ');
+  EXPECT_EQ(::read(master, written.data(), written.size()), 4);
+  EXPECT_EQ(written, "text");
+  close(master);
 }
 
 }  // namespace output_file_test

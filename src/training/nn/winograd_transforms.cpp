@@ -48,6 +48,7 @@ struct Tiling {
 #pragma GCC unroll 6
       for (int j = In - 1; j >= 0; --j) {
         const T factor = T(matrices[M / 4][int(Of)][Transposed ? j : i][Transposed ? i : j]);
+        // NOLINTNEXTLINE(*UndefinedBinaryOperatorResult): the analyzer loses track of `half`.
         if (factor != 0) sum += factor * in[j];
       }
       out[i] = sum;

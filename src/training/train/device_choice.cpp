@@ -87,7 +87,7 @@ bool has_gpu(const Machine& machine) {
 
 std::vector<comm::cuda::Description> usable_gpus() {
   nn::load_cuda();
-  std::vector<comm::cuda::Description> gpus(std::size_t(comm::cuda::gpu_count()));
+  std::vector<comm::cuda::Description> gpus(static_cast<std::size_t>(comm::cuda::gpu_count()));
   for (std::size_t gpu = 0; gpu < gpus.size(); ++gpu) gpus[gpu] = comm::cuda::describe(int(gpu));
   return gpus;
 }
