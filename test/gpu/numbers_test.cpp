@@ -293,6 +293,7 @@ TEST_F(OnGpus, ModelsInFloat32) {
 
 TEST_F(OnGpus, CheckpointsMoveBothWays) {
   standin::use_streams("late");
+  // NOLINTNEXTLINE(performance-for-range-copy): the loop changes the copy.
   for (Experiment made :
        {small(), small("zero"), small("pipeline"), small("pipe_sgd"), small("cocod_sgd"),
         small("synchronous", {{"compression", "powersgd"s}})}) {

@@ -48,7 +48,6 @@ struct Tiling {
 #pragma GCC unroll 6
       for (int j = In - 1; j >= 0; --j) {
         const T factor = T(matrices[M / 4][int(Of)][Transposed ? j : i][Transposed ? i : j]);
-        // NOLINTNEXTLINE(*UndefinedBinaryOperatorResult): the analyzer loses track of `half`.
         if (factor != 0) sum += factor * in[j];
       }
       out[i] = sum;
@@ -60,18 +59,19 @@ struct Tiling {
   static void for_each(const Images<Pixel>& images, const Tiles<T>& tiles, const Act& act) {
     constexpr int64_t padding = Of == Operand::input ? 1 : 0;
     simd::with_registers<T>([&]<int Lanes>(simd::Count<Lanes>) PARAJOULE_INLINE {
-      const auto [data, height, width, pixel_stride, image_stride] = images;
+      const int64_t height = images.height, width = images.width;
       const int64_t down = (height + step - 1) / step, across = (width + step - 1) / step;
       int64_t image = tiles.first / across / down;
       int64_t row = tiles.first / across % down, column = tiles.first % across;
       const Act own = act;  // A copy stays in registers, because no store can change it.
       for (int64_t tile = 0; tile < tiles.count; ++tile) {
         const int64_t y = row * step - padding, x = column * step - padding;
-        const Window window{.corner = image * image_stride + (y * width + x) * pixel_stride,
-                            .top = padding > 0 ? -y : 0,
-                            .bottom = Of == Operand::filter ? side : height - y,
-                            .left = padding > 0 ? -x : 0,
-                            .right = Of == Operand::filter ? side : width - x};
+        const Window window{
+            .corner = image * images.image_stride + (y * width + x) * images.pixel_stride,
+            .top = padding > 0 ? -y : 0,
+            .bottom = Of == Operand::filter ? side : height - y,
+            .left = padding > 0 ? -x : 0,
+            .right = Of == Operand::filter ? side : width - x};
         T* const values = tiles.data + tile * tiles.channels;
         simd::for_vectors<Lanes>(0, tiles.channels,
                                  [&](auto lanes, int64_t channel) PARAJOULE_INLINE {
