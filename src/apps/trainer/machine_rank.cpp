@@ -183,19 +183,28 @@ class Measuring {
         act);
   }
 
+  /// Without instructions for a 16-bit type, libtorch takes many seconds for one large product.
+  bool multiplies_slowly(at::ScalarType type) {
+    const at::Tensor small = torch::rand({256, 256}).to(type);
+    at::mm(small, small);
+    const base::Seconds start = regions::now();
+    at::mm(small, small);
+    constexpr double slow_seconds = 0.01;  // 3 GFLOP/s
+    return world_.minimum((regions::now() - start).count()) > slow_seconds;
+  }
+
   /// Matrices that are larger the more threads share the work.
   void multiply(const std::string& precision, at::ScalarType type) {
     phase("arithmetic in " + precision);
-    constexpr std::int64_t of_one_thread = 1024;
+    const bool by_blas = type == at::kFloat || type == at::kDouble;
+    const std::int64_t of_one_thread = !by_blas && multiplies_slowly(type) ? 256 : 1024;
     const std::int64_t size = of_one_thread * std::lround(std::ceil(std::sqrt(found_.threads)));
     const at::Tensor left = torch::rand({size, size}).to(type), right = left.t().contiguous();
     at::Tensor product = torch::empty({size, size}, type);
     std::vector<double> speed = per_second(type == at::kFloat ? &found_.busy : nullptr,
                                            [&] { at::mm_out(product, left, right); });
     for (double& rate : speed) rate *= 2 * std::pow(double(size), 3);
-    found_.matrix = size;
-    const bool by_blas = type == at::kFloat || type == at::kDouble;
-    found_.multiplied.push_back({precision, by_blas ? blas_ : onednn_, std::move(speed)});
+    found_.multiplied.push_back({precision, by_blas ? blas_ : onednn_, std::move(speed), size});
   }
 
   /// Arrays that are larger than caches, which grow with a machine's memory.

@@ -93,10 +93,9 @@ class Description {
     for (const Multiplied& one : found_.multiplied) {
       const double rate = four_digits(simulate::median(one.flops_per_second));
       machine_.flops_per_second[one.precision] = rate;
-      rows_.push_back(
-          {"flops_per_second." + one.precision, amount(rate, "FLOP/s"), "measured",
-           fmt::format("{}; all ranks multiply {} x {} matrices with {}",
-                       spread(one.flops_per_second), found_.matrix, found_.matrix, one.library)});
+      rows_.push_back({"flops_per_second." + one.precision, amount(rate, "FLOP/s"), "measured",
+                       fmt::format("{}; all ranks multiply {} x {} matrices with {}",
+                                   spread(one.flops_per_second), one.rows, one.rows, one.library)});
     }
     const double rate = four_digits(simulate::median(found_.copied_bytes_per_second));
     machine_.device.memory_bytes_per_second = rate;

@@ -33,6 +33,7 @@ struct Multiplied {
   std::string precision;
   std::string library;  ///< that does it
   std::vector<double> flops_per_second;
+  std::int64_t rows = 0;  ///< of the matrices
 };
 
 /// Vectors have a value for each round.
@@ -44,7 +45,6 @@ struct MeasuredMachine {
   int cores = 1;            ///< of a node
   int threads = 1;          ///< of a rank
   double memory_bytes = 0;  ///< of a node
-  std::int64_t matrix = 0;  ///< rows of those that were multiplied
   std::vector<Multiplied> multiplied = {};
   double array_bytes = 0;                               ///< of those that a rank copied
   std::vector<double> copied_bytes_per_second = {};     ///< by a rank, read and written
