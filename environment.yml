@@ -40,3 +40,4 @@ dependencies:
   - pytorch-cpu
   - numpy
   - pillow
+  - procps-ng

@@ -204,7 +204,10 @@ def commas(bench):
     (bench.folder / "commas").write_text('LC_NUMERIC\ndecimal_point ","\nthousands_sep "."\n'
                                          "grouping 3\nEND LC_NUMERIC\n")
     (bench.folder / "locales").mkdir()
-    subprocess.run(["localedef", "-c", "--no-archive", "-i", "commas", "-f", "ANSI_X3.4-1968",
+    characters = "".join(f"<U{code:04X}> \\x{code:02x}\n" for code in range(128))
+    (bench.folder / "ascii").write_text(  # A minimal system has no character maps.
+        f"<code_set_name> ANSI_X3.4-1968\nCHARMAP\n{characters}END CHARMAP\n")
+    subprocess.run(["localedef", "-c", "--no-archive", "-i", "commas", "-f", "./ascii",
                     "locales/commas"], cwd=bench.folder, capture_output=True)  # minds what it lacks
     in_force = ("import locale, sys, time; locale.setlocale(locale.LC_ALL, ''); time.sleep(0.2); "
                 "sys.exit(locale.str(1.5) != '1,5')")
