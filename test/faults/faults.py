@@ -275,6 +275,8 @@ def too_large(bench):
         ENVIRONMENT, "ulimit -v", "method = zero would fit with ranks = 4")
     nothing_is_left(bench)
     bench.run(command=limited, settings=[*settings, "method=zero"]).ended_with(DONE)
+    limited[1] = f"--data={1 << 30}"  # less than the addresses that a rank reserves
+    bench.run(command=limited, settings=["ranks=1", "steps=1"]).ended_with(DONE)
 
 
 def full_disk_at_the_record(bench):

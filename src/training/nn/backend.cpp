@@ -1,5 +1,6 @@
 #include "training/nn/backend.h"
 
+#include <atomic>
 #include <csignal>
 #include <cstdlib>
 #include <memory>
@@ -7,6 +8,7 @@
 
 #include <dlfcn.h>
 #include <malloc.h>
+#include <sys/mman.h>
 
 #include <c10/core/CPUAllocator.h>
 #include <torch/torch.h>
@@ -67,6 +69,19 @@ void give_thread_a_signal_stack() {
   sigaltstack(&stack, nullptr);
 }
 
+/// OpenBLAS maps a buffer in its first large product, and if `ulimit -v` or `-d` forbids that,
+/// tries again for ever. So it gets the buffer before the tensors take the room.
+void give_openblas_its_buffer() {
+  static std::atomic<bool> given = false;
+  if (of_openblas<char*()>("openblas_get_config") == nullptr || given.exchange(true)) return;
+  const at::Tensor square = at::zeros({128, 128});
+  constexpr std::size_t bytes = 130 << 20;  // The buffer has 128 MiB on x86-64.
+  void* const room = mmap(nullptr, bytes, PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (room == MAP_FAILED) throw std::bad_alloc();
+  munmap(room, bytes);
+  at::mm(square, square);
+}
+
 }  // namespace
 
 Backend backend() {
@@ -89,6 +104,7 @@ void use_threads(int threads) {
   // oneDNN's sgemm moves the stack pointer into the heap (seen in 2.6, reported for 3.11), where a
   // signal handler would overwrite other allocations.
   in_parts(std::size_t(threads), [](std::size_t) { give_thread_a_signal_stack(); });
+  give_openblas_its_buffer();
 }
 
 void keep_memory() {

@@ -37,6 +37,13 @@ std::optional<std::size_t> address_limit() {
   return std::size_t(limit.rlim_cur);
 }
 
+/// `ulimit -d` counts a private mapping whole, however little of it is used, and no shared one.
+int anonymous_mapping() {
+  rlimit limit{};
+  const bool limited = getrlimit(RLIMIT_DATA, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
+  return MAP_ANONYMOUS | (limited ? MAP_SHARED : MAP_PRIVATE);
+}
+
 std::string mebibytes(std::size_t bytes) {
   return fmt::format("{:.1f} MiB", double(bytes) / (1 << 20));
 }
@@ -72,7 +79,7 @@ bool is_abandoned(int descriptor) {
 
 Segment::Segment(std::filesystem::path file, int descriptor, std::size_t bytes)
     : file_(std::move(file)), descriptor_(descriptor), bytes_(bytes) {
-  const int flags = descriptor < 0 ? MAP_PRIVATE | MAP_ANONYMOUS : MAP_SHARED;
+  const int flags = descriptor < 0 ? anonymous_mapping() : MAP_SHARED;
   void* memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, flags | MAP_NORESERVE, descriptor, 0);
   if (memory == MAP_FAILED) {
     const int cause = errno;
