@@ -26,18 +26,21 @@ struct ModelsArguments {
 };
 
 int ask(const ModelsArguments& arguments) {
-  const bool details =
-      !arguments.set.empty() || !arguments.input.empty() || arguments.classes.has_value();
+  const bool details = !arguments.set.empty() || !arguments.input.empty() ||
+                       arguments.classes.has_value() || arguments.batch_size.has_value();
   const bool profile = arguments.profile || arguments.measure;
   const char* const flag = arguments.measure ? "--measure" : "--profile";
   if (profile && arguments.name.empty())
     throw base::Error(
         base::Fault::usage,
         fmt::format("{0} needs the name of one model: parajoule models NAME {0}", flag));
-  if (details && !profile)
+  if (details && arguments.name.empty())
     throw base::Error(base::Fault::usage,
-                      "--set, --input and --classes need --profile or --measure: parajoule models "
-                      "NAME --profile --set width=24");
+                      "--set, --input, --classes and --batch-size need the name of one model: "
+                      "parajoule models NAME --set width=24");
+  if (arguments.batch_size && arguments.profile && !arguments.measure)
+    throw base::Error(base::Fault::usage,
+                      "--profile counts one sample; with --batch-size, use --measure");
   launch::Command models{.words = {launch::train_program(), profile ? flag : "--models"}};
   auto& words = models.words;
   if (!arguments.name.empty()) words.push_back("--name=" + arguments.name);
@@ -56,17 +59,18 @@ void add_timing_options(CLI::App& command, ModelsArguments& arguments) {
                                    "like --profile, with the times of the layers on this machine");
   const auto add_count = [&](const char* name, std::optional<int>& count, int most,
                              const char* help) {
-    command.add_option(name, count, help)
+    return command.add_option(name, count, help)
         ->type_name("N")
-        ->check(CLI::Range(1, most).description(""))
-        ->needs(measure);
+        ->check(CLI::Range(1, most).description(""));
   };
   add_count("--batch-size", arguments.batch_size, 1'000'000,
-            "measure batches of 1, 2, 4, ... and N samples (default: 32)");
+            "a rank's batch; --measure times 1, 2, 4, ... and N samples (default: 32)");
   add_count("--ranks", arguments.ranks, 4096,
-            "run N copies side by side, like the ranks of a node (default: 1)");
+            "run N copies side by side, like the ranks of a node (default: 1)")
+      ->needs(measure);
   add_count("--threads", arguments.threads, 4096,
-            "compute threads of each rank (default: the cores divided by the ranks)");
+            "compute threads of each rank (default: the cores divided by the ranks)")
+      ->needs(measure);
   command.add_option("--precision", arguments.precision, "as in the experiment (default: float32)")
       ->type_name("NAME")
       ->needs(measure);
@@ -77,20 +81,21 @@ void add_timing_options(CLI::App& command, ModelsArguments& arguments) {
 void add_models(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand("models", "list the models with their parameters and FLOPs");
   auto arguments = std::make_shared<ModelsArguments>();
-  command->add_option("name", arguments->name, "explain this one")->type_name("NAME");
+  command
+      ->add_option("name", arguments->name,
+                   "show its options, and the algorithms of its convolutions")
+      ->type_name("NAME");
   command->add_flag("--profile", arguments->profile,
                     "print what each layer costs, as a profile for `simulate`: models/NAME.toml");
   command
       ->add_option("--set", arguments->set,
-                   "with --profile: an option of the model, as in the experiment: width=24")
+                   "an option of the model, as in the experiment: width=24")
       ->type_name("KEY=VALUE")
       ->allow_extra_args(false);
   command
-      ->add_option("--input", arguments->input,
-                   "with --profile: channels, height and width of a sample: 1x28x28")
+      ->add_option("--input", arguments->input, "channels, height and width of a sample: 1x28x28")
       ->type_name("CxHxW");
-  command->add_option("--classes", arguments->classes, "with --profile: number of classes")
-      ->type_name("N");
+  command->add_option("--classes", arguments->classes, "number of classes")->type_name("N");
   add_timing_options(*command, *arguments);
   command->callback([arguments, &chosen] { chosen = [arguments] { return ask(*arguments); }; });
 }

@@ -60,10 +60,6 @@ int predict_run(const experiment::Request& request, const InferenceWords& words)
 /// Prints a prompt and how a language model continues it, by the best weights if the run kept them.
 int generate_run(const experiment::Request& request, const InferenceWords& words);
 
-/// The table of models with parameters and FLOPs, or one model with its options. Throws
-/// Error{usage} for an unknown name.
-std::string shown_models(const std::string& name);
-
 /// A model, and the data it is trained on.
 struct ProfileWords {
   std::string name;
@@ -71,6 +67,10 @@ struct ProfileWords {
   std::string input;             ///< 1x28x28: channels, height, width; "": as published
   std::optional<int> classes;    ///< none: as published
 };
+
+/// The table of models with parameters and FLOPs, or the named model with its options and
+/// convolutions. Throws Error{usage}.
+std::string shown_models(const ProfileWords& words, std::int64_t batch);
 
 /// What its layers cost, as models/*.toml has it. Throws Error{usage}.
 std::string model_profile(const ProfileWords& words);

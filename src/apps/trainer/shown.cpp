@@ -10,7 +10,6 @@
 #include "apps/trainer/commands.h"
 #include "base/error.h"
 #include "base/text.h"
-#include "training/experiment/experiment.h"
 #include "training/experiment/wishes.h"
 #include "training/nn/catalog.h"
 #include "training/nn/convolution_choice.h"
@@ -53,18 +52,16 @@ std::string line_of(const nn::Model& model) {
 }
 
 /// The lines are comments, so that the output remains a part of an experiment file.
-std::string shown_convolutions(const nn::Model& model) {
-  nn::Net net = model.make(base::Settings(model.name, model.options, {}), model.usual.input,
-                           model.usual.outputs);
-  if (!nn::has_convolutions(net)) return "";
-  const std::int64_t batch = experiment::Experiment().local_batch_size;
+std::string shown_convolutions(CountedModel model, std::int64_t batch) {
+  if (!nn::has_convolutions(model.net)) return "";
   std::string text = fmt::format(
-      "\n# estimated choice of convolutions on CPUs, for batches of {} and enough memory:\n",
-      batch);
+      "\n# estimated choice of convolutions on CPUs, for batches of {} and enough memory,\n"
+      "# with {}:\n",
+      batch, model.description);
   constexpr std::string_view row = "# {:<22} {:>11} {:>8} {:>7} {:>7}  {}\n";
   text += fmt::format(row, "layer", "input", "filters", "kernel", "stride", "algorithm");
   for (const auto& [name, shape, algorithm] :
-       nn::fastest_convolutions(nn::convolutions_of(net, batch), {}))
+       nn::fastest_convolutions(nn::convolutions_of(model.net, batch), {}))
     text += fmt::format(row, name, shape_of({shape.in, shape.height, shape.width}), shape.out,
                         shape.kernel, shape.stride, algorithm->name);
   return text;
@@ -72,11 +69,11 @@ std::string shown_convolutions(const nn::Model& model) {
 
 }  // namespace
 
-std::string shown_models(const std::string& name) {
-  if (!name.empty()) {
-    const nn::Model& model = nn::model(name);
+std::string shown_models(const ProfileWords& words, std::int64_t batch) {
+  if (!words.name.empty()) {
+    const nn::Model& model = nn::model(words.name);
     return cli::explained({model.name, model.summary, model.paper, model.options}, "model") +
-           shown_convolutions(model);
+           shown_convolutions(counted_model(words), batch);
   }
   std::string text = fmt::format("{:<11} {:>12} {:>14} {:>15}  {}\n", "model", "parameters",
                                  "GFLOP forward", "GFLOP backward", "per sample of");

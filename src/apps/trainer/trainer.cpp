@@ -63,6 +63,8 @@ struct Words {
   cli::TraceWords trace_words;
   trainer::MachineWords machine;
   std::vector<std::string> as_given;
+
+  trainer::ProfileWords model() const { return {name, run.request.set, input, classes}; }
 };
 
 void declare(CLI::App& app, Words& words) {
@@ -185,8 +187,7 @@ int measure_model(Words& words) {
   begin_with_better_kernel(words.as_given);
   words.timing.ranks = words.run.request.ranks;
   words.timing.again = words.as_given;
-  trainer::print_measured_profile({words.name, words.run.request.set, words.input, words.classes},
-                                  words.timing);
+  trainer::print_measured_profile(words.model(), words.timing);
   return launch::done;
 }
 
@@ -214,10 +215,8 @@ int act(Words& words) {
     std::cout << launch::written(trainer::with_gpus(trainer::backend_here(), words.run.request));
   if (words.example) std::cout << experiment::example(trainer::vocabulary(), words.run.request);
   if (words.keys) std::cout << experiment::page(trainer::vocabulary());
-  if (words.models) std::cout << trainer::shown_models(words.name);
-  if (words.profile)
-    std::cout << trainer::model_profile(
-        {words.name, words.run.request.set, words.input, words.classes});
+  if (words.models) std::cout << trainer::shown_models(words.model(), words.timing.batch_size);
+  if (words.profile) std::cout << trainer::model_profile(words.model());
   if (words.check) std::cout << launch::written(trainer::check(words.run));
   if (words.settings) {
     std::cout << experiment::shown_settings(
