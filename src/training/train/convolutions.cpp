@@ -1,6 +1,7 @@
 #include "training/train/convolutions.h"
 
 #include <algorithm>
+#include <optional>
 #include <sstream>
 #include <string>
 #include <utility>
@@ -25,16 +26,28 @@ MemoryPlan memory_plan_of(const Job& job) {
 }
 
 /// Collective. Servers take part without computing, because they may share the others' cores.
-nn::ConvolutionTime measured_time_in(Training& run) {
-  return [&run](const nn::ConvolutionAlgorithm& algorithm, const nn::ConvolutionShape& shape) {
+/// Nothing is returned if a rank is asked to stop.
+std::optional<nn::Convolutions> measured_convolutions(Training& run, const nn::Convolutions& layers,
+                                                      const nn::WorkspaceLimit& limit) {
+  if (run.control.rank() == 0) run.reporter.note("timing the algorithms of each convolution");
+  bool stopped = false;
+  const auto time = [&](const nn::ConvolutionAlgorithm& algorithm,
+                        const nn::ConvolutionShape& shape) {
+    stopped = stopped || run.control.maximum(double(run.asked_to_stop())) > 0;
+    if (stopped) return 0.0;
     std::function<void()> pass = [] {};
     if (run.job.part.trains) pass = nn::trial_convolution(algorithm, shape, run.job.element);
     return agreed_time(run.control, pass).count();
   };
+  nn::Convolutions fastest = nn::fastest_convolutions(layers, limit, time);
+  if (stopped) return {};
+  return fastest;
 }
 
-/// Collective. The key is `estimated` or `measured`.
-nn::Convolutions agreed_convolutions(Training& run, const std::vector<MemoryLimit>& limits) {
+/// Collective. `key` is `estimated` or `measured`. A stop during the timing makes it `estimated`,
+/// so that the next start times again.
+nn::Convolutions agreed_convolutions(Training& run, const std::vector<MemoryLimit>& limits,
+                                     std::string& key) {
   MemoryPlan plan = memory_plan_of(run.job);
   nn::WorkspaceLimit limit = plan.workspace_limit(limits, run.control.rank());
   limit.bytes = run.control.minimum(limit.bytes);
@@ -56,8 +69,15 @@ nn::Convolutions agreed_convolutions(Training& run, const std::vector<MemoryLimi
   unlimited.bytes = nn::WorkspaceLimit().bytes;
   if (limit.needed(nn::fastest_convolutions(layers, unlimited)) > limit.bytes)
     warn("so some use slower algorithms; lower local_batch_size or evaluation_batch_size");
-  if (run.experiment.convolutions == "estimated") return nn::fastest_convolutions(layers, limit);
-  return nn::fastest_convolutions(layers, limit, measured_time_in(run));
+  if (key == "measured") {
+    if (const auto measured = measured_convolutions(run, layers, limit)) return *measured;
+    key = "estimated";
+    if (run.control.rank() == 0)
+      run.recorder.note(
+          store::Severity::note,
+          "the timing was interrupted; convolutions are estimated until the next start");
+  }
+  return nn::fastest_convolutions(layers, limit);
 }
 
 void keep_convolutions(Training& run, std::string_view key, const nn::Convolutions& layers) {
@@ -83,7 +103,7 @@ void choose_convolutions(Training& run, const std::vector<MemoryLimit>& limits) 
   };
   const bool possible = job.device->place() == base::Place::host &&
                         nn::can_choose_convolutions(job.net, job.precision);
-  const std::string key = possible ? run.experiment.convolutions : "libtorch";
+  std::string key = possible ? run.experiment.convolutions : "libtorch";
   if (!possible && run.experiment.convolutions == "measured")
     note(
         "convolutions = measured needs CPUs, float32 or float64, and channels_last; libtorch "
@@ -94,7 +114,7 @@ void choose_convolutions(Training& run, const std::vector<MemoryLimit>& limits) 
     job.convolutions = {};
   }
   const nn::Convolutions layers =
-      key == "libtorch" ? nn::convolutions_of(job.net, 1) : agreed_convolutions(run, limits);
+      key == "libtorch" ? nn::convolutions_of(job.net, 1) : agreed_convolutions(run, limits, key);
   nn::use_convolutions(job.net, layers);
   nn::use_convolutions(job.evaluated, layers);
   keep_convolutions(run, key, layers);
@@ -124,9 +144,9 @@ nn::Convolutions restored_convolutions(nn::Convolutions layers, const base::Arch
   if (!stored.holds("algorithms")) return layers;
   const auto known = nn::convolution_algorithms();
   std::istringstream names(stored.text("algorithms"));
+  std::string name;
   for (nn::ConvolutionLayer& layer : layers) {
-    std::string name;
-    names >> name;
+    if (!(names >> name)) break;
     const auto found = std::ranges::find(known, name, &nn::ConvolutionAlgorithm::name);
     if (found == known.end() || !found->applies(layer.shape))
       throw base::Error(base::Fault::input,
@@ -135,6 +155,11 @@ nn::Convolutions restored_convolutions(nn::Convolutions layers, const base::Arch
                                     layer.name, base::shown(name)));
     layer.algorithm = &*found;
   }
+  if (!names || names >> name)
+    throw base::Error(base::Fault::input,
+                      fmt::format("the checkpoint does not list one algorithm for each of the {} "
+                                  "convolutions; set convolutions = \"libtorch\"",
+                                  layers.size()));
   return layers;
 }
 

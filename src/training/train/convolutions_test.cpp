@@ -117,6 +117,22 @@ TEST_F(ChosenConvolutions, AreMeasuredBesideAServerWithoutChangingTheTraining) {
   EXPECT_LT(largest_difference(results[0].weights, results[1].weights), 1e-9);
 }
 
+TEST_F(ChosenConvolutions, AreMeasuredAtTheNextStartIfAStopInterruptsTheTiming) {
+  const Experiment made = small("stopped", "measured");
+  EXPECT_EQ(leg(made, 2), leg(small("estimated"), 2));
+  EXPECT_EQ(read_weights(newest(made)).convolutions.text("key"), "estimated");
+  run(made, 2);
+  EXPECT_EQ(read_weights(newest(made)).convolutions.text("key"), "measured");
+}
+
+TEST(RestoredConvolutions, NeedOneNameForEachLayer) {
+  base::Archive stored;
+  stored.put("algorithms", std::string_view("gemm libtorch"));
+  EXPECT_EQ(restored_convolutions(nn::Convolutions(2), stored).front().algorithm->name, "gemm");
+  for (const std::size_t layers : {1U, 3U})
+    EXPECT_THROW(restored_convolutions(nn::Convolutions(layers), stored), base::Error);
+}
+
 TEST_F(ChosenConvolutions, AreRescuedAndHandedOver) {
   const Experiment made = small("lost");
   comm::Threads(1).run([&](comm::Communicator& world) {
