@@ -187,12 +187,13 @@ def read_record(record: Path, case: Case, readings: list[tuple[float, float]]) -
 
 def run_ours(name: str, contender: str, folder: Path, arguments: argparse.Namespace) -> Result:
     case = CASES[name]
-    settings = ["data=idx", f"idx.folder={folder}", f"ranks={RANKS}", "threads=1", "device=cpu",
+    settings = ["data=idx", f"idx.folder={folder}", f"ranks={RANKS}", "threads=1",
                 f"global_batch_size={RANKS * case.batch}", "records=records", "settling_steps=0"]
-    if name == "quickstart":
-        experiment = ROOT / "examples/fashion_mnist.toml"
+    experiment = folder / "experiment.toml"
+    if name == "quickstart":  # CPUs are the default, and an earlier build may not know the key.
+        lines = (ROOT / "examples/fashion_mnist.toml").read_text().splitlines(keepends=True)
+        experiment.write_text("".join(line for line in lines if not line.startswith("device")))
     else:
-        experiment = folder / "experiment.toml"
         experiment.write_text("version = 1\n")
         settings += [f"model={name}", f"learning_rate={case.learning_rate}", "schedule=constant",
                      "optimizer=sgd", "sgd.momentum=0.9"]
