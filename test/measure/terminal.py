@@ -10,6 +10,7 @@ import signal
 import struct
 import sys
 import termios
+import time
 
 from bench import LISTENER, wait_for
 
@@ -177,6 +178,37 @@ def stopped_alone(bench):
     wait_for("the end", lambda: shell_of(bench) == ["ended 0"])
 
 
+def stop_undone(bench):
+    """A stop of the whole job stops nobody after the SIGCONT that undid it."""
+    assert any(stop_and_continue(bench) for _ in range(20))
+    assert shell_of(bench) == ["ended 0"], shell_of(bench)
+
+
+def stop_and_continue(bench):
+    """The result is false if SIGCONT may have come after the 0.2 s that the witness is given."""
+    for file in ("told", "shell"):
+        (bench.folder / file).unlink(missing_ok=True)
+    job, told = listener_on(bench, "SIGUSR2")
+    command = told()["pid"]
+    ours = os.getpgid(command)
+    for child in pathlib.Path(f"/proc/{ours}/task/{ours}/children").read_text().split():
+        if int(child) != command and os.getpgid(int(child)) == ours:
+            os.kill(int(child), signal.SIGSTOP)  # The witness now answers only after SIGCONT.
+            wait_for("the witness", lambda: state_of(child) == "T")
+    (bench.folder / "fg").touch()
+    begun = time.monotonic()
+    os.killpg(ours, signal.SIGTSTP)
+    status = pathlib.Path(f"/proc/{ours}/status")
+    wait_for("the signal to be read", lambda: not int(
+        re.search(r"ShdPnd:\s*(\w+)", status.read_text())[1], 16) >> (signal.SIGTSTP - 1) & 1)
+    os.killpg(ours, signal.SIGCONT)
+    in_time = time.monotonic() - begun < 0.2
+    os.kill(ours, signal.SIGUSR2)
+    wait_for("the end", lambda: "ended 0" in shell_of(bench))
+    job.everything()
+    return in_time
+
+
 def window(bench):
     """A new window size reaches the command once, and it sees the size."""
     job, told = listener_on(bench, "SIGWINCH", "SIGUSR2")
@@ -204,5 +236,5 @@ def typed(bench):
 
 
 CASES = {"keys": keys, "interrupted": interrupted, "stopped": stopped,
-         "stopped_while_idle": stopped_while_idle,
+         "stopped_while_idle": stopped_while_idle, "stop_undone": stop_undone,
          "stopped_alone": stopped_alone, "window": window, "typed": typed}

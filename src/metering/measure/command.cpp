@@ -87,7 +87,7 @@ void Command::take(const Signal& signal) {
   if (signal.number == SIGTERM) told_to_end_ = true;
   if (asks_to_stop(signal.number)) stop_ = signal.number;
   const bool alone = signal.sent && !witness_.got(signal.number);
-  if (alone && !status_) {
+  if (alone && !status_ && !superseded(signal.number)) {
     if (signal.with_value)
       sigqueue(process_, signal.number, signal.value);
     else
@@ -116,7 +116,7 @@ void Command::note(int status) {
 /// Only if we were told to stop as well: whoever stops the command alone, to go on with it soon,
 /// would not wake us.
 void Command::stop_with_it() {
-  if (!stopped_ || stop_ == 0 || status_) return;
+  if (!stopped_ || stop_ == 0 || status_ || superseded(stop_)) return;
   Signals::let_through(std::exchange(stop_, 0));  // here we lie until somebody wakes us
   stopped_ = false;
 }

@@ -1,5 +1,7 @@
 #include "metering/measure/signals.h"
 
+#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <initializer_list>
 
@@ -8,6 +10,8 @@
 
 namespace parajoule::measure {
 namespace {
+
+constexpr std::array stop_signals = {SIGTSTP, SIGTTIN, SIGTTOU};
 
 bool ignored(int signal) {
   struct sigaction action {};
@@ -24,8 +28,14 @@ bool of_own_write(const signalfd_siginfo& info) {
 
 }  // namespace
 
-bool asks_to_stop(int signal) {
-  return signal == SIGTSTP || signal == SIGTTIN || signal == SIGTTOU;
+bool asks_to_stop(int signal) { return std::ranges::count(stop_signals, signal) > 0; }
+
+bool superseded(int signal) {
+  sigset_t pending;
+  sigpending(&pending);
+  const auto came = [&](int later) { return sigismember(&pending, later) == 1; };
+  if (asks_to_stop(signal)) return came(SIGCONT);
+  return signal == SIGCONT && std::ranges::any_of(stop_signals, came);
 }
 
 Signals::Signals() {

@@ -18,6 +18,10 @@ struct Signal {
 /// Whether it asks to stop, and whoever holds it back may refuse.
 bool asks_to_stop(int signal);
 
+/// Returns whether a signal that was just read has since been undone: SIGCONT by a stop signal, or
+/// the reverse. The kernel then discards it wherever it is still pending, also in the `Witness`.
+bool superseded(int signal);
+
 /// All signals that can be held back, from construction on, and handed out one by one: whoever
 /// stands between a person and a command must die of none of them. Those that tell of a fault of
 /// this very process are left alone. One at a time in a process, before it has threads. They stay
