@@ -265,7 +265,14 @@ bool Checkpoints::attempt(const Names& names, Checkpoint& checkpoint, Need need)
     write(names, checkpoint);
   } catch (const Unwritten& error) {
     remove_own();
-    if (need == Need::now) throw;
+    if (need == Need::now) {
+      try {
+        group_.barrier();  // The first rank to exit ends the others, whose files must be gone.
+      } catch (const Error&) {
+        throw error;  // The first failure counts.
+      }
+      throw;
+    }
     if (error.fault == Fault::environment || group_.rank() == 0) on_unwritten_(error.what());
     return false;
   } catch (const Error& error) {
