@@ -47,6 +47,7 @@ def main() -> None:
     assert re.search(r"# features.8 +256x56x56 +256 +3 +1 +winograd", explained), explained
     slim = models("resnet50 --set width=24 --input 1x28x28 --batch-size 16").stdout
     assert "batches of 16" in slim and re.search(r"layer4.1.conv2 +192x1x1 .* gemm", slim), slim
+    assert tomllib.loads(slim)["resnet50"]["width"] == 24
     refused("--batch-size 4", "need the name")
 
 

@@ -1,5 +1,6 @@
 #include "apps/trainer/shown.h"
 
+#include <map>
 #include <regex>
 #include <string_view>
 
@@ -51,6 +52,20 @@ std::string line_of(const nn::Model& model) {
                      double(total.backward_flops) / 1e9, shape);
 }
 
+/// The options have the values of `--set`, or else their defaults.
+std::string shown_model_options(const ProfileWords& words) {
+  const nn::Model& model = nn::model(words.name);
+  const base::Settings settings = experiment::settings_of(model.name, model.options, words.set);
+  std::map<std::string, std::string, std::less<>> given;
+  for (const auto& [key, entry] : settings.entries())
+    if (entry.given) given.emplace(key, base::written(entry.value));
+  std::vector<base::Option> options(model.options.begin(), model.options.end());
+  for (base::Option& option : options)
+    if (const auto found = given.find(option.name); found != given.end())
+      option.fallback = found->second;
+  return cli::explained({model.name, model.summary, model.paper, options}, "model");
+}
+
 /// The lines are comments, so that the output remains a part of an experiment file.
 std::string shown_convolutions(CountedModel model, std::int64_t batch) {
   if (!nn::has_convolutions(model.net)) return "";
@@ -71,9 +86,8 @@ std::string shown_convolutions(CountedModel model, std::int64_t batch) {
 
 std::string shown_models(const ProfileWords& words, std::int64_t batch) {
   if (!words.name.empty()) {
-    const nn::Model& model = nn::model(words.name);
-    return cli::explained({model.name, model.summary, model.paper, model.options}, "model") +
-           shown_convolutions(counted_model(words), batch);
+    const std::string options = shown_model_options(words);
+    return options + shown_convolutions(counted_model(words), batch);
   }
   std::string text = fmt::format("{:<11} {:>12} {:>14} {:>15}  {}\n", "model", "parameters",
                                  "GFLOP forward", "GFLOP backward", "per sample of");
