@@ -17,6 +17,11 @@
 namespace parajoule::train {
 namespace {
 
+struct ChosenConvolutions {
+  std::string_view key;  ///< how they were chosen
+  nn::Convolutions layers;
+};
+
 MemoryPlan memory_plan_of(const Job& job) {
   experiment::Experiment started = job.experiment;
   const std::int64_t trainers = std::ssize(job.trainers);
@@ -33,7 +38,7 @@ std::optional<nn::Convolutions> measured_convolutions(Training& run, const nn::C
   bool stopped = false;
   const auto time = [&](const nn::ConvolutionAlgorithm& algorithm,
                         const nn::ConvolutionShape& shape) {
-    stopped = stopped || run.control.maximum(double(run.asked_to_stop())) > 0;
+    stopped = stopped || run.any_rank_is_asked_to_stop();
     if (stopped) return 0.0;
     std::function<void()> pass = [] {};
     if (run.job.part.trains) pass = nn::trial_convolution(algorithm, shape, run.job.element);
@@ -46,8 +51,8 @@ std::optional<nn::Convolutions> measured_convolutions(Training& run, const nn::C
 
 /// Collective. `key` is `estimated` or `measured`. A stop during the timing makes it `estimated`,
 /// so that the next start times again.
-nn::Convolutions agreed_convolutions(Training& run, const std::vector<MemoryLimit>& limits,
-                                     std::string& key) {
+ChosenConvolutions agreed_convolutions(Training& run, const std::vector<MemoryLimit>& limits,
+                                       std::string_view key) {
   MemoryPlan plan = memory_plan_of(run.job);
   nn::WorkspaceLimit limit = plan.workspace_limit(limits, run.control.rank());
   limit.bytes = run.control.minimum(limit.bytes);
@@ -63,21 +68,20 @@ nn::Convolutions agreed_convolutions(Training& run, const std::vector<MemoryLimi
     layers = restored_convolutions(layers, run.job.convolutions);
     if (limit.needed(layers) > limit.bytes)
       warn("less than this run's algorithms need; if it runs out, set convolutions = \"libtorch\"");
-    return layers;
+    return {key, layers};
   }
   nn::WorkspaceLimit unlimited = limit;
   unlimited.bytes = nn::WorkspaceLimit().bytes;
   if (limit.needed(nn::fastest_convolutions(layers, unlimited)) > limit.bytes)
     warn("so some use slower algorithms; lower local_batch_size or evaluation_batch_size");
   if (key == "measured") {
-    if (const auto measured = measured_convolutions(run, layers, limit)) return *measured;
-    key = "estimated";
+    if (const auto measured = measured_convolutions(run, layers, limit)) return {key, *measured};
     if (run.control.rank() == 0)
       run.recorder.note(
           store::Severity::note,
           "the timing was interrupted; convolutions are estimated until the next start");
   }
-  return nn::fastest_convolutions(layers, limit);
+  return {"estimated", nn::fastest_convolutions(layers, limit)};
 }
 
 void keep_convolutions(Training& run, std::string_view key, const nn::Convolutions& layers) {
@@ -103,7 +107,7 @@ void choose_convolutions(Training& run, const std::vector<MemoryLimit>& limits) 
   };
   const bool possible = job.device->place() == base::Place::host &&
                         nn::can_choose_convolutions(job.net, job.precision);
-  std::string key = possible ? run.experiment.convolutions : "libtorch";
+  const std::string key = possible ? run.experiment.convolutions : "libtorch";
   if (!possible && run.experiment.convolutions == "measured")
     note(
         "convolutions = measured needs CPUs, float32 or float64, and channels_last; libtorch "
@@ -113,11 +117,12 @@ void choose_convolutions(Training& run, const std::vector<MemoryLimit>& limits) 
       note(fmt::format("convolutions are chosen anew ({}), which may change the rounding", key));
     job.convolutions = {};
   }
-  const nn::Convolutions layers =
-      key == "libtorch" ? nn::convolutions_of(job.net, 1) : agreed_convolutions(run, limits, key);
+  const auto [chosen_by, layers] = key == "libtorch"
+                                       ? ChosenConvolutions{key, nn::convolutions_of(job.net, 1)}
+                                       : agreed_convolutions(run, limits, key);
   nn::use_convolutions(job.net, layers);
   nn::use_convolutions(job.evaluated, layers);
-  keep_convolutions(run, key, layers);
+  keep_convolutions(run, chosen_by, layers);
 }
 
 // The ranks meet after each pass, so none waits longer than it would in a step.

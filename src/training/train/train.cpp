@@ -28,7 +28,7 @@ void save_checkpoint(Training& run, Checkpoints::Need need) {
 
 bool anyone_stops(Training& run) {
   const auto waiting = run.job.phases.enter(Phase::exposed_communication);
-  return run.control.maximum(double(run.asked_to_stop())) > 0;
+  return run.any_rank_is_asked_to_stop();
 }
 
 /// The training loop. It ends when the run is done or is stopped.

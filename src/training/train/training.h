@@ -14,6 +14,8 @@ namespace parajoule::train {
 struct Training {
   bool steps_are_done() const { return experiment.steps && at.steps >= *experiment.steps; }
   bool done() const { return at.epoch >= experiment.epochs; }
+  /// Collective.
+  bool any_rank_is_asked_to_stop() const { return control.maximum(double(asked_to_stop())) > 0; }
 
   const experiment::Experiment& experiment;
   Reporter& reporter;

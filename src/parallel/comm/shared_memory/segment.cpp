@@ -30,18 +30,16 @@ constexpr std::size_t least_bytes = 16 * mebibyte;
                                                           what, std::strerror(errno)));
 }
 
-/// Of the addresses of this process, none if there is none.
-std::optional<std::size_t> address_limit() {
+/// The soft limit of this process for a resource of getrlimit(2), if it has one.
+std::optional<std::size_t> soft_limit(int resource) {
   struct rlimit limit = {};
-  if (getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return {};
+  if (getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return {};
   return std::size_t(limit.rlim_cur);
 }
 
 /// `ulimit -d` counts a private mapping whole, however little of it is used, and no shared one.
 int anonymous_mapping() {
-  rlimit limit{};
-  const bool limited = getrlimit(RLIMIT_DATA, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY;
-  return MAP_ANONYMOUS | (limited ? MAP_SHARED : MAP_PRIVATE);
+  return MAP_ANONYMOUS | (soft_limit(RLIMIT_DATA) ? MAP_SHARED : MAP_PRIVATE);
 }
 
 std::string mebibytes(std::size_t bytes) {
@@ -129,7 +127,7 @@ std::shared_ptr<Segment> Segment::open(const std::filesystem::path& file) {
 void Segment::back(std::size_t from, std::size_t to) {
   if (to > bytes_) {
     const std::string_view remedy =
-        address_limit()
+        soft_limit(RLIMIT_AS)
             ? "raise the limit of address space (ulimit -v unlimited) or use a smaller model"
             : "use a smaller model or a method that keeps fewer copies of it";
     throw base::Error(
@@ -181,7 +179,7 @@ std::size_t segment_bytes(int ranks) {
 }
 
 std::size_t within_limit(std::size_t bytes, int ranks) {
-  const auto limit = address_limit();
+  const auto limit = soft_limit(RLIMIT_AS);
   return limit ? within(*limit, bytes, ranks) : bytes;
 }
 
