@@ -181,7 +181,8 @@ def read_record(record: Path, case: Case, readings: list[tuple[float, float]]) -
     assert len(within) > 1, f"too few readings of /proc in the {end - begin:.2f} s of the steps"
     busy_cores = (within[-1][1] - within[0][1]) / (within[-1][0] - within[0][0])
     speed = sum(counts[case.settling:]) / (end - begin)
-    return {SPEED: speed, CPU: busy_cores / speed, PEAK: max(peaks), "losses": losses,
+    return {SPEED: speed, CPU: busy_cores / speed, "losses": losses,
+            **({PEAK: max(peaks)} if peaks else {}),  # early releases do not record it
             **{key: settings[key] for key in ("libtorch", "blas_kernel")}}
 
 
@@ -290,10 +291,12 @@ def answer(outcome: Result) -> str:
         lines = [(f"{shown(taken)} of the step time of '{baseline}'; at most "
                   f"{QUICKSTART_TARGET}: {verdict[taken['median'] <= QUICKSTART_TARGET]}")]
     if baseline:
-        memory = ratios[baseline][PEAK]["median"]
-        lines.append(f"{shown(ratios[baseline][SPEED])} times as fast as '{baseline}', with "
-                     f"{memory:.3f} of its peak memory; at most {MEMORY_TARGET}: "
-                     f"{verdict[memory <= MEMORY_TARGET]}")
+        against = ", which does not record its peak memory"
+        if PEAK in ratios[baseline]:
+            memory = ratios[baseline][PEAK]["median"]
+            against = (f", with {memory:.3f} of its peak memory; at most {MEMORY_TARGET}: "
+                       f"{verdict[memory <= MEMORY_TARGET]}")
+        lines.append(f"{shown(ratios[baseline][SPEED])} times as fast as '{baseline}'{against}")
     if "share" in outcome:
         lines.append(f"{100 * outcome['share']['median']:.0f} % of a core's matrix-product rate, "
                      f"which is {statistics.median(outcome['product_flops']) / 1e9:.0f} GFLOP/s")
