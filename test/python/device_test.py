@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import sys
+import types
 import unittest
 from typing import Any
 from unittest import mock
@@ -26,6 +27,11 @@ PROGRAM, DEVICE = sys.argv[-2:]
 del sys.argv[-2:]
 NAME = "privateuseone"
 torch.ops.load_library(DEVICE)
+if torch.__version__ >= "2":  # PyTorch 2 needs a name and a module for each kind of device.
+    torch.utils.rename_privateuse1_backend(NAME)
+    torch._register_device_module(NAME, types.SimpleNamespace(
+        is_available=lambda: True, is_initialized=lambda: True, device_count=lambda: 1,
+        current_device=lambda: 0, _is_in_bad_fork=lambda: False, manual_seed_all=lambda _: None))
 
 
 def on_the_device(rank: int, case: Case, closure: bool) -> Weights:

@@ -16,9 +16,11 @@
 #endif
 
 #include <cstddef>
+#include <cstdint>
 #include <mutex>
 #include <new>
 #include <optional>
+#include <span>
 
 namespace {
 
@@ -44,12 +46,11 @@ struct Block {
     if (begin == MAP_FAILED) throw std::bad_alloc();
     *static_cast<std::size_t*>(begin) = all;
     void* const data = static_cast<std::byte*>(begin) + page;
-    protect(data, PROT_NONE);
+    mprotect(data, all - page, PROT_NONE);
     return data;
   }
   static void* begin(void* data) { return static_cast<std::byte*>(data) - page; }
   static std::size_t bytes(void* data) { return *static_cast<std::size_t*>(begin(data)); }
-  static void protect(void* data, int how) { mprotect(data, bytes(data) - page, how); }
   static void free(void* data) { munmap(begin(data), bytes(data)); }
 };
 
@@ -81,21 +82,24 @@ class Opened {
  public:
   explicit Opened(const Tensor& tensor) : host(tensor) {
     if (tensor.device().type() != kind) return;
-    block_ = tensor.storage().data_ptr().get();
-    if (!block_) return;
-    Block::protect(block_, PROT_READ | PROT_WRITE);
+    auto* const data = static_cast<std::byte*>(tensor.storage().data_ptr().get());
+    if (!data) return;
+    // A storage that was cut from another one begins within a page.
+    const std::size_t offset = reinterpret_cast<std::uintptr_t>(data) % page;
+    pages_ = {data - offset, offset + tensor.storage().nbytes()};
+    mprotect(pages_.data(), pages_.size(), PROT_READ | PROT_WRITE);
     host = at::from_blob(tensor.data_ptr(), tensor.sizes(), tensor.strides(),
                          tensor.options().device(at::kCPU));
   }
   ~Opened() {
-    if (block_) Block::protect(block_, PROT_NONE);
+    if (!pages_.empty()) mprotect(pages_.data(), pages_.size(), PROT_NONE);
   }
   Opened(const Opened&) = delete;
 
   Tensor host;
 
  private:
-  void* block_ = nullptr;
+  std::span<std::byte> pages_;
 };
 
 Tensor copied_to_host(const Tensor& tensor) {
@@ -140,6 +144,14 @@ Tensor empty_strided(c10::IntArrayRef size, c10::IntArrayRef stride, Optional<at
 Tensor as_strided(const Tensor& tensor, c10::IntArrayRef size, c10::IntArrayRef stride,
                   Optional<int64_t> offset) {
   return at::native::as_strided_tensorimpl(tensor, size, stride, offset);
+}
+
+Tensor& set_storage(Tensor& tensor, c10::Storage storage) {
+  const auto count = static_cast<int64_t>(storage.nbytes() / tensor.itemsize());
+  tensor.unsafeGetTensorImpl()->set_storage_keep_dtype(std::move(storage));
+  tensor.unsafeGetTensorImpl()->set_storage_offset(0);
+  tensor.unsafeGetTensorImpl()->set_sizes_contiguous(c10::IntArrayRef(count));
+  return tensor;
 }
 
 void on_host(const c10::OperatorHandle& operation, torch::jit::Stack* stack) {
@@ -189,6 +201,7 @@ TORCH_LIBRARY_IMPL(aten, PrivateUse1, library) {
   library.impl("empty.memory_format", empty);
   library.impl("empty_strided", empty_strided);
   library.impl("as_strided", as_strided);
+  library.impl("set_.source_Storage", set_storage);
   library.impl("view", at::native::view);
   library.impl("_reshape_alias", at::native::_reshape_alias);
   library.impl("_copy_from", copy_from);
