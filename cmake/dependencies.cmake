@@ -26,11 +26,13 @@ if(PARAJOULE_CONDA OR
   # A new warning from another compiler or from newer libraries must not stop an installation.
   target_compile_options(ours INTERFACE -Wno-error)
 endif()
+# g++ collects its garbage from 128 MiB on, which marks the whole precompiled header again and again.
+target_compile_options(ours INTERFACE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=786432>)
 if(CMAKE_UNITY_BUILD)
   # g++ takes sources that are compiled together for headers, which should share no unnamed types.
   target_compile_options(ours INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
 endif()
-target_compile_definitions(ours INTERFACE TOML_HEADER_ONLY=1
+target_compile_definitions(ours INTERFACE TOML_HEADER_ONLY=0
                            "PARAJOULE_VERSION=\"${PROJECT_VERSION}\"")
 target_include_directories(ours INTERFACE ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(ours INTERFACE Threads::Threads)
@@ -126,18 +128,20 @@ add_library(statistics INTERFACE)
 target_include_directories(statistics SYSTEM INTERFACE ${BOOST_MATH_INCLUDE} ${EIGEN_INCLUDE})
 target_compile_definitions(statistics INTERFACE EIGEN_MPL2_ONLY BOOST_MATH_DISABLE_FLOAT128)
 
-# Pictures, for data/.
-find_package(JPEG REQUIRED)
-find_package(PNG REQUIRED)
+if(PARAJOULE_DATA)
+  # Pictures, for data/.
+  find_package(JPEG REQUIRED)
+  find_package(PNG REQUIRED)
 
-# Weather, for data/: Debian keeps HDF5's headers apart from those of its parallel builds.
-find_path(NETCDF_INCLUDE netcdf.h REQUIRED)
-find_library(NETCDF_LIBRARY netcdf REQUIRED)
-find_path(HDF5_INCLUDE hdf5.h PATH_SUFFIXES hdf5/serial REQUIRED)
-find_library(HDF5_LIBRARY NAMES hdf5_serial hdf5 REQUIRED)
-add_library(weather_formats INTERFACE)
-target_include_directories(weather_formats SYSTEM INTERFACE ${NETCDF_INCLUDE} ${HDF5_INCLUDE})
-target_link_libraries(weather_formats INTERFACE ${NETCDF_LIBRARY} ${HDF5_LIBRARY})
+  # Weather, for data/: Debian keeps HDF5's headers apart from those of its parallel builds.
+  find_path(NETCDF_INCLUDE netcdf.h REQUIRED)
+  find_library(NETCDF_LIBRARY netcdf REQUIRED)
+  find_path(HDF5_INCLUDE hdf5.h PATH_SUFFIXES hdf5/serial REQUIRED)
+  find_library(HDF5_LIBRARY NAMES hdf5_serial hdf5 REQUIRED)
+  add_library(weather_formats INTERFACE)
+  target_include_directories(weather_formats SYSTEM INTERFACE ${NETCDF_INCLUDE} ${HDF5_INCLUDE})
+  target_link_libraries(weather_formats INTERFACE ${NETCDF_LIBRARY} ${HDF5_LIBRARY})
+endif()
 
 if(PARAJOULE_TESTS)
   find_package(GTest REQUIRED)

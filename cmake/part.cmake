@@ -1,33 +1,33 @@
 # part(comm FILES threads.cpp USES base TESTS threads_test.cpp): one folder, one library, one test
 # program. Files are listed, so a half-added one does not build silently. Tests find files they read
 # in the folder PARAJOULE_SOURCE of where/PARAJOULE_SOURCE.h.
-#   FAST          for what computes: it is optimised in full, and its tests a little; other tests not
-#                 at all. Under a sanitizer it is optimised a little, and all else not at all
+#   FAST          the files that compute. They are optimised in full, FILES a little, and tests not at
+#                 all. Under a sanitizer only these are optimised, a little
 #   TORCH         gives libtorch and its precompiled header
 #   LINKS         what is not ours
 #   SEQUENTIAL    nothing in the folder starts a thread, so the thread sanitizer could find nothing
 #   NO_THREADS    the same of some of the TESTS
 #   LONG          a filter for those of the TESTS that run in the long stage stress instead
-#   RELEASE_TESTS tests for the release build only: of vectorised loops, which only it has in all their
-#                 versions, and Monte Carlo trials, which take twenty times as long under a sanitizer
+#   RELEASE_TESTS tests that the sanitizers leave out, such as Monte Carlo trials, which would take twenty
+#                 times as long
 function(part name)
-  cmake_parse_arguments(PARSE_ARGV 1 part "FAST;TORCH;SEQUENTIAL" "LONG"
-    "FILES;USES;LINKS;TESTS;NO_THREADS;RELEASE_TESTS")
+  cmake_parse_arguments(PARSE_ARGV 1 part "TORCH;SEQUENTIAL" "LONG"
+    "FILES;FAST;USES;LINKS;TESTS;NO_THREADS;RELEASE_TESTS")
   set(links ours ${part_USES} ${part_LINKS})
   if(part_TORCH)
     list(APPEND links torch_libraries)
   endif()
+  set(fast_objects "")
+  if(part_FAST)
+    add_library(${name}_fast OBJECT ${part_FAST})
+    target_link_libraries(${name}_fast ${links})
+    usual_headers(${name}_fast fast_headers $<$<CONFIG:Release>:-O3> $<$<CONFIG:RelWithDebInfo>:-O1>)
+    set(fast_objects $<TARGET_OBJECTS:${name}_fast>)
+  endif()
+  add_library(${name} STATIC ${part_FILES} ${fast_objects})
+  target_link_libraries(${name} PUBLIC ${links})
   if(part_FILES)
-    add_library(${name} STATIC ${part_FILES})
-    target_link_libraries(${name} PUBLIC ${links})
-    if(part_FAST)  # headers compiled with less optimisation do not fit
-      target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O3> $<$<CONFIG:RelWithDebInfo>:-O1>)
-    else()
-      part_headers(${name} "${part_TORCH}")
-    endif()
-  else()
-    add_library(${name} INTERFACE)
-    target_link_libraries(${name} INTERFACE ${links})
+    part_headers(${name} "${part_TORCH}")
   endif()
   if(PARAJOULE_SANITIZE STREQUAL "thread")
     list(REMOVE_ITEM part_TESTS "" ${part_NO_THREADS})
@@ -37,9 +37,6 @@ function(part name)
   endif()
   if(part_TESTS AND PARAJOULE_TESTS)
     part_tests(${name}_test ${part_TESTS})
-    if(NOT part_TORCH AND NOT mpi IN_LIST part_LINKS)
-      left_to_asan(${name}_test)
-    endif()
   endif()
   if(part_RELEASE_TESTS AND PARAJOULE_TESTS AND NOT PARAJOULE_SANITIZE)
     part_tests(${name}_release_test ${part_RELEASE_TESTS})
@@ -62,34 +59,20 @@ function(part_tests program)
     FAIL_REGULAR_EXPRESSION "Running 0 tests|  SKIPPED ")
 endfunction()
 
-# left_to_asan(TEST...): `./check` runs these tests only under the address sanitizer. In other builds
-# they have the label `asan`, and a test program of the same name is built by the target `unit_tests`
-# and not by `all`.
-function(left_to_asan)
-  if(PARAJOULE_SANITIZE)
-    return()
-  endif()
-  set_property(TEST ${ARGN} APPEND PROPERTY LABELS asan)
-  foreach(test IN LISTS ARGN)
-    if(TARGET ${test})
-      built_on_demand(${test})
-    endif()
-  endforeach()
-endfunction()
-
-function(built_on_demand program)
+# only_for_stress(PROGRAM): the target `stress_tests` builds it, and `all` does not.
+function(only_for_stress program)
   set_target_properties(${program} PROPERTIES EXCLUDE_FROM_ALL ON)
-  if(NOT TARGET unit_tests)
-    add_custom_target(unit_tests)
+  if(NOT TARGET stress_tests)
+    add_custom_target(stress_tests)
   endif()
-  add_dependencies(unit_tests ${program})
+  add_dependencies(stress_tests ${program})
 endfunction()
 
 # unit_tests(comm_test comm): the tests of a program, with a label. All have one process: starting one
 # takes longer than most tests, under a sanitizer and with libtorch far longer. Those that need no
 # whole command also have the label `library_tests`, and are built by the target of that name.
 function(unit_tests program label)
-  if(NOT label MATCHES "^(cli|launch)$")
+  if(NOT label MATCHES "^(commands|launch)$")
     if(NOT TARGET library_tests)
       add_custom_target(library_tests)
     endif()
@@ -122,13 +105,13 @@ function(where target name path)
 endfunction()
 
 # Headers that take long to compile are compiled once: torch's for what uses torch, Google Test's for
-# other test programs, the usual ones of the standard library and fmt for the rest. All that uses
-# torch, with its tests, is built by the target `with_torch`. A third argument that is true stands for
-# a test that computes.
+# other test programs, the usual ones of the standard library, fmt and JSON for the rest. All that uses
+# torch, with its tests, is built by the target `with_torch`. Further arguments mark a test that
+# computes, which is optimised a little under a sanitizer.
 function(part_headers target torch)
   get_target_property(type ${target} TYPE)
   if(torch)
-    precompiled(${target} torch_header torch_libraries <torch/torch.h>)
+    precompiled(${target} torch_header torch_libraries <torch/torch.h> ${usual_includes})
     if(NOT TARGET with_torch)
       add_custom_target(with_torch)
     endif()
@@ -136,12 +119,11 @@ function(part_headers target torch)
   elseif(type MATCHES "EXECUTABLE|OBJECT_LIBRARY")
     set(header test_header)
     set(optimisation -O0)
-    if(ARGN)
+    if(ARGN AND PARAJOULE_SANITIZE)
       set(header computing_test_header)
-      set(optimisation $<$<NOT:$<CONFIG:Debug>>:-O1>)
+      set(optimisation -O1)
     endif()
-    precompiled(${target} ${header} GTest::gmock <gmock/gmock.h> <gtest/gtest.h> <chrono>
-      <filesystem> <fstream> <random> <thread> <fmt/format.h>)
+    precompiled(${target} ${header} GTest::gmock <gmock/gmock.h> <gtest/gtest.h> ${usual_includes})
     foreach(user ${header} ${target})
       target_compile_options(${user} PRIVATE ${optimisation})
     endforeach()
@@ -155,11 +137,21 @@ function(part_headers target torch)
   endif()
 endfunction()
 
+set(usual_includes <algorithm> <charconv> <chrono> <cmath> <condition_variable> <deque> <filesystem>
+  <fstream> <functional> <iostream> <map> <memory> <mutex> <numeric> <optional> <random> <set> <span>
+  <sstream> <string> <thread> <variant> <vector> <fmt/format.h> <fmt/ranges.h> <nlohmann/json.hpp>)
+
+# usual_headers(TARGET [NAME OPTION...]): a precompiled header fits only one level of optimisation, so
+# other OPTIONs need a header of another NAME.
 function(usual_headers target)
-  precompiled(${target} usual_headers "" <algorithm> <chrono> <filesystem> <fstream> <functional>
-    <iostream> <map> <memory> <optional> <set> <span> <sstream> <string> <variant> <vector>
-    <fmt/format.h> <fmt/ranges.h>)
-  target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds>)
+  set(header usual_headers)
+  if(ARGN)
+    list(POP_FRONT ARGN header)
+  endif()
+  precompiled(${target} ${header} "" ${usual_includes})
+  foreach(user ${header} ${target})
+    target_compile_options(${user} PRIVATE ${ARGN} $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds>)
+  endforeach()
 endfunction()
 
 # precompiled(TARGET NAME LINKS HEADER...): TARGET takes the headers from the target NAME.
@@ -183,7 +175,8 @@ endfunction()
 
 # mpi_test(comm_mpi_test RANKS 2 3 4 FILES mpi_test.cpp USES comm_mpi): one test program, which calls
 # MPI_Init in a `main` of its own, started under mpirun once for each number of ranks, and once more
-# with each of ARGUMENTS. TIMEOUT is in seconds. Labelled with the folder's name, `mpi` and LABELS.
+# with each of ARGUMENTS. Those are left to the stage stress, except with the first of RANKS. TIMEOUT
+# is in seconds. Labelled with the folder's name, `mpi` and LABELS.
 function(mpi_test name)
   cmake_parse_arguments(PARSE_ARGV 1 test "" "TIMEOUT" "RANKS;FILES;USES;ARGUMENTS;LABELS")
   if(NOT PARAJOULE_TESTS OR NOT PARAJOULE_MPI)
@@ -193,21 +186,25 @@ function(mpi_test name)
   set(PARAJOULE_MPIRUN_OPTIONS --oversubscribe --bind-to none CACHE STRING
     "how the tests call mpirun; MPICH's does not know --oversubscribe")
   if(NOT test_TIMEOUT)
-    set(test_TIMEOUT 60)
+    set(test_TIMEOUT 180)
   endif()
   add_executable(${name} ${test_FILES})
   target_link_libraries(${name} ours mpi ${test_USES} GTest::gmock GTest::gtest)
   part_headers(${name} "" TRUE)
   get_filename_component(folder ${CMAKE_CURRENT_SOURCE_DIR} NAME)
-  set(labels ${folder} mpi ${test_LABELS})
+  list(GET test_RANKS 0 first)
   foreach(ranks IN LISTS test_RANKS)
     foreach(argument IN ITEMS "" LISTS test_ARGUMENTS)
+      set(labels ${folder} mpi ${test_LABELS})
+      if(argument AND NOT ranks EQUAL first)
+        list(APPEND labels stress)
+      endif()
       string(MAKE_C_IDENTIFIER "${argument}" words)
       set(test ${name}.${ranks}_ranks${words})
       add_test(NAME ${test} COMMAND ${PARAJOULE_MPIRUN} ${PARAJOULE_MPIRUN_OPTIONS} -n ${ranks}
         $<TARGET_FILE:${name}> ${argument})
       set_tests_properties(${test} PROPERTIES
-        PROCESSORS ${ranks} TIMEOUT ${test_TIMEOUT} LABELS "${labels}"
+        TIMEOUT ${test_TIMEOUT} LABELS "${labels}"
         ENVIRONMENT "OMPI_ALLOW_RUN_AS_ROOT=1;OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1")
     endforeach()
   endforeach()

@@ -7,8 +7,8 @@ function(program_packages result)
   set(lacks "")
   foreach(header sqlite3.h minizip/unzip.h expat.h zlib.h toml++/toml.h CLI/App.hpp
       boost/context/detail/fcontext.hpp boost/math/distributions/non_central_t.hpp
-      eigen3/Eigen/Dense jpeglib.h png.h netcdf.h hdf5.h fmt/format.h nlohmann/json.hpp)
-    find_path(found ${header} PATH_SUFFIXES hdf5/serial NO_CACHE)
+      eigen3/Eigen/Dense fmt/format.h nlohmann/json.hpp)
+    find_path(found ${header} NO_CACHE)
     if(NOT found)
       list(APPEND lacks ${header})
     endif()

@@ -1,9 +1,8 @@
 # Tests that need several folders. A folder's own tests lie beside its code.
 
-# joined_test(NAME FILES ... USES ... [TORCH|RELEASE]): a test program of parts that do not know each
-# other. RELEASE is for one that `./check` runs in the release build too.
+# joined_test(NAME FILES ... USES ... [TORCH]): a test program of parts that do not know each other.
 function(joined_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 test "TORCH;RELEASE" "" "FILES;USES")
+  cmake_parse_arguments(PARSE_ARGV 1 test "TORCH" "" "FILES;USES")
   if(test_TORCH AND NOT PARAJOULE_TRAIN)
     return()
   endif()
@@ -16,9 +15,6 @@ function(joined_test name)
   endif()
   part_headers(${name} "${test_TORCH}" TRUE)
   unit_tests(${name} ${label})
-  if(NOT test_TORCH AND NOT test_RELEASE)
-    left_to_asan(${name})
-  endif()
 endfunction()
 
 joined_test(optimizers_torch_test FILES optimizers_torch_test.cpp USES optimize TORCH)
@@ -33,7 +29,7 @@ if(NOT PARAJOULE_SANITIZE STREQUAL "thread")
   where(predictions_test PARAJOULE_SOURCE ${PROJECT_SOURCE_DIR})
 endif()
 
-joined_test(old_glibc_test FILES old_glibc_test.cpp RELEASE)
+joined_test(old_glibc_test FILES old_glibc_test.cpp)
 light(old_glibc_test)
 
 # The check that only methods name a method has to know all of them.
@@ -56,7 +52,7 @@ stress(cluster comm_cluster_test "Cluster.*")
 stress(sampler meter_test "Sampler.*:Live.*")
 stress(record store_test "Record.*:*Killed.*:Reader.*")
 # Sweeps that are killed at ten moments; the tests of every day have two.
-add_test(NAME stress.sweep COMMAND cli_test --gtest_filter=SweepStress.*)
+add_test(NAME stress.sweep COMMAND commands_test --gtest_filter=SweepStress.*)
 set_tests_properties(stress.sweep PROPERTIES LABELS stress PROCESSORS 2 TIMEOUT 240 ENVIRONMENT KILLS=10)
 
 find_program(PARAJOULE_PYTHON python3 REQUIRED)

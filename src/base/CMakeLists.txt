@@ -1,17 +1,18 @@
 if(PARAJOULE_PROGRAM)  # the libraries for other programs read no such files
-  set(toml toml.cpp toml_string.cpp toml_table.cpp)
+  set(toml toml.cpp toml_library.cpp toml_string.cpp toml_table.cpp)
 endif()
 # Compiled one by one, so that a library for other programs links only those that it calls.
-set(system archive_views.cpp descriptor.cpp isolated.cpp packaged.cpp process.cpp shared_library.cpp)
-set_source_files_properties(${system} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set(system archive_views.cpp descriptor.cpp isolated.cpp json.cpp packaged.cpp process.cpp
+  shared_library.cpp)
+set_source_files_properties(${system} toml_library.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 set_property(SOURCE packaged.cpp PROPERTY COMPILE_DEFINITIONS "PARAJOULE_CONDA=\"${PARAJOULE_CONDA}\"")
-part(base FAST SEQUENTIAL
-  FILES archive.cpp disguise.cpp encoding.cpp environment.cpp error.cpp host_cast.cpp host_elements.cpp host_operations.cpp
-    loops.cpp nearest.cpp option_text.cpp plain_file.cpp public_names.cpp seed.cpp settings.cpp shell.cpp text.cpp ${toml} vector.cpp ${system}
+part(base SEQUENTIAL
+  FILES archive.cpp disguise.cpp encoding.cpp environment.cpp error.cpp
+    nearest.cpp option_text.cpp plain_file.cpp public_names.cpp settings.cpp shell.cpp text.cpp ${toml} vector.cpp ${system}
+  FAST host_cast.cpp host_elements.cpp host_operations.cpp loops.cpp seed.cpp
   LINKS ${CMAKE_DL_LIBS}
   TESTS archive_test.cpp disguise_test.cpp encoding_test.cpp error_test.cpp host_operations_test.cpp narrow_test.cpp
     nearest_test.cpp plain_file_test.cpp quantity_test.cpp seed_test.cpp settings_test.cpp shell_test.cpp text_test.cpp
     toml_test.cpp vector_test.cpp fnv_test.cpp public_names_test.cpp
-    isolated_test.cpp packaged_test.cpp process_test.cpp shared_library_test.cpp
-  RELEASE_TESTS host_operations_test.cpp)
+    isolated_test.cpp packaged_test.cpp process_test.cpp shared_library_test.cpp)
 fuzz(settings FILE testing/settings_fuzz.cpp USES base)

@@ -13,6 +13,11 @@ if(PARAJOULE_TRAIN)
   target_link_options(gpu_numbers_test PRIVATE
     LINKER:--wrap=_ZNK9parajoule4comm4cuda5Event5blockERKNS1_6StreamE
     LINKER:--wrap=_ZNK9parajoule4comm4cuda5Event4waitEv)
+  if(PARAJOULE_TORCH)  # The test names each wait for an event by its line.
+    target_compile_options(torch_libraries INTERFACE -g1)
+    target_compile_options(comm_gpu PRIVATE -g1)
+    set_target_properties(comm_gpu nn_fast PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+  endif()
   # The linker wraps only calls from one object file to another.
   set_source_files_properties(${PROJECT_SOURCE_DIR}/src/parallel/comm/gpu/cuda.cpp
     TARGET_DIRECTORY comm_gpu PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

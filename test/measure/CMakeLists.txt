@@ -12,7 +12,6 @@ set(cases
   conversions stopped_while_idle scontrol killed_keeper
   unreadable_meter one_machine mpiexec
   power_cap lost_cap refused_cap killed_with_cap killed_guard tasks_with_cap)
-set(with_sanitizers ${cases})
 if(PARAJOULE_TRAIN)
   list(APPEND cases mpirun aborted)
 endif()
@@ -30,5 +29,3 @@ foreach(case IN LISTS cases)
   set_tests_properties(measure.${case} PROPERTIES LABELS measure TIMEOUT 120
     ENVIRONMENT NVML_STUB=$<TARGET_FILE:nvml_stub>)
 endforeach()
-list(TRANSFORM with_sanitizers PREPEND measure.)
-left_to_asan(${with_sanitizers})

@@ -29,7 +29,6 @@ if(PARAJOULE_TESTS)
   add_test(NAME no_lost_update_test COMMAND no_lost_update_test --gtest_filter=*.InFiveSeconds)
   add_test(NAME no_lost_update_long_test COMMAND no_lost_update_test --gtest_filter=*Exchanges)
   set_tests_properties(no_lost_update_test PROPERTIES LABELS library_tests TIMEOUT 300)
-  left_to_asan(no_lost_update_test)
   set_tests_properties(no_lost_update_long_test PROPERTIES LABELS stress TIMEOUT 1800)
 endif()
 

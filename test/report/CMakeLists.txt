@@ -9,7 +9,6 @@ function(report_cases script)
     add_test(NAME report.${case}
       COMMAND ${command} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
     set_tests_properties(report.${case} PROPERTIES LABELS report TIMEOUT 120)
-    left_to_asan(report.${case})
   endforeach()
 endfunction()
 

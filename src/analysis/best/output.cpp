@@ -5,9 +5,9 @@
 #include <sstream>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "analysis/simulate/output.h"
+#include "base/json.h"
 #include "metering/store/stages.h"
 
 namespace parajoule::best {
@@ -257,7 +257,7 @@ std::string Answer::json() const {
     if (limits.devices) json["limits"]["devices"] = *limits.devices;
     if (limits.servers) json["limits"]["servers"] = *limits.servers;
   }
-  return json.dump(2, ' ', false, Json::error_handler_t::replace) + '\n';
+  return base::json_text(json, 2) + '\n';
 }
 
 }  // namespace parajoule::best

@@ -6,11 +6,11 @@
 #include <map>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "analysis/importers/sensors.h"
 #include "analysis/importers/text.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "metering/store/utf8.h"
 
@@ -139,7 +139,7 @@ class Training {
   }
 
   void event(std::string_view text) {
-    const auto json = nlohmann::json::parse(text, nullptr, false);
+    const auto json = base::parse_json(text);
     if (json.is_discarded() || !json.is_object() || !json.contains("key") ||
         !json["key"].is_string())
       return bad("is not an event in JSON");

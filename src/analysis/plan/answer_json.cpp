@@ -1,8 +1,7 @@
 #include <algorithm>
 
-#include <nlohmann/json.hpp>
-
 #include "analysis/plan/answer.h"
+#include "base/json.h"
 
 namespace parajoule::plan {
 namespace {
@@ -77,7 +76,7 @@ std::string answer_json(const Answer& answer, const Starts& starts) {
                    {"per_kwh", start->mean},
                    {"per_kwh_at_once", or_null(start->at_once)}};
   }
-  return all.dump(2, ' ', false, json::error_handler_t::replace) + "\n";
+  return base::json_text(all, 2) + "\n";
 }
 
 }  // namespace parajoule::plan

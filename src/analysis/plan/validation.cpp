@@ -4,13 +4,13 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "analysis/metrics/run_account.h"
 #include "analysis/plan/interval.h"
 #include "analysis/plan/kept.h"
 #include "analysis/summary/whole_training.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/public_names.h"
 #include "metering/measure/account.h"
 #include "metering/store/folder.h"
@@ -228,7 +228,7 @@ std::string validation_json(const Validation& validation) {
                             {"predicted_joules", json_of(run.predicted.joules)},
                             {"joules", run.energy ? json(run.energy->value) : json(nullptr)},
                             {"label", energy::name_of(run.predicted.label)}});
-  return text.dump(2, ' ', false, json::error_handler_t::replace) + "\n";
+  return base::json_text(text, 2) + "\n";
 }
 
 }  // namespace parajoule::plan

@@ -3,9 +3,8 @@
 #include <cmath>
 #include <ostream>
 
-#include <nlohmann/json.hpp>
-
 #include "analysis/report/decimal.h"
+#include "base/json.h"
 
 namespace parajoule::report {
 namespace {
@@ -87,7 +86,7 @@ void write_json(const Page& page, std::ostream& out) {
                     {"not_supported", page.not_supported},
                     {"sections", std::move(sections)}};
   // Names out of files may hold any bytes.
-  out << all.dump(1, ' ', false, Json::error_handler_t::replace) << '\n';
+  out << base::json_text(all, 1) << '\n';
 }
 
 }  // namespace parajoule::report

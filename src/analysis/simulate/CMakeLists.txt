@@ -1,4 +1,4 @@
-part(simulate FAST SEQUENTIAL
+part(simulate SEQUENTIAL
   FILES blocks.cpp bounds.cpp links.cpp machine.cpp output.cpp plan.cpp profile_file.cpp rehearsal.cpp rounds.cpp
     block_times.cpp limits.cpp peak_memory.cpp whole_run.cpp why.cpp worker.cpp
   USES base layout optimize comm methods virtual_time store terminal

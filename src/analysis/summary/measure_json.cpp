@@ -2,10 +2,9 @@
 
 #include <cmath>
 
-#include <nlohmann/json.hpp>
-
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/training.h"
+#include "base/json.h"
 #include "metering/meter/source.h"
 #include "metering/store/tables.h"
 
@@ -205,7 +204,7 @@ std::string measure_json(const measure::Account& account, const Conversions& con
       {"conversions", conversions_of(account, conversions)},
       {"settings", settings_of(account)},
       {"notes", notes_of(account)}};
-  return all.dump(2, ' ', false, json::error_handler_t::replace) + "\n";
+  return base::json_text(all, 2) + "\n";
 }
 
 }  // namespace parajoule::summary

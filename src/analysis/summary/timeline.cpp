@@ -5,8 +5,8 @@
 #include <optional>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
+#include "base/json.h"
 #include "metering/store/stages.h"
 #include "metering/store/tables.h"
 
@@ -20,9 +20,7 @@ constexpr int first_node = 100'000'000;
 
 double microseconds(base::Seconds moment) { return moment.count() * 1e6; }
 
-std::string quoted(std::string_view text) {
-  return Json(text).dump(-1, ' ', false, Json::error_handler_t::replace);
-}
+std::string quoted(std::string_view text) { return base::json_text(Json(text)); }
 
 }  // namespace
 

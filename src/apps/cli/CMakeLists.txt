@@ -1,33 +1,29 @@
-# Commands change often: fewer are compiled together.
-if(NOT PARAJOULE_SANITIZE)
-  set(CMAKE_UNITY_BUILD_BATCH_SIZE 5)
-endif()
-
-# What commands share, and both executables use: the linker takes from it what each one needs.
+# What `parajoule` shares with parajoule-train and parajoule-hosts.
 part(cli
-  FILES doctor_cluster.cpp doctor_machine.cpp doctor_meters.cpp doctor_programs.cpp doctor_text.cpp
-    listing.cpp measure_options.cpp measure_output.cpp notation.cpp other_meters.cpp patient.cpp
-    runs.cpp runs_compare.cpp sensed.cpp sensors_json.cpp sensors_text.cpp sweep_ask.cpp
-    sweep_here.cpp sweep_jobs.cpp sweep_record.cpp sweep_rest.cpp sweep_run.cpp
-    tracing.cpp
-  USES metrics base comm energy trace experiment importers launch measure meter optimize plan report serve summary
-    store methods study tables terminal
-  TESTS doctor_test.cpp measure_test.cpp other_meters_test.cpp 
-    runs_test.cpp sensors_test.cpp sweep_test.cpp)
-hides_programs(cli_test)
+  FILES listing.cpp other_meters.cpp sweep_ask.cpp sweep_here.cpp sweep_jobs.cpp sweep_placement.cpp
+    sweep_record.cpp sweep_rest.cpp sweep_run.cpp sweep_study.cpp tracing.cpp
+  USES base comm energy experiment launch measure meter methods metrics optimize store study summary
+    terminal trace)
 
-# A whole sweep, for bin/parajoule and parajoule-hosts.
-part(cli_sweep FILES sweep_placement.cpp sweep_study.cpp USES cli)
+# The commands of `parajoule`. Every translation unit that uses CLI11 compiles all of it, so they are one.
+part(commands
+  FILES command_line.cpp data.cpp doctor.cpp doctor_cluster.cpp doctor_machine.cpp doctor_meters.cpp
+    doctor_programs.cpp doctor_text.cpp forecast.cpp import.cpp inference.cpp installed_files.cpp
+    machine.cpp measure.cpp measure_options.cpp measure_output.cpp models.cpp notation.cpp patient.cpp
+    pipelines.cpp plan.cpp plan_options.cpp plan_pilots.cpp rehearsal_request.cpp rehearsal_wishes.cpp
+    rehearse.cpp report.cpp runs.cpp runs_compare.cpp sensed.cpp sensors.cpp sensors_json.cpp
+    sensors_text.cpp serve.cpp simulate_best.cpp sweep.cpp trace.cpp train.cpp
+  USES best cli importers plan report schedule serve simulate tables
+  TESTS doctor_test.cpp measure_test.cpp other_meters_test.cpp runs_test.cpp sensors_test.cpp
+    sweep_test.cpp)
+set_target_properties(commands PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
+hides_programs(commands_test)
 
 # bin/parajoule: neither torch nor MPI.
-add_executable(parajoule data.cpp doctor.cpp forecast.cpp import.cpp machine.cpp main.cpp measure.cpp
-  models.cpp plan.cpp plan_pilots.cpp rehearsal_request.cpp rehearse.cpp report.cpp
-  sensors.cpp serve.cpp sweep.cpp trace.cpp train.cpp inference.cpp pipelines.cpp installed_files.cpp
-  simulate_best.cpp rehearsal_wishes.cpp)
-target_link_libraries(parajoule cli cli_sweep schedule simulate best)
+add_executable(parajoule main.cpp)
+target_link_libraries(parajoule commands)
 usual_headers(parajoule)
 light(parajoule)
-target_compile_definitions(parajoule PRIVATE PARAJOULE_VERSION="${PROJECT_VERSION}")
 set_target_properties(parajoule PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 install(TARGETS parajoule DESTINATION bin)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/models ${PROJECT_SOURCE_DIR}/machines ${PROJECT_SOURCE_DIR}/published DESTINATION share/parajoule)
@@ -38,6 +34,7 @@ if(PARAJOULE_TESTS)
   add_executable(fake_train ${PROJECT_SOURCE_DIR}/test/fake/fake_run.cpp
     ${PROJECT_SOURCE_DIR}/test/fake/fake_train.cpp)
   target_link_libraries(fake_train cli)
+  usual_headers(fake_train)
   # Copied: two programs of one name would be one target to ninja.
   add_custom_command(OUTPUT ${fake}/bin/parajoule ${fake}/libexec/parajoule/parajoule-train
     DEPENDS parajoule fake_train
@@ -47,10 +44,10 @@ if(PARAJOULE_TESTS)
       ${fake}/libexec/parajoule/parajoule-train)
   add_custom_target(launcher_with_fake DEPENDS ${fake}/bin/parajoule
     ${fake}/libexec/parajoule/parajoule-train)
-  foreach(tests cli_test launch_test)
+  foreach(tests commands_test launch_test)
     add_dependencies(${tests} launcher_with_fake)
     where(${tests} PARAJOULE_WITH_FAKE ${fake}/bin/parajoule)
   endforeach()
-  add_dependencies(cli_test nvml_stub)
-  where(cli_test NVML_STUB $<TARGET_FILE:nvml_stub>)
+  add_dependencies(commands_test nvml_stub)
+  where(commands_test NVML_STUB $<TARGET_FILE:nvml_stub>)
 endif()

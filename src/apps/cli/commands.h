@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include <CLI/App.hpp>
+#include <CLI/CLI.hpp>
 
 namespace parajoule::cli {
 
@@ -15,7 +15,6 @@ using Chosen = std::function<int()>;
 
 // Each adds a command to `app`, which puts what it does into `chosen` when it is called.
 void add_train(CLI::App& app, Chosen& chosen);
-void add_listings(CLI::App& app, Chosen& chosen);  ///< methods, allreduce, optimizers
 void add_models(CLI::App& app, Chosen& chosen);
 void add_pipelines(CLI::App& app, Chosen& chosen);
 void add_evaluate(CLI::App& app, Chosen& chosen);

@@ -1,9 +1,9 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "apps/cli/doctor.h"
+#include "base/json.h"
 
 namespace parajoule::cli {
 
@@ -28,9 +28,7 @@ std::ptrdiff_t count(const Findings& findings, State state) {
   return std::ranges::count(findings, state, &Finding::state);
 }
 
-std::string dumped(const ordered_json& json) {
-  return json.dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
-}
+std::string dumped(const ordered_json& json) { return base::json_text(json, 1) + "\n"; }
 
 }  // namespace
 

@@ -1,8 +1,6 @@
 #include "apps/cli/listing.h"
 
 #include <algorithm>
-#include <iostream>
-#include <memory>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -10,14 +8,11 @@
 #include "base/error.h"
 #include "base/nearest.h"
 #include "base/public_names.h"
-#include "runs/launch/exit_status.h"
 #include "training/experiment/alternatives.h"
 #include "training/experiment/example.h"
 
 namespace parajoule::cli {
-namespace {
 
-/// What `parajoule COMMAND [NAME]` prints of the choice `key`.
 std::string listed(std::string_view command, std::string_view key, const std::string& name) {
   const experiment::Vocabulary all{.choices = experiment::method_choices(), .recipes = {}};
   const std::vector<experiment::Alternative>& entries = all.choice(key)->alternatives;
@@ -30,8 +25,6 @@ std::string listed(std::string_view command, std::string_view key, const std::st
   throw base::Error(base::Fault::usage,
                     fmt::format("{} {}: no such name{}", command, name, base::hint(name, names)));
 }
-
-}  // namespace
 
 std::string list_of(const std::vector<experiment::Alternative>& entries) {
   std::size_t width = 0;
@@ -51,24 +44,6 @@ std::string explained(const experiment::Alternative& entry, std::string_view key
   text += fmt::format("\n[{}]\n", entry.name);
   for (const base::Option& option : entry.options) text += experiment::explained(option);
   return text;
-}
-
-void add_listings(CLI::App& app, Chosen& chosen) {
-  const auto add = [&](const char* word, const char* key, std::string_view what) {
-    auto* command = app.add_subcommand(word, fmt::format("list {}, or one with its options", what));
-    auto name = std::make_shared<std::string>();
-    command->add_option("name", *name, "explain this one")->type_name("NAME");
-    command->callback([word, key, name, &chosen] {
-      chosen = [word, key, name] {
-        std::cout << listed(word, key, *name);
-        return int(launch::done);
-      };
-    });
-  };
-  add("methods", "strategy", "the methods of parallel training");
-  add("allreduce", "sum", "the all-reduce algorithms");
-  add("compressions", "compression", "the compressions");
-  add("optimizers", "optimizer", "the optimizers");
 }
 
 }  // namespace parajoule::cli

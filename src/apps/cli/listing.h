@@ -6,10 +6,12 @@
 #include <string_view>
 #include <vector>
 
-#include "apps/cli/commands.h"
 #include "training/experiment/keys.h"
 
 namespace parajoule::cli {
+
+/// What `parajoule COMMAND [NAME]` prints of the choice `key`.
+std::string listed(std::string_view command, std::string_view key, const std::string& name);
 
 /// All entries, a line each.
 std::string list_of(const std::vector<experiment::Alternative>& entries);

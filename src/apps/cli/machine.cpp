@@ -10,7 +10,7 @@
 #include <fmt/ranges.h>
 
 #include "apps/cli/commands.h"
-#include "apps/cli/other_meters.h"
+#include "apps/cli/measure_options.h"
 #include "base/error.h"
 #include "runs/launch/process.h"
 #include "runs/terminal/number_range.h"

@@ -5,10 +5,6 @@
 #include <memory>
 #include <string_view>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
-
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
 #include "apps/cli/measure_output.h"

@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 
 #include "analysis/plan/kept.h"
-#include "analysis/plan/options.h"
 #include "analysis/summary/measure_parts.h"
+#include "apps/cli/plan_options.h"
 #include "base/error.h"
 #include "base/shell.h"
 #include "metering/store/folder.h"
@@ -106,6 +106,24 @@ void add_torch_settings(const MeasureArguments& arguments, std::vector<store::Se
 
 }  // namespace
 
+void add_other_meters(CLI::App& app, OtherMeters& meters, WallFiles wall) {
+  app.add_option("--meters", meters.file,
+                 "file that lists meters outside this machine (default: PARAJOULE_METERS)")
+      ->type_name("FILE");
+  app.add_option("--redfish", meters.redfish,
+                 "address of this node's management controller, which may meter the node")
+      ->type_name("ADDRESS");
+  app.add_option("--credentials", meters.credentials,
+                 "file with its user and password, of mode 0600")
+      ->type_name("FILE");
+  if (wall == WallFiles::taken)
+    app.add_option("--wall", meters.wall,
+                   "log of a wall meter, added to the record by time when the run ends")
+        ->type_name("FILE")
+        ->expected(1)
+        ->take_all();
+}
+
 void add_options(CLI::App& app, MeasureArguments& arguments) {
   const auto add = [&](const char* option, std::string& to, const char* type, const char* help) {
     app.add_option(option, to, help)->type_name(type);
@@ -140,7 +158,7 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
       "also report CO2, at this many grams per kWh, or by a table of them by the hour");
   add("--price", arguments.tariffs.price, "MONEY|FILE",
       "also report the cost, at this price per kWh, or by a table of prices by the hour");
-  plan::add_table_options(app, arguments.tariffs);
+  add_table_options(app, arguments.tariffs);
   add_notation(app, arguments.notation);
   add_other_meters(app, arguments.meters, WallFiles::taken);
 }

@@ -8,10 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include <CLI/App.hpp>
-
 #include "analysis/plan/tariff.h"
 #include "analysis/summary/measure_text.h"
+#include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
 #include "apps/cli/other_meters.h"
 #include "base/quantity.h"
@@ -40,6 +39,10 @@ struct MeasureArguments {
   NotationArguments notation;  ///< of their tables
   OtherMeters meters = {};
 };
+
+/// `--meters`, `--redfish` and `--credentials`; those that keep a record have `--wall` too.
+enum class WallFiles { taken, none };
+void add_other_meters(CLI::App& app, OtherMeters& meters, WallFiles wall);
 
 void add_options(CLI::App& app, MeasureArguments& arguments);
 

@@ -4,8 +4,7 @@
 
 #include <string>
 
-#include <CLI/App.hpp>
-
+#include "apps/cli/commands.h"
 #include "base/tables/notation.h"
 
 namespace parajoule::cli {

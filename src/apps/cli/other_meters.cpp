@@ -4,8 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 
 #include "base/environment.h"
@@ -99,24 +97,6 @@ std::string text_of(const fs::path& file) {
 }
 
 }  // namespace
-
-void add_other_meters(CLI::App& app, OtherMeters& meters, WallFiles wall) {
-  app.add_option("--meters", meters.file,
-                 "file that lists meters outside this machine (default: PARAJOULE_METERS)")
-      ->type_name("FILE");
-  app.add_option("--redfish", meters.redfish,
-                 "address of this node's management controller, which may meter the node")
-      ->type_name("ADDRESS");
-  app.add_option("--credentials", meters.credentials,
-                 "file with its user and password, of mode 0600")
-      ->type_name("FILE");
-  if (wall == WallFiles::taken)
-    app.add_option("--wall", meters.wall,
-                   "log of a wall meter, added to the record by time when the run ends")
-        ->type_name("FILE")
-        ->expected(1)
-        ->take_all();
-}
 
 void add_words(const OtherMeters& meters, std::vector<std::string>& words) {
   const auto add = [&](std::string_view option, const std::string& value) {

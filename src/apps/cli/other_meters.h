@@ -8,8 +8,6 @@
 #include <string_view>
 #include <vector>
 
-#include <CLI/App.hpp>
-
 #include "metering/meter/open.h"
 
 namespace parajoule::cli {
@@ -21,11 +19,8 @@ struct OtherMeters {
   std::vector<std::string> wall = {};
 };
 
-/// `--meters`, `--redfish` and `--credentials`; those that keep a record have `--wall` too.
-enum class WallFiles { taken, none };
-void add_other_meters(CLI::App& app, OtherMeters& meters, WallFiles wall);
-
-/// The same options for parajoule-train; what the environment names holds on all nodes.
+/// The options that name these meters, for parajoule-train; what the environment names holds on all
+/// nodes.
 void add_words(const OtherMeters& meters, std::vector<std::string>& words);
 
 struct NamedMeters {

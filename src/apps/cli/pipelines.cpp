@@ -7,11 +7,11 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <nlohmann/json.hpp>
 #include <unistd.h>
 
 #include "apps/cli/listing.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "parallel/schedule/catalog.h"
 #include "parallel/schedule/csv.h"
 #include "parallel/schedule/drawing.h"
@@ -103,7 +103,7 @@ std::string of_order(const Arguments& given) {
                  {"bubble", timeline.bubble()},
                  {"peak_activations", made.peak_activations()},
                  {"order", rows}};
-  if (given.json) return all.dump() + '\n';
+  if (given.json) return base::json_text(all) + '\n';
   return fmt::format(
       "A step takes {:g} units of time, and the ranks are idle for {:.0f} % of it.\nPeak "
       "activations of each rank, in microbatches of one stage: {}\n{}",
@@ -132,7 +132,7 @@ std::string of_spikepipe(const Arguments& given) {
                  {"makespan", timeline.makespan()},
                  {"extra_copies", mapping.extra_copies()},
                  {"processors", mapping.layers}};
-  if (given.json) return all.dump() + '\n';
+  if (given.json) return base::json_text(all) + '\n';
   return fmt::format(
       "A batch takes {:g} units of time, against {:g} with whole layers: {:.2f} times as "
       "fast.\nExtra copies of a layer's weights: {}. Sending them is not simulated.\n{}",

@@ -4,18 +4,15 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include "analysis/plan/kept.h"
-#include "analysis/plan/options.h"
 #include "analysis/plan/program_run.h"
 #include "analysis/plan/words.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
+#include "apps/cli/plan_options.h"
 #include "apps/cli/plan_pilots.h"
 #include "apps/cli/sweep_ask.h"
 #include "apps/cli/sweep_jobs.h"
@@ -41,7 +38,7 @@ plan::Planned planned(const study::Study& study) {
   return planned;
 }
 
-PilotRuns pilots_wanted(const plan::Options& options) {
+PilotRuns pilots_wanted(const PlanOptions& options) {
   PilotRuns wanted{.methods = options.methods,
                    .each = plan::time_in("--pilot-time", options.pilot_time),
                    .repeats = options.pilot_repeats,
@@ -49,12 +46,12 @@ PilotRuns pilots_wanted(const plan::Options& options) {
                    .here = options.here};
   if (!options.request.batches.empty())
     wanted.batches = plan::counts_in("--batches", options.request.batches);
-  wanted.again = plan::pilot_words(options);
+  wanted.again = pilot_words(options);
   wanted.again.insert(wanted.again.begin(), launch::own_program());
   return wanted;
 }
 
-plan::Wanted run_wanted(const plan::Options& options, const plan::Planned& planned) {
+plan::Wanted run_wanted(const PlanOptions& options, const plan::Planned& planned) {
   plan::Wanted wanted = plan::wanted_of(options.request, planned);
   wanted.methods = options.methods;
   wanted.with_servers = {"parameter_server"};
@@ -127,7 +124,7 @@ int say_why(const std::string& why, launch::Status status) {
   return status;
 }
 
-int plan_runs(const plan::Options& options) {
+int plan_runs(const PlanOptions& options) {
   std::optional<study::Study> study;
   if (!options.file.empty()) study = study_around(options.file);
   const auto no_file = [] {
@@ -137,7 +134,7 @@ int plan_runs(const plan::Options& options) {
   if (!study && options.run_pilots) throw no_file();
   const plan::Planned known = study ? planned(*study) : plan::Planned{};
   const plan::Question question = plan::question_of(options.request, known);
-  const plan::Costs costs(options);
+  const PlanCosts costs(options);
   if (options.run_pilots)
     if (const auto status = run_pilots(*study, pilots_wanted(options))) return *status;
   const bool own = options.run_pilots || options.pilots.empty();
@@ -166,10 +163,10 @@ int plan_runs(const plan::Options& options) {
 }  // namespace
 
 void add_plan(CLI::App& app, Chosen& chosen) {
-  const auto options = std::make_shared<plan::Options>();
+  const auto options = std::make_shared<PlanOptions>();
   CLI::App* command =
       app.add_subcommand("plan", "choose nodes and batch size of a large run by a few small ones");
-  plan::add_options(*command, *options);
+  add_options(*command, *options);
   const auto notation = std::make_shared<NotationArguments>();
   add_notation(*command, *notation);
   command->callback([options, notation, &chosen] {

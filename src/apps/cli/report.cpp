@@ -9,9 +9,6 @@
 #include <limits>
 #include <memory>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 
 #include "analysis/metrics/report_input.h"

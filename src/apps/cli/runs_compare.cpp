@@ -6,12 +6,12 @@
 #include <iostream>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 #include <unistd.h>
 
 #include "analysis/metrics/report_input.h"
 #include "analysis/report/comparison.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "metering/store/folder.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/table.h"
@@ -112,7 +112,7 @@ void tell_programs(const std::vector<Comparison>& all,
                      {"quantities", std::move(quantities)},
                      {"judgements", std::move(judgements)},
                      {"status", status_of(answers)}};
-  std::cout << told.dump(1, ' ', false, Json::error_handler_t::replace) << '\n';
+  std::cout << base::json_text(told, 1) << '\n';
 }
 
 void tell_people(const std::vector<Comparison>& all, const std::vector<ConditionAnswer>& answers,

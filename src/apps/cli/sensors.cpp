@@ -4,15 +4,12 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include "analysis/summary/energy_text.h"
 #include "apps/cli/commands.h"
-#include "apps/cli/other_meters.h"
+#include "apps/cli/measure_options.h"
 #include "apps/cli/sensors_text.h"
 #include "base/error.h"
 #include "runs/launch/exit_status.h"

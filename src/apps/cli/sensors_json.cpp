@@ -1,6 +1,6 @@
-#include <nlohmann/json.hpp>
 
 #include "apps/cli/sensors_text.h"
+#include "base/json.h"
 
 namespace parajoule::cli {
 namespace {
@@ -69,7 +69,7 @@ std::string sensors_json(const Sensed& sensed) {
                             {"watched_seconds", sensed.watched.count()},
                             {"families", std::move(families)},
                             {"unmetered", sensed.unmetered}};
-  return all.dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
+  return base::json_text(all, 1) + "\n";
 }
 
 }  // namespace parajoule::cli

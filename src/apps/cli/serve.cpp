@@ -4,16 +4,12 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 #include <poll.h>
 #include <unistd.h>
 
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
-#include "apps/cli/other_meters.h"
 #include "base/error.h"
 #include "metering/meter/open.h"
 #include "metering/meter/sampler.h"

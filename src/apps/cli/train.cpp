@@ -15,7 +15,7 @@
 #include "analysis/summary/endings.h"
 #include "analysis/summary/told.h"
 #include "apps/cli/commands.h"
-#include "apps/cli/other_meters.h"
+#include "apps/cli/measure_options.h"
 #include "base/error.h"
 #include "parallel/comm/options.h"
 #include "parallel/comm/shared_memory/segment.h"

@@ -4,7 +4,7 @@ if(NOT PARAJOULE_TRAIN)
 endif()
 add_executable(parajoule-hosts addresses.cpp agent.cpp host_set.cpp hosted_run.cpp main.cpp
   processes.cpp)
-target_link_libraries(parajoule-hosts cli_sweep trainer_contact)
+target_link_libraries(parajoule-hosts cli trainer_contact)
 usual_headers(parajoule-hosts)
 add_dependencies(parajoule-train parajoule-hosts)
 set_target_properties(parajoule-hosts PROPERTIES

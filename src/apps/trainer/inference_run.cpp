@@ -3,13 +3,13 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <nlohmann/json.hpp>
 #include <unistd.h>
 
 #include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/reporting.h"
 #include "apps/trainer/vocabulary.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/numbers.h"
@@ -28,9 +28,7 @@ void print_warning(const std::string& line) {
   std::cerr << fmt::format("parajoule: {}\n", base::one_line(line));
 }
 
-void print_json(const Json& json) {
-  std::cout << json.dump(1, ' ', false, Json::error_handler_t::replace) << '\n';
-}
+void print_json(const Json& json) { std::cout << base::json_text(json, 1) << '\n'; }
 
 /// One process takes the threads of all ranks.
 train::Inference begin_inference(const experiment::Experiment& experiment, int cores,
@@ -77,7 +75,7 @@ terminal::Table images_table(const std::vector<train::Classified>& images) {
 /// A model may draw any bytes. Those that are not UTF-8 are replaced, and control characters other
 /// than line ends and tabs are escaped.
 std::string printable(const std::string& bytes) {
-  const Json valid = Json::parse(Json(bytes).dump(-1, ' ', false, Json::error_handler_t::replace));
+  const nlohmann::json valid = base::parse_json_or_throw(base::json_text(Json(bytes)));
   std::string text;
   for (const char c : valid.get<std::string>())
     if (c != '\r') text += c == '\n' || c == '\t' ? std::string(1, c) : base::escaped({&c, 1});

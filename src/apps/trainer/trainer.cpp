@@ -11,7 +11,6 @@
 #include <CLI/Config.hpp>
 #include <CLI/Formatter.hpp>
 
-#include "apps/cli/other_meters.h"
 #include "apps/trainer/commands.h"
 #include "apps/trainer/data_sets.h"
 #include "apps/trainer/machine_rank.h"
@@ -71,7 +70,10 @@ void declare(CLI::App& app, Words& words) {
   app.add_option("experiment", words.run.request.path);
   app.add_option("--ranks", words.run.request.ranks);
   app.add_option("--set", words.run.request.set)->allow_extra_args(false);
-  cli::add_other_meters(app, words.run.meters, cli::WallFiles::taken);
+  app.add_option("--meters", words.run.meters.file);
+  app.add_option("--redfish", words.run.meters.redfish);
+  app.add_option("--credentials", words.run.meters.credentials);
+  app.add_option("--wall", words.run.meters.wall)->expected(1)->take_all();
   app.add_option("--run", words.folder);
   app.add_option("--join", words.run.join);
   app.add_option("--name", words.name);

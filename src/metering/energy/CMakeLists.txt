@@ -1,5 +1,5 @@
 # Arithmetic on readings: energy between two moments, its uncertainty, totals, figures of a study.
-part(energy FAST SEQUENTIAL
+part(energy SEQUENTIAL
   FILES account.cpp contradictions.cpp counter.cpp cross_check.cpp
     figures.cpp integrate.cpp integrate_counter.cpp integrate_power.cpp pieces.cpp points.cpp
     reading.cpp study.cpp timing.cpp total.cpp wall.cpp

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include <fcntl.h>
-#include <nlohmann/json.hpp>
 #include <poll.h>
 #include <signal.h>
 #include <sys/socket.h>
@@ -15,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "metering/measure/inherited.h"
 #include "metering/meter/power_cap.h"
 
@@ -60,7 +60,7 @@ void hold_cap(std::optional<base::Watts> cap, const meter::Options& options, int
     answer["error"] = error.what();
     answer["fault"] = int(error.fault);
   }
-  send_message(line, answer.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  send_message(line, base::json_text(answer));
   if (held) serve_parent(*held, line, parent);
 }
 
@@ -71,7 +71,7 @@ CapGuard::CapGuard(std::optional<base::Watts> cap, meter::Options options)
   if (!cap && !meter::any_power_cap(meter::power_caps_folder())) return;
   start(cap);
   const std::string why = process_ < 0 ? std::strerror(errno) : "its process has died";
-  const auto answer = nlohmann::json::parse(message_from(line_), nullptr, false);
+  const auto answer = base::parse_json(message_from(line_));
   if (answer.is_object()) troubles_ = answer.at("troubles").get<std::vector<std::string>>();
   if (cap && answer.is_object() && !answer.contains("error")) return;
   stop();

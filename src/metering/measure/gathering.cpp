@@ -8,13 +8,13 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "base/fnv.h"
+#include "base/json.h"
 #include "base/plain_file.h"
 
 namespace parajoule::measure {
@@ -57,11 +57,11 @@ std::string written(const Page& page) {
   if (page.begin) object["begin"] = page.begin->count();
   if (page.end) object["end"] = page.end->count();
   if (page.status) object["status"] = *page.status;
-  return object.dump(-1, ' ', false, json::error_handler_t::replace);
+  return base::json_text(object);
 }
 
 std::optional<Page> page_in(std::string_view text) {
-  const json object = json::parse(text, nullptr, false);
+  const json object = base::parse_json(text);
   if (!object.is_object()) return {};
   try {
     Page page{.rank = object.at("rank").get<int>(),

@@ -11,11 +11,11 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 #include <signal.h>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "metering/measure/inherited.h"
 #include "metering/measure/region_files.h"
 #include "metering/measure/spans.h"
@@ -167,11 +167,11 @@ class Keeping {
 std::string written(const Kept& kept) {
   json object = {{"troubles", kept.troubles}};
   if (kept.record) object["record"] = *kept.record;
-  return object.dump(-1, ' ', false, json::error_handler_t::replace);
+  return base::json_text(object);
 }
 
 std::optional<Kept> kept_in(std::string_view text) {
-  const json object = json::parse(text, nullptr, false);
+  const json object = base::parse_json(text);
   if (!object.is_object() || !object.contains("troubles")) return {};
   Kept kept{.troubles = object["troubles"].get<std::vector<std::string>>()};
   if (object.contains("record")) kept.record = object["record"].get<std::string>();

@@ -9,10 +9,10 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "base/plain_file.h"
 #include "metering/meter/redescribed.h"
 
@@ -42,7 +42,7 @@ std::optional<FoundPeriod> period_of(const json& object) {
 }  // namespace
 
 std::vector<FoundPeriod> found_periods(const fs::path& file) {
-  const json all = json::parse(base::text_if_any(file), nullptr, false);
+  const json all = base::parse_json(base::text_if_any(file));
   if (!all.is_object() || !all.contains("format") || all["format"] != format ||
       !all.contains("periods") || !all["periods"].is_array())
     return {};
@@ -65,7 +65,7 @@ void keep_found_periods(const fs::path& file, std::span<const FoundPeriod> perio
   errno = 0;
   {
     std::ofstream out(draft, std::ios::binary | std::ios::trunc);
-    out << all.dump(1, ' ', false, json::error_handler_t::replace) << '\n';
+    out << base::json_text(all, 1) << '\n';
     out.close();
     if (out) {
       fs::rename(draft, file, failed);

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include <nlohmann/json.hpp>
+#include "base/json.h"
 
 namespace parajoule::meter {
 
@@ -12,11 +12,6 @@ using base::Watts;
 using Json = nlohmann::json;
 
 namespace {
-
-Json parsed(std::string_view text) {
-  constexpr bool may_throw = false;
-  return Json::parse(text, nullptr, may_throw);
-}
 
 /// What stands under `name`, or null.
 const Json& at(const Json& json, std::string_view name) {
@@ -50,7 +45,7 @@ std::optional<std::string> address(const Json& json) {
 }  // namespace
 
 std::vector<std::string> redfish_members(std::string_view text) {
-  const Json json = parsed(text);
+  const Json json = base::parse_json(text);
   std::vector<std::string> members;
   for (const Json& member : at(json, "Members"))
     if (auto found = address(member)) members.push_back(std::move(*found));
@@ -58,18 +53,18 @@ std::vector<std::string> redfish_members(std::string_view text) {
 }
 
 std::optional<std::string> redfish_link(std::string_view text, std::string_view name) {
-  return address(at(parsed(text), name));
+  return address(at(base::parse_json(text), name));
 }
 
 std::optional<std::string> redfish_next_page(std::string_view text) {
-  return plain_address(at(parsed(text), "Members@odata.nextLink"));
+  return plain_address(at(base::parse_json(text), "Members@odata.nextLink"));
 }
 
 RedfishChassis redfish_chassis(std::string_view text) {
   // Of the values of ChassisType those that are within a node (DMTF, Chassis schema).
   constexpr std::string_view within[] = {"Card", "Cartridge", "Component", "IPBasedDrive",
                                          "Module"};
-  const Json json = parsed(text);
+  const Json json = base::parse_json(text);
   const Json& type = at(json, "ChassisType");
   const Json& links = at(json, "Links");
   const Json& systems = at(links, "ComputerSystems");
@@ -79,7 +74,7 @@ RedfishChassis redfish_chassis(std::string_view text) {
 }
 
 std::optional<Watts> redfish_power(std::string_view text) {
-  const Json json = parsed(text);
+  const Json json = base::parse_json(text);
   std::optional<double> watts = number(at(json, "PowerWatts"));
   const Json& controls = at(json, "PowerControl");
   if (!watts && controls.is_array() && !controls.empty())
@@ -88,7 +83,7 @@ std::optional<Watts> redfish_power(std::string_view text) {
 }
 
 std::optional<Joules> redfish_energy(std::string_view text) {
-  const auto hours = number(at(parsed(text), "EnergykWh"));
+  const auto hours = number(at(base::parse_json(text), "EnergykWh"));
   const double joules = hours.value_or(-1) * 3.6e6;
   return joules >= 0 && std::isfinite(joules) ? std::optional(Joules{joules}) : std::nullopt;
 }

@@ -10,6 +10,7 @@ target_include_directories(regions PUBLIC ${PROJECT_SOURCE_DIR}/include)
 # once it is, as its thread would have nothing to run on.
 add_library(parajoule_meter SHARED library.cpp)
 target_link_libraries(parajoule_meter regions)
+usual_headers(parajoule_meter)
 light(parajoule_meter)
 target_link_options(parajoule_meter PRIVATE
   -Wl,-z,nodelete -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map)

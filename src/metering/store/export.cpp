@@ -8,9 +8,9 @@
 #include <vector>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "base/nearest.h"
 #include "metering/store/csv.h"
 #include "metering/store/schema.h"
@@ -95,7 +95,7 @@ std::string json_row(const Row& row) {
         ((object[Table<Row>::columns[column++]] = json_value(field)), ...);
       },
       Table<Row>::fields(row));
-  return object.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  return base::json_text(object);
 }
 
 template <class Row>

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "base/error.h"
+#include "base/json.h"
 
 namespace parajoule::store {
 namespace {
@@ -15,7 +15,7 @@ std::string passes_key(int rank) { return fmt::format("rank.{}.microbatches", ra
 
 void read_json_setting(const Reader& record, const std::string& key, const auto& read) {
   try {
-    if (const auto text = record.setting(key)) read(nlohmann::json::parse(*text));
+    if (const auto text = record.setting(key)) read(base::parse_json_or_throw(*text));
   } catch (const nlohmann::json::exception&) {
     throw base::Error(base::Fault::input,
                       fmt::format("'{}' is not a valid record: its setting {} is damaged",
@@ -61,21 +61,21 @@ Setting stages_setting(std::span<const Stage> stages) {
     all.push_back({{"blocks", {blocks.first, blocks.last}}, {"ranks", {ranks.first, ranks.last}}});
     if (!ranks.only.empty()) all.back()["only_ranks"] = ranks.only;
   }
-  return {"stages", all.dump(), "found"};
+  return {"stages", base::json_text(all), "found"};
 }
 
 Setting work_setting(int rank, int stage, const StageWork& work) {
   const nlohmann::json value = {{"forward_seconds", work.forward.count()},
                                 {"backward_seconds", work.backward.count()},
                                 {"samples", work.samples}};
-  return {work_key(rank, stage), value.dump(), "found"};
+  return {work_key(rank, stage), base::json_text(value), "found"};
 }
 
 Setting passes_setting(int rank, std::span<const MicrobatchPass> passes) {
   auto all = nlohmann::json::array();
   for (const auto& [action, begin, end] : passes)
     all.push_back({action, begin.count(), end.count()});
-  return {passes_key(rank), all.dump(), "found"};
+  return {passes_key(rank), base::json_text(all), "found"};
 }
 
 std::vector<Stage> stages_in(const Reader& record) {

@@ -11,6 +11,7 @@ part(capi
 # every metered program loads.
 add_library(parajoule_method SHARED method.cpp)
 target_link_libraries(parajoule_method capi)
+usual_headers(parajoule_method)
 light(parajoule_method)
 target_link_options(parajoule_method PRIVATE
   -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map)

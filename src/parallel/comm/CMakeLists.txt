@@ -3,23 +3,23 @@ shared_tests(comm_bodies bodies_test.cpp collective_bodies_test.cpp group_bodies
   message_bodies_test.cpp sum_bodies_test.cpp)
 set(bodies $<TARGET_OBJECTS:comm_bodies>)
 
-part(comm FAST
-  FILES collectives/call.cpp collectives/codecs.cpp collectives/combine.cpp communicator.cpp shared_memory/desk.cpp ../testing/failing.cpp group.cpp shared_memory/memory.cpp messages.cpp
+part(comm
+  FILES collectives/call.cpp communicator.cpp shared_memory/desk.cpp ../testing/failing.cpp group.cpp shared_memory/memory.cpp messages.cpp
     shared_memory/node.cpp note.cpp options.cpp collectives/script.cpp shared_memory/segment.cpp solo.cpp collectives/sum_binary_blocks.cpp collectives/sum_halving_doubling.cpp
     collectives/sum_hierarchical.cpp collectives/sum_ring.cpp collectives/sum_tree.cpp collectives/summands.cpp collectives/summing.cpp collectives/sums.cpp switchboard.cpp threads.cpp
     collectives/topology.cpp hosts.cpp wait_graph.cpp
+  FAST collectives/codecs.cpp collectives/combine.cpp
   USES base
   TESTS ${bodies} collectives/codecs_test.cpp collectives/combine_test.cpp failure_test.cpp processes_test.cpp shared_memory/segment_test.cpp collectives/sums_test.cpp collectives/sums_traffic_test.cpp
     threads_test.cpp collectives/topology_test.cpp shared_memory/rank_files_test.cpp
   NO_THREADS collectives/codecs_test.cpp collectives/combine_test.cpp collectives/topology_test.cpp
-    shared_memory/segment_test.cpp shared_memory/rank_files_test.cpp
-  RELEASE_TESTS collectives/combine_test.cpp)
+    shared_memory/segment_test.cpp shared_memory/rank_files_test.cpp)
 
 if(PARAJOULE_TESTS)
   add_executable(comm_stress_test threads_stress_test.cpp ../testing/random_calls.cpp ${bodies})
   target_link_libraries(comm_stress_test comm GTest::gmock GTest::gtest_main)
   part_headers(comm_stress_test "" TRUE)
-  built_on_demand(comm_stress_test)
+  only_for_stress(comm_stress_test)
   add_test(NAME comm_stress_test COMMAND comm_stress_test)
   set_tests_properties(comm_stress_test PROPERTIES LABELS "comm;stress" TIMEOUT 180)
 endif()
@@ -44,13 +44,13 @@ part(comm_cluster
 if(NOT PARAJOULE_MPI)
   return()
 endif()
-part(comm_mpi FAST
+part(comm_mpi
   FILES transport/mpi.cpp
   USES comm_processes
   LINKS mpi
   TESTS transport/mpi_fault_test.cpp)
 mpi_test(comm_mpi_bodies_test
-  RANKS 2 3 4
+  RANKS 3 2 4
   FILES transport/mpi_test.cpp ${bodies}
   USES comm_mpi
   ARGUMENTS --ranks-per-node=1 --ranks-per-node=2
@@ -63,7 +63,7 @@ mpi_test(comm_mpi_large_test
   TIMEOUT 300
   LABELS stress)
 if(PARAJOULE_TESTS)
-  built_on_demand(comm_mpi_large_test)
+  only_for_stress(comm_mpi_large_test)
   add_executable(comm_mpi_fault ../testing/mpi_fault.cpp)
   target_link_libraries(comm_mpi_fault comm_mpi)
   add_dependencies(comm_mpi_test comm_mpi_fault)

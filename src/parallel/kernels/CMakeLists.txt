@@ -1,5 +1,4 @@
-part(kernels FAST SEQUENTIAL
-  FILES kernels.cpp low_rank.cpp signs.cpp sparse.cpp
+part(kernels SEQUENTIAL
+  FAST kernels.cpp low_rank.cpp signs.cpp sparse.cpp
   USES base
-  TESTS kernels_test.cpp
-  RELEASE_TESTS kernels_test.cpp)
+  TESTS kernels_test.cpp)

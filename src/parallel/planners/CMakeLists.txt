@@ -1,4 +1,4 @@
-part(planners FAST SEQUENTIAL
-  FILES dapple.cpp problem.cpp refine.cpp spp.cpp
+part(planners SEQUENTIAL
+  FAST dapple.cpp problem.cpp refine.cpp spp.cpp
   USES base schedule
   TESTS planners_test.cpp)

@@ -15,9 +15,9 @@ set(fiber fiber.cpp)
 if(NOT TARGET boost_context)
   set(fiber fiber_ucontext.cpp)
 endif()
-part(virtual_time FAST SEQUENTIAL
-  FILES ${announce} circle.cpp combining.cpp costs.cpp ${fiber} gathering.cpp group.cpp
-    kernel.cpp links.cpp messages.cpp operations.cpp overlap.cpp rounds.cpp seal.cpp stacks.cpp sum_cost.cpp
+part(virtual_time SEQUENTIAL
+  FAST ${announce} circle.cpp combining.cpp costs.cpp ${fiber} gathering.cpp group.cpp kernel.cpp
+    links.cpp messages.cpp operations.cpp overlap.cpp rounds.cpp seal.cpp stacks.cpp sum_cost.cpp
     world.cpp
   USES base layout kernels comm
   LINKS $<TARGET_NAME_IF_EXISTS:boost_context>

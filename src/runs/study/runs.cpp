@@ -4,9 +4,9 @@
 #include <cstring>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "base/plain_file.h"
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
@@ -40,7 +40,7 @@ std::string text_of(const Run& run) {
                     {"repeat", run.repeat},
                     {"set", json_of(run.set)},
                     {"settings", json_of(run.settings)}};
-  return all.dump(2, ' ', false, json::error_handler_t::replace) + "\n";
+  return base::json_text(all, 2) + "\n";
 }
 
 Run run_in(const fs::path& folder) {
@@ -49,7 +49,7 @@ Run run_in(const fs::path& folder) {
   const bool gone = fs::status(file, none).type() == fs::file_type::not_found;
   const std::string text = gone ? "" : base::plain_text(file, most_of_file);
   try {
-    const json all = json::parse(text);
+    const json all = base::parse_json_or_throw(text);
     return {.study = all.at("study"),
             .point = {.set = assignments_in(all.at("point")), .series = all.at("series")},
             .set = assignments_in(all.at("set")),

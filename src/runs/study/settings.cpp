@@ -1,9 +1,9 @@
 #include "runs/study/settings.h"
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "runs/study/settings_json.h"
 
@@ -52,13 +52,13 @@ std::string written(const std::vector<Examined>& all) {
     list.push_back(one.refused.empty() ? json_of(one.settings) : json{{"refused", one.refused}});
     if (one.samples > 0) list.back()["samples"] = one.samples;
   }
-  return list.dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
+  return base::json_text(list) + "\n";
 }
 
 std::vector<Examined> examined_in(std::string_view text) {
   try {
     std::vector<Examined> all;
-    for (const json& one : json::parse(text)) {
+    for (const json& one : base::parse_json_or_throw(text)) {
       Examined examined;
       if (one.contains("refused"))
         examined.refused = one.at("refused").get<std::string>();

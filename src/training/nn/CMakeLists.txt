@@ -6,23 +6,22 @@ if(OpenMP_CXX_FOUND)
   set(parts parts.cpp)
   set_source_files_properties(parts.cpp PROPERTIES COMPILE_OPTIONS "${OpenMP_CXX_FLAGS}")
 endif()
-# These compute; the others leave that to libtorch.
-set(loops channel_loops.cpp gelu.cpp gemm_convolution.cpp token_loops.cpp winograd.cpp)
-set_source_files_properties(${loops} PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:-O3>)
 # Like BLAS, these fuse multiplications and additions.
 set(fused block_product.cpp winograd_transforms.cpp)
 set_source_files_properties(${fused} PROPERTIES COMPILE_OPTIONS "-ffp-contract=fast;$<$<CONFIG:Release>:-O2>")
-set_source_files_properties(${loops} ${fused} ${parts} PROPERTIES
+set_source_files_properties(${fused} ${parts} PROPERTIES
   SKIP_PRECOMPILE_HEADERS ON SKIP_UNITY_BUILD_INCLUSION ON)
 
+# Each translation unit instantiates much of libtorch's templates, so all FILES are one.
 part(nn
-  FILES afno.cpp archived.cpp backend.cpp batch_norm.cpp blocks.cpp body.cpp catalog.cpp chain.cpp channel_loops.cpp
-    cifar_resnet.cpp forecast.cpp fourcastnet.cpp gelu.cpp gradients.cpp initialise.cpp landing.cpp layers.cpp
+  FILES afno.cpp archived.cpp backend.cpp batch_norm.cpp blocks.cpp body.cpp catalog.cpp chain.cpp
+    cifar_resnet.cpp forecast.cpp fourcastnet.cpp gradients.cpp initialise.cpp landing.cpp layers.cpp
     linear.cpp loss_scale.cpp mlp.cpp net.cpp ${parts} precision.cpp profile.cpp replica.cpp
     resnet.cpp snn.cpp spectrum.cpp task.cpp tokens.cpp
-    attention.cpp backward.cpp dropout.cpp embedding.cpp gpt2.cpp matrix_product.cpp token_loops.cpp vgg.cpp
+    attention.cpp backward.cpp dropout.cpp embedding.cpp gpt2.cpp matrix_product.cpp vgg.cpp
     cuda_backend.cpp device_kernels.cpp device_operations.cpp device_updates.cpp
-    block_product.cpp convolution.cpp convolution_choice.cpp gemm_convolution.cpp winograd.cpp winograd_transforms.cpp
+    block_product.cpp convolution.cpp convolution_choice.cpp winograd_transforms.cpp
+  FAST channel_loops.cpp gelu.cpp gemm_convolution.cpp token_loops.cpp winograd.cpp
   USES base kernels layout optimize
   TORCH
   LINKS ${CMAKE_DL_LIBS} ${OpenMP_CXX_LIBRARIES}
@@ -30,3 +29,4 @@ part(nn
     channel_loops_test.cpp forecast_test.cpp fourcastnet_test.cpp gelu_test.cpp gradients_test.cpp initialise_test.cpp
     linear_test.cpp loss_scale_test.cpp precision_test.cpp profile_test.cpp replica_test.cpp
     snn_test.cpp spectrum_test.cpp task_test.cpp gpt2_test.cpp device_test.cpp convolution_test.cpp convolution_choice_test.cpp)
+set_target_properties(nn PROPERTIES UNITY_BUILD_BATCH_SIZE 0)

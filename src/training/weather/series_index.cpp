@@ -5,9 +5,9 @@
 #include <cmath>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "training/weather/time_text.h"
 
@@ -162,11 +162,11 @@ std::string written(const SeriesIndex& index) {
                            {"offset", run.offset},
                            {"step", run.step},
                            {"states", run.states}});
-  return all.dump(1, ' ', false, json::error_handler_t::replace) + "\n";
+  return base::json_text(all, 1) + "\n";
 }
 
 SeriesIndex series_index(std::string_view text) {
-  const json all = json::parse(text, nullptr, false);
+  const json all = base::parse_json(text);
   if (all.is_discarded()) refuse_index("is not JSON");
   if (Key(all, "version").whole(0) != known_version)
     refuse_index(fmt::format("has version {}, but this program reads version {}",

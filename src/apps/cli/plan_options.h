@@ -7,17 +7,16 @@
 #include <string>
 #include <vector>
 
-#include <CLI/App.hpp>
-
 #include "analysis/plan/request.h"
+#include "apps/cli/commands.h"
 
-namespace parajoule::plan {
+namespace parajoule::cli {
 
-struct Options {
+struct PlanOptions {
   std::string file;
   std::vector<std::string> pilots;
-  Request request;
-  TariffOptions tariffs;
+  plan::Request request;
+  plan::TariffOptions tariffs;
   std::string start;  ///< empty: now
   bool run_pilots = false;
   bool here = false;
@@ -30,30 +29,30 @@ struct Options {
 };
 
 /// `options` must outlive the command.
-void add_options(CLI::App& command, Options& options);
+void add_options(CLI::App& command, PlanOptions& options);
 
 /// Adds the options that say how to read the tables of the command's `--price` and `--carbon`.
-void add_table_options(CLI::App& command, TariffOptions& options);
+void add_table_options(CLI::App& command, plan::TariffOptions& options);
 
 /// The words behind `parajoule` by which a job makes the same pilot runs.
-std::vector<std::string> pilot_words(const Options& options);
+std::vector<std::string> pilot_words(const PlanOptions& options);
 
 /// What `--price`, `--carbon` and `--start` say. Read before pilot runs are made: throws as
 /// `Tariff::told` and `moment_in`.
-class Costs {
+class PlanCosts {
  public:
-  explicit Costs(const Options& options);
+  explicit PlanCosts(const PlanOptions& options);
 
   /// What the run to take costs, and when to start it; empty without prices and emissions.
-  std::string text(const Answer& answer) const;
-  Starts starts(const Answer& answer) const;
+  std::string text(const plan::Answer& answer) const;
+  plan::Starts starts(const plan::Answer& answer) const;
 
  private:
-  Moment earliest() const;
+  plan::Moment earliest() const;
 
-  std::optional<Tariff> price_;
-  std::optional<Tariff> carbon_;
-  std::optional<Moment> start_;  ///< none: now
+  std::optional<plan::Tariff> price_;
+  std::optional<plan::Tariff> carbon_;
+  std::optional<plan::Moment> start_;  ///< none: now
 };
 
-}  // namespace parajoule::plan
+}  // namespace parajoule::cli

@@ -1,0 +1,118 @@
+#include "apps/cli/plan_options.h"
+
+#include <chrono>
+
+namespace parajoule::cli {
+namespace {
+
+template <class To>
+CLI::Option* add_typed(CLI::App& command, const char* option, To& to, const char* type,
+                       const char* help) {
+  return command.add_option(option, to, help)->type_name(type);
+}
+
+void add_limits(CLI::App& command, plan::Request& request) {
+  add_typed(command, "--nodes", request.nodes, "N..M",
+            "numbers of nodes: 1..64 by doubling, or 1,3,6")
+      ->each([&request](const std::string&) { request.nodes_given = true; });
+  add_typed(command, "--deadline", request.deadline, "TIME",
+            "longest time that the run may take, such as 12h");
+  add_typed(command, "--max-kwh", request.most_kwh, "KWH", "energy budget");
+  add_typed(command, "--max-node-hours", request.most_node_hours, "H", "budget of node hours");
+  add_typed(command, "--max-global-batch", request.largest_global_batch, "N",
+            "largest global batch size at which training still converges");
+  add_typed(command, "--batches", request.batches, "N,N",
+            "local batch sizes; default: from the pilot runs");
+  add_typed(command, "--caps", request.caps, "W,W",
+            "power caps of a device; default: from the pilot runs");
+  CLI::Option* samples = add_typed(command, "--samples", request.samples, "N",
+                                   "samples to train on; default: from the experiment");
+  add_typed(command, "--steps", request.steps, "N",
+            "or the samples of so many steps on the fewest nodes")
+      ->excludes(samples);
+  add_typed(command, "--network", request.network, "GB/S",
+            "speed of a node's network, if no pilot run had several nodes");
+}
+
+}  // namespace
+
+void add_table_options(CLI::App& command, plan::TariffOptions& options) {
+  add_typed(command, "--price-columns", options.price_columns, "NAMES",
+            "the table's columns as TIME,VALUE, or TIME,VALUE,UNIT with a unit such as ct/kWh")
+      ->needs("--price");
+  add_typed(command, "--carbon-columns", options.carbon_columns, "NAMES", "the same for emissions")
+      ->needs("--carbon");
+  add_typed(command, "--zone", options.zone, "ZONE",
+            "time zone of such a table that states none: Europe/Berlin, +01:00 or UTC");
+}
+
+void add_options(CLI::App& command, PlanOptions& options) {
+  add_typed(command, "experiment", options.file, "FILE",
+            "experiment file, or a study with [slurm]");
+  add_typed(command, "--pilots", options.pilots, "PATH",
+            "records of small runs, folders of them, or a table: docs/plan.md")
+      ->allow_extra_args(false);
+  add_limits(command, options.request);
+  add_typed(command, "--price", options.tariffs.price, "MONEY|FILE",
+            "price per kWh, or a table of them by the hour: also say when to start");
+  add_typed(command, "--carbon", options.tariffs.carbon, "G|FILE",
+            "like --price, for grams of CO2 per kWh");
+  add_table_options(command, options.tariffs);
+  add_typed(command, "--start", options.start, "TIME", "when the run could start; default: now");
+  command.add_flag("--run-pilots", options.run_pilots, "start the pilot runs first");
+  add_typed(command, "--pilot-time", options.pilot_time, "TIME",
+            "duration of each pilot run (default: 2min)");
+  constexpr int most_repeats = 100;
+  add_typed(command, "--pilot-repeats", options.pilot_repeats, "N",
+            "repeat each pilot run N times, for a machine whose speed varies")
+      ->check(CLI::Range(1, most_repeats).description(""));
+  add_typed(command, "--method", options.methods, "NAME", "plan for this method; repeatable")
+      ->allow_extra_args(false);
+  command.add_flag("--here", options.here, "make pilot runs on this machine, in spite of [slurm]");
+  command.add_flag("--json", options.json, "print all runs as JSON");
+  constexpr int most_rows = 7;
+  add_typed(command, "--write", options.write, "RUN",
+            "write this run of the table as an experiment, or its prediction for `measure`")
+      ->check(CLI::Range(1, most_rows).description(""));
+}
+
+std::vector<std::string> pilot_words(const PlanOptions& options) {
+  std::vector<std::string> words = {"plan",
+                                    options.file,
+                                    "--run-pilots",
+                                    "--here",
+                                    "--nodes=" + options.request.nodes,
+                                    "--pilot-time=" + options.pilot_time,
+                                    "--pilot-repeats=" + std::to_string(options.pilot_repeats)};
+  if (!options.request.batches.empty()) words.push_back("--batches=" + options.request.batches);
+  for (const std::string& method : options.methods) words.push_back("--method=" + method);
+  return words;
+}
+
+PlanCosts::PlanCosts(const PlanOptions& options)
+    : price_(options.tariffs.read(plan::Tariff::Of::price, options.notation)),
+      carbon_(options.tariffs.read(plan::Tariff::Of::carbon, options.notation)) {
+  if (!options.start.empty()) start_ = plan::moment_in("--start", options.start);
+}
+
+plan::Moment PlanCosts::earliest() const {
+  const std::chrono::duration<double> now = std::chrono::system_clock::now().time_since_epoch();
+  return start_.value_or(now.count());
+}
+
+plan::Starts PlanCosts::starts(const plan::Answer& answer) const {
+  plan::Starts starts;
+  if (answer.table.empty()) return starts;
+  if (price_) starts["price"] = best_start(answer, *price_, earliest());
+  if (carbon_) starts["carbon"] = best_start(answer, *carbon_, earliest());
+  return starts;
+}
+
+std::string PlanCosts::text(const plan::Answer& answer) const {
+  std::string text;
+  if (price_) text += start_text(answer, *price_, plan::Tariff::Of::price, earliest());
+  if (carbon_) text += start_text(answer, *carbon_, plan::Tariff::Of::carbon, earliest());
+  return text.empty() ? text : "\n" + text;
+}
+
+}  // namespace parajoule::cli
