@@ -16,7 +16,6 @@
 #include "analysis/summary/beside.h"
 #include "analysis/summary/energy_text.h"
 #include "apps/cli/commands.h"
-#include "apps/cli/measure_options.h"
 #include "apps/cli/notation.h"
 #include "base/error.h"
 #include "base/nearest.h"

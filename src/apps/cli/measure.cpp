@@ -23,8 +23,7 @@ namespace {
 /// Said before the command runs, which may take hours; the command may still make the folder.
 void say_missing_folders(const MeasureArguments& arguments) {
   if (!launch::speaks_for_all(base::environment)) return;
-  for (const std::string& file :
-       {arguments.output, arguments.json, arguments.csv, arguments.prometheus}) {
+  for (const auto& [exporter, file] : arguments.outputs) {
     const std::filesystem::path folder = std::filesystem::path(file).parent_path();
     std::error_code failed;
     if (!folder.empty() && !std::filesystem::exists(folder, failed))

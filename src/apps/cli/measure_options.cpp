@@ -47,18 +47,13 @@ void require_positive(std::string_view option, const std::optional<double>& valu
 }
 
 /// One would take the other's place.
-void require_files_of_their_own(const MeasureArguments& arguments) {
-  const std::pair<std::string_view, const std::string&> files[] = {
-      {"--output", arguments.output},
-      {"--json", arguments.json},
-      {"--csv", arguments.csv},
-      {"--prometheus", arguments.prometheus}};
-  for (const auto& [option, file] : files)
-    for (const auto& [other, taken] : files)
-      if (option < other && !file.empty() && !taken.empty() && terminal::same_output(file, taken))
+void require_files_of_their_own(const std::vector<Output>& outputs) {
+  for (const auto& [one, file] : outputs)
+    for (const auto& [other, taken] : outputs)
+      if (std::string_view(one.option) < other.option && terminal::same_output(file, taken))
         throw base::Error(base::Fault::usage, fmt::format("{} and {} both write '{}': name another "
                                                           "file for one of them",
-                                                          option, other, file));
+                                                          one.option, other.option, file));
 }
 
 base::Watts power_cap_in(std::string_view text) {
@@ -118,15 +113,14 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
          "--power-cap", [&arguments](const std::string& watts) { arguments.power_cap = watts; },
          "limit the power of each NVIDIA GPU of the command while it runs; needs root")
       ->type_name("WATTS");
-  const auto add_file = [&](const char* option, std::string& to, const char* help) {
-    app.add_option(option, to, help)->type_name("FILE")->check(terminal::wrong_name);
-  };
-  add_file("--output", arguments.output,
-           "write all details to this file instead of the summary; -: standard output");
-  add_file("--json", arguments.json, "write the results to this file as JSON");
-  add_file("--csv", arguments.csv, "append a row for each device to this CSV file");
-  add_file("--prometheus", arguments.prometheus,
-           "write energy counters to this file, for node_exporter's textfile collector");
+  for (const Exporter& exporter : exporters()) {
+    const auto take = [&](const std::string& file) {
+      arguments.outputs.push_back({exporter, file});
+    };
+    app.add_option_function<std::string>(exporter.option, take, exporter.help)
+        ->type_name("FILE")
+        ->check(terminal::wrong_name);
+  }
   app.add_flag("--quiet", arguments.quiet, "do not print the summary");
   add_torch_options(app, arguments);
   add("--name", arguments.name, "NAME", "name of the record (default: the program's)");
@@ -173,14 +167,13 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
       .pue = arguments.pue,
       .carbon = plan::factor_of(plan::Tariff::Of::carbon, arguments.tariffs, notation),
       .price = plan::factor_of(plan::Tariff::Of::price, arguments.tariffs, notation)};
-  require_files_of_their_own(arguments);
+  require_files_of_their_own(arguments.outputs);
   measure::Measurement measurement{.command = arguments.command};
   measurement.idle = duration_in(arguments.idle);
   measurement.phases_of_torch = arguments.torch;
   if (arguments.power_cap) measurement.power_cap = power_cap_in(*arguments.power_cap);
-  for (const std::string& file :
-       {arguments.output, arguments.json, arguments.csv, arguments.prometheus})
-    if (const auto given = terminal::given_open(file)) measurement.kept_files.push_back(*given);
+  for (const Output& output : arguments.outputs)
+    if (const auto given = terminal::given_open(output.file)) measurement.kept_files.push_back(*given);
   measurement.meter.hertz = rate_in(arguments.rate);
   NamedMeters named = named_meters(arguments.meters);
   measurement.meter.sources = std::move(named.sources);

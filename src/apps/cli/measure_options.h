@@ -11,13 +11,18 @@
 #include <CLI/App.hpp>
 
 #include "analysis/plan/tariff.h"
-#include "analysis/summary/measure_text.h"
+#include "apps/cli/measure_output.h"
 #include "apps/cli/notation.h"
 #include "apps/cli/other_meters.h"
 #include "base/quantity.h"
 #include "metering/measure/measurement.h"
 
 namespace parajoule::cli {
+
+struct Output {
+  Exporter exporter;
+  std::string file;
+};
 
 struct MeasureArguments {
   std::vector<std::string> command;
@@ -26,10 +31,7 @@ struct MeasureArguments {
   std::optional<std::string> power_cap = {};
   std::string records;
   std::string name;
-  std::string output;
-  std::string json;
-  std::string csv;
-  std::string prometheus;
+  std::vector<Output> outputs;  ///< in the order of `exporters`
   bool quiet = false;
   bool torch = false;
   std::optional<std::int64_t> samples_per_step = {};

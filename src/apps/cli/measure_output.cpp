@@ -25,6 +25,8 @@
 #include "metering/store/amend.h"
 #include "metering/store/folder.h"
 #include "runs/terminal/output_file.h"
+#include "apps/cli/measure_options.h"
+#include <algorithm>
 
 namespace parajoule::cli {
 namespace {
@@ -50,6 +52,40 @@ std::string before_rows(const std::string& name, int file) {
   return there.get() == '\n' ? "" : "\n";
 }
 
+void export_text(const std::string& file, const Measured& measured) {
+  const summary::TextOptions options{measured.conversions, measured.show_again,
+                                     terminal::Look::plain, summary::most_columns};
+  terminal::write_file(file, summary::measure_text(measured.account, options));
+}
+
+void export_json(const std::string& file, const Measured& measured) {
+  terminal::write_file(
+      file, summary::measure_json(measured.account, measured.conversions, measured.record));
+}
+
+void export_csv(const std::string& file, const Measured& measured) {
+  append_rows(file, measured.account);
+}
+
+void export_prometheus(const std::string& file, const Measured& measured) {
+  terminal::write_for_all(file, serve::prometheus_text(serve::exposed_of(measured.account)));
+}
+
+constexpr Exporter all_exporters[] = {
+    {"--output", export_text,
+     "write all details to this file instead of the summary; -: standard output", true},
+    {"--json", export_json, "write the results to this file as JSON"},
+    {"--csv", export_csv, "append a row for each device to this CSV file"},
+    {"--prometheus", export_prometheus,
+     "write energy counters to this file, for node_exporter's textfile collector"}};
+
+/// If it cannot be written there is nobody to tell.
+void print_summary(const Measured& measured) {
+  const terminal::Ending ending =
+      summary::measure_ending(measured.account, measured.conversions, measured.show_again);
+  base::write_all(STDERR_FILENO, terminal::ending_text(ending, STDERR_FILENO));
+}
+
 using Attempt = std::function<void(const std::function<void()>&)>;
 
 /// The factors for this run. Those of tables are only known now: they are added to its record.
@@ -69,6 +105,8 @@ summary::Conversions kept_conversions(const std::filesystem::path& record,
 }
 
 }  // namespace
+
+std::span<const Exporter> exporters() { return all_exporters; }
 
 void append_rows(const std::string& name, const measure::Account& account) {
   terminal::OutputFile output(name, terminal::OutputFile::Way::appended);
@@ -90,33 +128,16 @@ std::vector<std::string> tell_measurement(const std::filesystem::path& record,
   };
   attempt([&] {
     const summary::Conversions conversions = kept_conversions(record, arguments, attempt);
-    const measure::Account account = measure::account_of(store::Reader(record));
-    const std::string again =
-        summary::show_command(record, account.run.id, store::records_folder(""));
-    if (!arguments.output.empty())
-      attempt([&] {
-        terminal::write_file(
-            arguments.output,
-            summary::measure_text(
-                account, {conversions, again, terminal::Look::plain, summary::most_columns}));
-      });
-    else if (!arguments.quiet)
-      // If it cannot be written there is nobody to tell.
-      base::write_all(STDERR_FILENO,
-                      terminal::ending_text(summary::measure_ending(account, conversions, again),
-                                            STDERR_FILENO));
-    if (!arguments.json.empty())
-      attempt([&] {
-        terminal::write_file(arguments.json, summary::measure_json(account, conversions, record));
-      });
-    if (!arguments.csv.empty()) attempt([&] { append_rows(arguments.csv, account); });
-    if (!arguments.prometheus.empty())
-      attempt([&] {
-        terminal::write_for_all(arguments.prometheus,
-                                serve::prometheus_text(serve::exposed_of(account)));
-      });
+    Measured measured{measure::account_of(store::Reader(record)), conversions, record, ""};
+    measured.show_again =
+        summary::show_command(record, measured.account.run.id, store::records_folder(""));
+    const auto replaces = [](const Output& output) { return output.exporter.replaces_summary; };
+    if (!arguments.quiet && std::ranges::none_of(arguments.outputs, replaces))
+      print_summary(measured);
+    for (const Output& output : arguments.outputs)
+      attempt([&] { output.exporter.write(output.file, measured); });
     std::vector<energy::NodeAccount> nodes;
-    for (const measure::NodeEnergy& node : account.nodes) nodes.push_back(node.command);
+    for (const measure::NodeEnergy& node : measured.account.nodes) nodes.push_back(node.command);
     attempt([&] { summary::keep_told(record, nodes); });
   });
   return troubles;

@@ -1,14 +1,37 @@
 #pragma once
 
+// The outputs of `parajoule measure`: its summary, and the files that its options ask for.
+
 #include <filesystem>
+#include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "apps/cli/measure_options.h"
+#include "analysis/summary/measure_text.h"
 #include "metering/measure/account.h"
 
 namespace parajoule::cli {
+
+struct MeasureArguments;
+
+/// What the exporters are given when the command has ended.
+struct Measured {
+  measure::Account account;
+  summary::Conversions conversions;
+  std::filesystem::path record;
+  std::string show_again;  ///< the command that prints all details
+};
+
+/// An option that names a file, and the function that writes it or throws Error.
+struct Exporter {
+  const char* option;
+  void (*write)(const std::string& file, const Measured& measured);
+  const char* help;
+  bool replaces_summary = false;
+};
+
+/// In the order in which the help lists them and their files are written.
+std::span<const Exporter> exporters();
 
 /// Tells what the record of a command says, in all the ways that were asked for. What could not be
 /// written: a line each, that names the file.
