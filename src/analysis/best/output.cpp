@@ -5,10 +5,10 @@
 #include <sstream>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "analysis/simulate/output.h"
 #include "metering/store/stages.h"
+#include "runs/terminal/json_output.h"
 
 namespace parajoule::best {
 namespace {
@@ -257,7 +257,7 @@ std::string Answer::json() const {
     if (limits.devices) json["limits"]["devices"] = *limits.devices;
     if (limits.servers) json["limits"]["servers"] = *limits.servers;
   }
-  return json.dump(2, ' ', false, Json::error_handler_t::replace) + '\n';
+  return terminal::json_text(json, 2);
 }
 
 }  // namespace parajoule::best

@@ -1,8 +1,7 @@
 #include <algorithm>
 
-#include <nlohmann/json.hpp>
-
 #include "analysis/plan/answer.h"
+#include "runs/terminal/json_output.h"
 
 namespace parajoule::plan {
 namespace {
@@ -13,16 +12,11 @@ json json_of(const Value& value) {
   return {{"value", value.value}, {"low", value.low}, {"high", value.high}};
 }
 
-template <class Number>
-json or_null(const std::optional<Number>& number) {
-  return number ? json(*number) : json(nullptr);
-}
-
 json json_of(const Limits& limits) {
   const bool any_batch = limits.global_batch == Limits().global_batch;
-  return {{"deadline_seconds", limits.deadline ? json(limits.deadline->count()) : json(nullptr)},
-          {"energy_joules", limits.energy ? json(limits.energy->value) : json(nullptr)},
-          {"node_hours", or_null(limits.node_hours)},
+  return {{"deadline_seconds", limits.deadline},
+          {"energy_joules", limits.energy},
+          {"node_hours", limits.node_hours},
           {"global_batch_size", any_batch ? json(nullptr) : json(limits.global_batch)}};
 }
 
@@ -38,7 +32,7 @@ json json_of(const Choice& choice, const Answer& answer) {
           {"ranks", choice.devices},
           {"local_batch_size", answer.known.counted ? choice.setup.batch : 0},
           {"global_batch_size", answer.known.counted ? choice.global_batch() : 0},
-          {"power_cap_watts", or_null(choice.setup.cap)},
+          {"power_cap_watts", choice.setup.cap},
           {"steps", choice.steps},
           {"seconds", json_of(choice.seconds)},
           {"joules", json_of(choice.joules)},
@@ -75,9 +69,9 @@ std::string answer_json(const Answer& answer, const Starts& starts) {
     if (start)
       all[name] = {{"start_unix_seconds", start->at},
                    {"per_kwh", start->mean},
-                   {"per_kwh_at_once", or_null(start->at_once)}};
+                   {"per_kwh_at_once", start->at_once}};
   }
-  return all.dump(2, ' ', false, json::error_handler_t::replace) + "\n";
+  return terminal::json_text(all, 2);
 }
 
 }  // namespace parajoule::plan

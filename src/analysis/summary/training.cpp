@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <nlohmann/json.hpp>
 
 #include "analysis/summary/waste.h"
+#include "runs/terminal/json_output.h"
 #include "runs/terminal/numbers.h"
 
 namespace parajoule::summary {
@@ -140,27 +140,20 @@ std::string_view key_of(measure::Cause cause) {
 
 json count_or_null(std::int64_t count) { return count > 0 ? json(count) : json(nullptr); }
 
-json number_or_null(const std::optional<Joules>& energy) {
-  return energy ? json(energy->value) : json(nullptr);
-}
-
 json use_json(const PhaseUse& use) {
-  return {{"seconds", use.time.count()},
-          {"measured_joules", number_or_null(use.measured)},
-          {"modelled_joules", number_or_null(use.modelled)}};
+  return {
+      {"seconds", use.time}, {"measured_joules", use.measured}, {"modelled_joules", use.modelled}};
 }
 
 json rank_json(const measure::TrainingRank& rank) {
-  json phases = json::object();
-  for (const auto& [phase, time] : rank.times) phases[phase] = time.count();
   json waits = json::object();
-  for (const auto& [cause, time] : rank.waits) waits[std::string(key_of(cause))] = time.count();
+  for (const auto& [cause, time] : rank.waits) waits[std::string(key_of(cause))] = time;
   return {{"rank", rank.rank},
           {"node", rank.node},
           {"steps", rank.steps},
           {"samples", count_or_null(rank.samples)},
           {"tokens", count_or_null(rank.tokens)},
-          {"phase_seconds", std::move(phases)},
+          {"phase_seconds", rank.times},
           {"waiting_seconds", std::move(waits)}};
 }
 

@@ -1,9 +1,9 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "apps/cli/doctor.h"
+#include "runs/terminal/json_output.h"
 
 namespace parajoule::cli {
 
@@ -26,10 +26,6 @@ std::string text_of(const Finding& finding, std::size_t columns) {
 
 std::ptrdiff_t count(const Findings& findings, State state) {
   return std::ranges::count(findings, state, &Finding::state);
-}
-
-std::string dumped(const ordered_json& json) {
-  return json.dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
 }
 
 }  // namespace
@@ -62,12 +58,13 @@ std::string doctor_json(const Findings& findings) {
                    {"about", finding.about},
                    {"what", finding.what},
                    {"remedy", finding.remedy}});
-  return dumped({{"format", "parajoule doctor"},
-                 {"version", 1},
-                 {"ok", count(findings, State::ok)},
-                 {"worth_knowing", count(findings, State::worth_knowing)},
-                 {"wrong", count(findings, State::wrong)},
-                 {"findings", std::move(all)}});
+  return terminal::json_text(ordered_json{{"format", "parajoule doctor"},
+                                          {"version", 1},
+                                          {"ok", count(findings, State::ok)},
+                                          {"worth_knowing", count(findings, State::worth_knowing)},
+                                          {"wrong", count(findings, State::wrong)},
+                                          {"findings", std::move(all)}},
+                             1);
 }
 
 std::string admin_text(const std::vector<AdminLine>& lines) {
@@ -90,8 +87,10 @@ std::string admin_json(const std::vector<AdminLine>& lines) {
   ordered_json all = ordered_json::array();
   for (const AdminLine& each : lines)
     all.push_back({{"opens", each.opens}, {"line", each.line}, {"needed", each.needed}});
-  return dumped(
-      {{"format", "parajoule doctor --admin"}, {"version", 1}, {"lines", std::move(all)}});
+  return terminal::json_text(
+      ordered_json{
+          {"format", "parajoule doctor --admin"}, {"version", 1}, {"lines", std::move(all)}},
+      1);
 }
 
 }  // namespace parajoule::cli

@@ -173,7 +173,8 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
   measurement.phases_of_torch = arguments.torch;
   if (arguments.power_cap) measurement.power_cap = power_cap_in(*arguments.power_cap);
   for (const Output& output : arguments.outputs)
-    if (const auto given = terminal::given_open(output.file)) measurement.kept_files.push_back(*given);
+    if (const auto given = terminal::given_open(output.file))
+      measurement.kept_files.push_back(*given);
   measurement.meter.hertz = rate_in(arguments.rate);
   NamedMeters named = named_meters(arguments.meters);
   measurement.meter.sources = std::move(named.sources);

@@ -1,5 +1,6 @@
 #include "apps/cli/measure_output.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <fstream>
 #include <functional>
@@ -13,11 +14,11 @@
 #include "analysis/plan/tariff.h"
 #include "analysis/summary/endings.h"
 #include "analysis/summary/energy_text.h"
-#include "analysis/summary/measure_csv.h"
-#include "analysis/summary/measure_json.h"
+#include "analysis/summary/measure_fields.h"
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/summary.h"
 #include "analysis/summary/told.h"
+#include "apps/cli/measure_options.h"
 #include "base/descriptor.h"
 #include "base/error.h"
 #include "metering/measure/account.h"
@@ -25,8 +26,6 @@
 #include "metering/store/amend.h"
 #include "metering/store/folder.h"
 #include "runs/terminal/output_file.h"
-#include "apps/cli/measure_options.h"
-#include <algorithm>
 
 namespace parajoule::cli {
 namespace {

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "analysis/summary/endings.h"
-#include "analysis/summary/measure_json.h"
+#include "analysis/summary/measure_fields.h"
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/measure_text.h"
 #include "apps/cli/measure_options.h"

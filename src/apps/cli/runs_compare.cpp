@@ -6,7 +6,6 @@
 #include <iostream>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 #include <unistd.h>
 
 #include "analysis/metrics/report_input.h"
@@ -14,6 +13,7 @@
 #include "base/error.h"
 #include "metering/store/folder.h"
 #include "runs/launch/exit_status.h"
+#include "runs/terminal/json_output.h"
 #include "runs/terminal/table.h"
 
 namespace parajoule::cli {
@@ -95,16 +95,13 @@ int status_of(const std::vector<ConditionAnswer>& answers) {
 void tell_programs(const std::vector<Comparison>& all,
                    const std::vector<ConditionAnswer>& answers) {
   using Json = nlohmann::ordered_json;
-  const auto number = [](const std::optional<double>& value) {
-    return value ? Json(*value) : Json(nullptr);
-  };
   Json quantities = Json::array(), judgements = Json::array();
   for (const Comparison& each : all)
     quantities.push_back({{"quantity", each.quantity},
                           {"configurations", each.configurations},
                           {"repeats", each.repeats},
-                          {"change_percent", number(each.change_percent)},
-                          {"half_width_95_percent", number(each.half_width)}});
+                          {"change_percent", each.change_percent},
+                          {"half_width_95_percent", each.half_width}});
   for (const ConditionAnswer& answer : answers)
     judgements.push_back({{"of", answer.of}, {"judgement", word_of(answer.judgement)}});
   const Json told = {{"format", "parajoule comparison"},
@@ -112,7 +109,7 @@ void tell_programs(const std::vector<Comparison>& all,
                      {"quantities", std::move(quantities)},
                      {"judgements", std::move(judgements)},
                      {"status", status_of(answers)}};
-  std::cout << told.dump(1, ' ', false, Json::error_handler_t::replace) << '\n';
+  std::cout << terminal::json_text(told, 1);
 }
 
 void tell_people(const std::vector<Comparison>& all, const std::vector<ConditionAnswer>& answers,

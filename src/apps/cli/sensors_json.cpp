@@ -1,20 +1,11 @@
-#include <nlohmann/json.hpp>
 
 #include "apps/cli/sensors_text.h"
+#include "runs/terminal/json_output.h"
 
 namespace parajoule::cli {
 namespace {
 
 using nlohmann::ordered_json;
-
-template <class Value>
-ordered_json or_null(const std::optional<Value>& value) {
-  return value ? ordered_json(*value) : ordered_json(nullptr);
-}
-
-ordered_json seconds_or_null(const std::optional<base::Seconds>& time) {
-  return time ? ordered_json(time->count()) : ordered_json(nullptr);
-}
 
 ordered_json json_of(const SensedSource& source) {
   const energy::Description& description = source.description;
@@ -27,15 +18,15 @@ ordered_json json_of(const SensedSource& source) {
           {"unit", description.unit},
           {"label", name_of(description.label)},
           {"covers", description.covers},
-          {"part_of", or_null(description.part_of)},
-          {"resolution", or_null(description.resolution)},
-          {"update_period_seconds", seconds_or_null(description.update_period)},
-          {"window_seconds", seconds_or_null(description.window)},
-          {"bias_relative", or_null(description.bias_relative)},
-          {"formula", or_null(description.formula)},
-          {"seen_update_seconds", seconds_or_null(observed.update)},
+          {"part_of", description.part_of},
+          {"resolution", description.resolution},
+          {"update_period_seconds", description.update_period},
+          {"window_seconds", description.window},
+          {"bias_relative", description.bias_relative},
+          {"formula", description.formula},
+          {"seen_update_seconds", observed.update},
           {"seen_update_is_upper_bound", observed.quicker},
-          {"read_seconds", observed.cost.count()},
+          {"read_seconds", observed.cost},
           {"reads", observed.reads},
           {"failed_reads", observed.failed}};
 }
@@ -66,10 +57,10 @@ std::string sensors_json(const Sensed& sensed) {
   for (const SensedFamily& family : sensed.families) families.push_back(json_of(family));
   const ordered_json all = {{"format", "parajoule sensors"},
                             {"version", 1},
-                            {"watched_seconds", sensed.watched.count()},
+                            {"watched_seconds", sensed.watched},
                             {"families", std::move(families)},
                             {"unmetered", sensed.unmetered}};
-  return all.dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
+  return terminal::json_text(all, 1);
 }
 
 }  // namespace parajoule::cli
