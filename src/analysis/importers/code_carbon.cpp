@@ -1,5 +1,3 @@
-#include "analysis/importers/code_carbon.h"
-
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -8,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "analysis/importers/readers.h"
 #include "analysis/importers/sacct_sharing.h"
 #include "analysis/importers/sensors.h"
 #include "analysis/importers/text.h"

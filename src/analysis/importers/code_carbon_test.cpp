@@ -1,8 +1,6 @@
 // test/records/codecarbon_3.3.3_*.csv were written by CodeCarbon 3.3.3 itself, with a constant
 // 100 W for the processor and 20 W for memory.
 
-#include "analysis/importers/code_carbon.h"
-
 #include <string>
 #include <vector>
 
@@ -10,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "analysis/importers/readers.h"
 #include "analysis/testing/made_up_file.h"
 #include "where/PARAJOULE_SOURCE.h"
 

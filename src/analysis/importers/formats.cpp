@@ -10,17 +10,10 @@
 #include <fmt/format.h>
 
 #include "analysis/importers/aligned.h"
-#include "analysis/importers/code_carbon.h"
 #include "analysis/importers/fingerprint.h"
-#include "analysis/importers/mlperf.h"
-#include "analysis/importers/nvidia_smi.h"
-#include "analysis/importers/nvidia_smi_forms.h"
 #include "analysis/importers/perun.h"
-#include "analysis/importers/sacct.h"
-#include "analysis/importers/study.h"
+#include "analysis/importers/readers.h"
 #include "analysis/importers/text.h"
-#include "analysis/importers/untangle.h"
-#include "analysis/importers/zeus.h"
 #include "analysis/report/study_csv.h"
 #include "base/error.h"
 #include "base/plain_file.h"

@@ -1,5 +1,3 @@
-#include "analysis/importers/mlperf.h"
-
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -8,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "analysis/importers/readers.h"
 #include "analysis/importers/sensors.h"
 #include "analysis/importers/text.h"
 #include "base/error.h"

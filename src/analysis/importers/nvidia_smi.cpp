@@ -1,5 +1,3 @@
-#include "analysis/importers/nvidia_smi.h"
-
 #include <algorithm>
 #include <cmath>
 #include <cstddef>
@@ -16,6 +14,7 @@
 
 #include "analysis/importers/nvidia_smi_columns.h"
 #include "analysis/importers/old_run.h"
+#include "analysis/importers/readers.h"
 #include "analysis/importers/rounds.h"
 #include "analysis/importers/sensors.h"
 #include "analysis/importers/text.h"

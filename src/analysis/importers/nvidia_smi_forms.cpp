@@ -1,4 +1,3 @@
-#include "analysis/importers/nvidia_smi_forms.h"
 
 #include <algorithm>
 #include <set>
@@ -9,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "analysis/importers/numbered_text.h"
-#include "analysis/importers/nvidia_smi.h"
+#include "analysis/importers/readers.h"
 #include "analysis/importers/text.h"
 #include "base/text.h"
 

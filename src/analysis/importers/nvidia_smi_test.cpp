@@ -1,9 +1,8 @@
-#include "analysis/importers/nvidia_smi.h"
-
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "analysis/importers/readers.h"
 #include "analysis/importers/rounds.h"
 #include "analysis/testing/made_up_file.h"
 #include "base/seed.h"

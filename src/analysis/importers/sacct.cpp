@@ -1,5 +1,3 @@
-#include "analysis/importers/sacct.h"
-
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -13,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "analysis/importers/old_run.h"
+#include "analysis/importers/readers.h"
 #include "analysis/importers/sacct_energy.h"
 #include "analysis/importers/sacct_sharing.h"
 #include "analysis/importers/sensors.h"

@@ -2,14 +2,13 @@
 // adds the energy of all steps to that of the job, unless PrologFlags=Contain gives it a step
 // `extern`; src/common/slurm_protocol_api.c writes two digits behind the point.
 
-#include "analysis/importers/sacct.h"
-
 #include <string>
 #include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "analysis/importers/readers.h"
 #include "analysis/importers/sacct_energy.h"
 #include "analysis/testing/made_up_file.h"
 

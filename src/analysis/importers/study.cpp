@@ -1,9 +1,8 @@
-#include "analysis/importers/study.h"
-
 #include <map>
 
 #include <fmt/format.h>
 
+#include "analysis/importers/readers.h"
 #include "analysis/report/study_csv.h"
 #include "base/error.h"
 #include "metering/store/tables.h"

@@ -1,5 +1,3 @@
-#include "analysis/importers/untangle.h"
-
 #include <algorithm>
 #include <set>
 #include <string>
@@ -7,11 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "analysis/importers/code_carbon.h"
 #include "analysis/importers/numbered_text.h"
-#include "analysis/importers/nvidia_smi.h"
 #include "analysis/importers/nvidia_smi_columns.h"
-#include "analysis/importers/sacct.h"
+#include "analysis/importers/readers.h"
 #include "analysis/importers/text.h"
 
 namespace parajoule::importers {

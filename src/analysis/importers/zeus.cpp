@@ -1,5 +1,3 @@
-#include "analysis/importers/zeus.h"
-
 #include <algorithm>
 #include <cmath>
 #include <iterator>
@@ -8,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "analysis/importers/readers.h"
 #include "analysis/importers/sensors.h"
 #include "analysis/importers/text.h"
 #include "base/error.h"

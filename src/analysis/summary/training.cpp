@@ -1,11 +1,15 @@
 #include "analysis/summary/training.h"
 
 #include <algorithm>
+#include <array>
+#include <optional>
+#include <string_view>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "analysis/summary/waste.h"
+#include "metering/measure/training.h"
 #include "runs/terminal/json_output.h"
 #include "runs/terminal/numbers.h"
 
@@ -15,13 +19,96 @@ namespace {
 using Align = terminal::Table::Align;
 using base::Joules;
 using base::Seconds;
+using measure::Cause;
 using measure::PhaseUse;
 using measure::Training;
 using nlohmann::json;
 
+// The largest part of a PyTorch program's training loop that trains nothing, and what would help.
+
+struct Waste {
+  std::string name;    ///< that of its row
+  double share;        ///< of the time from the first batch to the last phase
+  std::string advice;  ///< empty if nothing is known to help
+};
+
+constexpr double least_waste = 0.05;
+
+struct Wording {
+  Cause cause;
+  std::string_view name;
+  std::string_view advice;
+};
+
+constexpr std::array<Wording, 6> waits = {{
+    {Cause::network, "waiting for the network",
+     "accumulate gradients in no_sync(), or exchange them less often"},
+    {Cause::slow_rank, "waiting for slower ranks",
+     "no single rank is shown to be slow; try batches of equal cost"},
+    {Cause::evaluation, "waiting for a rank's evaluation",
+     "divide the evaluation among all ranks, or evaluate less often"},
+    {Cause::checkpoint, "waiting for a rank's checkpoint", "save less often, or in the background"},
+    {Cause::pipeline, "pipeline bubble", "use more microbatches, and stages of equal cost"},
+    {Cause::unknown, "waiting, cause unknown", ""},
+}};
+
+const Wording& wording_of(Cause cause) { return *std::ranges::find(waits, cause, &Wording::cause); }
+
+std::string advice_on_waiting(Cause cause, const measure::Training& training) {
+  if (cause != Cause::slow_rank || !training.slow) return std::string(wording_of(cause).advice);
+  if (training.slow->phase == "data_wait")
+    return fmt::format("load the data of rank {} faster", training.slow->rank);
+  return fmt::format("give rank {} less work, or a faster device", training.slow->rank);
+}
+
+/// None for a phase that trains, or that lies outside the loop.
+std::optional<std::string_view> advice_on(std::string_view phase) {
+  if (phase == "data_wait")
+    return "use more num_workers in the DataLoader, or prepare the data once";
+  if (phase == "evaluation") return "evaluate less often, or in larger batches";
+  if (phase == "checkpoint") return wording_of(Cause::checkpoint).advice;
+  if (phase == measure::other_phase)
+    return "look between the steps: logging, an EMA, or your own loading";
+  return {};
+}
+
 std::string phase_name(std::string name) {
   std::ranges::replace(name, '_', ' ');
   return name;
+}
+
+/// The phases of a training as people read them, with the waiting divided by its cause.
+std::vector<measure::PhaseUse> rows_of(const measure::Training& training) {
+  std::vector<measure::PhaseUse> rows;
+  for (const measure::PhaseUse& use : training.phases) {
+    if (use.phase != measure::waiting_phase) {
+      rows.emplace_back(use).phase = phase_name(use.phase);
+      continue;
+    }
+    for (const auto& [cause, wait] : training.waiting)
+      rows.emplace_back(wait).phase = wording_of(cause).name;
+  }
+  return rows;
+}
+
+/// None if all are below `least_waste`.
+std::optional<Waste> largest_waste(const measure::Training& training) {
+  const base::Seconds loop = training.loop() * double(training.ranks.size());
+  std::optional<Waste> largest;
+  const auto consider = [&](std::string name, base::Seconds time, std::string advice) {
+    if (time > loop * (largest ? largest->share : least_waste))
+      largest = {.name = std::move(name), .share = time / loop, .advice = std::move(advice)};
+  };
+  // A rank's evaluation or slow loader takes as long as another rank waits for it. The wait is the
+  // waste that can be avoided, so it wins unless it is clearly shorter.
+  for (const auto& [cause, wait] : training.waiting)
+    consider(std::string(wording_of(cause).name), wait.time, advice_on_waiting(cause, training));
+  constexpr double clearly = 1.1;
+  const base::Seconds waited = largest ? loop * largest->share : base::Seconds(0);
+  for (const measure::PhaseUse& use : training.phases)
+    if (const auto advice = advice_on(use.phase); advice && use.time > clearly * waited)
+      consider(phase_name(use.phase), use.time, std::string(*advice));
+  return largest;
 }
 
 /// An energy as certain as the whole run's, in a unit that suits it.

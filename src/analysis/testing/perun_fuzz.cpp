@@ -6,8 +6,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "analysis/importers/hdf5.h"
 #include "analysis/importers/hdf5_library.h"
-#include "analysis/importers/hdf5_tree.h"
 #include "analysis/importers/perun.h"
 #include "analysis/testing/hdf5_stub.h"
 #include "analysis/testing/sound.h"

@@ -7,7 +7,7 @@ endif()
 part(cli
   FILES doctor_cluster.cpp doctor_machine.cpp doctor_meters.cpp doctor_programs.cpp doctor_text.cpp
     listing.cpp measure_options.cpp measure_output.cpp notation.cpp other_meters.cpp patient.cpp
-    runs.cpp runs_compare.cpp sensed.cpp sensors_json.cpp sensors_text.cpp sweep_ask.cpp
+    runs.cpp sensed.cpp sensors_json.cpp sensors_text.cpp sweep_ask.cpp
     sweep_here.cpp sweep_jobs.cpp sweep_record.cpp sweep_rest.cpp sweep_run.cpp
     tracing.cpp
   USES metrics base comm energy trace experiment importers launch measure meter optimize plan report serve summary

@@ -2,17 +2,348 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
+#include "base/error.h"
 #include "base/tables/digits.h"
 #include "base/tables/head.h"
 #include "base/tables/lines.h"
 #include "base/tables/moment.h"
 #include "base/tables/number.h"
 #include "base/tables/sheet.h"
-#include "base/tables/survey.h"
 #include "base/text.h"
 
 namespace parajoule::tables {
 namespace {
+
+// What the rows of a table tell of how it was written: its decimal mark, the order of its dates,
+// whether a program's reader could take it as it is.
+
+struct Survey {
+  bool clean = true;  ///< nothing has to be written again
+  DecimalMark decimal = DecimalMark::unknown;
+  bool typed = false;      ///< as `Notation` says
+  bool from_1904 = false;  ///< day numbers count from there
+  DateOrder dates = DateOrder::unknown;
+  std::size_t totals_from = 0;        ///< the line from which on there are totals; 0: none
+  std::size_t units = 0;              ///< a line below the head that has no numbers; 0: none
+  std::size_t open_quote = 0;         ///< a line whose quote never ends; 0: none
+  std::string_view half_a_line = {};  ///< the last one, if the file ends within it
+  std::vector<Passed> passed = {};
+};
+
+/// Whether a cell is empty, or the fence around a table in Markdown.
+bool is_filler(std::string_view cell) { return cell.empty() || cell.starts_with("```"); }
+
+/// Whether the text is a time as programs write it, which their readers take.
+bool is_programs_time(std::string_view text) {
+  constexpr std::string_view shape = "dddd-dd-dd dd:dd:dd";
+  if (text.size() < shape.size()) return false;
+  for (std::size_t i = 0; i < shape.size(); ++i) {
+    const char sign = text[i];
+    const bool fits = shape[i] == 'd'   ? sign >= '0' && sign <= '9'
+                      : shape[i] == '-' ? sign == '-' || sign == '/'
+                      : shape[i] == ' ' ? sign == ' ' || sign == 'T'
+                                        : sign == shape[i];
+    if (!fits) return false;
+  }
+  const std::string_view behind = text.substr(shape.size());
+  return behind.empty() || (behind[0] != ',' && behind.find_first_of("aApP") == behind.npos);
+}
+
+/// What spreadsheets and people write before a sum.
+bool is_total(std::string_view cell) {
+  constexpr std::string_view words[] = {
+      "total", "totals", "grand total", "subtotal",   "sum",          "sums",  "average", "mean",
+      "summe", "gesamt", "insgesamt",   "mittelwert", "durchschnitt", "somme", "totale",  "suma"};
+  while (cell.ends_with(':')) cell.remove_suffix(1);
+  return std::ranges::any_of(words, [&](std::string_view word) {
+    return std::ranges::equal(cell, word, {}, small_letter);
+  });
+}
+
+/// The first cell that tells something.
+struct Seen {
+  std::size_t line = 0;  ///< 0: none
+  std::string cell = {};
+  std::string one = {}, other = {};  ///< what it may be
+
+  explicit operator bool() const { return line != 0; }
+};
+
+void keep_first(Seen& seen, std::size_t line, std::string_view cell) {
+  if (!seen) seen = {.line = line, .cell = std::string(cell)};
+}
+
+class Surveyor {
+ public:
+  Surveyor(const Head& head, const Layout& layout, const Notation& notation,
+           const std::string& file)
+      : head_(head), layout_(layout), notation_(notation), file_(file) {
+    found_.typed = notation.typed;
+    found_.from_1904 = notation.from_1904;
+    found_.clean = !notation.typed;  // texts are in quotes, which not every reader takes away
+    check_names();
+  }
+
+  void row(std::string_view row, const Rows& rows) {
+    line_ = rows.number();
+    found_.clean = found_.clean && rows.lines() == 1;
+    if (before_.empty() && std::ranges::none_of(row, is_digit) &&
+        row.find_first_not_of(std::string{head_.separator, ' ', '"'}) != row.npos) {
+      found_.clean = false;
+      found_.units = line_;
+      check_units(row);
+      before_ = row;
+      return found_.passed.push_back({line_, "left out, because it has no numbers"});
+    }
+    if (rows.ended() || !layout_.grows || before_.empty() || is_whole(row)) return cells(row);
+    found_.half_a_line = row;
+    found_.passed.push_back({line_, "left out, because the file ends within it"});
+  }
+
+  Survey result() {
+    found_.decimal = mark(notation_.decimal);
+    // `1.012` is a thousand then, which no reader of a format knows.
+    if (found_.decimal == DecimalMark::comma && (either_point_ || either_count_))
+      found_.clean = false;
+    found_.dates = order(notation_.dates);
+    if (no_seconds_ && !any_seconds_)
+      throw wrong(no_seconds_.line,
+                  fmt::format("'{}' has no seconds: in the spreadsheet, format the column as "
+                              "yyyy-mm-dd hh:mm:ss.000 and save it again",
+                              base::shown(no_seconds_.cell)));
+    if (!has_rows_) found_.totals_from = 0;
+    found_.clean = found_.clean && found_.totals_from == 0;
+    return std::move(found_);
+  }
+
+ private:
+  bool is_sheet() const { return found_.typed && head_.separator == ','; }
+
+  void cells(std::string_view row) {
+    Cell cell;
+    std::string_view first;
+    std::size_t column = 0;
+    before_ = row;
+    for (bool more = true; more; ++column) {
+      more = take_cell(row, head_.separator, cell);
+      if (cell.text.empty()) continue;
+      if (first.empty()) first = cell.text;
+      if (column < head_.columns.size()) judge(head_.columns[column], cell);
+    }
+    if (is_filler(first) || (column > head_.columns.size() && cell.text.empty()))
+      found_.clean = false;
+    if (is_filler(first)) return;
+    if (!is_total(first)) {
+      has_rows_ = true;
+      found_.totals_from = 0;
+    } else if (found_.totals_from == 0) {
+      found_.totals_from = line_;
+    }
+  }
+
+  /// Of a row below the names: `kW` in a column of watts would make all numbers 1000 times as
+  /// large.
+  void check_units(std::string_view row) const {
+    Cell cell;
+    bool more = true;
+    for (std::size_t at = 0; more && at < head_.columns.size(); ++at) {
+      more = take_cell(row, head_.separator, cell);
+      check_unit(head_.columns[at], cell.text, line_);
+    }
+  }
+
+  void check_unit(const Column& column, std::string_view unit, std::size_t line) const {
+    if (column.holds != Holds::number) return;
+    const auto one = written_number("1 " + std::string(unit), DecimalMark::point, column.unit);
+    if (one && number_of(*one) != 1)
+      throw wrong(line, fmt::format("the unit '{0}' is not {1}, which this column must have: "
+                                    "convert the numbers, or move {0} behind each of them",
+                                    base::shown(unit), column.unit));
+  }
+
+  /// The readers of logs pass over what a name has in brackets, as in `power.draw [mW]`.
+  void check_names() const {
+    std::vector<std::string_view> names;
+    split(head_.names, layout_.separator, names);
+    for (std::size_t at = 0; at < std::min(names.size(), head_.columns.size()); ++at) {
+      const std::size_t open = names[at].find(" [");
+      if (open == names[at].npos) continue;
+      std::string_view inside = names[at].substr(open + 2);
+      inside = inside.substr(0, inside.find(']'));
+      check_unit(head_.columns[at], inside, head_.line);
+      if (head_.columns[at].holds == Holds::log_time && zone_of(inside) != 0)
+        throw wrong(head_.line, fmt::format("'{}': remove the brackets from the name, and give a "
+                                            "time zone with --zone",
+                                            base::shown(names[at])));
+    }
+  }
+
+  void judge(const Column& column, const Cell& whole) {
+    const std::string_view cell = whole.text;
+    switch (column.holds) {
+      case Holds::text:
+        return;
+      case Holds::number:
+        if (found_.typed && !whole.quoted && is_plain(cell)) return;
+        if (is_sheet() && is_stored_number(whole)) return;
+        return number(column, cell);
+      case Holds::seconds:
+        if (!is_plain(cell) || std::min(cell.find('.'), cell.size()) != 10)  // 2001 to 2286
+          return time(column, cell);
+        any_seconds_ = true;
+        point_in_time_ = point_in_time_ || cell.size() > 10;
+        return;
+      case Holds::time:
+      case Holds::log_time:
+        if (!is_programs_time(cell)) return time(column, cell);
+        any_seconds_ = true;
+    }
+  }
+
+  void number(const Column& column, std::string_view cell) {
+    if (layout_.units && !is_sheet() && cell.ends_with(column.unit))
+      cell = base::trimmed(cell.substr(0, cell.size() - column.unit.size()));
+    if (is_plain(cell)) return plain_number(column, cell);
+    const auto comma = written_number(cell, DecimalMark::comma, column.unit);
+    const auto point = written_number(cell, DecimalMark::point, column.unit);
+    if (!comma && !point) return;
+    found_.clean = false;
+    if (!point) keep_first(comma_, line_, cell);
+    if (!comma) keep_first(point_, line_, cell);
+    if (comma && point && *comma != *point && !either_)
+      either_ = {line_, std::string(cell), *comma, *point};
+  }
+
+  /// `1.012` may be a thousand; nothing else with a point may.
+  void plain_number(const Column& column, std::string_view cell) {
+    const std::size_t point = cell.find('.');
+    Seen& seen = column.unit.empty() ? either_count_ : either_point_;
+    if (point == cell.npos || (point_ && seen)) return;
+    const std::size_t sign = cell.starts_with('-') ? 1 : 0;
+    const std::string_view whole = cell.substr(sign, point - sign);
+    const bool either = cell.size() == point + 4 && !whole.empty() && whole.size() <= 3 &&
+                        whole[0] != '0' && cell.find_first_of("eE") == cell.npos;
+    if (!either) return keep_first(point_, line_, cell);
+    if (seen) return;
+    std::string thousand(cell);
+    thousand.erase(point, 1);
+    seen = {line_, std::string(cell), thousand, std::string(cell)};
+  }
+
+  void time(const Column& column, std::string_view cell) {
+    if (column.holds == Holds::seconds && written_seconds(cell)) {
+      found_.clean = false;
+      any_seconds_ = true;
+      return;
+    }
+    const auto day_first = written_time(cell, DateOrder::day_first);
+    const auto month_first = written_time(cell, DateOrder::month_first);
+    if (!day_first && !month_first) return;
+    found_.clean = false;
+    if (!month_first) keep_first(day_first_, line_, cell);
+    if (!day_first) keep_first(month_first_, line_, cell);
+    if (day_first && month_first && day_first->text != month_first->text && !either_date_)
+      either_date_ = {line_, std::string(cell), day_first->text.substr(0, 10),
+                      month_first->text.substr(0, 10)};
+    if ((day_first && day_first->seconds) || (month_first && month_first->seconds))
+      any_seconds_ = true;
+    else if (column.holds != Holds::time)
+      keep_first(no_seconds_, line_, cell);
+  }
+
+  /// A last line without its end is half of one if digits are missing that the line above has.
+  bool is_whole(std::string_view row) const {
+    const auto last = [&](std::string_view line) {
+      return base::trimmed(line.substr(line.rfind(head_.separator) + 1));
+    };
+    const auto count = [&](std::string_view line) {
+      return std::ranges::count(line, head_.separator);
+    };
+    return count(row) == count(before_) && has_all_digits(last(row), last(before_));
+  }
+
+  static bool has_all_digits(std::string_view cell, std::string_view above) {
+    if (cell.empty()) return above.empty();
+    if (!is_digit(cell.back()) && cell.back() != '.') return true;  // a unit is its end
+    const std::size_t point = cell.find_first_of(".,"), other = above.find_first_of(".,");
+    if (point == cell.npos || other == above.npos) return cell.size() >= above.size();
+    return cell.size() - point >= above.size() - other;
+  }
+
+  base::Error wrong(std::size_t line, std::string_view why) const {
+    return {base::Fault::input, fmt::format("{}, line {}: {}", file_, line, why)};
+  }
+
+  DecimalMark mark(DecimalMark stated) {
+    if (stated != DecimalMark::unknown) return stated;
+    // Where commas separate cells a program has written points, unless something speaks against it.
+    // The commas of a workbook are ours, and say nothing about its texts.
+    const bool by_program = !found_.typed && (head_.separator == ',' || point_in_time_);
+    if (comma_ && !point_) return DecimalMark::comma;
+    if (!comma_ && (point_ || (by_program && !either_))) return DecimalMark::point;
+    const Seen& open = either_ ? either_ : either_count_ ? either_count_ : either_point_;
+    if (!open) return DecimalMark::unknown;
+    if (layout_.points && !comma_ && &open == &either_point_) {
+      found_.passed.push_back(
+          {open.line, fmt::format("'{0}' is read as {0}; if it means {1}, add --decimal comma",
+                                  base::shown(open.cell), open.one)});
+      return DecimalMark::point;
+    }
+    throw wrong(open.line,
+                fmt::format("'{}' may be {} or {}: add --decimal comma or --decimal point",
+                            base::shown(open.cell), open.one, open.other));
+  }
+
+  DateOrder order(DateOrder stated) const {
+    if (stated != DateOrder::unknown) return stated;
+    if (day_first_ && month_first_)
+      throw wrong(
+          month_first_.line,
+          fmt::format("'{}' has the month first, but '{}' in line {} the day: a spreadsheet "
+                      "has changed some of the dates; export the file again",
+                      base::shown(month_first_.cell), base::shown(day_first_.cell),
+                      day_first_.line));
+    if (day_first_) return DateOrder::day_first;
+    if (month_first_) return DateOrder::month_first;
+    if (!either_date_) return DateOrder::day_first;  // 05/05/2025 is the same in both
+    throw wrong(either_date_.line,
+                fmt::format("'{}' may be {} or {}: add --dates day-first or --dates month-first",
+                            base::shown(either_date_.cell), either_date_.one, either_date_.other));
+  }
+
+  const Head& head_;
+  const Layout& layout_;
+  const Notation& notation_;
+  const std::string& file_;
+  Survey found_;
+  bool has_rows_ = false;
+  std::size_t line_ = 0;
+  std::string_view before_;
+  Seen comma_, point_, either_;
+  Seen either_point_, either_count_;  ///< `1.012` with a unit, and without one
+  bool point_in_time_ = false;
+  Seen day_first_, month_first_, either_date_, no_seconds_;
+  bool any_seconds_ = false;
+};
+
+/// Throws Error{input} for a date or a number that could be two.
+Survey survey_of(std::string_view text, const Head& head, const Layout& layout,
+                 const Notation& notation, const std::string& file) {
+  Surveyor surveyor(head, layout, notation, file);
+  Rows rows(text.substr(std::size_t(head.row.data() - text.data())), head.separator, head.line);
+  std::string_view row;
+  while (rows.next(row))
+    if (row != head.row && !is_remark(row, layout) && rows.open_quote() != rows.number())
+      surveyor.row(row, rows);
+  Survey found = surveyor.result();
+  found.open_quote = rows.open_quote();
+  if (found.open_quote == 0) return found;
+  found.clean = false;
+  found.passed.push_back({found.open_quote, "left out, because a quote in it is never closed"});
+  return found;
+}
 
 /// Of a number with the text of its cell's format: `1.5 kW`, or `4 GPUs` in the column `gpus`.
 std::optional<std::string> in_unit_of(const Column& column, std::string_view cell) {

@@ -1,6 +1,6 @@
 # Arithmetic on readings: energy between two moments, its uncertainty, totals, figures of a study.
 part(energy FAST SEQUENTIAL
-  FILES account.cpp contradictions.cpp counter.cpp cross_check.cpp
+  FILES account.cpp counter.cpp
     figures.cpp integrate.cpp integrate_counter.cpp integrate_power.cpp pieces.cpp points.cpp
     reading.cpp study.cpp timing.cpp total.cpp wall.cpp
   USES base tables

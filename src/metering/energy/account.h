@@ -84,7 +84,7 @@ struct NodeAccount {
 /// first before others, unless they speak for more of the span. What a node's own meter says of
 /// its processors, memory or GPUs counts only if nothing else meters any of them. Adds to the
 /// remarks what numbers say against each other. From series the
-/// counter and the power of a device are held against each other first: see cross_check.h.
+/// counter and the power of a device are held against each other first: see `cross_check`.
 NodeAccount total(std::vector<SourceAccount> sources, Span span);
 
 /// The same of sources of which it is decided what counts.

@@ -1,4 +1,3 @@
-#include "metering/energy/cross_check.h"
 
 #include <algorithm>
 #include <cmath>

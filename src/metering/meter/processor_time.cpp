@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 namespace parajoule::meter {
-
 namespace {
 
 /// The number at the front of `text`, which is cut off; none if there is no number.
@@ -37,6 +36,15 @@ std::variant<Ticks, Failure> ticks_of(const std::variant<std::string, Failure>& 
 }
 
 }  // namespace
+
+const std::variant<std::string, Failure>& SharedFile::text(base::Seconds now) {
+  constexpr base::Seconds one_round{0.005};
+  if (!at_ || now < *at_ || now - *at_ >= one_round) {
+    text_ = file_.text();
+    at_ = now;
+  }
+  return text_;
+}
 
 std::variant<Ticks, Failure> ticks_in(std::string_view stat, const std::vector<int>& processors) {
   Ticks sum;

@@ -1,5 +1,5 @@
 part(store
-  FILES amend.cpp batch.cpp csv.cpp database.cpp export.cpp file_name.cpp file_system.cpp folder.cpp open_record.cpp process.cpp
+  FILES amend.cpp batch.cpp csv.cpp database.cpp export.cpp file_name.cpp file_system.cpp folder.cpp process.cpp
         reader.cpp record.cpp schema.cpp spare_folder.cpp stages.cpp summary.cpp utf8.cpp
   USES base energy
   LINKS sqlite

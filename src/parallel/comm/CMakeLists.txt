@@ -33,8 +33,8 @@ if(NOT TARGET cluster_libraries)
 endif()
 part(comm_processes FILES rendezvous/settle.cpp USES comm)
 part(comm_cluster
-  FILES rendezvous/channel.cpp rendezvous/cluster.cpp rendezvous/member.cpp rendezvous/roster.cpp rendezvous/secret.cpp rendezvous/sockets.cpp transport/ucx.cpp
-    rendezvous/listener.cpp rendezvous/mesh.cpp rendezvous/tls_stream.cpp transport/cluster_transport.cpp
+  FILES rendezvous/channel.cpp rendezvous/cluster.cpp rendezvous/member.cpp rendezvous/secret.cpp rendezvous/sockets.cpp
+    rendezvous/listener.cpp rendezvous/tls_stream.cpp transport/cluster_transport.cpp
     transport/tls_link.cpp transport/tls_transport.cpp transport/ucx_transport.cpp
   USES comm_processes
   LINKS cluster_libraries

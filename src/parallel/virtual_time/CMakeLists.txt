@@ -16,8 +16,8 @@ if(NOT TARGET boost_context)
   set(fiber fiber_ucontext.cpp)
 endif()
 part(virtual_time FAST SEQUENTIAL
-  FILES ${announce} circle.cpp combining.cpp costs.cpp ${fiber} gathering.cpp group.cpp
-    kernel.cpp links.cpp messages.cpp operations.cpp overlap.cpp rounds.cpp seal.cpp stacks.cpp sum_cost.cpp
+  FILES ${announce} circle.cpp combining.cpp costs.cpp ${fiber}
+    kernel.cpp links.cpp messages.cpp operations.cpp overlap.cpp rounds.cpp seal.cpp stacks.cpp
     world.cpp
   USES base layout kernels comm
   LINKS $<TARGET_NAME_IF_EXISTS:boost_context>

@@ -1,15 +1,207 @@
 #include "parallel/virtual_time/circle.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 
 #include <fmt/format.h>
 
 #include "base/error.h"
 #include "parallel/comm/note.h"
-#include "parallel/virtual_time/gathering.h"
+#include "parallel/virtual_time/combining.h"
+#include "parallel/virtual_time/seal.h"
 
 namespace parajoule::virtual_time {
+
+// One collective, from the first member that comes to the last that leaves.
+
+/// When the last member has come, it is known when each is through: a collective begins when the
+/// values of the earlier ones of each member have passed, so that they follow each other on its
+/// way, while their latencies pass together. Real values move when the first is through.
+class Gathering final : public Event {
+ public:
+  /// `first`: the call of the first to come.
+  Gathering(Kernel& kernel, std::shared_ptr<const Members> members, const comm::Collective& first,
+            const comm::Note& note);
+
+  /// Throws Error{bug} that names both sides where this call is another one.
+  void come(int member, const comm::Collective& call, const comm::Note& note);
+  bool complete() const { return missing_ == 0; }
+
+  /// Called for the rank that runs.
+  bool done(int member);
+  void wait_or(int member, const std::function<bool()>& enough);
+
+  void happen() override;
+
+ private:
+  class Absent;
+
+  bool real() const { return !contributions_.empty(); }
+  void set_end();
+  void move_values();
+  void check_seals() const;
+  void leave(int member);
+  Runner& runner(int member) const { return kernel_.runner(members_->topology.rank_of(member)); }
+  /// When the way that this collective takes is free. Ranks that share a port to the network have
+  /// one way through it.
+  double& way_free(Runner& runner) const;
+  std::string name() const { return comm::described(note_); }
+
+  Kernel& kernel_;
+  std::shared_ptr<const Members> members_;
+  comm::Collective call_;
+  comm::Note note_;
+  std::string named_;  ///< the name of the call, which it points to
+  std::size_t missing_;
+  double last_ = 0;             ///< when the last so far came
+  std::vector<double> clocks_;  ///< when each came (none yet: below zero); then: is through
+  enum class Stage { gathering, ended, moved } stage_ = Stage::gathering;
+  double least_;                             ///< seconds from coming to being through
+  std::size_t way_;                          ///< within a node, or to others
+  std::vector<Contribution> contributions_;  ///< if any of them has elements
+  std::vector<Seal> seals_;
+  std::vector<Runner*> waiting_;
+};
+
+/// For the error that names who waits for whom.
+class Gathering::Absent final : public Awaited {
+ public:
+  explicit Absent(const Gathering& gathering) : gathering_(gathering) {}
+  comm::Absence absence() const override {
+    comm::Absence absence{.what = gathering_.name()};
+    for (int member = 0; member < gathering_.members_->topology.size(); ++member)
+      if (gathering_.stage_ == Stage::gathering && gathering_.clocks_[std::size_t(member)] < 0)
+        absence.ranks.push_back(gathering_.members_->topology.rank_of(member));
+    return absence;
+  }
+
+ private:
+  const Gathering& gathering_;
+};
+
+Gathering::Gathering(Kernel& kernel, std::shared_ptr<const Members> members,
+                     const comm::Collective& first, const comm::Note& note)
+    : kernel_(kernel),
+      members_(std::move(members)),
+      call_(first),
+      note_(note),
+      named_(first.name),
+      missing_(std::size_t(members_->topology.size())),
+      clocks_(missing_, -1.0),
+      least_(members_->costs.least(first)),
+      way_(members_->topology.node_count() > 1 ? 1 : 0) {
+  call_.name = named_;
+}
+
+void Gathering::come(int member, const comm::Collective& call, const comm::Note& note) {
+  comm::agree(note_, note);
+  Runner& own = kernel_.running();
+  clocks_[std::size_t(member)] = own.clock;
+  last_ = std::max(last_, own.clock);
+  const auto sent = members_->costs.sent(call, member);
+  own.owner.account.traffic.bytes += sent.bytes;
+  own.owner.account.traffic.messages += sent.messages;
+  if (call.values.data() && !call.values.empty()) {
+    if (!real()) {
+      contributions_.resize(clocks_.size());
+      seals_.resize(clocks_.size());
+    }
+    contributions_[std::size_t(member)] = {call.values, call.factor};
+    seals_[std::size_t(member)] = Seal(call.values);
+  }
+  if (--missing_ == 0) kernel_.at(std::max(last_, kernel_.now()), *this);
+}
+
+double& Gathering::way_free(Runner& runner) const {
+  if (way_ == 0) return runner.way_free[way_];
+  const Options& options = kernel_.options();
+  const int on_port = runner.rank % options.ranks_per_node.value() % options.network.shared_by;
+  return kernel_.runner(runner.rank - on_port).way_free[way_];
+}
+
+void Gathering::happen() {
+  if (stage_ == Stage::gathering) return set_end();
+  move_values();
+}
+
+void Gathering::set_end() {
+  double begin = last_;
+  for (int member = 0; member < int(clocks_.size()); ++member) {
+    double& clock = clocks_[std::size_t(member)];
+    if (clocks_.size() > 1) clock = std::max(clock, way_free(runner(member)));
+    begin = std::max(begin, clock);
+  }
+  members_->costs.finish(call_, clocks_);
+  const double latencies = members_->costs.latencies(call_);
+  const bool moves = call_.kind != comm::Collective::Kind::barrier && clocks_.size() > 1;
+  for (int member = 0; member < int(clocks_.size()); ++member) {
+    Runner& one = runner(member);
+    const double end = clocks_[std::size_t(member)];
+    // Of several under way at once the latencies pass together; their values share one way.
+    if (clocks_.size() > 1) way_free(one) = std::max(way_free(one), end - latencies);
+    const double since = std::max(std::min(begin, end), one.collectives_until);
+    one.collectives_until = std::max(one.collectives_until, end);
+    if (moves) kernel_.transferred(one, comm::name_of(call_.kind), since, end);
+  }
+  stage_ = Stage::ended;
+  if (real()) kernel_.at(*std::ranges::min_element(clocks_), *this);
+  // Those that wait look again: real values move before any of them is through.
+  for (Runner* waiting : waiting_) kernel_.wake(*waiting, kernel_.now());
+  waiting_.clear();
+}
+
+void Gathering::move_values() {
+  check_seals();
+  combine(call_, members_->topology, contributions_);
+  for (std::size_t i = 0; i < seals_.size(); ++i) seals_[i] = Seal(contributions_[i].values);
+  stage_ = Stage::moved;
+}
+
+void Gathering::check_seals() const {
+  for (std::size_t i = 0; i < seals_.size(); ++i)
+    seals_[i].check(contributions_[i].values, members_->topology.rank_of(int(i)), name());
+}
+
+bool Gathering::done(int member) {
+  Runner& own = kernel_.running();
+  // Not before the formula allows, however early the others came: then it need not look.
+  const double came = clocks_[std::size_t(member)];
+  const double begins = clocks_.size() > 1 ? std::max(came, way_free(own.owner)) : came;
+  const bool may_be_through = stage_ != Stage::gathering || own.clock >= begins + least_;
+  if (may_be_through && stage_ == Stage::gathering) kernel_.settle();
+  if (may_be_through && stage_ != Stage::gathering && own.clock >= clocks_[std::size_t(member)]) {
+    leave(member);
+    return true;
+  }
+  kernel_.not_yet(Absent(*this));
+  return false;
+}
+
+void Gathering::wait_or(int member, const std::function<bool()>& enough) {
+  Runner& own = kernel_.running();
+  const Absent absent(*this);
+  while (stage_ == Stage::gathering) {
+    if (enough()) return;
+    waiting_.push_back(&own);
+    kernel_.listen(absent);
+    std::erase(waiting_, &own);
+  }
+  kernel_.wait_until(clocks_[std::size_t(member)]);
+  leave(member);
+}
+
+void Gathering::leave(int member) {
+  if (!real()) return;
+  // They move at a moment that is not after this rank's.
+  while (stage_ != Stage::moved) kernel_.settle();
+  seals_[std::size_t(member)].check(contributions_[std::size_t(member)].values,
+                                    members_->topology.rank_of(member), name());
+  // Others may be through later; this one's memory is its own again.
+  contributions_[std::size_t(member)].values = {};
+  seals_[std::size_t(member)] = Seal(base::Vector());
+}
+
 namespace {
 
 using Kind = comm::Collective::Kind;

@@ -13,11 +13,12 @@
 #include "parallel/comm/collectives/topology.h"
 #include "parallel/comm/communicator.h"
 #include "parallel/virtual_time/rounds.h"
-#include "parallel/virtual_time/sum_cost.h"
 
 namespace parajoule::virtual_time {
 
-/// Sums, minima and maxima cost the formula of the chosen algorithm (sum_cost.h). With n members,
+class SumCost;
+
+/// Sums, minima and maxima cost the formula of the chosen algorithm (`SumCost`). With n members,
 /// a the latency, B the bandwidth and M bytes the others cost
 ///   broadcast, reduce           ceil(log2 n) (a + M / B) down or up a tree, or in parts and then
 ///                               around a ring, whichever is quicker; all wait for all, as in the

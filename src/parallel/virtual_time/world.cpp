@@ -2,14 +2,19 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdint>
+#include <cstring>
+#include <exception>
+#include <new>
 #include <numeric>
+#include <span>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include "base/error.h"
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/virtual_time/circle.h"
-#include "parallel/virtual_time/group.h"
 #include "parallel/virtual_time/kernel.h"
 #include "parallel/virtual_time/links.h"
 #include "parallel/virtual_time/messages.h"
@@ -17,6 +22,184 @@
 
 namespace parajoule::virtual_time {
 namespace {
+
+// The service of a rank in virtual time.
+
+class TicketLock final : public comm::Lock, public Awaited {
+ public:
+  explicit TicketLock(Runner& owner) : owner_(owner) {}
+
+  void lock() override {
+    owner_.kernel.settle();
+    const std::uint64_t ticket = drawn_++;
+    while (served_ != ticket) owner_.kernel.listen(*this);
+  }
+  void unlock() override {
+    // The clock of whoever holds it may be ahead: the lock is free only then.
+    if (std::uncaught_exceptions() == 0) owner_.kernel.settle();
+    if (++served_ != drawn_) owner_.kernel.tell(owner_);
+  }
+  comm::Absence absence() const override { return {.what = "a lock", .ranks = {owner_.rank}}; }
+
+ private:
+  Runner& owner_;
+  std::uint64_t drawn_ = 0, served_ = 0;
+};
+
+/// A fiber with a clock of its own beside the rank `owner`, which speaks through `group`. What it
+/// sends counts as the rank's traffic; what it computes takes none of the rank's time.
+class ServiceFiber final : public comm::Service, public Awaited {
+ public:
+  ServiceFiber(Runner& owner, std::unique_ptr<comm::Communicator> group)
+      : owner_(owner), group_(std::move(group)) {}
+  ~ServiceFiber() override {
+    if (runner_) owner_.kernel.dismiss(*runner_);
+  }
+
+  comm::Communicator& group() override { return *group_; }
+  std::unique_ptr<comm::Lock> make_lock() override { return std::make_unique<TicketLock>(owner_); }
+
+  void start(std::function<void()> body) override {
+    base::ensure(!runner_, "a service runs one function at a time");
+    ended_ = false;
+    body_ = [this, body = std::move(body)](Runner&) {
+      body();
+      owner_.kernel.settle();
+      ended_ = true;
+      owner_.kernel.tell(owner_);
+    };
+    runner_ = &owner_.kernel.start_beside(owner_, body_);
+  }
+
+  void join() override {
+    if (!runner_) return;
+    owner_.kernel.settle();
+    while (!ended_) owner_.kernel.listen(*this);
+    owner_.kernel.dismiss(*std::exchange(runner_, nullptr));
+  }
+
+  comm::Absence absence() const override {
+    return {.what = "the end of its service", .ranks = {owner_.rank}};
+  }
+
+ private:
+  Runner& owner_;
+  std::unique_ptr<comm::Communicator> group_;
+  std::function<void(Runner&)> body_;
+  Runner* runner_ = nullptr;
+  bool ended_ = false;
+};
+
+// The communicator of a virtual world.
+
+/// What all groups of a world share.
+struct Exchange {
+  Kernel& kernel;
+  Messages& messages;
+  Circles& circles;
+  const TimedOperations& operations;
+  const comm::Nodes& nodes;
+};
+
+constexpr std::align_val_t line{64};
+
+void give_back(std::byte* memory) { ::operator delete[](memory, line); }
+
+class Group final : public comm::Communicator {
+ public:
+  Group(Exchange& exchange, Runner& own, std::shared_ptr<Circle> circle,
+        Circles::Maker maker = Circles::Maker::rank)
+      : exchange_(exchange),
+        own_(own),
+        circle_(std::move(circle)),
+        member_(topology().member_of(own.rank)),
+        maker_(maker) {}
+
+  int rank() const override { return member_; }
+  int size() const override { return topology().size(); }
+  comm::Nodes nodes() const override { return topology().nodes(); }
+
+  /// Without real numbers: a length, and no memory.
+  base::Vector allocate(base::Element element, std::size_t count) override {
+    if (exchange_.kernel.options().numbers == Options::Numbers::none)
+      return {nullptr, count, element, base::Place::nowhere, exchange_.operations};
+    const std::size_t bytes = std::max<std::size_t>(count * base::bytes_of(element), 1);
+    auto* const memory = static_cast<std::byte*>(::operator new[](bytes, line));
+    memory_.emplace_back(memory, &give_back);
+    std::memset(memory, 0, bytes);
+    return {memory, count, element, base::Place::host, exchange_.operations};
+  }
+
+  comm::Request start(const comm::Collective& call) override {
+    return comm::Request(circle_->start(call, member_));
+  }
+
+  comm::Request start_send(base::Vector values, int to, int tag) override {
+    check_member(to, "a message goes to");
+    return comm::Request(exchange_.messages.send(key(tag), topology().rank_of(to), values));
+  }
+
+  comm::Request start_receive(base::Vector values, int from, int tag) override {
+    return comm::Request(exchange_.messages.receive(key(tag), senders(from), values));
+  }
+
+  std::optional<Arrived> arrived(int from, int tag) override {
+    const auto message = exchange_.messages.arrived(key(tag), senders(from));
+    if (!message) return {};
+    return told(*message);
+  }
+
+  Arrived await(int from, int tag) override {
+    return told(exchange_.messages.await(key(tag), senders(from)));
+  }
+
+  std::unique_ptr<Communicator> group(std::span<const int> ranks) override {
+    std::vector<int> world;
+    for (int member : ranks) {
+      check_member(member, "a group is made of");
+      world.push_back(topology().rank_of(member));
+    }
+    if (std::ranges::find(ranks, member_) == ranks.end())
+      base::ensure(false, fmt::format("rank {} makes only groups that it belongs to", member_));
+    return std::make_unique<Group>(exchange_, own_,
+                                   exchange_.circles.join(world, own_.rank, maker_), maker_);
+  }
+
+  std::unique_ptr<comm::Service> beside() override {
+    return std::make_unique<ServiceFiber>(
+        own_, std::make_unique<Group>(exchange_, own_, circle_, Circles::Maker::service));
+  }
+
+  Traffic traffic() const override { return own_.account.traffic; }
+
+ private:
+  const comm::Topology& topology() const { return circle_->members->topology; }
+
+  void check_member(int member, std::string_view what) const {
+    if (member >= 0 && member < size()) return;
+    base::ensure(false, fmt::format("{} one of {} ranks, not {}", what, size(), member));
+  }
+
+  Messages::Senders senders(int from) const {
+    if (from == anyone) return {.rank = anyone, .all = &topology().ranks()};
+    check_member(from, "a message comes from");
+    return {.rank = topology().rank_of(from)};
+  }
+
+  Messages::Key key(int tag) const { return {circle_->context, tag}; }
+  Arrived told(Messages::Arrived message) const {
+    return {topology().member_of(message.from), message.bytes};
+  }
+
+  Exchange& exchange_;
+  Runner& own_;
+  std::shared_ptr<Circle> circle_;
+  int member_;
+  Circles::Maker maker_;
+  std::vector<std::unique_ptr<std::byte[], void (*)(std::byte*)>> memory_;
+};
+
+// The world and its options.
 
 constexpr std::array<std::string_view, 6> names{"auto",          "ring", "halving_doubling",
                                                 "binary_blocks", "tree", "hierarchical"};

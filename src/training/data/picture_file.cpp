@@ -7,9 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "training/data/jpeg.h"
 #include "training/data/orientation.h"
-#include "training/data/png.h"
 
 namespace parajoule::data {
 
@@ -57,11 +55,8 @@ std::unique_ptr<PictureFile> open_picture(std::span<const std::uint8_t> bytes,
   if (!is_picture(bytes))
     throw base::Error(base::Fault::input,
                       fmt::format("{}; only JPEG and PNG are supported", format_of(bytes)));
-  std::unique_ptr<PictureFile> file;
-  if (begins(bytes, jpeg_signature))
-    file = std::make_unique<Jpeg>(bytes);
-  else
-    file = std::make_unique<Png>(bytes, decoding.background);
+  auto file =
+      begins(bytes, jpeg_signature) ? open_jpeg(bytes) : open_png(bytes, decoding.background);
   if (decoding.upright) return upright(std::move(file));
   return file;
 }

@@ -87,4 +87,9 @@ bool is_picture(std::span<const std::uint8_t> bytes);
 /// Throws Error{input} unless there is at least one pixel and at most `most_pixels`.
 void check_extent(std::int64_t width, std::int64_t height);
 
+/// The decoders among which `open_picture` chooses.
+std::unique_ptr<PictureFile> open_jpeg(std::span<const std::uint8_t> bytes);
+std::unique_ptr<PictureFile> open_png(std::span<const std::uint8_t> bytes,
+                                      std::optional<std::uint8_t> background);
+
 }  // namespace parajoule::data

@@ -1,8 +1,12 @@
-#include "training/data/png.h"
+// PNG by libpng.
 
 #include <algorithm>
 #include <csetjmp>
+#include <cstdint>
 #include <cstring>
+#include <memory>
+#include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -11,8 +15,29 @@
 
 #include "base/error.h"
 #include "training/data/orientation.h"
+#include "training/data/picture_file.h"
 
 namespace parajoule::data {
+namespace {
+
+class Png final : public PictureFile {
+ public:
+  /// Reads the header. `background`: as in `Decoding`.
+  Png(std::span<const std::uint8_t> bytes, std::optional<std::uint8_t> background);
+  ~Png() override;
+
+  int width() const override { return width_; }
+  int height() const override { return height_; }
+  Traits traits() const override;
+  bool shrinks() const override { return false; }
+  Part decode(const Box& box, int shrink, PixelMemory& memory) override;
+
+ private:
+  struct Decoder;
+  std::unique_ptr<Decoder> decoder_;
+  int width_ = 0;
+  int height_ = 0;
+};
 
 /// libpng leaves its functions by a jump: each call of it lies within `guarded`, which throws.
 struct Png::Decoder {
@@ -125,6 +150,13 @@ Part Png::decode(const Box& box, int shrink, PixelMemory& memory) {
   if (decoder.background) Decoder::blend(room.first(count), *decoder.background);
   return {
       .box = part, .pixels = room.first(count / samples * 3 + 16), .warnings = decoder.warnings};
+}
+
+}  // namespace
+
+std::unique_ptr<PictureFile> open_png(std::span<const std::uint8_t> bytes,
+                                      std::optional<std::uint8_t> background) {
+  return std::make_unique<Png>(bytes, background);
 }
 
 }  // namespace parajoule::data

@@ -3,7 +3,7 @@
 part(weather FAST SEQUENTIAL USES base
   FILES axes.cpp classic_netcdf.cpp fourcastnet.cpp joined.cpp netcdf.cpp netcdf_file.cpp new_folder.cpp npy.cpp
     packaged_weather.cpp positioned_file.cpp series.cpp series_folder.cpp series_index.cpp standard.cpp
-    survey.cpp time_text.cpp tour.cpp weather.cpp weather_files.cpp
+    survey.cpp time_text.cpp weather.cpp weather_files.cpp
   TESTS ../testing/made_files.cpp ../testing/made_weather.cpp axes_test.cpp netcdf_test.cpp new_folder_test.cpp npy_test.cpp packaged_weather_test.cpp
     series_test.cpp time_text_test.cpp valid_times_test.cpp weather_test.cpp years_test.cpp)
 target_link_libraries(weather PRIVATE weather_formats)

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <functional>
 #include <optional>
+#include <span>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -17,11 +20,121 @@
 #include "training/weather/series_index.h"
 #include "training/weather/standard.h"
 #include "training/weather/time_text.h"
-#include "training/weather/tour.h"
+#include "training/weather/weather_files.h"
 
 namespace parajoule::weather {
-
 namespace {
+
+namespace fs = std::filesystem;
+
+// All values of files of weather, looked at once in the order of their times.
+
+/// Where validation and test begin, as steps.
+struct Periods {
+  std::int64_t validation = 0;
+  std::int64_t test = 0;
+  Period of(std::int64_t step) const {
+    if (step < validation) return Period::training;
+    return step < test ? Period::validation : Period::test;
+  }
+};
+
+/// The first step that is not before the time in `text`.
+std::int64_t step_from(const Timeline& timeline, std::string_view key, std::string_view text) {
+  const auto time = time_in(text);
+  if (!time)
+    throw base::Error(base::Fault::usage,
+                      fmt::format("weather.{} = {}: must be a time like 2016-01-01 00:00", key,
+                                  base::shown(text)));
+  std::int64_t step = 0;
+  while (step < timeline.steps && after(timeline.begin, timeline.interval, step) < *time) ++step;
+  return step;
+}
+
+Periods periods_of(const Timeline& timeline, const base::Settings& settings) {
+  const std::string& validation = settings.word("validation_from");
+  const std::string& test = settings.word("test_from");
+  Periods periods{.validation = timeline.steps, .test = timeline.steps};
+  if (!test.empty()) periods.test = step_from(timeline, "test_from", test);
+  periods.validation = validation.empty() ? periods.test - periods.test / 4
+                                          : step_from(timeline, "validation_from", validation);
+  if (periods.validation > 0 && periods.validation < periods.test) return periods;
+  throw base::Error(
+      base::Fault::usage,
+      fmt::format("weather.validation_from leaves {} steps for training and {} for validation; the "
+                  "data cover {} to {}",
+                  std::min(periods.validation, periods.test),
+                  std::max<std::int64_t>(periods.test - periods.validation, 0),
+                  written(timeline.begin),
+                  written(after(timeline.begin, timeline.interval, timeline.steps - 1))));
+}
+
+class Tour {
+ public:
+  /// `settings` are those of weather_options(). Throws Error{usage} for them, Error{input} that
+  /// names the file.
+  Tour(const base::Settings& settings, base::NowReading reading)
+      : reading_(std::move(reading)),
+        joined_(weather_fields(settings.word("files"), {.time_unit = settings.word("time_unit")},
+                               reading_),
+                {.variables = settings.word("variables"), .multiple = settings.whole("multiple")}),
+        periods_(periods_of(joined_.timeline(), settings)),
+        survey_(joined_.shape(), joined_.timeline().steps),
+        plane_(joined_.latitudes().size() * joined_.longitudes().size()) {}
+
+  const Joined& joined() const { return joined_; }
+  const Periods& periods() const { return periods_; }
+
+  /// Given each plane (H,W) as it was read, in the unit of its variable.
+  using Taking =
+      std::function<void(std::int64_t step, std::size_t variable, std::span<const float>)>;
+
+  void go(const Taking& taking = [](std::int64_t, std::size_t, std::span<const float>) {}) {
+    for (std::int64_t step = 0; step < joined_.timeline().steps; ++step)
+      for (std::size_t v = 0; v < joined_.variables().size(); ++v) {
+        const std::int64_t marked = read(step, v);
+        const bool training = periods_.of(step) == Period::training;
+        survey_.add({.step = step, .variable = v, .training = training, .marked = marked}, plane_);
+        taking(step, v, plane_);
+      }
+    mask_ = survey_.mask();
+    const bool masked = std::ranges::find(mask_, 0) != mask_.end();
+    for (std::int64_t step = 0; step < joined_.timeline().steps; ++step)
+      used_.push_back(survey_.complete(step) ||
+                      (masked && !survey_.absent(step) && has_all_others(step)));
+  }
+
+  /// What was found on the way.
+  const Survey& survey() const { return survey_; }
+  const std::vector<float>& mask() const { return mask_; }
+  /// By step: whether it has all values but those of masked cells.
+  const std::vector<bool>& used() const { return used_; }
+
+ private:
+  std::int64_t read(std::int64_t step, std::size_t variable) {
+    if (joined_.has(step, variable)) reading_(joined_.file(step, variable));
+    return joined_.read(step, variable, plane_);
+  }
+
+  /// Reads a step again, which lacks some values: whether only masked cells do.
+  bool has_all_others(std::int64_t step) {
+    for (std::size_t v = 0; v < joined_.variables().size(); ++v) {
+      read(step, v);
+      const float* const mask = mask_.data() + v * plane_.size();
+      for (std::size_t i = 0; i < plane_.size(); ++i)
+        if (mask[i] != 0 && std::isnan(plane_[i])) return false;
+    }
+    return true;
+  }
+
+  base::NowReading reading_;
+  Joined joined_;
+  Periods periods_;
+  Survey survey_;
+  std::vector<float> plane_;
+  std::vector<float> mask_;
+  std::vector<bool> used_;
+};
 
 // Where in which file the states of a series lie.
 
@@ -115,8 +228,6 @@ void set_runs(SeriesIndex& index, const Layout& layout, const std::vector<bool>&
       index.runs.push_back({period, *place.file, place.offset, step, 1});
   }
 }
-
-namespace fs = std::filesystem;
 
 constexpr std::string_view states_name = "states.npy";
 

@@ -1,11 +1,13 @@
 #pragma once
 
-// What the transports without MPI share: failures travel by way of the coordinator.
+// The transports without MPI, and what they share: failures travel by way of the coordinator.
 
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "parallel/comm/rendezvous/member.h"
 #include "parallel/comm/transport/transport.h"
@@ -41,5 +43,16 @@ class ClusterTransport : public Transport {
   Clock::time_point lost_at_;
   Clock::time_point heard_at_;
 };
+
+/// Notes and values over TCP, encrypted and authenticated with the run's secret.
+/// A thread moves the bytes, so they travel while the rank computes, and a rank that waits sleeps.
+/// All ranks of the generation call it; `others` are those of other nodes. Throws
+/// Error{environment} if no port is free, Error{peer} if two ranks cannot connect.
+std::unique_ptr<ClusterTransport> tls_transport(Member& member, const std::vector<int>& others);
+
+/// Notes and values as tagged messages of UCX, neither encrypted nor authenticated. All ranks of
+/// the generation call it. Listens on the network interface by which `member` reaches the
+/// coordinator, unless UCX_NET_DEVICES names another. Throws Error{environment}.
+std::unique_ptr<ClusterTransport> ucx_transport(Member& member);
 
 }  // namespace parajoule::comm

@@ -1,15 +1,177 @@
-#include "parallel/comm/transport/ucx_transport.h"
+// Notes and values between nodes as tagged messages of UCX, neither encrypted nor authenticated.
 
 #include <cstdlib>
+#include <deque>
+#include <memory>
 #include <mutex>
+#include <set>
+#include <sstream>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include <fmt/format.h>
+#include <ucp/api/ucp.h>
 
 #include "base/environment.h"
 #include "base/error.h"
+#include "base/shared_library.h"
+#include "parallel/comm/transport/cluster_transport.h"
 
 namespace parajoule::comm {
 namespace {
+
+// The functions of UCX that its transport calls. The library is opened only when that is used,
+// because loading it replaces signal handlers and hooks into the allocator.
+
+struct Ucx {
+  decltype(&ucp_config_read) config_read;
+  decltype(&ucp_config_modify) config_modify;
+  decltype(&ucp_config_release) config_release;
+  decltype(&ucp_init_version) init_version;
+  decltype(&ucp_cleanup) cleanup;
+  decltype(&ucp_worker_create) worker_create;
+  decltype(&ucp_worker_query) worker_query;
+  decltype(&ucp_worker_destroy) worker_destroy;
+  decltype(&ucp_worker_get_address) worker_get_address;
+  decltype(&ucp_worker_release_address) worker_release_address;
+  decltype(&ucp_worker_progress) worker_progress;
+  decltype(&ucp_ep_create) ep_create;
+  decltype(&ucp_ep_close_nbx) ep_close_nbx;
+  decltype(&ucp_tag_send_nbx) tag_send_nbx;
+  decltype(&ucp_tag_recv_nbx) tag_recv_nbx;
+  decltype(&ucp_request_check_status) request_check_status;
+  decltype(&ucp_request_cancel) request_cancel;
+  decltype(&ucp_request_free) request_free;
+  decltype(&ucs_status_string) status_string;
+};
+
+/// Whether UCX_TLS and UCX_NET_DEVICES leave TCP as the only way between nodes.
+bool ucx_uses_tcp_only() {
+  const auto transports = base::environment("UCX_TLS");
+  // RDMA devices are named with a port: mlx5_0:1.
+  const std::string devices = base::environment("UCX_NET_DEVICES").value_or("");
+  if (!transports) return devices != "all" && devices.find(':') == devices.npos;
+  const std::set<std::string> no_rdma = {"tcp", "self", "sm", "shm", "mm", "posix", "sysv", "cma"};
+  std::istringstream names(*transports);
+  for (std::string name; std::getline(names, name, ',');)
+    if (!no_rdma.contains(name)) return false;
+  return true;
+}
+
+/// UCX reads these while it is loaded. What the user has set stays.
+constexpr std::pair<const char*, const char*> ucx_defaults[] = {
+    {"UCX_TCP_BRIDGE_ENABLE", "y"},  // since 1.16 it leaves out bridges otherwise
+    {"UCX_TCP_TX_SEG_SIZE", "256k"},
+    {"UCX_TCP_RX_SEG_SIZE", "256k"},
+    {"UCX_TCP_CONN_NB", "y"},  // connecting to a machine that is gone must not block
+    // Signals and error messages are the program's.
+    {"UCX_ERROR_SIGNALS", ""},
+    {"UCX_DEBUG_SIGNO", "0"},
+    {"UCX_LOG_LEVEL", "fatal"},
+    {"UCX_MEM_EVENTS", "n"},
+};
+
+[[noreturn]] void without_ucx(const std::string& why) {
+  throw base::Error(
+      base::Fault::environment,
+      fmt::format("UCX cannot be loaded: {}; apt-get install libucx0, or set transport = \"tls\"",
+                  why));
+}
+
+/// Converts to whatever pointer to a function is wanted.
+struct Symbol {
+  void* address;
+  template <class Function>
+  operator Function*() const {
+    return reinterpret_cast<Function*>(address);
+  }
+};
+
+Ucx open_ucx() {
+  const bool tcp = ucx_uses_tcp_only();
+  setenv("UCX_TLS", tcp ? "tcp" : "^sm,self", 0);
+  // A rendezvous would wait behind the data that go the other way, and halve the bandwidth.
+  if (tcp) setenv("UCX_RNDV_THRESH", "inf", 0);
+  for (const auto& [name, value] : ucx_defaults) setenv(name, value, 0);
+  const auto loaded = base::SharedLibrary::open("libucp.so.0");
+  if (const auto* why = std::get_if<std::string>(&loaded)) without_ucx(*why);
+  const auto find = [&](const char* name) {
+    void* address = std::get<base::SharedLibrary>(loaded).symbol<void>(name);
+    if (!address) without_ucx(fmt::format("libucp.so.0: undefined symbol: {}", name));
+    return Symbol{address};
+  };
+  return {.config_read = find("ucp_config_read"),
+          .config_modify = find("ucp_config_modify"),
+          .config_release = find("ucp_config_release"),
+          .init_version = find("ucp_init_version"),
+          .cleanup = find("ucp_cleanup"),
+          .worker_create = find("ucp_worker_create"),
+          .worker_query = find("ucp_worker_query"),
+          .worker_destroy = find("ucp_worker_destroy"),
+          .worker_get_address = find("ucp_worker_get_address"),
+          .worker_release_address = find("ucp_worker_release_address"),
+          .worker_progress = find("ucp_worker_progress"),
+          .ep_create = find("ucp_ep_create"),
+          .ep_close_nbx = find("ucp_ep_close_nbx"),
+          .tag_send_nbx = find("ucp_tag_send_nbx"),
+          .tag_recv_nbx = find("ucp_tag_recv_nbx"),
+          .request_check_status = find("ucp_request_check_status"),
+          .request_cancel = find("ucp_request_cancel"),
+          .request_free = find("ucp_request_free"),
+          .status_string = find("ucs_status_string")};
+}
+
+/// Opens the library at the first call. Throws Error{environment} if it is not installed.
+const Ucx& ucx() {
+  static const Ucx functions = open_ucx();
+  return functions;
+}
+
+class UcxTransport final : public ClusterTransport {
+ public:
+  explicit UcxTransport(Member& member);
+  /// Abandons what is under way.
+  ~UcxTransport() override;
+
+  void post(int to, const Note& note) override;
+  void collect(std::vector<Note>& into) override;
+  std::unique_ptr<Load> send(int to, std::uint64_t number,
+                             std::span<const std::byte> values) override;
+  std::unique_ptr<Load> receive(int from, std::uint64_t number,
+                                std::span<std::byte> values) override;
+  bool carrying() const override { return loads_ > 0; }
+  void progress() override;
+
+ private:
+  class Operation;
+  class Values;
+  struct Outgoing;
+  struct Remote {
+    UcxTransport* wire;
+    int rank;
+    std::string address;
+    ucp_ep_h endpoint = nullptr;  ///< from the first message on
+  };
+
+  ucp_ep_h endpoint(int rank);
+  ucs_status_ptr_t start_send(int to, ucp_tag_t tag, std::span<const std::byte> bytes);
+  ucs_status_ptr_t start_receive(ucp_tag_t tag, std::span<std::byte> bytes);
+  void await_note();
+  void broke(int rank, ucs_status_t status);
+  void abandon(int rank);
+
+  int rank_;
+  std::unique_ptr<ucp_context, void (*)(ucp_context_h)> context_;
+  // What UCX may point to outlives the worker.
+  std::vector<Remote> remotes_;
+  Note incoming_;
+  bool abandoned_ = false;
+  std::unique_ptr<ucp_worker, void (*)(ucp_worker_h)> worker_;
+  std::unique_ptr<Operation> receiving_;
+  std::deque<std::unique_ptr<Outgoing>> outgoing_;
+  int loads_ = 0;
+};
 
 constexpr ucp_tag_t notes_tag = 0;
 /// Of values: the sender's rank plus one, then the low bits of the message's number.
@@ -106,8 +268,6 @@ std::string address_of(ucp_worker_h worker) {
   ucx().worker_release_address(worker, address);
   return bytes;
 }
-
-}  // namespace
 
 /// A send or a receive. One that has failed is never done: the wire's failure ends the waiting.
 class UcxTransport::Operation {
@@ -254,6 +414,12 @@ void UcxTransport::abandon(int rank) {
   at_once.flags = UCP_EP_CLOSE_FLAG_FORCE;
   ucs_status_ptr_t closing = ucx().ep_close_nbx(way, &at_once);
   if (UCS_PTR_IS_PTR(closing)) ucx().request_free(closing);
+}
+
+}  // namespace
+
+std::unique_ptr<ClusterTransport> ucx_transport(Member& member) {
+  return std::make_unique<UcxTransport>(member);
 }
 
 }  // namespace parajoule::comm

@@ -1,5 +1,6 @@
 #include "parallel/methods/server/parameter_server.h"
 
+#include <algorithm>
 #include <array>
 #include <string>
 
@@ -16,6 +17,24 @@ constexpr int announcement = 1, push_of_values = 2, answer_to_push = 3;
 using Numbers = std::array<double, 2>;
 
 }  // namespace
+
+void ServerLog::begin(int workers) {
+  with_count_ = {{0, workers}};
+  sent_at_.resize(std::size_t(workers));
+  while (int(staleness_.size()) < workers) staleness_.push_back({.rank = int(staleness_.size())});
+}
+
+void ServerLog::pushed(int rank, std::int64_t count) {
+  left(count - 1);
+  ++with_count_[count];
+  Staleness& of_rank = staleness_[std::size_t(rank)];
+  of_rank.add(updates_ - sent_at_[std::size_t(rank)]);
+  of_rank.lead = std::max(of_rank.lead.value_or(0), count - with_count_.begin()->first);
+}
+
+void ServerLog::left(std::int64_t count) {
+  if (--with_count_[count] == 0) with_count_.erase(count);
+}
 
 ParameterServer::ParameterServer(comm::Communicator& world, std::int64_t servers)
     : world_(world), workers_(world.size() - int(servers)), servers_(int(servers)) {}
