@@ -1,12 +1,12 @@
 #include "base/option_text.h"
 
-#include <charconv>
 #include <cmath>
 #include <type_traits>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/parse.h"
 #include "base/text.h"
 
 namespace parajoule::base {
@@ -25,10 +25,7 @@ std::string_view unquoted(std::string_view text) {
 template <class T>
 std::optional<T> number_in(std::string_view text) {
   if (text.starts_with('+')) text.remove_prefix(1);
-  T value{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
+  return parse_number<T>(text);
 }
 
 /// `30, 60` with or without brackets; empty brackets are an empty list.

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "base/encoding.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 namespace parajoule::base {
@@ -48,8 +49,7 @@ std::optional<std::string> remedy(std::string_view text, unsigned line) {
   std::smatch parts;
   if (held.size() > most_of_line || !std::regex_match(held, parts, pattern)) return {};
   const std::string key = parts.str(1), value = parts.str(2);
-  std::string word;
-  for (const char sign : value) word += char(std::tolower(static_cast<unsigned char>(sign)));
+  const std::string word = lower_case(value);
   if (one_of(value, {"true", "false", "inf", "nan"})) return {};  // it is not the value
   const auto write = [&](std::string_view better) {
     return fmt::format("{} = {}: write {} = {}", key, value, key, better);

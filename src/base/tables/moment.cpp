@@ -1,8 +1,8 @@
 #include "base/tables/moment.h"
 
-#include <charconv>
 #include <chrono>
 
+#include "base/parse.h"
 #include "base/text.h"
 
 namespace parajoule::tables {
@@ -80,12 +80,9 @@ std::optional<Moment> moment_of(std::string_view text) {
 
 std::optional<std::int64_t> nanoseconds_of(std::string_view seconds) {
   const std::size_t point = seconds.find('.');
-  std::int64_t whole = 0;
-  const std::string_view front = seconds.substr(0, point);
-  const auto [rest, error] = std::from_chars(front.data(), front.data() + front.size(), whole);
-  if (front.empty() || error != std::errc() || rest != front.data() + front.size() || whole < 0 ||
-      whole > last_second)
-    return {};
+  const std::int64_t whole =
+      base::parse_number<std::int64_t>(seconds.substr(0, point)).value_or(-1);
+  if (whole < 0 || whole > last_second) return {};
   if (point == seconds.npos) return whole * second;
   std::string_view digits = seconds.substr(point + 1);
   const std::int64_t fraction = take_fraction(digits);

@@ -1,11 +1,11 @@
 #include "base/tables/number.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 
 #include <fmt/format.h>
 
+#include "base/parse.h"
 #include "base/tables/digits.h"
 #include "base/text.h"
 
@@ -156,12 +156,8 @@ class NumberReader {
 }  // namespace
 
 std::optional<double> number_of(std::string_view text) {
-  double number = 0;
-  const auto [rest, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (text.empty() || error != std::errc() || rest != text.data() + text.size() ||
-      !std::isfinite(number))
-    return {};
-  return number;
+  const auto number = base::parse_number<double>(text);
+  return number && std::isfinite(*number) ? number : std::nullopt;
 }
 
 bool is_plain(std::string_view text) {

@@ -1,7 +1,6 @@
 #include "base/tables/workbook.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <cstdint>
 #include <map>
@@ -10,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/parse.h"
 #include "base/tables/digits.h"
 #include "base/tables/moment.h"
 #include "base/tables/number.h"
@@ -19,9 +19,7 @@ namespace parajoule::tables {
 namespace {
 
 std::size_t whole_number(std::string_view text, std::size_t otherwise = 0) {
-  std::size_t number = otherwise;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
+  return base::leading_number<std::size_t>(text).value_or(otherwise);
 }
 
 /// Whether a bracket of a number format holds `[h]`, `[mm]`, `[ss]`: hours beyond 24, and so on.

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/parse.h"
 #include "base/tables/digits.h"
 #include "base/tables/moment.h"
 #include "base/tables/number.h"
@@ -206,9 +207,8 @@ std::optional<WrittenTime> spreadsheet_day(std::string_view whole, std::string_v
 /// Since 1970, or of a spreadsheet, told by how large it is.
 std::optional<WrittenTime> counted_time(std::string_view whole, std::string_view fraction) {
   constexpr std::int64_t first_day = 25'569, last_day = 73'051;  // 1970, 2100
-  std::int64_t count = 0;
-  const auto [end, error] = std::from_chars(whole.begin(), whole.end(), count);
-  if (error != std::errc() || end != whole.end() || count < 0) return {};
+  std::int64_t count = base::parse_number<std::int64_t>(whole).value_or(-1);
+  if (count < 0) return {};
   if (count >= first_day && count < last_day) return spreadsheet_day(whole, fraction);
   std::size_t behind = 0;  // digits that are no whole seconds
   if (count >= 100'000'000'000) behind = 3;

@@ -1,8 +1,8 @@
 #include "metering/energy/points.h"
 
-#include <charconv>
-
 #include <fmt/format.h>
+
+#include "base/parse.h"
 
 namespace parajoule::energy {
 
@@ -11,11 +11,7 @@ using base::Seconds;
 namespace {
 
 /// The number that the detail of a late gap begins with: `4 rounds left out`. 0 if there is none.
-int rounds_left_out(const Gap& gap) {
-  int rounds = 0;
-  std::from_chars(gap.detail.data(), gap.detail.data() + gap.detail.size(), rounds);
-  return rounds;
-}
+int rounds_left_out(const Gap& gap) { return base::leading_number<int>(gap.detail).value_or(0); }
 
 std::string late_text(int times, int missing) {
   return fmt::format("the meter was late {}; {} missing",

@@ -1,21 +1,19 @@
 #include "metering/measure/job.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "base/parse.h"
 #include "base/plain_file.h"
 
 namespace parajoule::measure {
 namespace {
 
 std::optional<int> whole_in(std::string_view text) {
-  int value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || value < 0) return {};
-  return value;
+  const auto value = base::parse_number<int>(text);
+  return value >= 0 ? value : std::nullopt;
 }
 
 std::optional<int> whole(const Environment& environment, std::string_view name) {

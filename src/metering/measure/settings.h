@@ -1,12 +1,12 @@
 #pragma once
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/parse.h"
 #include "metering/store/rows.h"
 
 namespace parajoule::measure {
@@ -21,12 +21,7 @@ inline std::optional<std::string_view> find(const std::vector<store::Setting>& s
 /// The same as a number; none if it is no number.
 template <class Number>
 std::optional<Number> number_in(const std::vector<store::Setting>& settings, std::string_view key) {
-  const auto text = find(settings, key);
-  Number number{};
-  if (!text) return {};
-  const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), number);
-  if (error != std::errc() || end != text->data() + text->size()) return {};
-  return number;
+  return base::parse_number<Number>(find(settings, key).value_or(""));
 }
 
 }  // namespace parajoule::measure

@@ -1,6 +1,5 @@
 #include "metering/measure/slurm_energy.h"
 
-#include <charconv>
 #include <chrono>
 #include <string_view>
 #include <utility>
@@ -11,6 +10,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "base/parse.h"
 #include "base/process.h"
 
 namespace parajoule::measure {
@@ -75,11 +75,9 @@ std::optional<SlurmEnergy> slurm_energy(const std::string& job, const std::strin
     const std::string text =
         Question({*program, "-n", "-P", "-j", which, "-o", "ConsumedEnergyRaw"})
             .answer(programs.patience);
-    double joules = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), joules);
+    const double joules = base::leading_number<double>(text).value_or(0);
     // Slurm says 0 where nothing counts.
-    if (error == std::errc() && joules > 0 && joules < 1e18)
-      return SlurmEnergy{base::Joules{joules}, name};
+    if (joules > 0 && joules < 1e18) return SlurmEnergy{base::Joules{joules}, name};
   }
   return {};
 }

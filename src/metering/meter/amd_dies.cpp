@@ -1,7 +1,6 @@
 #include "metering/meter/amd_dies.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <filesystem>
 #include <map>
@@ -14,6 +13,7 @@
 
 #include <fmt/format.h>
 
+#include "base/parse.h"
 #include "metering/meter/amd_visible.h"
 #include "metering/meter/kernel_file.h"
 
@@ -41,9 +41,7 @@ std::uint64_t property(std::string_view text, std::string_view name) {
     const std::string_view line = text.substr(0, text.find('\n'));
     text.remove_prefix(std::min(text.size(), line.size() + 1));
     if (!line.starts_with(name) || line.size() <= name.size() || line[name.size()] != ' ') continue;
-    std::uint64_t number = 0;
-    std::from_chars(line.data() + name.size() + 1, line.data() + line.size(), number);
-    return number;
+    return base::leading_number<std::uint64_t>(line.substr(name.size() + 1)).value_or(0);
   }
   return 0;
 }
@@ -54,11 +52,8 @@ std::map<int, fs::path> node_folders(const fs::path& nodes) {
   std::error_code error;
   for (fs::directory_iterator entry(nodes, error), end; !error && entry != end;
        entry.increment(error)) {
-    const std::string name = entry->path().filename();
-    int number = 0;
-    const auto [rest, wrong] = std::from_chars(name.data(), name.data() + name.size(), number);
-    if (wrong == std::errc() && rest == name.data() + name.size())
-      folders.emplace(number, entry->path());
+    if (const auto number = base::parse_number<int>(entry->path().filename().string()))
+      folders.emplace(*number, entry->path());
   }
   return folders;
 }

@@ -1,8 +1,6 @@
 #include "metering/meter/amd_visible.h"
 
 #include <algorithm>
-#include <cctype>
-#include <charconv>
 #include <cstdlib>
 #include <functional>
 #include <numeric>
@@ -11,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "base/parse.h"
 #include "base/text.h"
 
 namespace parajoule::meter {
@@ -23,9 +22,7 @@ using Places = std::vector<std::size_t>;
 using WordReader = std::function<std::optional<std::size_t>(std::string_view word)>;
 
 bool has_front(std::string_view whole, std::string_view front) {
-  const auto lower = [](unsigned char c) { return std::tolower(c); };
-  return whole.size() >= front.size() &&
-         std::ranges::equal(whole.substr(0, front.size()), front, {}, lower, lower);
+  return base::lower_case(whole).starts_with(base::lower_case(front));
 }
 
 std::optional<std::size_t> read_by_rocr(std::string_view text, std::span<const std::string> names) {
@@ -51,8 +48,7 @@ std::optional<std::size_t> read_by_hip(std::string_view word, std::span<const st
     if (found == names.end()) return {};
     return std::size_t(found - names.begin());
   }
-  std::size_t number = 0;
-  std::from_chars(word.data(), word.data() + word.size(), number);
+  const std::size_t number = base::parse_number<std::size_t>(word).value_or(0);
   if (number >= names.size() || word != std::to_string(number)) return {};
   return number;
 }

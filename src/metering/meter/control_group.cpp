@@ -1,9 +1,9 @@
 #include "metering/meter/control_group.h"
 
 #include <algorithm>
-#include <charconv>
 #include <system_error>
 
+#include "base/parse.h"
 #include "metering/meter/kernel_file.h"
 
 namespace parajoule::meter {
@@ -157,10 +157,8 @@ std::optional<Seconds> processor_time_in(std::string_view text) {
     text.remove_prefix(text.find(' ', at) + 1);
   }
   const Seconds unit(plain ? 1e-9 : 1e-6);
-  unsigned long long count = 0;
-  const auto [rest, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-  const bool whole = error == std::errc() && (rest == text.data() + text.size() || *rest == '\n');
-  return whole ? std::optional(unit * double(count)) : std::nullopt;
+  const auto count = base::parse_number<unsigned long long>(text.substr(0, text.find('\n')));
+  return count ? std::optional(unit * double(*count)) : std::nullopt;
 }
 
 }  // namespace parajoule::meter

@@ -1,14 +1,13 @@
 #include "metering/meter/cuda_visible.h"
 
 #include <algorithm>
-#include <cctype>
-#include <charconv>
 #include <optional>
 #include <ranges>
 #include <set>
 
 #include <fmt/format.h>
 
+#include "base/parse.h"
 #include "base/text.h"
 
 namespace parajoule::meter {
@@ -33,10 +32,7 @@ Kind kind_of(std::string_view word) {
 }
 
 bool begins(std::string_view whole, std::string_view front) {
-  return whole.size() >= front.size() && std::ranges::equal(
-                                             whole.substr(0, front.size()), front, {},
-                                             [](unsigned char c) { return std::tolower(c); },
-                                             [](unsigned char c) { return std::tolower(c); });
+  return base::lower_case(whole).starts_with(base::lower_case(front));
 }
 
 /// A name as CUDA compares it, and the GPU it stands for.
@@ -48,10 +44,9 @@ struct Found {
 /// Like strtoul, which CUDA goes by: `1gpu` is 1, `-1` is none.
 std::optional<Found> by_index(std::string_view word, std::size_t count) {
   if (word.starts_with('+')) word.remove_prefix(1);
-  std::size_t index = 0;
-  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), index);
-  if (error != std::errc() || index >= count) return {};
-  return Found{std::to_string(index), index};
+  const auto index = base::leading_number<std::size_t>(word);
+  if (!index || *index >= count) return {};
+  return Found{std::to_string(*index), *index};
 }
 
 std::optional<Found> by_uuid(std::string_view word, std::span<const GpuNames> gpus) {

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "base/parse.h"
 #include "metering/energy/counter.h"
 #include "metering/meter/amd.h"
 #include "metering/meter/hwmon_listing.h"
@@ -329,10 +330,8 @@ std::optional<GraceMeter> grace_meter(std::string_view words) {
       {"SysIO Power Socket ", sysio}};
   for (const auto& [begin, part] : parts) {
     if (!words.starts_with(begin)) continue;
-    const char* end = words.data() + words.size();
-    int socket = -1;
-    const auto [rest, error] = std::from_chars(words.data() + begin.size(), end, socket);
-    if (error == std::errc() && rest == end && socket >= 0) return GraceMeter{part, socket};
+    const int socket = base::parse_number<int>(words.substr(begin.size())).value_or(-1);
+    if (socket >= 0) return GraceMeter{part, socket};
   }
   return {};
 }

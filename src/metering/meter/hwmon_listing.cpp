@@ -2,14 +2,13 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
-#include <charconv>
 #include <string_view>
 #include <system_error>
 #include <tuple>
 
 #include <fmt/format.h>
 
+#include "base/parse.h"
 #include "metering/meter/kernel_file.h"
 
 namespace parajoule::meter {
@@ -25,11 +24,9 @@ std::optional<Channel> channel_of(const fs::path& file) {
   const std::string name = file.filename();
   for (std::string_view quantity : quantities) {
     if (!name.starts_with(quantity)) continue;
-    int number = 0;
-    const char* end = name.data() + name.size();
-    const auto [rest, error] = std::from_chars(name.data() + quantity.size(), end, number);
-    const std::string_view kind(rest, std::size_t(end - rest));
-    if (error != std::errc() || number < 0) continue;
+    std::string_view kind = std::string_view(name).substr(quantity.size());
+    const int number = base::take_number<int>(kind).value_or(-1);
+    if (number < 0) continue;
     if (kind != "_input" && kind != "_average") continue;
     return Channel{.file = file,
                    .quantity = std::string(quantity),
@@ -106,8 +103,7 @@ std::optional<bool> measures_node(const Chip& chip) {
   if (node) return node;
   for (const Channel& channel : chip.channels) {
     if (!channel.label) continue;
-    std::string label = *channel.label;
-    std::ranges::transform(label, label.begin(), [](unsigned char c) { return std::tolower(c); });
+    const std::string label = base::lower_case(*channel.label);
     const auto has = [&](const char* word) { return label.find(word) != label.npos; };
     constexpr const char* parts[] = {"socket", "cpu",    "gpu",  "rail", "memory",
                                      "dimm",   "module", "disk", "fan"};

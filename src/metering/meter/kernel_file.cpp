@@ -2,7 +2,6 @@
 
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <utility>
 
@@ -10,6 +9,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "base/parse.h"
 #include "base/text.h"
 
 namespace parajoule::meter {
@@ -20,11 +20,8 @@ Failure failure(int code) { return {code, std::strerror(code)}; }
 
 /// The number at the front of `text`, which is cut off.
 std::optional<int> take_whole_number(std::string_view& text) {
-  int number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || number < 0) return {};
-  text.remove_prefix(std::size_t(end - text.data()));
-  return number;
+  const auto number = base::take_number<int>(text);
+  return number >= 0 ? number : std::nullopt;
 }
 
 }  // namespace
@@ -68,11 +65,8 @@ std::variant<std::uint64_t, Failure> KernelFile::number() const {
   while (count < 0 && errno == EINTR);
   if (count < 0) return failure(errno);
   const std::string_view digits = base::trimmed(std::string_view(piece.data(), std::size_t(count)));
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-  if (error != std::errc() || end != digits.data() + digits.size())
-    return Failure{0, fmt::format("'{}' is not a number", digits.substr(0, 40))};
-  return number;
+  if (const auto number = base::parse_number<std::uint64_t>(digits)) return *number;
+  return Failure{0, fmt::format("'{}' is not a number", digits.substr(0, 40))};
 }
 
 std::optional<std::string> line_of(const std::filesystem::path& path) {

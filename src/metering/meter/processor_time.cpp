@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
+
+#include "base/parse.h"
 
 namespace parajoule::meter {
 namespace {
@@ -13,11 +14,7 @@ namespace {
 /// The number at the front of `text`, which is cut off; none if there is no number.
 std::optional<double> take_number(std::string_view& text) {
   text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
-  unsigned long long number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc()) return {};
-  text.remove_prefix(std::size_t(end - text.data()));
-  return double(number);
+  return base::take_number<unsigned long long>(text);
 }
 
 /// Of the fields user nice system idle iowait irq softirq steal; old kernels have fewer.

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "base/parse.h"
 #include "metering/meter/perf_counter.h"
 
 namespace parajoule::meter {
@@ -69,10 +70,8 @@ std::optional<std::uint64_t> config_in(const fs::path& file) {
 std::optional<double> scale_of(const fs::path& event) {
   const auto scale = line_of(event.string() + ".scale");
   if (!scale || line_of(event.string() + ".unit") != "Joules") return {};
-  double value = 0;
-  const char* end = scale->data() + scale->size();
-  const auto [rest, error] = std::from_chars(scale->data(), end, value);
-  if (error != std::errc() || rest != end || !(value > 0) || !std::isfinite(value)) return {};
+  const double value = base::parse_number<double>(*scale).value_or(0);
+  if (!(value > 0) || !std::isfinite(value)) return {};
   return value;
 }
 

@@ -1,7 +1,6 @@
 #include "metering/meter/redfish_controller.h"
 
 #include <algorithm>
-#include <cctype>
 #include <chrono>
 #include <set>
 #include <utility>
@@ -11,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/parse.h"
 #include "metering/energy/counter.h"
 #include "metering/meter/redfish_answer.h"
 
@@ -31,8 +31,7 @@ std::optional<std::string> path_on(std::string_view server, std::string_view add
   const auto parted = [](std::string_view text) {
     const std::size_t host = text.find("://");
     const std::size_t path = std::min(text.find_first_of("/?#", host + 3), text.size());
-    std::string begin(text.substr(0, host == text.npos ? 0 : path));
-    std::ranges::transform(begin, begin.begin(), [](unsigned char c) { return std::tolower(c); });
+    std::string begin = base::lower_case(text.substr(0, host == text.npos ? 0 : path));
     const std::string_view port = begin.starts_with("https") ? ":443" : ":80";
     if (begin.ends_with(port)) begin.resize(begin.size() - port.size());
     return std::pair(begin, text.substr(path));

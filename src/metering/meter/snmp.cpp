@@ -13,6 +13,7 @@
 
 #include <fmt/format.h>
 
+#include "base/parse.h"
 #include "base/shared_library.h"
 
 namespace parajoule::meter {
@@ -173,10 +174,8 @@ std::variant<double, std::string> snmp_number(std::string_view written) {
     text = text.substr(1, text.size() - 2);
   while (text.starts_with(' ')) text.remove_prefix(1);
   while (text.ends_with(' ')) text.remove_suffix(1);
-  double number = 0;
-  const auto [rest, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error == std::errc() && rest == text.data() + text.size() && std::isfinite(number))
-    return number;
+  if (const auto number = base::parse_number<double>(text); number && std::isfinite(*number))
+    return *number;
   return written.empty() ? std::string("an empty value") : std::string(written);
 }
 

@@ -1,7 +1,6 @@
 #include "metering/store/csv.h"
 
-#include <charconv>
-
+#include "base/parse.h"
 #include "metering/store/utf8.h"
 
 namespace parajoule::store {
@@ -9,9 +8,7 @@ namespace {
 
 bool number(std::string_view text) {
   if (text.starts_with('+') && !text.starts_with("+-")) text.remove_prefix(1);
-  double value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  return error == std::errc() && end == text.data() + text.size();
+  return base::parse_number<double>(text).has_value();
 }
 
 bool formula(std::string_view text) {

@@ -1,22 +1,21 @@
 #include "metering/store/summary.h"
 
 #include <algorithm>
-#include <charconv>
 #include <limits>
 #include <map>
 #include <set>
 #include <string_view>
 #include <utility>
 
+#include "base/parse.h"
 #include "metering/store/stages.h"
 
 namespace parajoule::store {
 namespace {
 
 std::int64_t whole_number(const std::optional<std::string>& text) {
-  std::int64_t value = 0;
-  if (text) std::from_chars(text->data(), text->data() + text->size(), value);
-  return std::max<std::int64_t>(value, 0);
+  const auto value = base::leading_number<std::int64_t>(text.value_or(""));
+  return std::max<std::int64_t>(value.value_or(0), 0);
 }
 
 // The last evaluation of every set gives its scores.

@@ -1,7 +1,6 @@
 #include "parallel/layout/matrix_file.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <fstream>
 #include <optional>
@@ -13,6 +12,7 @@
 #include "base/encoding.h"
 #include "base/error.h"
 #include "base/nearest.h"
+#include "base/parse.h"
 #include "base/plain_file.h"
 #include "base/text.h"
 
@@ -22,19 +22,12 @@ namespace {
 /// Enough for 4,000 ranks.
 constexpr std::size_t most_bytes = std::size_t(256) << 20;
 
-std::optional<double> plain_number(std::string_view text) {
-  double value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
 /// `0.25` or `1/3`.
 std::optional<double> weight_in(std::string_view text) {
   const std::size_t slash = text.find('/');
-  if (slash == std::string_view::npos) return plain_number(text);
-  const auto above = plain_number(text.substr(0, slash));
-  const auto below = plain_number(text.substr(slash + 1));
+  if (slash == std::string_view::npos) return base::parse_number<double>(text);
+  const auto above = base::parse_number<double>(text.substr(0, slash));
+  const auto below = base::parse_number<double>(text.substr(slash + 1));
   if (!above || !below || *below == 0) return std::nullopt;
   return *above / *below;
 }

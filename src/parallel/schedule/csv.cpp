@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <charconv>
 #include <optional>
 #include <sstream>
 #include <utility>
@@ -12,6 +11,7 @@
 
 #include "base/encoding.h"
 #include "base/error.h"
+#include "base/parse.h"
 #include "base/plain_file.h"
 #include "base/text.h"
 
@@ -23,9 +23,7 @@ constexpr std::string_view digits = "0123456789";
 std::optional<int> index_in(std::string_view text) {
   if (text.empty() || text.size() > 9 || text.find_first_not_of(digits) != std::string_view::npos)
     return {};
-  int index = 0;
-  std::from_chars(text.data(), text.data() + text.size(), index);
-  return index;
+  return base::parse_number<int>(text);
 }
 
 std::optional<Action> action_in(std::string_view word) {

@@ -1,22 +1,18 @@
 #include "runs/launch/surroundings.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/parse.h"
 #include "metering/measure/job.h"
 
 namespace parajoule::launch {
 namespace {
 
 std::optional<int> whole(const Environment& environment, std::string_view name) {
-  const auto text = environment(name);
-  int value = 0;
-  if (!text || std::from_chars(text->data(), text->data() + text->size(), value).ec != std::errc())
-    return {};
-  return value;
+  return base::leading_number<int>(environment(name).value_or(""));
 }
 
 std::string pmix_remedy(int tasks) {

@@ -1,10 +1,10 @@
 #include "runs/terminal/fields.h"
 
 #include <algorithm>
-#include <charconv>
-#include <system_error>
 
 #include <fmt/format.h>
+
+#include "base/parse.h"
 
 namespace parajoule::terminal {
 namespace {
@@ -38,16 +38,6 @@ std::string plain(std::string_view value, char end) {
   return out;
 }
 
-template <class Number>
-std::optional<Number> number_in(const std::optional<std::string>& text) {
-  if (!text) return {};
-  Number value{};
-  const char* end = text->data() + text->size();
-  const auto [stop, error] = std::from_chars(text->data(), end, value);
-  if (error != std::errc() || stop != end) return {};
-  return value;
-}
-
 }  // namespace
 
 void Fields::put(std::string_view name, std::string_view value) {
@@ -71,11 +61,11 @@ std::optional<std::string> Fields::text(std::string_view name) const {
 }
 
 std::optional<double> Fields::number(std::string_view name) const {
-  return number_in<double>(text(name));
+  return base::parse_number<double>(text(name).value_or(""));
 }
 
 std::optional<long> Fields::whole(std::string_view name) const {
-  return number_in<long>(text(name));
+  return base::parse_number<long>(text(name).value_or(""));
 }
 
 std::vector<std::string> Fields::names() const {

@@ -2,7 +2,6 @@
 
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <climits>
 #include <cstring>
 #include <fstream>
@@ -17,6 +16,7 @@
 
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/parse.h"
 #include "metering/store/file_name.h"
 
 namespace parajoule::terminal {
@@ -185,11 +185,8 @@ std::optional<int> given_open(path file) {
   std::error_code failed;
   for (int link = 0; link < most_links; ++link) {
     const path folder = std::filesystem::weakly_canonical(file.parent_path(), failed);
-    int number = 0;
-    const std::string name = file.filename();
-    if (folder == own &&
-        std::from_chars(name.data(), name.data() + name.size(), number).ec == std::errc())
-      return number;
+    const auto number = base::leading_number<int>(file.filename().string());
+    if (folder == own && number) return number;
     const path next = std::filesystem::read_symlink(file, failed);
     if (failed) return {};
     file = folder / next;

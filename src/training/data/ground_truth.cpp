@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <cstring>
 #include <map>
 #include <optional>
@@ -13,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/parse.h"
 #include "base/plain_file.h"
 #include "base/tables/lines.h"
 #include "base/tables/text.h"
@@ -34,10 +34,7 @@ std::pair<std::string_view, std::string_view> first_word(std::string_view line) 
 }
 
 std::optional<std::int64_t> number(std::string_view word) {
-  std::int64_t value = 0;
-  const auto [end, failed] = std::from_chars(word.data(), word.data() + word.size(), value);
-  if (failed != std::errc{} || end != word.data() + word.size()) return std::nullopt;
-  return value;
+  return base::parse_number<std::int64_t>(word);
 }
 
 /// Without separators, blanks and quotes at its ends.

@@ -1,13 +1,13 @@
 #include "training/data/picture_list.h"
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/parse.h"
 
 namespace parajoule::data {
 
@@ -28,12 +28,7 @@ class Fields {
     return field;
   }
   std::optional<std::uint64_t> number() {
-    const std::optional<std::string_view> field = next();
-    std::uint64_t value = 0;
-    if (!field) return std::nullopt;
-    const auto [end, failed] = std::from_chars(field->begin(), field->end(), value);
-    if (failed != std::errc{} || end != field->end()) return std::nullopt;
-    return value;
+    return base::parse_number<std::uint64_t>(next().value_or(""));
   }
 
  private:

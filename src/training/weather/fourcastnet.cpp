@@ -5,13 +5,13 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <limits>
 
 #include <fmt/format.h>
 #include <hdf5.h>
 
 #include "base/error.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "training/weather/field.h"
 
@@ -137,10 +137,8 @@ class Year {
 
 /// The file's name has it: 1979.h5. A year of 366 days has 1464 steps.
 std::vector<std::chrono::sys_seconds> times_of(const Year& file) {
-  const std::string stem = file.path().stem();
-  int number = 0;
-  const auto [end, failed] = std::from_chars(stem.data(), stem.data() + stem.size(), number);
-  if (failed != std::errc{} || *end != '\0' || number < 1 || number > 9999)
+  const int number = base::parse_number<int>(file.path().stem().string()).value_or(0);
+  if (number < 1 || number > 9999)
     file.refuse("is not named by its year, like 1979.h5, so its times are unknown");
   const sys_days begin(year(number) / 1 / 1);
   const auto most = (sys_days(year(number + 1) / 1 / 1) - begin) / interval;

@@ -17,6 +17,7 @@
 #include <netcdf.h>
 
 #include "base/error.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "training/weather/classic_netcdf.h"
 #include "training/weather/field.h"
@@ -160,7 +161,7 @@ bool one_of(std::string_view word, std::initializer_list<std::string_view> words
 
 /// Units decide; names only where there is none.
 Axis axis_of(const std::string& name, const std::string& unit, const std::string& standard) {
-  const std::string called = lower_case(name);
+  const std::string called = base::lower_case(name);
   if (standard == "forecast_period" || called == "forecast_period") return Axis::ahead;
   if (called == "expver") return Axis::version;
   if (TimeUnit::is_one(unit)) return Axis::time;

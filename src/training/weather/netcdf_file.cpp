@@ -23,12 +23,6 @@ bool is_of_text(int type) { return type == NC_CHAR || type == NC_STRING; }
 
 }  // namespace
 
-std::string lower_case(std::string_view text) {
-  std::string small(text);
-  std::ranges::transform(small, small.begin(), [](unsigned char c) { return std::tolower(c); });
-  return small;
-}
-
 NetcdfFile::NetcdfFile(std::filesystem::path path) : path_(std::move(path)) { id(); }
 
 int NetcdfFile::id() const {

@@ -11,8 +11,6 @@
 
 namespace parajoule::weather {
 
-std::string lower_case(std::string_view text);
-
 /// Variables and dimensions have the numbers of the file. Each function throws Error{input}, which
 /// names the file, where the library finds it damaged.
 class NetcdfFile {

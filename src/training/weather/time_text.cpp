@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 namespace parajoule::weather {
@@ -96,12 +97,6 @@ constexpr std::string_view of_dates = "day as %Y%m%d";
   throw base::Error(base::Fault::input, why);
 }
 
-std::string lower(std::string_view text) {
-  std::string small(text);
-  std::ranges::transform(small, small.begin(), [](unsigned char c) { return std::tolower(c); });
-  return small;
-}
-
 }  // namespace
 
 std::optional<sys_seconds> time_in(std::string_view text) {
@@ -140,7 +135,7 @@ bool TimeUnit::is_one(std::string_view text) {
 
 TimeUnit::TimeUnit(std::string_view text, std::string_view calendar)
     : text_(text), dates_(text.starts_with(of_dates)) {
-  const std::string reckoning = lower(calendar);
+  const std::string reckoning = base::lower_case(calendar);
   if (!reckoning.empty() && reckoning != "standard" && reckoning != "gregorian" &&
       reckoning != "proleptic_gregorian")
     refuse_time(fmt::format(
@@ -149,8 +144,8 @@ TimeUnit::TimeUnit(std::string_view text, std::string_view calendar)
   if (dates_) return;
   constexpr std::string_view between = " since ";
   const std::string_view told = base::trimmed(text);
-  const std::size_t since = std::min(lower(told).find(between), told.size());
-  const std::string name = lower(base::trimmed(told.substr(0, since)));
+  const std::size_t since = std::min(base::lower_case(told).find(between), told.size());
+  const std::string name = base::lower_case(base::trimmed(told.substr(0, since)));
   const auto* const unit = std::ranges::find_if(units, [&](const Unit& known) {
     return !name.empty() && std::ranges::find(known.names, name) != known.names.end();
   });

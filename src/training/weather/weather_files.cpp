@@ -13,6 +13,7 @@
 #include <hdf5.h>
 
 #include "base/error.h"
+#include "base/parse.h"
 #include "training/weather/netcdf_file.h"
 #include "training/weather/positioned_file.h"
 
@@ -38,7 +39,7 @@ Format format_of(const fs::path& path) {
 
 /// What a folder is searched for.
 bool is_named_so(const fs::path& path) {
-  const std::string ending = lower_case(path.extension().string());
+  const std::string ending = base::lower_case(path.extension().string());
   constexpr std::array<std::string_view, 6> endings = {".nc", ".nc4",  ".cdf",
                                                        ".h5", ".hdf5", ".netcdf"};
   return std::ranges::find(endings, ending) != endings.end();
