@@ -7,6 +7,10 @@
 
 namespace parajoule::base {
 
+Descriptor::~Descriptor() {
+  if (number_ >= 0) close(number_);
+}
+
 bool write_all(int file, std::string_view text) {
   while (!text.empty()) {
     const ssize_t length = ::write(file, text.data(), text.size());

@@ -12,33 +12,21 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
 #include "base/error.h"
 #include "base/text.h"
 
 namespace parajoule::base {
-namespace {
-
-/// Closes itself.
-struct Open {
-  explicit Open(int file) : file(file) {}
-  ~Open() {
-    if (file >= 0) close(file);
-  }
-  Open(const Open&) = delete;
-  Open& operator=(const Open&) = delete;
-  int file;
-};
-
-}  // namespace
 
 std::string plain_text(const std::filesystem::path& file, std::size_t most, Links links) {
   const auto wrong = [&](const std::string& why) {
     return Error(Fault::input, fmt::format("cannot read '{}': {}", file.string(), why));
   };
   const int no_link = links == Links::refused ? O_NOFOLLOW : 0;
-  const Open opened(open(file.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC | O_NOCTTY | no_link));
+  const Descriptor opened(
+      open(file.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC | O_NOCTTY | no_link));
   struct stat about {};
-  if (opened.file < 0 || fstat(opened.file, &about) != 0)
+  if (opened < 0 || fstat(opened, &about) != 0)
     throw wrong(no_link != 0 && errno == ELOOP ? "it is a symbolic link" : std::strerror(errno));
   if (S_ISDIR(about.st_mode)) throw wrong(std::strerror(EISDIR));
   if (!S_ISREG(about.st_mode)) throw wrong("it is not a regular file");
@@ -49,7 +37,7 @@ std::string plain_text(const std::filesystem::path& file, std::size_t most, Link
       throw wrong(fmt::format("it is larger than {} bytes", most));
     const std::size_t held = text.size();
     text.resize(held + at_once);
-    const ssize_t count = read(opened.file, text.data() + held, at_once);
+    const ssize_t count = read(opened, text.data() + held, at_once);
     const int code = errno;
     text.resize(held + std::size_t(std::max<ssize_t>(count, 0)));
     if (count == 0) return text;

@@ -89,23 +89,9 @@ std::optional<Lock> Lock::take(const path& name) {
   throw unusable(name, errno);
 }
 
-Lock::Lock(Lock&& other) noexcept : file_(std::exchange(other.file_, -1)) {}
-
-Lock& Lock::operator=(Lock&& other) noexcept {
-  std::swap(file_, other.file_);
-  return *this;
-}
-
-Lock::~Lock() {
-  if (file_ >= 0) close(file_);
-}
-
 bool held(const path& name) {
-  const int file = open(name.c_str(), O_RDONLY | O_CLOEXEC);
-  if (file < 0) return false;
-  const bool free = flock(file, LOCK_SH | LOCK_NB) == 0;
-  close(file);
-  return !free;
+  const base::Descriptor file(open(name.c_str(), O_RDONLY | O_CLOEXEC));
+  return file >= 0 && flock(file, LOCK_SH | LOCK_NB) != 0;
 }
 
 void wait_until_free(const path& name) {

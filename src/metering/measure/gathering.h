@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/descriptor.h"
 #include "base/quantity.h"
 #include "metering/meter/gpu_variables.h"
 
@@ -45,15 +46,12 @@ class Lock {
  public:
   /// None if it is held by another process. Throws Error{environment} that names the file.
   static std::optional<Lock> take(const std::filesystem::path& file);
-  Lock(Lock&& other) noexcept;
-  Lock& operator=(Lock&& other) noexcept;
-  ~Lock();
 
   int file() const { return file_; }
 
  private:
   explicit Lock(int file) : file_(file) {}
-  int file_;
+  base::Descriptor file_;
 };
 
 /// Whether a process holds the lock of a file that is there.

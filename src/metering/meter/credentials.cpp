@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
 #include "base/error.h"
 #include "base/text.h"
 
@@ -25,18 +26,6 @@ namespace {
 base::Error wrong(const fs::path& file, const std::string& why) {
   return {base::Fault::input, fmt::format("{}: {}", file.string(), why)};
 }
-
-/// Closes itself.
-struct File {
-  explicit File(const fs::path& path)
-      : descriptor(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC)) {}
-  ~File() {
-    if (descriptor >= 0) ::close(descriptor);
-  }
-  File(const File&) = delete;
-  File& operator=(const File&) = delete;
-  int descriptor;
-};
 
 /// What lines `KEY = VALUE` say; of a line that is none of `keys` its number is told, for the line
 /// itself may hold a password.
@@ -60,17 +49,16 @@ std::map<std::string_view, std::string> said(std::string_view text, const fs::pa
 
 std::string private_text(const fs::path& path) {
   // Looked at by its descriptor, so that nobody can put another file in its place between.
-  const File file(path);
+  const base::Descriptor file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
   struct stat about {};
-  if (file.descriptor < 0 || ::fstat(file.descriptor, &about) != 0)
-    throw wrong(path, std::strerror(errno));
+  if (file < 0 || ::fstat(file, &about) != 0) throw wrong(path, std::strerror(errno));
   if (!S_ISREG(about.st_mode)) throw wrong(path, "is not a regular file");
   if (about.st_uid != ::geteuid()) throw wrong(path, "belongs to another user");
   if ((about.st_mode & 07777) != 0600)
     throw wrong(path, fmt::format("other users can read it (mode {:04o}); run: chmod 600 {}",
                                   about.st_mode & 07777, path.string()));
   std::string text(std::size_t(std::min<off_t>(about.st_size, 1 << 16)), '\0');
-  const ssize_t count = ::read(file.descriptor, text.data(), text.size());
+  const ssize_t count = ::read(file, text.data(), text.size());
   if (count < 0) throw wrong(path, std::strerror(errno));
   text.resize(std::size_t(count));
   return text;

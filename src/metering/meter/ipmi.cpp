@@ -12,6 +12,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
+
 namespace parajoule::meter {
 
 namespace {
@@ -23,9 +25,6 @@ Failure failure() { return {errno, std::strerror(errno)}; }
 class IpmiDevice final : public IpmiTransport {
  public:
   explicit IpmiDevice(int descriptor) : descriptor_(descriptor) {}
-  ~IpmiDevice() override { ::close(descriptor_); }
-  IpmiDevice(const IpmiDevice&) = delete;
-  IpmiDevice& operator=(const IpmiDevice&) = delete;
 
   std::variant<std::vector<std::uint8_t>, Failure> ask(
       std::uint8_t net_function, std::uint8_t command, std::span<const std::uint8_t> data,
@@ -66,7 +65,7 @@ class IpmiDevice final : public IpmiTransport {
     return std::vector<std::uint8_t>(bytes.begin(), bytes.begin() + answer.msg.data_len);
   }
 
-  int descriptor_;
+  base::Descriptor descriptor_;
   long number_ = 0;
 };
 

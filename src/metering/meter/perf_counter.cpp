@@ -7,6 +7,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
+
 namespace parajoule::meter {
 
 namespace {
@@ -14,9 +16,6 @@ namespace {
 class SystemCounter final : public PerfCounter {
  public:
   explicit SystemCounter(int descriptor) : descriptor_(descriptor) {}
-  ~SystemCounter() override { ::close(descriptor_); }
-  SystemCounter(const SystemCounter&) = delete;
-  SystemCounter& operator=(const SystemCounter&) = delete;
 
   std::variant<std::uint64_t, Failure> count() override {
     std::uint64_t count = 0;
@@ -27,7 +26,7 @@ class SystemCounter final : public PerfCounter {
   }
 
  private:
-  int descriptor_;
+  base::Descriptor descriptor_;
 };
 
 }  // namespace

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <time.h>
 
-#include "metering/meter/no_signals.h"
+#include "base/no_signals.h"
 #include "metering/meter/thread_time.h"
 
 namespace parajoule::meter {
@@ -104,7 +104,7 @@ void Poll::begin() {
   std::lock_guard lock(mutex_);
   if (std::exchange(begun_, true)) return;
   at_ = std::chrono::steady_clock::now();
-  const NoSignals while_starting;
+  const base::NoSignals while_starting;
   thread_ = std::thread([this] { run(); });
 }
 

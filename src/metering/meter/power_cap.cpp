@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/descriptor.h"
 #include "base/environment.h"
 #include "base/error.h"
 #include "base/plain_file.h"
@@ -45,16 +46,11 @@ class Locked {
       locked_ = flock(file_, operation) == 0;
     } while (!locked_ && errno == EINTR);
   }
-  ~Locked() {
-    if (file_ >= 0) close(file_);
-  }
-  Locked(const Locked&) = delete;
-  Locked& operator=(const Locked&) = delete;
 
   explicit operator bool() const { return locked_; }
 
  private:
-  int file_;
+  base::Descriptor file_;
   bool locked_ = false;
 };
 

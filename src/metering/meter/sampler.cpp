@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "base/error.h"
-#include "metering/meter/no_signals.h"
+#include "base/no_signals.h"
 #include "metering/meter/thread_time.h"
 
 namespace parajoule::meter {
@@ -37,7 +37,7 @@ Sampler::Sampler(std::vector<std::unique_ptr<Source>> sources, Options options)
       descriptions_(sweep_.descriptions()),
       live_(descriptions_) {
   publish(Seconds(0));
-  const NoSignals while_starting;
+  const base::NoSignals while_starting;
   try {
     if (options_.sink && options_.sink_is == Pace::slow)
       delivering_ = std::thread([this] { deliver(); });

@@ -41,18 +41,6 @@ std::optional<RegionFile> RegionFile::make(const std::filesystem::path& folder) 
   return {};
 }
 
-RegionFile::~RegionFile() {
-  if (descriptor_ >= 0) ::close(descriptor_);
-}
-
-RegionFile::RegionFile(RegionFile&& other) noexcept
-    : descriptor_(std::exchange(other.descriptor_, -1)) {}
-
-RegionFile& RegionFile::operator=(RegionFile&& other) noexcept {
-  std::swap(descriptor_, other.descriptor_);
-  return *this;
-}
-
 bool RegionFile::begin(std::uint64_t id, base::Seconds at, std::string_view name) const {
   return write(fmt::format("B {} {:.9f} {}\n", id, at.count(), percent_encoded(name)));
 }

@@ -14,6 +14,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/descriptor.h"
 #include "base/quantity.h"
 
 namespace parajoule::regions {
@@ -25,9 +26,6 @@ class RegionFile {
  public:
   /// None if no file can be made there: whoever measured may be gone.
   static std::optional<RegionFile> make(const std::filesystem::path& folder);
-  ~RegionFile();
-  RegionFile(RegionFile&& other) noexcept;
-  RegionFile& operator=(RegionFile&& other) noexcept;
 
   /// Each is one write, so that lines of threads do not mix. False if it did not go well.
   bool begin(std::uint64_t id, base::Seconds at, std::string_view name) const;
@@ -37,7 +35,7 @@ class RegionFile {
   explicit RegionFile(int descriptor) : descriptor_(descriptor) {}
   bool write(const std::string& line) const;
 
-  int descriptor_;
+  base::Descriptor descriptor_;
 };
 
 }  // namespace parajoule::regions

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <signal.h>
 
 #include "base/error.h"
+#include "base/no_signals.h"
 #include "metering/store/database.h"
 #include "metering/store/file_name.h"
 #include "metering/store/insert.h"
@@ -21,23 +21,6 @@ constexpr int log_pages = 250;       // 1 MiB: what a copy of the file without i
 constexpr int tries_at_the_end = 6;  // each waits as long as SQLite's patience with other users
 
 [[noreturn]] void refuse(const std::string& what) { throw base::Error(base::Fault::bug, what); }
-
-// A thread that is started while the signals are held back never gets one: they go to the threads
-// that expect them.
-class SignalsHeldBack {
- public:
-  SignalsHeldBack() {
-    sigset_t all;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before_);
-  }
-  ~SignalsHeldBack() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
-  SignalsHeldBack(const SignalsHeldBack&) = delete;
-  SignalsHeldBack& operator=(const SignalsHeldBack&) = delete;
-
- private:
-  sigset_t before_;
-};
 
 void put_in_front(auto& queues, auto& batch) {
   const auto each = [](auto& queue, auto& rows) {
@@ -71,7 +54,7 @@ Record::Record(const Options& options)
     written_to_ = folder_of_records(options.local.empty() ? temporary_folder() : options.local) /
                   path_.filename();
   open(on);
-  const SignalsHeldBack held;
+  const base::NoSignals held;
   writer_ = std::thread([this, period = options.write_every] { write_regularly(period); });
 }
 

@@ -18,14 +18,13 @@ namespace {
 namespace fs = std::filesystem;
 
 /// Where the file system has no locks, this gives a file that holds none, as a run's lock does.
-int own_lock(const fs::path& folder) {
+base::Descriptor own_lock(const fs::path& folder) {
   const fs::path path = folder / "sweep";
-  const int file = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+  base::Descriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644));
   if (file < 0)
     throw base::Error(base::Fault::environment,
                       fmt::format("cannot write {}: {}", path.string(), std::strerror(errno)));
   if (flock(file, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return file;
-  close(file);
   throw base::Error(
       base::Fault::usage,
       fmt::format("{}: another sweep of this study is running, and does all that is left",
@@ -52,16 +51,8 @@ RunLock lock_of_runs(const fs::path& folder, Signals& signals) {
 }  // namespace
 
 SweepLock::SweepLock(const fs::path& study_folder, Signals& signals)
-    : file_(own_lock(study_folder)) {
-  try {
-    runs_.emplace(lock_of_runs(study_folder, signals));
-  } catch (...) {
-    close(file_);
-    throw;
-  }
-  if (!runs_->remark().empty()) std::cerr << "parajoule: " << runs_->remark() << '\n';
+    : file_(own_lock(study_folder)), runs_(lock_of_runs(study_folder, signals)) {
+  if (!runs_.remark().empty()) std::cerr << "parajoule: " << runs_.remark() << '\n';
 }
-
-SweepLock::~SweepLock() { close(file_); }
 
 }  // namespace parajoule::launch

@@ -1,8 +1,8 @@
 #pragma once
 
 #include <filesystem>
-#include <optional>
 
+#include "base/descriptor.h"
 #include "runs/launch/run_folder.h"
 #include "runs/launch/signals.h"
 
@@ -14,13 +14,10 @@ class SweepLock {
   /// Throws Error{usage} if another sweep of the study is under way. Of one that was killed the
   /// last run may still be ending: waits for that, a minute at most.
   SweepLock(const std::filesystem::path& study_folder, Signals& signals);
-  SweepLock(const SweepLock&) = delete;
-  SweepLock& operator=(const SweepLock&) = delete;
-  ~SweepLock();
 
  private:
-  int file_;                     ///< ours alone
-  std::optional<RunLock> runs_;  ///< whatever we start has it too
+  base::Descriptor file_;  ///< ours alone
+  RunLock runs_;           ///< whatever we start has it too
 };
 
 }  // namespace parajoule::launch

@@ -2,7 +2,6 @@
 
 #include <cerrno>
 #include <cstring>
-#include <utility>
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -34,23 +33,9 @@ OpenFile::OpenFile(const std::filesystem::path& path)
     : path_(path), number_(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK)) {
   if (number_ < 0) refuse_errno(path, errno);
   struct stat status;
-  const int failed = fstat(number_, &status) != 0 ? errno : 0;
-  if (failed == 0 && S_ISREG(status.st_mode)) {
-    size_ = std::uint64_t(status.st_size);
-    return;
-  }
-  close(number_);
-  if (failed != 0) refuse_errno(path, failed);
-  throw base::Error(base::Fault::input, fmt::format("{}: not a file", path.string()));
-}
-
-OpenFile::OpenFile(OpenFile&& other) noexcept
-    : path_(std::move(other.path_)),
-      number_(std::exchange(other.number_, -1)),
-      size_(other.size_) {}
-
-OpenFile::~OpenFile() {
-  if (number_ >= 0) close(number_);
+  if (fstat(number_, &status) != 0) refuse_errno(path, errno);
+  if (!S_ISREG(status.st_mode)) refuse(path, "not a file");
+  size_ = std::uint64_t(status.st_size);
 }
 
 std::size_t OpenFile::read(std::uint64_t begin, std::span<std::uint8_t> into) const {

@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "base/descriptor.h"
+
 namespace parajoule::data {
 
 /// Throws Error{input} that names the file.
@@ -19,9 +21,6 @@ class OpenFile {
   /// Throws Error{input} if there is no such file, it cannot be opened by us or it is not a file;
   /// Error{environment} if the machine is at fault. So does `read`.
   explicit OpenFile(const std::filesystem::path& path);
-  OpenFile(OpenFile&& other) noexcept;
-  OpenFile& operator=(OpenFile&&) = delete;
-  ~OpenFile();
 
   const std::filesystem::path& path() const { return path_; }
   std::uint64_t size() const { return size_; }
@@ -30,7 +29,7 @@ class OpenFile {
 
  private:
   std::filesystem::path path_;
-  int number_;
+  base::Descriptor number_;
   std::uint64_t size_;
 };
 

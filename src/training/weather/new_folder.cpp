@@ -47,16 +47,11 @@ NewFolder::NewFolder(fs::path folder)
   if (!made_ && !fs::is_directory(folder_, failed)) refuse(folder_, "is not a folder");
   fs::create_directories(folder_, failed);
   need(folder_, failed);
-  lock_ = open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  lock_ = base::Descriptor(open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   // Some file systems know no locks: there nobody can be kept out.
-  if (flock(lock_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-    close(lock_);
+  if (flock(lock_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
     refuse(folder_, "another process is writing to it; give another folder, or wait");
-  }
-  if (holds_something(folder_)) {
-    close(lock_);
-    refuse(folder_, "is not empty; give a new folder");
-  }
+  if (holds_something(folder_)) refuse(folder_, "is not empty; give a new folder");
   fs::remove_all(unfinished_, failed);
   fs::create_directory(unfinished_, failed);
   need(folder_, failed);
@@ -66,7 +61,6 @@ NewFolder::~NewFolder() {
   std::error_code ignored;
   fs::remove_all(unfinished_, ignored);
   if (made_) fs::remove(folder_, ignored);  // only if it is empty
-  close(lock_);
 }
 
 void NewFolder::keep(const fs::path& last) {

@@ -2,6 +2,8 @@
 
 #include <filesystem>
 
+#include "base/descriptor.h"
+
 namespace parajoule::weather {
 
 /// A folder that is filled whole or not at all, also if we are killed meanwhile: what is written
@@ -27,7 +29,7 @@ class NewFolder {
   std::filesystem::path folder_;
   std::filesystem::path unfinished_;
   bool made_ = false;  ///< the folder itself
-  int lock_ = -1;
+  base::Descriptor lock_;
 };
 
 }  // namespace parajoule::weather

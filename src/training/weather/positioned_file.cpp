@@ -46,15 +46,7 @@ PositionedFile::PositionedFile(std::filesystem::path path, For purpose)
     : path_(std::move(path)), number_(opened(path_, purpose)) {
   struct stat status {};
   if (fstat(number_, &status) == 0 && S_ISREG(status.st_mode)) return;
-  close(number_);
   throw base::Error(base::Fault::input, fmt::format("{}: is not a regular file", path_.string()));
-}
-
-PositionedFile::PositionedFile(PositionedFile&& other) noexcept
-    : path_(std::move(other.path_)), number_(std::exchange(other.number_, -1)) {}
-
-PositionedFile::~PositionedFile() {
-  if (number_ >= 0) close(number_);
 }
 
 std::int64_t PositionedFile::size() const { return status_of(*this, number_).st_size; }

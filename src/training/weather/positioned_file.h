@@ -8,6 +8,8 @@
 #include <span>
 #include <string>
 
+#include "base/descriptor.h"
+
 namespace parajoule::weather {
 
 class PositionedFile {
@@ -17,8 +19,6 @@ class PositionedFile {
   /// For writing, what the file held is gone. Throws Error{input} if there is no plain file to
   /// read, Error{environment} if the machine cannot open or make it.
   PositionedFile(std::filesystem::path path, For purpose);
-  PositionedFile(PositionedFile&& other) noexcept;
-  ~PositionedFile();
 
   const std::filesystem::path& path() const { return path_; }
   std::int64_t size() const;
@@ -34,7 +34,7 @@ class PositionedFile {
 
  private:
   std::filesystem::path path_;
-  int number_;
+  base::Descriptor number_;
 };
 
 }  // namespace parajoule::weather

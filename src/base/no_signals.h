@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <signal.h>
 
-namespace parajoule::meter {
+namespace parajoule::base {
 
 /// While it lives, threads are started that get no signals.
 class NoSignals {
@@ -23,4 +23,4 @@ class NoSignals {
   sigset_t before_;
 };
 
-}  // namespace parajoule::meter
+}  // namespace parajoule::base
