@@ -31,11 +31,6 @@ std::string by_start(std::string_view format, std::string_view started_utc) {
   return fmt::format("{} started {}", format, started_utc);
 }
 
-std::string setting_of(const OldRun& run, std::string_view key) {
-  const auto found = std::ranges::find(run.settings, key, &store::Setting::key);
-  return found == run.settings.end() ? "" : found->value;
-}
-
 std::string_view fingerprint_in(std::string_view identity) {
   return identity.substr(0, identity.find(' '));
 }

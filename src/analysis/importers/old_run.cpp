@@ -55,6 +55,11 @@ void add_doubt(OldRun& run, const std::string& text) {
     other->value += "; " + text;
 }
 
+std::string setting_of(const OldRun& run, std::string_view key) {
+  const auto found = std::ranges::find(run.settings, key, &store::Setting::key);
+  return found == run.settings.end() ? "" : found->value;
+}
+
 void set(OldRun& run, const std::string& key, const std::string& value) {
   if (!value.empty()) run.settings.push_back({key, value, "import"});
 }

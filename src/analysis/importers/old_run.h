@@ -95,6 +95,9 @@ void add_total(OldRun& run, store::Source source, base::Seconds length, base::Jo
 /// Why the run's energy may be far off: a warning, which reports repeat.
 void add_doubt(OldRun& run, const std::string& text);
 
+/// The value of a setting; empty if the run has none.
+std::string setting_of(const OldRun& run, std::string_view key);
+
 /// A counted number of the run, `devices` or `samples`, as settings keep it.
 void set(OldRun& run, const std::string& key, const std::string& value);
 

@@ -86,11 +86,6 @@ std::string nodes_in(std::string_view count, std::string_view tres, std::string_
 
 namespace sacct_components {
 
-std::string value_of(const OldRun& run, std::string_view key) {
-  const auto found = std::ranges::find(run.settings, key, &store::Setting::key);
-  return found == run.settings.end() ? "" : found->value;
-}
-
 void replace(OldRun& run, const std::string& key, const std::string& value) {
   std::erase_if(run.settings, [&](const store::Setting& each) { return each.key == key; });
   set(run, key, value);
@@ -98,20 +93,20 @@ void replace(OldRun& run, const std::string& key, const std::string& value) {
 
 void add_settings(OldRun& whole, const OldRun& part) {
   for (const char* key : {"devices", "slurm.nodes"}) {
-    const double sum =
-        number_of(value_of(whole, key)).value_or(0) + number_of(value_of(part, key)).value_or(0);
+    const double sum = number_of(setting_of(whole, key)).value_or(0) +
+                       number_of(setting_of(part, key)).value_or(0);
     if (sum > 0) replace(whole, key, fmt::format("{:.0f}", sum));
   }
-  if (value_of(whole, "devices_per_node") != value_of(part, "devices_per_node"))
+  if (setting_of(whole, "devices_per_node") != setting_of(part, "devices_per_node"))
     replace(whole, "devices_per_node", "");
-  if (const std::string list = value_of(part, "slurm.node_list"); !list.empty())
-    replace(whole, "slurm.node_list", value_of(whole, "slurm.node_list") + "," + list);
+  if (const std::string list = setting_of(part, "slurm.node_list"); !list.empty())
+    replace(whole, "slurm.node_list", setting_of(whole, "slurm.node_list") + "," + list);
   for (const char* key : {"import.doubt", "slurm.shared_with"})
-    if (value_of(whole, key).empty()) set(whole, key, value_of(part, key));
+    if (setting_of(whole, key).empty()) set(whole, key, setting_of(part, key));
   if (whole.state != store::State::done || part.state == store::State::done) return;
   whole.state = part.state;
   whole.why = part.why;
-  replace(whole, "slurm.state", value_of(part, "slurm.state"));
+  replace(whole, "slurm.state", setting_of(part, "slurm.state"));
 }
 
 /// Components start together, and each has one source on one row of `nodes`.
@@ -134,7 +129,7 @@ OldRun joined(std::vector<OldRun> parts) {
   bool complete = parts.size() > 1;
   std::size_t metered = 0;
   for (std::size_t i = 0; i < parts.size(); ++i) {
-    const std::string id = value_of(parts[i], "slurm.job_id");
+    const std::string id = setting_of(parts[i], "slurm.job_id");
     complete = complete && (id + " ").find(fmt::format("+{} ", i)) != std::string::npos;
     metered += parts[i].theirs.empty() ? 0U : 1U;
     parts[i].sources.front().device = "nodes of " + id;
@@ -162,7 +157,7 @@ std::vector<OldRun> with_components_joined(std::vector<OldRun> runs) {
   std::map<std::string, std::size_t> places;                   // of each job in `all`
   std::map<std::size_t, std::multimap<double, OldRun>> parts;  // by place and component
   for (OldRun& run : runs) {
-    std::string id = sacct_components::value_of(run, "slurm.job_id");
+    std::string id = setting_of(run, "slurm.job_id");
     const std::size_t plus = id.find('+'), end = id.find(' ');  // `17+1 on CLUSTER`
     const auto component =
         plus < end ? number_of(id.substr(plus + 1, end - plus - 1)) : std::nullopt;

@@ -1,5 +1,6 @@
 #include "analysis/summary/energy_text.h"
 
+#include <algorithm>
 #include <sstream>
 
 namespace parajoule::summary {
@@ -41,6 +42,11 @@ std::string indented(std::string_view text, std::size_t by) {
     result += '\n';
   }
   return result;
+}
+
+std::string with_spaces(std::string name) {
+  std::ranges::replace(name, '_', ' ');
+  return name;
 }
 
 std::string command_text(std::string_view command) {

@@ -26,11 +26,6 @@ constexpr std::size_t most_notes = 8;
 constexpr std::size_t most_bad_samples = 3;
 using Align = terminal::Table::Align;
 
-std::string with_spaces(std::string name) {
-  std::ranges::replace(name, '_', ' ');
-  return name;
-}
-
 /// The last words of a run that failed: `failed`, and why.
 std::string failure_text(const std::vector<store::Note>& notes) {
   const std::string failed = std::string(store::word_for(store::Standing::failed));

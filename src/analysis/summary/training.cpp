@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "analysis/summary/energy_text.h"
 #include "metering/measure/training.h"
 #include "runs/terminal/json_output.h"
 #include "runs/terminal/numbers.h"
@@ -72,17 +73,12 @@ std::optional<std::string_view> advice_on(std::string_view phase) {
   return {};
 }
 
-std::string phase_name(std::string name) {
-  std::ranges::replace(name, '_', ' ');
-  return name;
-}
-
 /// The phases of a training as people read them, with the waiting divided by its cause.
 std::vector<measure::PhaseUse> rows_of(const measure::Training& training) {
   std::vector<measure::PhaseUse> rows;
   for (const measure::PhaseUse& use : training.phases) {
     if (use.phase != measure::waiting_phase) {
-      rows.emplace_back(use).phase = phase_name(use.phase);
+      rows.emplace_back(use).phase = with_spaces(use.phase);
       continue;
     }
     for (const auto& [cause, wait] : training.waiting)
@@ -107,7 +103,7 @@ std::optional<Waste> largest_waste(const measure::Training& training) {
   const base::Seconds waited = largest ? loop * largest->share : base::Seconds(0);
   for (const measure::PhaseUse& use : training.phases)
     if (const auto advice = advice_on(use.phase); advice && use.time > clearly * waited)
-      consider(phase_name(use.phase), use.time, std::string(*advice));
+      consider(with_spaces(use.phase), use.time, std::string(*advice));
   return largest;
 }
 
@@ -174,7 +170,7 @@ std::string table_text(const Training& training, const terminal::EnergyUnit& uni
 std::string slowest_text(const measure::SlowRank& slow) {
   return fmt::format("{}: {} per step, the others {}; mostly {}", slow.rank,
                      terminal::step_time(slow.step), terminal::step_time(slow.others),
-                     phase_name(slow.phase));
+                     with_spaces(slow.phase));
 }
 
 std::string work_text(const Training& training) {

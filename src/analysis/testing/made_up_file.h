@@ -42,12 +42,6 @@ inline double theirs_of(const OldRun& run, std::optional<int> source = {}) {
   return std::nan("");
 }
 
-inline std::string setting_of(const OldRun& run, std::string_view key) {
-  for (const store::Setting& setting : run.settings)
-    if (setting.key == key) return setting.value;
-  return "";
-}
-
 /// What is said of a text that is refused; empty: it is not.
 inline std::string refusal_of(std::string_view text) {
   try {

@@ -21,7 +21,6 @@
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/measure_text.h"
 #include "analysis/summary/perun.h"
-#include "analysis/summary/rehearsal_summary.h"
 #include "analysis/summary/run_text.h"
 #include "analysis/summary/runs_list.h"
 #include "analysis/summary/summary.h"

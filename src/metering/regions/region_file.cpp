@@ -15,8 +15,7 @@ bool plain(char c) {
   return letter || (c >= '0' && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~';
 }
 
-}  // namespace
-
+/// `name` in letters, digits and `-._~`, all other bytes as %XX.
 std::string percent_encoded(std::string_view name) {
   std::string text;
   for (const char c : name) {
@@ -27,6 +26,8 @@ std::string percent_encoded(std::string_view name) {
   }
   return text;
 }
+
+}  // namespace
 
 std::optional<RegionFile> RegionFile::make(const std::filesystem::path& folder) {
   constexpr int most_attempts = 1000;

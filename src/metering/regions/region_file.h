@@ -19,9 +19,6 @@
 
 namespace parajoule::regions {
 
-/// `name` in letters, digits and `-._~`, all other bytes as %XX.
-std::string percent_encoded(std::string_view name);
-
 class RegionFile {
  public:
   /// None if no file can be made there: whoever measured may be gone.

@@ -78,7 +78,6 @@ class Script {
   std::size_t bytes() const;
   std::vector<int> here() const { return scene_.topology.on_node(node()); }
   int node() const { return scene_.topology.node_of(scene_.own); }
-  int owner_node() const { return scene_.topology.node_of(block_); }
 
   const Scene& scene_;
   int block_;  ///< and its owner
