@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 
 #include "analysis/simulate/output.h"
-#include "base/json.h"
 #include "metering/store/stages.h"
+#include "runs/terminal/json_output.h"
 
 namespace parajoule::best {
 namespace {
@@ -257,7 +257,7 @@ std::string Answer::json() const {
     if (limits.devices) json["limits"]["devices"] = *limits.devices;
     if (limits.servers) json["limits"]["servers"] = *limits.servers;
   }
-  return base::json_text(json, 2) + '\n';
+  return terminal::json_text(json, 2);
 }
 
 }  // namespace parajoule::best

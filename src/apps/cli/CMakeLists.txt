@@ -11,7 +11,7 @@ part(commands
     doctor_programs.cpp doctor_text.cpp forecast.cpp import.cpp inference.cpp installed_files.cpp
     machine.cpp measure.cpp measure_options.cpp measure_output.cpp models.cpp notation.cpp patient.cpp
     pipelines.cpp plan.cpp plan_options.cpp plan_pilots.cpp rehearsal_request.cpp rehearsal_wishes.cpp
-    rehearse.cpp report.cpp runs.cpp runs_compare.cpp sensed.cpp sensors.cpp sensors_json.cpp
+    rehearse.cpp report.cpp runs.cpp sensed.cpp sensors.cpp sensors_json.cpp
     sensors_text.cpp serve.cpp simulate_best.cpp sweep.cpp trace.cpp train.cpp
   USES best cli importers plan report schedule serve simulate tables
   TESTS doctor_test.cpp measure_test.cpp other_meters_test.cpp runs_test.cpp sensors_test.cpp

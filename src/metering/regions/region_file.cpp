@@ -15,8 +15,7 @@ bool plain(char c) {
   return letter || (c >= '0' && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~';
 }
 
-}  // namespace
-
+/// `name` in letters, digits and `-._~`, all other bytes as %XX.
 std::string percent_encoded(std::string_view name) {
   std::string text;
   for (const char c : name) {
@@ -27,6 +26,8 @@ std::string percent_encoded(std::string_view name) {
   }
   return text;
 }
+
+}  // namespace
 
 std::optional<RegionFile> RegionFile::make(const std::filesystem::path& folder) {
   constexpr int most_attempts = 1000;
@@ -39,18 +40,6 @@ std::optional<RegionFile> RegionFile::make(const std::filesystem::path& folder) 
     if (errno != EEXIST) break;
   }
   return {};
-}
-
-RegionFile::~RegionFile() {
-  if (descriptor_ >= 0) ::close(descriptor_);
-}
-
-RegionFile::RegionFile(RegionFile&& other) noexcept
-    : descriptor_(std::exchange(other.descriptor_, -1)) {}
-
-RegionFile& RegionFile::operator=(RegionFile&& other) noexcept {
-  std::swap(descriptor_, other.descriptor_);
-  return *this;
 }
 
 bool RegionFile::begin(std::uint64_t id, base::Seconds at, std::string_view name) const {
