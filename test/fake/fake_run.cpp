@@ -7,7 +7,7 @@
 
 #include "metering/store/record.h"
 #include "runs/study/settings.h"
-#include "training/experiment/wishes.h"
+#include "runs/experiment/wishes.h"
 
 namespace parajoule::cli {
 namespace {

@@ -11,8 +11,8 @@
 #include "base/nearest.h"
 #include "base/public_names.h"
 #include "runs/launch/exit_status.h"
-#include "training/experiment/alternatives.h"
-#include "training/experiment/example.h"
+#include "runs/experiment/alternatives.h"
+#include "runs/experiment/example.h"
 
 namespace parajoule::cli {
 namespace {

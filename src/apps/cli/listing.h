@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "apps/cli/commands.h"
-#include "training/experiment/keys.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::cli {
 

@@ -23,7 +23,7 @@
 #include "runs/launch/cause.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/standard_streams.h"
-#include "training/experiment/guesses.h"
+#include "runs/experiment/guesses.h"
 
 namespace {
 

@@ -20,11 +20,11 @@
 #include "parallel/optimize/learning_rate.h"
 #include "training/data/known_size.h"
 #include "training/data/subset.h"
-#include "training/experiment/collected.h"
-#include "training/experiment/method_settings.h"
-#include "training/experiment/scaled_momentum.h"
-#include "training/experiment/top_settings.h"
-#include "training/experiment/wishes.h"
+#include "runs/experiment/collected.h"
+#include "runs/experiment/method_settings.h"
+#include "runs/experiment/scaled_momentum.h"
+#include "runs/experiment/top_settings.h"
+#include "runs/experiment/wishes.h"
 
 namespace parajoule::cli {
 namespace {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "analysis/simulate/experiment.h"
-#include "training/experiment/wishes.h"
+#include "runs/experiment/wishes.h"
 
 namespace parajoule::cli {
 

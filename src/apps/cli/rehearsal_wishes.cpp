@@ -9,7 +9,7 @@
 
 #include "base/error.h"
 #include "base/text.h"
-#include "training/experiment/alternatives.h"
+#include "runs/experiment/alternatives.h"
 
 namespace parajoule::cli {
 namespace {

@@ -9,8 +9,8 @@
 
 #include "analysis/simulate/experiment.h"
 #include "training/data/known_size.h"
-#include "training/experiment/collected.h"
-#include "training/experiment/wishes.h"
+#include "runs/experiment/collected.h"
+#include "runs/experiment/wishes.h"
 
 namespace parajoule::cli {
 

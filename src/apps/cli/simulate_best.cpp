@@ -10,7 +10,7 @@
 #include "analysis/best/pipelines.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/terminal.h"
-#include "training/experiment/alternatives.h"
+#include "runs/experiment/alternatives.h"
 
 namespace parajoule::cli {
 namespace {

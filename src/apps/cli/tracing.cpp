@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/public_names.h"
 #include "parallel/methods/compression/compressor.h"
-#include "training/experiment/wishes.h"
+#include "runs/experiment/wishes.h"
 
 namespace parajoule::cli {
 namespace {

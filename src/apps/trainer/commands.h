@@ -12,7 +12,7 @@
 #include "runs/launch/blas.h"
 #include "runs/launch/launch.h"
 #include "runs/study/settings.h"
-#include "training/experiment/read.h"
+#include "runs/experiment/read.h"
 #include "training/train/generation.h"
 
 namespace parajoule::trainer {

@@ -8,7 +8,7 @@
 
 #include "apps/trainer/as_rank.h"
 #include "metering/meter/machine.h"
-#include "training/experiment/read.h"
+#include "runs/experiment/read.h"
 #include "training/nn/backend.h"
 
 namespace parajoule::trainer {

@@ -3,7 +3,7 @@
 // How many compute threads a rank takes.
 
 #include "parallel/comm/communicator.h"
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 
 namespace parajoule::trainer {
 

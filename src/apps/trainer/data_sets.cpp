@@ -16,7 +16,7 @@
 #include "training/data/check.h"
 #include "training/data/prepare.h"
 #include "training/data/text.h"
-#include "training/experiment/wishes.h"
+#include "runs/experiment/wishes.h"
 #include "training/weather/new_folder.h"
 
 namespace parajoule::trainer {

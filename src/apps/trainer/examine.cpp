@@ -13,7 +13,7 @@
 #include "base/error.h"
 #include "runs/launch/surroundings.h"
 #include "training/data/subset.h"
-#include "training/experiment/keys.h"
+#include "runs/experiment/keys.h"
 #include "training/nn/catalog.h"
 #include "training/train/job.h"
 

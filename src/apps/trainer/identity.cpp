@@ -6,8 +6,8 @@
 #include "apps/trainer/rank.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/synchronous/overlap.h"
-#include "training/experiment/keys.h"
-#include "training/experiment/method_settings.h"
+#include "runs/experiment/keys.h"
+#include "runs/experiment/method_settings.h"
 
 namespace parajoule::trainer {
 namespace {

@@ -15,7 +15,7 @@
 #include "parallel/optimize/learning_rate.h"
 #include "runs/launch/run_folder.h"
 #include "training/data/catalog.h"
-#include "training/experiment/read.h"
+#include "runs/experiment/read.h"
 #include "training/nn/backend.h"
 #include "training/nn/catalog.h"
 #include "training/train/job.h"

@@ -9,7 +9,7 @@
 
 #include "runs/launch/blas.h"
 #include "training/data/dataset.h"
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/train/memory_need.h"
 #include "training/train/weights.h"
 

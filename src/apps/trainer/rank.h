@@ -7,7 +7,7 @@
 
 #include "apps/cli/other_meters.h"
 #include "runs/launch/run_folder.h"
-#include "training/experiment/read.h"
+#include "runs/experiment/read.h"
 
 namespace parajoule::trainer {
 

@@ -11,7 +11,7 @@
 #include "apps/trainer/commands.h"
 #include "base/error.h"
 #include "base/text.h"
-#include "training/experiment/wishes.h"
+#include "runs/experiment/wishes.h"
 #include "training/nn/catalog.h"
 #include "training/nn/convolution_choice.h"
 #include "training/nn/profile.h"

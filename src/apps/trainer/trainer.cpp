@@ -27,7 +27,7 @@
 #include "runs/launch/spawn.h"
 #include "runs/launch/standard_streams.h"
 #include "runs/launch/surroundings.h"
-#include "training/experiment/example.h"
+#include "runs/experiment/example.h"
 
 namespace {
 

@@ -6,7 +6,7 @@
 
 #include "training/data/catalog.h"
 #include "training/data/known_size.h"
-#include "training/experiment/alternatives.h"
+#include "runs/experiment/alternatives.h"
 #include "training/nn/catalog.h"
 
 namespace parajoule::trainer {

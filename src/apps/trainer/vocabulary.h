@@ -1,6 +1,6 @@
 #pragma once
 
-#include "training/experiment/keys.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::trainer {
 

@@ -11,7 +11,7 @@
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/table.h"
-#include "training/experiment/wishes.h"
+#include "runs/experiment/wishes.h"
 #include "training/weather/new_folder.h"
 #include "training/weather/packaged_weather.h"
 #include "training/weather/series_index.h"

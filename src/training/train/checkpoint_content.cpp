@@ -10,7 +10,7 @@
 
 #include "base/error.h"
 #include "base/public_names.h"
-#include "training/experiment/method_settings.h"
+#include "runs/experiment/method_settings.h"
 #include "training/train/convolutions.h"
 #include "training/train/learnt.h"
 #include "training/train/weights.h"

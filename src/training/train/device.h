@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "parallel/comm/communicator.h"
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/train/batch_tensors.h"
 #include "training/train/phases.h"
 

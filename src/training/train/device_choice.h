@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "parallel/comm/gpu/cuda.h"
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/train/place.h"
 
 namespace parajoule::train {

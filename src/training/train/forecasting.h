@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/nn/forecast.h"
 #include "training/train/weights.h"
 #include "training/weather/series.h"

@@ -20,7 +20,7 @@
 #include "training/data/image_files.h"
 #include "training/data/loader.h"
 #include "training/data/order.h"
-#include "training/experiment/collected.h"
+#include "runs/experiment/collected.h"
 #include "training/nn/archived.h"
 #include "training/nn/catalog.h"
 #include "training/nn/precision.h"

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/train/reporter.h"
 
 namespace parajoule::train {

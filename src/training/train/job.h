@@ -19,7 +19,7 @@
 #include "training/data/dataset.h"
 #include "training/data/loader.h"
 #include "training/data/order.h"
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/nn/net.h"
 #include "training/nn/precision.h"
 #include "training/nn/replica.h"

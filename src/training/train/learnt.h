@@ -9,7 +9,7 @@
 
 #include "base/archive.h"
 #include "training/data/dataset.h"
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/weather/series.h"
 
 namespace parajoule::train {

@@ -8,7 +8,7 @@
 #include "parallel/layout/profile.h"
 #include "parallel/methods/holding.h"
 #include "training/data/dataset.h"
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/nn/convolution_choice.h"
 #include "training/nn/net.h"
 #include "training/train/device_choice.h"

@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "parallel/comm/solo.h"
-#include "training/experiment/wishes.h"
+#include "runs/experiment/wishes.h"
 #include "training/nn/body.h"
 #include "training/nn/profile.h"
 

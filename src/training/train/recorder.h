@@ -18,7 +18,7 @@
 #include "metering/store/record.h"
 #include "parallel/comm/communicator.h"
 #include "training/data/loader.h"
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/train/bad_samples.h"
 #include "training/train/hardware.h"
 #include "training/train/merged_phases.h"

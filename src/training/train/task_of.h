@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "training/data/dataset.h"
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/nn/catalog.h"
 #include "training/nn/forecast.h"
 #include "training/weather/series.h"

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "parallel/comm/communicator.h"
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/train/handover.h"
 #include "training/train/hardware.h"
 #include "training/train/reporter.h"

@@ -12,7 +12,7 @@
 #include "parallel/methods/worker.h"
 #include "parallel/optimize/optimizer.h"
 #include "training/data/loader.h"
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 #include "training/nn/gradients.h"
 #include "training/nn/loss_scale.h"
 #include "training/nn/net.h"

@@ -10,8 +10,8 @@
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/synchronous/overlap.h"
-#include "training/experiment/alternatives.h"
-#include "training/experiment/read.h"
+#include "runs/experiment/alternatives.h"
+#include "runs/experiment/read.h"
 
 namespace parajoule::experiment::made_up {
 

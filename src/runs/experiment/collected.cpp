@@ -1,4 +1,4 @@
-#include "training/experiment/collected.h"
+#include "runs/experiment/collected.h"
 
 #include <algorithm>
 
@@ -8,7 +8,7 @@
 #include "base/nearest.h"
 #include "base/public_names.h"
 #include "base/text.h"
-#include "training/experiment/guesses.h"
+#include "runs/experiment/guesses.h"
 
 namespace parajoule::experiment {
 namespace {

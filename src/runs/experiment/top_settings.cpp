@@ -1,4 +1,4 @@
-#include "training/experiment/top_settings.h"
+#include "runs/experiment/top_settings.h"
 
 #include <string>
 #include <vector>

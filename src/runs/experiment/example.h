@@ -6,9 +6,9 @@
 #include <string>
 
 #include "base/settings.h"
-#include "training/experiment/experiment.h"
-#include "training/experiment/keys.h"
-#include "training/experiment/read.h"
+#include "runs/experiment/experiment.h"
+#include "runs/experiment/keys.h"
+#include "runs/experiment/read.h"
 
 namespace parajoule::experiment {
 

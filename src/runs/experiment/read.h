@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "training/experiment/experiment.h"
-#include "training/experiment/keys.h"
-#include "training/experiment/wishes.h"
+#include "runs/experiment/experiment.h"
+#include "runs/experiment/keys.h"
+#include "runs/experiment/wishes.h"
 
 namespace parajoule::experiment {
 

@@ -1,4 +1,4 @@
-#include "training/experiment/batches.h"
+#include "runs/experiment/batches.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // Published ways to train, as presets of keys.
 
-#include "training/experiment/keys.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::experiment {
 namespace {

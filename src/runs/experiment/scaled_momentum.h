@@ -9,7 +9,7 @@
 
 #include <cstdint>
 
-#include "training/experiment/experiment.h"
+#include "runs/experiment/experiment.h"
 
 namespace parajoule::experiment {
 

@@ -1,4 +1,4 @@
-#include "training/experiment/wishes.h"
+#include "runs/experiment/wishes.h"
 
 #include <algorithm>
 #include <cerrno>

@@ -1,4 +1,4 @@
-#include "training/experiment/read.h"
+#include "runs/experiment/read.h"
 
 #include <algorithm>
 
@@ -11,9 +11,9 @@
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/synchronous/overlap.h"
-#include "training/experiment/example.h"
-#include "training/experiment/guesses.h"
-#include "training/testing/made_up_experiment.h"
+#include "runs/experiment/example.h"
+#include "runs/experiment/guesses.h"
+#include "runs/testing/made_up_experiment.h"
 
 namespace parajoule::experiment {
 namespace read_test {

@@ -1,4 +1,4 @@
-#include "training/experiment/read.h"
+#include "runs/experiment/read.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -10,11 +10,11 @@
 #include "base/error.h"
 #include "parallel/methods/catalog.h"
 #include "runs/launch/surroundings.h"
-#include "training/experiment/batches.h"
-#include "training/experiment/collected.h"
-#include "training/experiment/method_settings.h"
-#include "training/experiment/scaled_momentum.h"
-#include "training/experiment/top_settings.h"
+#include "runs/experiment/batches.h"
+#include "runs/experiment/collected.h"
+#include "runs/experiment/method_settings.h"
+#include "runs/experiment/scaled_momentum.h"
+#include "runs/experiment/top_settings.h"
 
 namespace parajoule::experiment {
 namespace {

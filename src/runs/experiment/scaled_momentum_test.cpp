@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "parallel/optimize/catalog.h"
 #include "parallel/optimize/learning_rate.h"
-#include "training/testing/made_up_experiment.h"
+#include "runs/testing/made_up_experiment.h"
 
 namespace parajoule::experiment::scaled_momentum_test {
 

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "base/settings.h"
-#include "training/experiment/collected.h"
+#include "runs/experiment/collected.h"
 
 namespace parajoule::experiment {
 

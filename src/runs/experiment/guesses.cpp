@@ -1,4 +1,4 @@
-#include "training/experiment/guesses.h"
+#include "runs/experiment/guesses.h"
 
 #include <algorithm>
 #include <array>
@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "base/public_names.h"
-#include "training/experiment/alternatives.h"
-#include "training/experiment/keys.h"
+#include "runs/experiment/alternatives.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::experiment {
 namespace {

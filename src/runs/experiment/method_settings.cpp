@@ -1,4 +1,4 @@
-#include "training/experiment/method_settings.h"
+#include "runs/experiment/method_settings.h"
 
 #include <algorithm>
 #include <optional>

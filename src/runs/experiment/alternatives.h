@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "training/experiment/keys.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::experiment {
 

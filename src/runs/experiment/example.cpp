@@ -1,4 +1,4 @@
-#include "training/experiment/example.h"
+#include "runs/experiment/example.h"
 
 #include <algorithm>
 #include <functional>
@@ -10,8 +10,8 @@
 
 #include "base/option_text.h"
 #include "base/public_names.h"
-#include "training/experiment/collected.h"
-#include "training/experiment/top_settings.h"
+#include "runs/experiment/collected.h"
+#include "runs/experiment/top_settings.h"
 
 namespace parajoule::experiment {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "training/experiment/read.h"
-#include "training/testing/made_up_experiment.h"
+#include "runs/experiment/read.h"
+#include "runs/testing/made_up_experiment.h"
 
 namespace parajoule::experiment {
 namespace threads_test {

@@ -1,4 +1,4 @@
-#include "training/experiment/keys.h"
+#include "runs/experiment/keys.h"
 
 #include <algorithm>
 #include <limits>

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "base/settings.h"
-#include "training/experiment/batches.h"
-#include "training/experiment/collected.h"
+#include "runs/experiment/batches.h"
+#include "runs/experiment/collected.h"
 
 namespace parajoule::experiment {
 

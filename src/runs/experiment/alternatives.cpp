@@ -1,4 +1,4 @@
-#include "training/experiment/alternatives.h"
+#include "runs/experiment/alternatives.h"
 
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/methods/catalog.h"

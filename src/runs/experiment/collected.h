@@ -10,8 +10,8 @@
 
 #include "base/error.h"
 #include "base/settings.h"
-#include "training/experiment/keys.h"
-#include "training/experiment/wishes.h"
+#include "runs/experiment/keys.h"
+#include "runs/experiment/wishes.h"
 
 namespace parajoule::experiment {
 

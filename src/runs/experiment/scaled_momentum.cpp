@@ -1,4 +1,4 @@
-#include "training/experiment/scaled_momentum.h"
+#include "runs/experiment/scaled_momentum.h"
 
 #include <cmath>
 #include <map>
@@ -8,7 +8,7 @@
 
 #include "base/error.h"
 #include "parallel/optimize/catalog.h"
-#include "training/experiment/top_settings.h"
+#include "runs/experiment/top_settings.h"
 
 namespace parajoule::experiment {
 
