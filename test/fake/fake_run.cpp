@@ -6,8 +6,8 @@
 #include <thread>
 
 #include "metering/store/record.h"
-#include "runs/study/settings.h"
 #include "runs/experiment/wishes.h"
+#include "runs/study/settings.h"
 
 namespace parajoule::cli {
 namespace {

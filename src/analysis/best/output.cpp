@@ -39,7 +39,7 @@ std::string saving(const Answer& answer, const Row& row, const Row& other) {
 }
 
 std::string without_a_row(const Answer& answer) {
-  const double memory = answer.experiment.rehearsal.machine.memory_bytes;
+  const double memory = answer.simulation.rehearsal.machine.memory_bytes;
   const std::optional<Row>& smallest = answer.ranking.smallest;
   if (!smallest) return "No plan was found: " + answer.ranking.excluded.at(0).reason + ".";
   const double batch = smallest->limits.largest_batch;
@@ -47,7 +47,7 @@ std::string without_a_row(const Answer& answer) {
                      amount(memory, "B"), smallest->proposal.family.description(),
                      amount(smallest->outcome.peak_bytes, "B"),
                      batch >= 1 ? fmt::format("It would fit with local_batch_size = {:.0f}.", batch)
-                     : answer.experiment.rehearsal.plan.overheads.evaluation_batch_size > 1
+                     : answer.simulation.rehearsal.plan.overheads.evaluation_batch_size > 1
                          ? "Lower evaluation_batch_size, or use more ranks or larger devices."
                          : "A smaller batch is not enough; use more ranks or larger devices.");
 }
@@ -63,7 +63,7 @@ std::string comparison(const Answer& answer) {
                        step_time(ranking.alone->outcome.per_step),
                        amount(ranking.alone->energy.value, "J"));
   else if (ranking.plain && ranking.plain->proposal.family != first.proposal.family)
-    text = ranking.plain->outcome.peak_bytes > answer.experiment.rehearsal.machine.memory_bytes
+    text = ranking.plain->outcome.peak_bytes > answer.simulation.rehearsal.machine.memory_bytes
                ? " Plain data parallelism does not fit."
                : fmt::format(" It takes {} plain data parallelism.",
                              saving(answer, first, *ranking.plain));
@@ -77,14 +77,14 @@ std::string comparison(const Answer& answer) {
 }
 
 std::string basis(const Answer& answer) {
-  const simulate::Experiment& e = answer.experiment;
+  const simulate::Simulation& e = answer.simulation;
   const simulate::Rehearsal& r = e.rehearsal;
   return fmt::format(
       "Simulated: {} with {} in {}, a global batch of {}, on {} rank{} of {}, {} each. {} "
       "Left out: {}{}validation and checkpoints.",
-      e.model, e.optimizer, e.precision, r.plan.progress(0).samples_of_all, r.ranks,
-      r.ranks == 1 ? "" : "s", r.machine.name, amount(r.machine.memory_bytes, "B"), e.times,
-      r.machine.host ? "" : "the hosts' energy, ",
+      e.experiment.model.name, e.experiment.optimizer.name, e.format,
+      r.plan.progress(0).samples_of_all, r.ranks, r.ranks == 1 ? "" : "s", r.machine.name,
+      amount(r.machine.memory_bytes, "B"), e.times, r.machine.host ? "" : "the hosts' energy, ",
       r.plan.load > base::Seconds(0) ? "" : "loading, ");
 }
 
@@ -131,13 +131,13 @@ terminal::Table stages_table(const Row& row, const layout::Layout& model) {
 std::string caveats(const Answer& answer, std::size_t columns) {
   if (answer.ranking.ranked.empty()) return "";
   const Row& first = answer.ranking.ranked.front();
-  const simulate::Experiment& e = answer.experiment;
+  const simulate::Simulation& e = answer.simulation;
   const auto normalises_images = [](const layout::LayerProfile& layer) {
     return layer.shape.size() == 3 && layer.parameters == 2 * layer.shape[0];
   };
   std::string text;
   const auto say = [&](const char* words) { text += terminal::set_in(words, 0, columns); };
-  if (answer.profile.pytorch && e.precision.ends_with("16"))
+  if (answer.profile.pytorch && e.format.ends_with("16"))
     say("The rows assume torch.autocast, with weights in float32.");
   if (answer.profile.pytorch)
     say("To plan another training, add --set global_batch_size=N, precision=NAME or "
@@ -145,7 +145,7 @@ std::string caveats(const Answer& answer, std::size_t columns) {
   if (!first.stages.empty() && std::ranges::any_of(answer.profile.layers, normalises_images))
     say("In a pipeline, batch normalisation sees only a rank's part of a microbatch.");
   if (e.rehearsal.machine.device_kind == "gpu" &&
-      !has_times_for(answer.profile, e.rehearsal.machine, e.precision))
+      !has_times_for(answer.profile, e.rehearsal.machine, e.format))
     say("Small layers and microbatches are slower on real GPUs; a profile measured on one includes "
         "that.");
   return text;
@@ -193,7 +193,7 @@ Json json_of(const Row& row, int number, const layout::Layout& model) {
 std::string Answer::sentence() const {
   if (ranking.ranked.empty()) return without_a_row(*this);
   const Row& first = ranking.ranked.front();
-  const int ranks = experiment.rehearsal.ranks;
+  const int ranks = simulation.rehearsal.ranks;
   return fmt::format("The {}{} is {}: {} and {} per step, bound by {} (simulated).",
                      !question.planner.empty() ? "plan of " + question.planner
                      : question.by_energy      ? "way with the least energy"
@@ -215,7 +215,7 @@ std::string Answer::text(terminal::Look look, std::size_t columns) const {
     const Row& first = ranking.ranked.front();
     text += '\n' + rows_table(*this, columns).text(look) + '\n';
     if (!question.planner.empty())
-      text += stages_table(first, experiment.rehearsal.plan.layout).text(look) + '\n';
+      text += stages_table(first, simulation.rehearsal.plan.layout).text(look) + '\n';
     text += profile.pytorch
                 ? paragraph("Row 1 in PyTorch: " + first.proposal.usage) +
                       paragraph("--write N explains row N.")
@@ -235,7 +235,8 @@ std::string Answer::text(terminal::Look look, std::size_t columns) const {
 
 std::string Answer::json() const {
   Json json{{"version", 1},
-            {"answer", sentence() + comparison(*this)},
+            {"answer", simulation.caveat + (simulation.caveat.empty() ? "" : " ") + sentence() +
+                           comparison(*this)},
             {"label", "simulated"},
             {"basis", basis(*this)},
             {"checked", checked(*this)},
@@ -243,7 +244,7 @@ std::string Answer::json() const {
             {"ranked", Json::array()},
             {"approximate", Json::array()},
             {"excluded", Json::array()}};
-  const layout::Layout& model = experiment.rehearsal.plan.layout;
+  const layout::Layout& model = simulation.rehearsal.plan.layout;
   int number = 0;
   for (const Row& row : ranking.ranked) json["ranked"].push_back(json_of(row, ++number, model));
   for (const Row& row : ranking.approximate)

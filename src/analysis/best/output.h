@@ -9,7 +9,7 @@ namespace parajoule::best {
 
 struct Answer {
   const Question& question;
-  const simulate::Experiment& experiment;
+  const simulate::Simulation& simulation;
   const layout::Profile& profile;
   const Ranking& ranking;
 

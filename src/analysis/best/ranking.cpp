@@ -60,17 +60,17 @@ class Ranker {
   std::string no_chain() const { return "the model is no chain of blocks: " + profile_.no_chain; }
 
   Row simulated(const methods::Proposal& proposal) {
-    simulate::Experiment experiment = variant_(proposal);
-    simulate::Rehearsal& r = experiment.rehearsal;
+    simulate::Simulation simulation = variant_(proposal);
+    simulate::Rehearsal& r = simulation.rehearsal;
     // The steps of an exact method are alike after the first, unless devices are slow at random.
-    r.plan.steps = proposal.exact && !r.plan.slow.random ? 2 : usual_steps(r, experiment.course);
-    const simulate::Outcome outcome = simulate::run(r, experiment.course);
+    r.plan.steps = proposal.exact && !r.plan.slow.random ? 2 : usual_steps(r, simulation.course);
+    const simulate::Outcome outcome = simulate::run(r, simulation.course);
     ++result_.simulations;
     return {
         .proposal = proposal,
         .outcome = outcome,
         .energy = energy_per_step(r, outcome),
-        .run = whole_run(r, experiment.length, outcome),
+        .run = whole_run(r, simulation.length, outcome),
         .limits = limits_of(r, outcome, question_.efficiency),
         .stages = holding_of(methods::method(r.strategy), r.options, r.plan.layout, at_).stages};
   }
@@ -225,7 +225,7 @@ void check_devices(const simulate::Rehearsal& given) {
 
 }  // namespace
 
-Ranking rank(const Question& question, const simulate::Experiment& given,
+Ranking rank(const Question& question, const simulate::Simulation& given,
              const layout::Profile& profile, const Variant& variant) {
   check_size(given.rehearsal, profile);
   check_devices(given.rehearsal);

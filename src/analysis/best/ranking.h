@@ -4,8 +4,8 @@
 
 #include <functional>
 
-#include "analysis/simulate/experiment.h"
 #include "analysis/simulate/limits.h"
+#include "analysis/simulate/simulation.h"
 #include "parallel/methods/proposals.h"
 
 namespace parajoule::best {
@@ -43,10 +43,10 @@ struct Ranking {
 };
 
 /// Makes the user's experiment with a proposal's method. Throws Error{usage} if they conflict.
-using Variant = std::function<simulate::Experiment(const methods::Proposal&)>;
+using Variant = std::function<simulate::Simulation(const methods::Proposal&)>;
 
 /// Throws Error{usage} beyond the limits on ranks, layers and samples, or if ranks share a device.
-Ranking rank(const Question& question, const simulate::Experiment& given,
+Ranking rank(const Question& question, const simulate::Simulation& given,
              const layout::Profile& profile, const Variant& variant);
 
 }  // namespace parajoule::best

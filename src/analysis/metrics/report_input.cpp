@@ -26,6 +26,7 @@
 #include "metering/store/batch.h"
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
+#include "runs/experiment/keys.h"
 #include "runs/study/runs.h"
 #include "runs/study/study.h"
 
@@ -53,12 +54,13 @@ std::vector<std::string> series_names(const store::Reader& record) {
 /// the columns, because servers and generations change them.
 std::map<std::string, std::string> settings_of(const store::Reader& record) {
   constexpr std::string_view told[] = {"default", "recipe", "file", "command line", "given"};
-  constexpr std::string_view apart[] = {"name",       "records", "checkpoints",     "seed",
-                                        "prediction", "ranks",   "local_batch_size"};
+  const auto apart = [](const std::string& key) {
+    using experiment::Key;
+    return key == "seed" || is(key, Key::label) || (is(key, Key::column) && !is(key, Key::result));
+  };
   std::map<std::string, std::string> settings;
   for (const store::Setting& setting : record.rows<store::Setting>())
-    if ((std::ranges::find(told, setting.origin) != std::end(told) &&
-         std::ranges::find(apart, setting.key) == std::end(apart)) ||
+    if ((std::ranges::find(told, setting.origin) != std::end(told) && !apart(setting.key)) ||
         (setting.origin == "rehearsal" && setting.key == "model"))
       settings[setting.key] = setting.value;
   return settings;
@@ -219,8 +221,7 @@ void equalise_data_sets(ReportInput& input) {
     std::string data =
         fmt::format("{} {}", row.devices + row.servers, row.global_batch.value_or(0));
     for (const auto& [key, value] : settings_behind(row, input))
-      if (key.starts_with("data") || key.starts_with(row.data + '.') || key == "steps" ||
-          key == "epochs")
+      if (is(key, experiment::Key::length) || key.starts_with(row.data + '.'))
         data += fmt::format("\n{} {}", key, value);
     alike[data].push_back(&row);
   }

@@ -1,7 +1,6 @@
 // Which of the gathered pilot runs count, and what they say of each method.
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 #include <cmath>
 #include <limits>
@@ -15,26 +14,13 @@
 #include "analysis/plan/pooled.h"
 #include "analysis/plan/program_run.h"
 #include "base/quantity.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::plan {
 namespace {
 
 namespace fs = std::filesystem;
 using energy::Label;
-
-/// Whether a setting decides how long a step takes, whatever the method.
-bool decides(const std::string& key, const std::map<std::string, std::string>& settings) {
-  constexpr std::array<std::string_view, 10> always = {
-      "model",          "data",        "precision", "optimizer", "threads",
-      "loader_threads", "device_used", "cudnn",     "tf32",      "convolutions"};
-  if (std::ranges::find(always, key) != always.end()) return true;
-  for (const char* choice : {"model", "data"}) {
-    const auto name = settings.find(choice);
-    if (name != settings.end() && key.starts_with(name->second + "."))
-      return !key.ends_with(".folder");
-  }
-  return false;
-}
 
 /// Without its options, as experiment files spell it.
 std::string method_name(std::string method) {
@@ -57,8 +43,11 @@ std::optional<std::string> unlike(const Pilot& pilot,
                                   const std::map<std::string, std::string>& settings,
                                   std::string_view whose) {
   for (const auto& [key, value] : settings) {
-    const auto own = pilot.settings.find(key == "device" && value != "auto" ? "device_used" : key);
-    if (own != pilot.settings.end() && own->second != value && decides(own->first, settings))
+    // `device` says what was asked for, and `device_used` what came of it.
+    if (key == "device" && value == "auto") continue;
+    const auto own = pilot.settings.find(key == "device" ? "device_used" : key);
+    if (own != pilot.settings.end() && own->second != value &&
+        is(key == "device_used" ? "device" : key, experiment::Key::step, settings))
       return fmt::format("had {} = {}, {} has {}", key, own->second, whose, value);
   }
   return {};
@@ -77,15 +66,11 @@ std::map<std::string, std::string> settings_of_method(const Pilot& pilot, const 
   if (pilot.settings.empty() && among(wanted.strategies, pilot))
     return {{"strategy", method_name(pilot.method)}};
   std::map<std::string, std::string> own;
-  for (const char* choice : {"strategy", "overlap", "compression", "sum"}) {
-    const auto name = pilot.settings.find(choice);
+  for (const auto& [key, value] : pilot.settings)
     // Older records lack the key `compression`.
-    if (name == pilot.settings.end() || (name->first == "compression" && name->second == "none"))
-      continue;
-    own.insert(*name);
-    for (const auto& setting : pilot.settings)
-      if (setting.first.starts_with(name->second + ".")) own.insert(setting);
-  }
+    if (is(key, experiment::Key::method, pilot.settings) &&
+        (key != "compression" || value != "none"))
+      own.emplace(key, value);
   return own;
 }
 

@@ -11,6 +11,7 @@
 #include "analysis/plan/pilot.h"
 #include "analysis/plan/predictions.h"
 #include "metering/store/reader.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::plan {
 namespace {
@@ -51,31 +52,28 @@ Rehearsal rehearsal_in(const store::Reader& record) {
 
 /// Whether both did the same in a step, as far as their settings say it.
 bool same_step(const Settings& rehearsal, const Settings& run) {
-  const auto equal = [&](const std::string& key, const std::string& value) {
-    const auto own = run.find(key);
-    return own == run.end() || own->second == value;
-  };
   const auto compresses = [](const Settings& settings) {
     return settings.contains("compression") && settings.at("compression") != "none";
   };
   if (compresses(rehearsal) != compresses(run)) return false;
-  for (const char* key :
-       {"model", "precision", "strategy", "overlap", "compression", "sum", "optimizer"}) {
-    const auto choice = rehearsal.find(key);
-    if (choice == rehearsal.end()) continue;
-    if (!equal(key, choice->second)) return false;
-    for (const auto& [option, value] : rehearsal)
-      if (option.starts_with(choice->second + ".") && !equal(option, value)) return false;
-  }
-  return true;
+  return std::ranges::none_of(rehearsal, [&](const auto& setting) {
+    using experiment::Key;
+    const Key* const key = experiment::key_of(setting.first, rehearsal);
+    const auto own = run.find(setting.first);
+    return key && key->effect == experiment::Effect::simulated &&
+           (key->roles & (Key::step | Key::method)) != 0 && own != run.end() &&
+           own->second != setting.second;
+  });
 }
 
-/// Without a profile of its own, a rehearsal has the layers of a model with its default options.
-bool has_usual_model(const store::Reader& record) {
-  const std::string options = record.setting("model").value_or("") + ".";
-  return std::ranges::none_of(record.rows<store::Setting>(), [&](const store::Setting& row) {
-    return row.key.starts_with(options) && row.origin != "default";
-  });
+/// Without a file of its own, a simulation has the default of each model option that it lacks.
+bool has_model_options(const Rehearsal& simulated, const store::Reader& run) {
+  const std::string options = run.setting("model").value_or("") + ".";
+  return simulated.settings.contains("rehearsal.profile") ||
+         std::ranges::all_of(run.rows<store::Setting>(), [&](const store::Setting& row) {
+           return !row.key.starts_with(options) || row.origin == "default" ||
+                  simulated.settings.contains(row.key);
+         });
 }
 
 /// A machine's file has its cores, and a record the processors, of which a core may have two.
@@ -100,10 +98,9 @@ std::optional<Rehearsed> rehearsed(const store::Reader& record, const std::vecto
   const Settings settings = settings_of(record);
   std::vector<const Rehearsal*> alike;
   for (const Rehearsal& each : all)
-    if (same_step(each.settings, settings) && same_machine(each, record)) alike.push_back(&each);
-  if (!has_usual_model(record))
-    std::erase_if(alike,
-                  [](const Rehearsal* each) { return each->word("rehearsal.profile").empty(); });
+    if (same_step(each.settings, settings) && same_machine(each, record) &&
+        has_model_options(each, record))
+      alike.push_back(&each);
   if (alike.empty()) return {};
   const auto answer = pilot_of(record);
   const auto* run = std::get_if<Pilot>(&answer);

@@ -14,6 +14,7 @@
 #include "base/public_names.h"
 #include "metering/measure/account.h"
 #include "metering/store/folder.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::plan {
 namespace {
@@ -24,14 +25,6 @@ std::optional<base::Joules> energy_of(const energy::Totals& totals, energy::Labe
   if (label == energy::Label::measured)
     return totals.measured ? std::optional(totals.measured->energy()) : std::nullopt;
   return totals.modelled ? std::optional(totals.modelled->energy()) : std::nullopt;
-}
-
-bool changes_work(const std::string& key) {
-  static const std::set<std::string> keys = {
-      "data",   "data_fraction", "epochs", "global_batch_size", "local_batch_size",
-      "model",  "precision",     "steps",  "strategy",          "threads",
-      "device", "cudnn",         "tf32",   "convolutions"};
-  return keys.contains(key);
 }
 
 /// Why a measured command is not the run that was predicted; none if it is.
@@ -71,8 +64,11 @@ class Validator {
     if (record.standing() != store::Standing::done)
       return leave_out(record, "did not come to its end");
     if (program) return add_program(record, *prediction, work_in(*text));
-    for (const store::Setting& setting : record.rows<store::Setting>())
-      if (setting.origin == "command line" && changes_work(setting.key))
+    const auto rows = record.rows<store::Setting>();
+    experiment::Recorded recorded;
+    for (const store::Setting& row : rows) recorded[row.key] = row.value;
+    for (const store::Setting& setting : rows)
+      if (setting.origin == "command line" && experiment::changes_work(setting.key, recorded))
         return leave_out(record, base::public_name(setting.key) +
                                      " was set on the command line, after the prediction");
     add(record, *prediction);

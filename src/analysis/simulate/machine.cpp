@@ -63,12 +63,17 @@ void take_links(Machine& machine, base::TomlTable table) {
   if (table.has("network")) machine.network = link_in(table.table("network"));
 }
 
+std::map<std::string, double> rates_in(base::TomlTable& loading, std::string_view key) {
+  std::map<std::string, double> rates;
+  if (!loading.has(key)) return rates;
+  base::TomlTable table = loading.table(key);
+  for (const std::string& data : table.keys()) rates[data] = table.number(data, 1 / most_seconds);
+  return rates;
+}
+
 void take_loading(Machine& machine, base::TomlTable table) {
-  if (table.has("samples_per_second")) {
-    base::TomlTable rates = table.table("samples_per_second");
-    for (const std::string& data : rates.keys())
-      machine.loading[data] = rates.number(data, 1 / most_seconds);
-  }
+  machine.loading = rates_in(table, "samples_per_second");
+  machine.loading_per_thread = rates_in(table, "samples_per_second_per_thread");
   if (table.has("start_seconds"))
     machine.loader_start = base::Seconds(table.number("start_seconds", 0, most_seconds));
   table.finish();
@@ -112,13 +117,16 @@ std::string written(std::string_view name, const std::optional<virtual_time::Lin
   return text;
 }
 
+std::string written_rates(std::string_view key, const std::map<std::string, double>& rates) {
+  std::vector<std::string> each;
+  for (const auto& [name, rate] : rates)
+    each.push_back(fmt::format("{} = {}", name, written(rate)));
+  return each.empty() ? "" : fmt::format("{} = {{{}}}\n", key, fmt::join(each, ", "));
+}
+
 std::string written_loading(const Machine& machine) {
-  std::vector<std::string> rates;
-  rates.reserve(machine.loading.size());
-  for (const auto& [data, rate] : machine.loading)
-    rates.push_back(fmt::format("{} = {}", data, written(rate)));
-  std::string text;
-  if (!rates.empty()) text = fmt::format("samples_per_second = {{{}}}\n", fmt::join(rates, ", "));
+  std::string text = written_rates("samples_per_second", machine.loading) +
+                     written_rates("samples_per_second_per_thread", machine.loading_per_thread);
   if (machine.loader_start.count() > 0)
     text += fmt::format("start_seconds = {}\n", written(machine.loader_start.count()));
   return text.empty() ? "" : "\n[loading]\n" + text;

@@ -26,6 +26,8 @@ struct Machine {
   std::optional<virtual_time::Link> network = {};  ///< between nodes
   /// Samples per second of one rank's loader, by the experiment's `data`.
   std::map<std::string, double> loading = {};
+  /// The same for each of its threads. With both, the lower rate holds.
+  std::map<std::string, double> loading_per_thread = {};
   base::Seconds loader_start{0};  ///< idle time before each pass over the training set
 };
 

@@ -36,7 +36,7 @@ std::vector<store::Note> notes_of(const Rehearsal& r, const Outcome& outcome) {
       fmt::format("simulated: rehearsals were checked against measurements with up to {} ranks; "
                   "this one has {}",
                   checked_ranks, r.ranks));
-  if (outcome.memory_bytes > r.machine.memory_bytes)
+  if (outcome.peak_bytes > r.machine.memory_bytes)
     add(store::Severity::warning,
         fmt::format("does not fit: a device of {} has {}; use a smaller local batch size",
                     r.machine.name, amount(r.machine.memory_bytes, "B")));
@@ -93,8 +93,8 @@ store::Source source_of(int number, const std::string& device, const std::string
           0};
 }
 
-void add_energy(store::Record& record, const Experiment& experiment, const Outcome& outcome) {
-  const Machine& machine = experiment.rehearsal.machine;
+void add_energy(store::Record& record, const Simulation& simulation, const Outcome& outcome) {
+  const Machine& machine = simulation.rehearsal.machine;
   record.add(store::Node{.node = 0,
                          .boot_id = "none: simulated",
                          .host = machine.name,
@@ -102,7 +102,7 @@ void add_energy(store::Record& record, const Experiment& experiment, const Outco
                          .memory_bytes = 0});
   record.add(source_of(
       0, "devices", machine.device_kind,
-      fmt::format("all {} devices together, simulated", experiment.rehearsal.ranks),
+      fmt::format("all {} devices together, simulated", simulation.rehearsal.ranks),
       fmt::format("{} W x time + {} W x computing + {} W x transferring", machine.device.idle.value,
                   (machine.device.compute - machine.device.idle).value,
                   (machine.device.communicate - machine.device.idle).value)));
@@ -117,27 +117,27 @@ void add_energy(store::Record& record, const Experiment& experiment, const Outco
   record.add(std::span(readings).first(machine.host ? 4 : 2));
 }
 
-void add_steps(store::Record& record, const Experiment& experiment, const Outcome& outcome) {
+void add_steps(store::Record& record, const Simulation& simulation, const Outcome& outcome) {
   for (std::size_t rank = 0; rank < outcome.steps.size(); ++rank) {
     std::int64_t number = 0;
     for (const Step& step : outcome.steps[rank])
       record.add(store::Step{.rank = int(rank),
                              .step = number++,
                              .seconds = step.end,
-                             .samples = experiment.rehearsal.plan.local_batch_size,
+                             .samples = simulation.rehearsal.plan.local_batch_size,
                              .loss = std::numeric_limits<double>::quiet_NaN(),
                              .sent_bytes = std::int64_t(step.sent_bytes),
                              .waited = step.waited});
   }
 }
 
-std::vector<store::Setting> settings_of(const Experiment& experiment, const Outcome& outcome) {
-  const Rehearsal& r = experiment.rehearsal;
-  std::vector<store::Setting> settings = experiment.settings;
+std::vector<store::Setting> settings_of(const Simulation& simulation, const Outcome& outcome) {
+  const Rehearsal& r = simulation.rehearsal;
+  std::vector<store::Setting> settings = simulation.settings;
   const auto say = [&](std::string key, std::string value) {
     settings.push_back({.key = std::move(key), .value = std::move(value), .origin = "rehearsal"});
   };
-  say("model", experiment.model);
+  say("model", simulation.experiment.model.name);
   say("machine", r.machine.name);
   say("machine.source", r.machine.source);
   say("rehearsal.ranks", fmt::format("{}", r.ranks));
@@ -155,12 +155,12 @@ std::vector<store::Setting> settings_of(const Experiment& experiment, const Outc
   if (const auto hosts = power_of_hosts(r))
     say("rehearsal.host_joules_per_step", fmt::format("{}", (*hosts * outcome.per_step).value));
   say("rehearsal.bytes_at_end", fmt::format("{}", outcome.bytes_at_end));
-  say("rehearsal.device_memory_bytes", fmt::format("{}", outcome.memory_bytes));
+  say("rehearsal.device_memory_bytes", fmt::format("{}", outcome.peak_bytes));
   say("rehearsal.pass_seconds", fmt::format("{}", outcome.pass.count()));
   say("rehearsal.local_batch_size", fmt::format("{}", r.plan.local_batch_size));
   say("rehearsal.training_ranks", fmt::format("{}", outcome.ranks_that_train));
   say("rehearsal.messages_per_step", fmt::format("{}", outcome.messages_per_step));
-  const auto run = whole_run(r, experiment.length, outcome);
+  const auto run = whole_run(r, simulation.length, outcome);
   if (!run) return settings;
   say("rehearsal.whole_run_steps", fmt::format("{}", run->steps));
   say("rehearsal.whole_run_seconds", fmt::format("{}", run->time.count()));
@@ -202,13 +202,13 @@ void add_whole_run(Details& table) {
 
 }  // namespace
 
-terminal::Ending ending_of(const Experiment& experiment, const Outcome& outcome,
+terminal::Ending ending_of(const Simulation& simulation, const Outcome& outcome,
                            std::string details) {
-  const Rehearsal& r = experiment.rehearsal;
+  const Rehearsal& r = simulation.rehearsal;
   const auto hosts = power_of_hosts(r);
   std::string time = step_time(outcome.per_step) + " per step";
   std::string energy = amount(energy_per_step(r, outcome).value, "J") + " per step";
-  if (const auto run = whole_run(r, experiment.length, outcome)) {
+  if (const auto run = whole_run(r, simulation.length, outcome)) {
     time = fmt::format("{} for {}, {}", run_time(run->time), counted(double(run->steps), "step"),
                        time);
     energy = fmt::format("{} for the run, {}",
@@ -225,8 +225,8 @@ terminal::Ending ending_of(const Experiment& experiment, const Outcome& outcome,
   terminal::Ending ending{
       .title = "parajoule simulate",
       .answer =
-          {{"simulated", fmt::format("{} with {} on {} of {}", experiment.model, method_text(r),
-                                     counted(r.ranks, "rank"), r.machine.name) +
+          {{"simulated", fmt::format("{} with {} on {} of {}", simulation.experiment.model.name,
+                                     method_text(r), counted(r.ranks, "rank"), r.machine.name) +
                              cuts},
            {"time", time},
            {"speed",
@@ -236,12 +236,11 @@ terminal::Ending ending_of(const Experiment& experiment, const Outcome& outcome,
            {"uncertainty",
             fmt::format("not known; checked against real runs of up to {} ranks", checked_ranks)}},
       .extras = {{"traffic", amount(outcome.bytes_per_step, "B") + " sent per rank and step"},
-                 {"memory",
-                  fmt::format("at least {} per device", amount(outcome.memory_bytes, "B"))}},
+                 {"memory", fmt::format("about {} per device", amount(outcome.peak_bytes, "B"))}},
       .unmetered =
           fmt::format("{}{}{}, checkpoints", hosts ? "" : "hosts, ",
                       r.plan.load > base::Seconds(0) ? "" : "loading, ",
-                      experiment.length.evaluates_training_set ? "validation" : "evaluation"),
+                      simulation.length.evaluates_training_set ? "validation" : "evaluation"),
       .unmetered_name = "left out",
       .details = std::move(details)};
   for (const store::Note& note : notes_of(r, outcome))
@@ -273,8 +272,7 @@ std::string details_text(const std::vector<store::Setting>& settings) {
   if (table["bytes_at_end"] > 0)
     table.add("traffic at the end", table["bytes_at_end"], "B",
               "simulated: sent per rank once, after the last step");
-  table.add("memory per device", table["device_memory_bytes"], "B",
-            "simulated: at least, without buffers");
+  table.add("memory per device", table["device_memory_bytes"], "B", "simulated");
   table.add("energy per device and step", table["device_joules_per_step"], "J", "simulated");
   table.add("energy per device hour", table["device_joules_per_step"] / step, "Wh", "simulated");
   table.add("energy of the hosts", hosts, "J",
@@ -285,24 +283,26 @@ std::string details_text(const std::vector<store::Setting>& settings) {
   return table.text;
 }
 
-std::string details_text(const Experiment& experiment, const Outcome& outcome) {
-  std::string text = details_text(settings_of(experiment, outcome)) + '\n';
-  for (const store::Note& note : notes_of(experiment.rehearsal, outcome)) text += note.text + '\n';
+std::string details_text(const Simulation& simulation, const Outcome& outcome) {
+  std::string text = details_text(settings_of(simulation, outcome)) + '\n';
+  for (const store::Note& note : notes_of(simulation.rehearsal, outcome)) text += note.text + '\n';
   return text;
 }
 
-std::filesystem::path write_record(const Experiment& experiment, const Outcome& outcome,
+std::filesystem::path write_record(const Simulation& simulation, const Outcome& outcome,
                                    const Recorded& recorded) {
   store::Record record({.folder = recorded.folder,
-                        .name = experiment.name,
+                        .name = simulation.experiment.name,
                         .kind = store::Kind::rehearsal,
                         .version = recorded.version,
                         .command = recorded.command});
-  const Rehearsal& r = experiment.rehearsal;
-  for (const store::Setting& row : settings_of(experiment, outcome)) record.add(row);
-  add_energy(record, experiment, outcome);
-  add_steps(record, experiment, outcome);
+  const Rehearsal& r = simulation.rehearsal;
+  for (const store::Setting& row : settings_of(simulation, outcome)) record.add(row);
+  add_energy(record, simulation, outcome);
+  add_steps(record, simulation, outcome);
   for (const store::Note& note : notes_of(r, outcome)) record.add(note);
+  if (!simulation.caveat.empty())
+    record.add(store::Note{base::Seconds(0), {}, store::Severity::warning, simulation.caveat});
   if (r.ranks > Outcome::most_recorded)
     record.add(store::Note{.seconds = base::Seconds(0),
                            .severity = store::Severity::note,

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "analysis/simulate/experiment.h"
+#include "analysis/simulate/simulation.h"
 #include "runs/terminal/ending.h"
 #include "runs/terminal/numbers.h"
 
@@ -19,14 +19,14 @@ inline constexpr int checked_ranks = 4;
 using terminal::step_time;
 
 /// The answer; `details` is the command that shows everything.
-terminal::Ending ending_of(const Experiment& experiment, const Outcome& outcome,
+terminal::Ending ending_of(const Simulation& simulation, const Outcome& outcome,
                            std::string details);
 
 /// All numbers of a simulation, from the settings in its record.
 std::string details_text(const std::vector<store::Setting>& settings);
 
 /// The same of a simulation that has just been run, with its notes.
-std::string details_text(const Experiment& experiment, const Outcome& outcome);
+std::string details_text(const Simulation& simulation, const Outcome& outcome);
 
 /// Where a record is written, and what it says of the program.
 struct Recorded {
@@ -37,7 +37,7 @@ struct Recorded {
 
 /// Writes the record of kind `rehearsal`, whose every number is labelled simulated; its path.
 /// Throws Error{environment} if it cannot be written.
-std::filesystem::path write_record(const Experiment& experiment, const Outcome& outcome,
+std::filesystem::path write_record(const Simulation& simulation, const Outcome& outcome,
                                    const Recorded& recorded);
 
 }  // namespace parajoule::simulate

@@ -81,9 +81,7 @@ base::Seconds Plan::update(std::size_t bytes) const {
 bool has_times_for(const layout::Profile& profile, const Machine& machine,
                    const std::string& precision) {
   const auto& measured = profile.measured;
-  // Experiments have no word for tf32, which is a way to compute in float32.
-  return measured && measured->kind == machine.device_kind &&
-         (measured->precision == "tf32" ? "float32" : measured->precision) == precision;
+  return measured && measured->kind == machine.device_kind && measured->precision == precision;
 }
 
 std::vector<LayerTime> layer_times(const layout::Profile& profile, const Machine& machine,
@@ -99,21 +97,6 @@ std::vector<LayerTime> layer_times(const layout::Profile& profile, const Machine
     layers.back().frozen_bytes = double(layer.frozen_bytes);
   }
   return layers;
-}
-
-double activation_scale(const layout::Profile& profile, const std::string& precision) {
-  const auto size = [](const std::string& name) {
-    return name.ends_with("float16") ? 0.5 : name == "float64" ? 2 : 1;
-  };
-  return size(precision) / (profile.measured ? size(profile.measured->precision) : 1);
-}
-
-double activation_bytes(const layout::Profile& profile, const std::string& precision,
-                        std::int64_t batch) {
-  double bytes = 0;
-  for (const layout::LayerProfile& layer : profile.layers)
-    bytes += double(batch) * double(layer.activation_bytes);
-  return bytes * activation_scale(profile, precision);
 }
 
 void stretch(std::vector<LayerTime>& layers, base::Seconds measured) {

@@ -38,6 +38,7 @@ struct Overheads {
   double bytes_per_activation = 0;
   std::int64_t evaluation_batch_size = 0;
   double temporary_vectors = 0;  ///< PyTorch makes one in an update, or half of one for autocast.
+  bool elastic = false;
 };
 
 /// Whose device is slow, and when: `[slow]`. Factors multiply the time of computing.
@@ -61,8 +62,7 @@ struct Plan {
   layout::Layout layout;                           ///< one parameter a layer that has any
   base::Element element = base::Element::float32;  ///< of weights and gradients
   double memory_bytes_per_second = 1;
-  double state_vectors = 0;     ///< that the optimizer keeps: memory it moves in an update
-  double activation_bytes = 0;  ///< that the backward pass needs of a batch
+  double state_vectors = 0;  ///< that the optimizer keeps: memory it moves in an update
   std::optional<double> momentum = {};
   bool clips = false;  ///< the gradient, by its norm
   double learning_rate = 0;
@@ -84,7 +84,7 @@ struct Plan {
   base::Seconds update(std::size_t bytes) const;
 };
 
-/// Whether the profile was measured on this kind of device and in this precision.
+/// Whether the profile was measured on this kind of device and in this precision, or `tf32`.
 bool has_times_for(const layout::Profile& profile, const Machine& machine,
                    const std::string& precision);
 
@@ -94,13 +94,6 @@ bool has_times_for(const layout::Profile& profile, const Machine& machine,
 /// for a precision that the machine has no rate for.
 std::vector<LayerTime> layer_times(const layout::Profile& profile, const Machine& machine,
                                    const std::string& precision, std::int64_t batch);
-
-/// The size of activations in `precision`, over their size in the profile.
-double activation_scale(const layout::Profile& profile, const std::string& precision);
-
-/// What all layers give out for a batch: the backward pass needs it.
-double activation_bytes(const layout::Profile& profile, const std::string& precision,
-                        std::int64_t batch);
 
 /// The same layers, all stretched by one factor, so that a pass takes `measured`.
 void stretch(std::vector<LayerTime>& layers, base::Seconds measured);

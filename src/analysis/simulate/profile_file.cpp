@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "base/toml_string.h"
 #include "base/toml_table.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::simulate {
 namespace {
@@ -18,6 +19,10 @@ layout::Measurement measurement_of(base::TomlTable table) {
                                table.wholes("batch_sizes")};
   if (measured.kind != "cpu" && measured.kind != "gpu")
     table.refuse("kind", R"(must be "cpu" or "gpu")");
+  std::vector<std::string_view> formats = experiment::key_of("precision")->option.choices;
+  formats.emplace_back("tf32");
+  if (std::ranges::find(formats, measured.precision) == formats.end())
+    table.refuse("precision", fmt::format("must be one of {}", fmt::join(formats, ", ")));
   const auto& sizes = measured.batch_sizes;
   if (sizes.empty() || sizes.size() > 64 ||
       std::ranges::adjacent_find(sizes, std::greater_equal()) != sizes.end())

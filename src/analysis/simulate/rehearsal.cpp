@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "analysis/simulate/peak_memory.h"
 #include "analysis/simulate/worker.h"
 #include "base/error.h"
 #include "base/text.h"
@@ -17,6 +16,7 @@
 #include "parallel/methods/own_pace.h"
 #include "parallel/methods/rounds.h"
 #include "parallel/virtual_time/account.h"
+#include "runs/experiment/memory.h"
 
 namespace parajoule::simulate {
 namespace {
@@ -58,6 +58,18 @@ std::int64_t filling_steps(const Rehearsal& rehearsal) {
   const methods::Holding held =
       holding_of(method, rehearsal.options, rehearsal.plan.layout, {0, rehearsal.ranks});
   return 4 * std::ssize(held.stages);
+}
+
+double frozen_bytes(const Plan& plan, const methods::Holding& held, int rank) {
+  double bytes = 0;
+  auto stage = held.stages.begin();
+  for (const LayerTime& layer : plan.layers) {
+    if (!held.stages.empty() &&
+        layer.range.end > plan.layout.blocks[stage->blocks.end - 1].range.end)
+      ++stage;
+    if (held.stages.empty() || stage->ranks.contains(rank)) bytes += layer.frozen_bytes;
+  }
+  return bytes;
 }
 
 /// What one run notes down while it goes.
@@ -119,14 +131,7 @@ class Run {
     notes_.steps.add({}, before);
     driver.finish();
     notes_.end.add(before, world_.so_far());
-    const double held = worker.bytes_held() +
-                        rehearsal_.plan.state_vectors * double(worker.weights().bytes()) +
-                        worker.activation_bytes();
-    outcome_.memory_bytes = std::max(outcome_.memory_bytes, held);
-    const PeakMemory peak = peak_memory(plan, worker.holding(), method_.traits(rehearsal_.options),
-                                        placement, worker.bytes_held());
-    outcome_.peak_bytes = std::max(outcome_.peak_bytes, peak.total());
-    outcome_.headroom = std::min(outcome_.headroom, peak.headroom(rehearsal_.machine.memory_bytes));
+    note_memory(worker, placement);
   }
 
   void sum_up() {
@@ -159,6 +164,31 @@ class Run {
 
  private:
   bool trains(int rank) const { return rounds_.steps[std::size_t(rank)] > 0; }
+
+  void note_memory(const Worker& worker, const methods::Placement& at) {
+    const Plan& plan = rehearsal_.plan;
+    const Overheads& more = plan.overheads;
+    const methods::Holding& held = worker.holding();
+    const experiment::MemoryNeed need = experiment::memory_need(
+        {.gpu = rehearsal_.machine.device_kind == "gpu",
+         .elastic = more.elastic,
+         .bytes_per_weight = double(base::bytes_of(plan.element)),
+         .bytes_per_activation = more.bytes_per_activation,
+         .optimizer_elements =
+             (plan.state_vectors + more.temporary_vectors) * double(held.shard.count()),
+         .sample = more.sample,
+         .local_batch_size = plan.local_batch_size,
+         .evaluation_batch_size = more.evaluation_batch_size,
+         .spare_bytes = worker.spare_bytes()},
+        plan.layout, method_.traits(rehearsal_.options), held, at);
+    const double peak = more.program_bytes + frozen_bytes(plan, held, at.rank) + need.total();
+    outcome_.peak_bytes = std::max(outcome_.peak_bytes, peak);
+    // This is what the device has left for all that grows with a batch.
+    const double room = rehearsal_.machine.memory_bytes - peak + need.gathered +
+                        std::max(need.activations, need.evaluation);
+    const double factor = room / std::max(need.activations + need.gathered, 1.0);
+    outcome_.headroom = std::min(outcome_.headroom, room < need.evaluation ? 0 : factor);
+  }
 
   void take_steps(methods::Driver& driver, Worker& worker, int rank) {
     const bool recorded = std::size_t(rank) < outcome_.steps.size();
@@ -336,7 +366,6 @@ Outcome run(const Rehearsal& rehearsal, const methods::Course& course) {
     add(*sum, one, stage.share);
     // What is left at the end is that of the last stage.
     sum->bytes_at_end = one.bytes_at_end;
-    sum->memory_bytes = std::max(sum->memory_bytes, one.memory_bytes);
     sum->peak_bytes = std::max(sum->peak_bytes, one.peak_bytes);
     sum->headroom = std::min(sum->headroom, one.headroom);
     sum->accounts = std::move(one.accounts);

@@ -53,8 +53,7 @@ struct Outcome {
   double messages_per_step = 0;
   base::Joules device_per_step{0};  ///< mean over the devices
   double bytes_at_end = 0;  ///< sent by a rank once, when training ends, mean over all ranks
-  double memory_bytes = 0;  ///< that a device needs at least
-  double peak_bytes = 0;    ///< of the fullest device (peak_memory.h)
+  double peak_bytes = 0;    ///< of the fullest device: runs/experiment/memory.h, and `Overheads`
   double headroom = std::numeric_limits<double>::infinity();  ///< for a larger batch, as a factor
   base::Seconds starved{0};  ///< the longest that a rank waits for its last batch
   base::Joules devices{0};   ///< all of them, until `steps_end`

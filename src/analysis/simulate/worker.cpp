@@ -13,15 +13,13 @@ Worker::Worker(virtual_time::World& world, comm::Communicator& group, const Plan
       group_(group),
       plan_(plan),
       held_(std::move(holding), plan.layout, group, plan.element),
-      bytes_held_(double(2 * std::max(held_.own.weights.bytes(), held_.replica.weights.bytes()) +
-                         held_.buffered * base::bytes_of(plan.element))),
       buffers_(group.allocate(plan.element, plan.layout.buffer_count())) {
   begin_step(0);
 }
 
 base::Vector Worker::spare() {
   const base::Vector vector = group_.allocate(plan_.element, weights().count());
-  bytes_held_ += double(vector.bytes());
+  spare_bytes_ += double(vector.bytes());
   return vector;
 }
 
@@ -33,13 +31,6 @@ base::Vector Worker::losses() {
   if (losses_.empty())
     losses_ = group_.allocate(base::Element::float64, std::size_t(plan_.samples));
   return losses_;
-}
-
-double Worker::activation_bytes() const {
-  if (held_.stages.empty() || plan_.activation_bytes == 0) return plan_.activation_bytes;
-  double kept = 0;
-  for (const layout::Block& block : plan_.layout.blocks) kept += block.kept;
-  return plan_.activation_bytes * held_.activations / (kept * double(plan_.local_batch_size));
 }
 
 void Worker::await_batch() {

@@ -47,17 +47,16 @@ class Worker final : public methods::Worker {
   /// Of the loop: the rank takes its next batch.
   void begin_step(std::int64_t step);
 
-  /// Weights, gradients and all that the method asked for.
-  double bytes_held() const { return bytes_held_; }
+  /// The vectors that the method has asked for.
+  double spare_bytes() const { return spare_bytes_; }
   const methods::Holding& holding() const { return held_; }
-  double activation_bytes() const;
 
  private:
   virtual_time::World& world_;
   comm::Communicator& group_;
   const Plan& plan_;
   methods::Held held_;
-  double bytes_held_;
+  double spare_bytes_ = 0;
   std::unique_ptr<methods::Blocks> blocks_;
   base::Vector buffers_, losses_;
   methods::Progress progress_;

@@ -10,16 +10,15 @@
 #include "base/error.h"
 #include "base/nearest.h"
 #include "base/public_names.h"
-#include "runs/launch/exit_status.h"
-#include "runs/experiment/alternatives.h"
 #include "runs/experiment/example.h"
+#include "runs/launch/exit_status.h"
 
 namespace parajoule::cli {
 namespace {
 
 /// What `parajoule COMMAND [NAME]` prints of the choice `key`.
 std::string listed(std::string_view command, std::string_view key, const std::string& name) {
-  const experiment::Vocabulary all{.choices = experiment::method_choices(), .recipes = {}};
+  const experiment::Vocabulary all = experiment::vocabulary();
   const std::vector<experiment::Alternative>& entries = all.choice(key)->alternatives;
   if (name.empty()) return list_of(entries);
   std::vector<std::string_view> names;

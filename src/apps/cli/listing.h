@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "apps/cli/commands.h"
-#include "runs/experiment/keys.h"
+#include "runs/experiment/vocabulary.h"
 
 namespace parajoule::cli {
 

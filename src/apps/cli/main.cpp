@@ -20,10 +20,10 @@
 #include "base/nearest.h"
 #include "base/public_names.h"
 #include "base/text.h"
+#include "runs/experiment/guesses.h"
 #include "runs/launch/cause.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/standard_streams.h"
-#include "runs/experiment/guesses.h"
 
 namespace {
 

@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include "analysis/simulate/output.h"
+#include "analysis/simulate/simulation.h"
 #include "analysis/simulate/why.h"
 #include "analysis/summary/summary.h"
 #include "analysis/summary/timeline.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
-#include "apps/cli/rehearsal_request.h"
 #include "apps/cli/simulate_best.h"
 #include "base/error.h"
 #include "base/shell.h"
@@ -31,7 +31,7 @@ namespace {
 constexpr std::int64_t most_samples = 1'000'000'000;
 
 struct RehearseArguments {
-  RehearsalRequest request;
+  simulate::Request request;
   BestArguments best;
   std::string timeline;
   std::optional<std::string> records;
@@ -41,7 +41,7 @@ struct RehearseArguments {
 };
 
 /// The measured times that are given, each with its option.
-std::vector<std::pair<std::string, double>> times_of(const RehearsalRequest& request) {
+std::vector<std::pair<std::string, double>> times_of(const simulate::Request& request) {
   std::vector<std::pair<std::string, double>> times;
   if (request.pass_seconds) times.emplace_back("--pass-seconds", *request.pass_seconds);
   if (request.load_seconds) times.emplace_back("--load-seconds", *request.load_seconds);
@@ -50,30 +50,31 @@ std::vector<std::pair<std::string, double>> times_of(const RehearsalRequest& req
 
 /// The command as records store it.
 std::string typed(const RehearseArguments& arguments) {
-  std::vector<std::string> words{"parajoule", "rehearse", arguments.request.experiment, "--machine",
-                                 arguments.request.machine};
+  std::vector<std::string> words{"parajoule", "rehearse", arguments.request.experiment.path,
+                                 "--machine", arguments.request.machine};
   std::erase(words, "");
   if (arguments.request.profile)
     words.insert(words.end(), {"--profile", *arguments.request.profile});
-  if (arguments.request.prefetch != RehearsalRequest().prefetch)
+  if (arguments.request.prefetch != simulate::Request().prefetch)
     words.insert(words.end(), {"--prefetch", fmt::to_string(arguments.request.prefetch)});
-  if (arguments.request.ranks)
-    words.insert(words.end(), {"--ranks", fmt::format("{}", *arguments.request.ranks)});
+  if (arguments.request.experiment.ranks)
+    words.insert(words.end(), {"--ranks", fmt::format("{}", *arguments.request.experiment.ranks)});
   if (arguments.request.steps)
     words.insert(words.end(), {"--steps", fmt::format("{}", *arguments.request.steps)});
   if (arguments.request.samples > 0)
     words.insert(words.end(), {"--samples", fmt::format("{}", arguments.request.samples)});
   for (const auto& [option, seconds] : times_of(arguments.request))
     words.insert(words.end(), {option, fmt::format("{}", seconds)});
-  for (const std::string& set : arguments.request.set) words.insert(words.end(), {"--set", set});
+  for (const std::string& set : arguments.request.experiment.set)
+    words.insert(words.end(), {"--set", set});
   return base::shell_command(words);
 }
 
-void check(const RehearsalRequest& request) {
+void check(const simulate::Request& request) {
   const auto refuse = [](const std::string& what) { throw base::Error(base::Fault::usage, what); };
   if (request.machine.empty())
     refuse("simulate needs --machine FILE, such as machines/a100-hdr.toml");
-  if (request.experiment.empty() && !request.profile)
+  if (request.experiment.path.empty() && !request.profile)
     refuse("simulate needs an experiment file, or a model's --profile FILE");
   constexpr double most_seconds = 1e6;
   for (const auto& [option, seconds] : times_of(request))
@@ -82,7 +83,7 @@ void check(const RehearsalRequest& request) {
 }
 
 /// Messages that run one by one take their time, which the formulas tell at once.
-void warn_of_messages(const simulate::Experiment& plan) {
+void warn_of_messages(const simulate::Simulation& plan) {
   constexpr base::Seconds a_message{1e-5};
   constexpr double many = 1e6;
   simulate::Rehearsal formulas = plan.rehearsal;
@@ -122,10 +123,11 @@ class Progress {
 };
 
 /// Writes the record and prints the result, also if the record cannot be written.
-void conclude(const RehearseArguments& arguments, simulate::Experiment plan,
+void conclude(const RehearseArguments& arguments, simulate::Simulation plan,
               const simulate::Outcome& outcome) {
   const bool output_taken = arguments.timeline == terminal::standard_output_name;
   std::ostream& out = output_taken ? std::cerr : std::cout;
+  if (!plan.caveat.empty()) out << plan.caveat << '\n';
   if (arguments.why) {
     const std::string why =
         simulate::why_text(plan.rehearsal, outcome) +
@@ -142,10 +144,11 @@ void conclude(const RehearseArguments& arguments, simulate::Experiment plan,
   const std::string without_record = "the same command with --details";
   if (arguments.no_record) return print(without_record);
   try {
-    const auto path = simulate::write_record(plan, outcome,
-                                             {.folder = arguments.records.value_or(plan.records),
-                                              .version = PARAJOULE_VERSION,
-                                              .command = typed(arguments)});
+    const auto path =
+        simulate::write_record(plan, outcome,
+                               {.folder = arguments.records.value_or(plan.experiment.records),
+                                .version = PARAJOULE_VERSION,
+                                .command = typed(arguments)});
     print(summary::show_command(path, store::Reader(path).run().id, store::records_folder("")));
     if (arguments.details) out << "record " << path.string() << '\n';
   } catch (const base::Error&) {
@@ -168,8 +171,8 @@ int rehearse(const RehearseArguments& arguments) {
           "leave out --best, and give a row's method and settings with --set (--json lists them)");
     return simulate_best(arguments.best, arguments.request);
   }
-  const RehearsalFiles files(arguments.request);
-  simulate::Experiment plan = files.simulated(files.wishes());
+  const simulate::Inputs files(arguments.request);
+  simulate::Simulation plan = files.simulation(files.given());
   if (files.profile().measured) plan.remarks.push_back(plan.times);
   for (const std::string& remark : plan.remarks) std::cerr << "parajoule: " << remark << '\n';
   if (plan.rehearsal.expand) warn_of_messages(plan);
@@ -190,7 +193,7 @@ int rehearse(const RehearseArguments& arguments) {
   return launch::done;
 }
 
-void add_times(CLI::App& command, RehearsalRequest& request) {
+void add_times(CLI::App& command, simulate::Request& request) {
   command
       .add_option("--pass-seconds", request.pass_seconds,
                   "measured time of the forward and backward pass of one batch, instead of the "
@@ -214,23 +217,23 @@ void add_simulate(CLI::App& app, Chosen& chosen) {
   auto* command =
       app.add_subcommand("simulate", "simulate a run to predict its time, traffic and energy");
   auto arguments = std::make_shared<RehearseArguments>();
-  RehearsalRequest& request = arguments->request;
+  simulate::Request& request = arguments->request;
   command
-      ->add_option("experiment", request.experiment,
+      ->add_option("experiment", request.experiment.path,
                    "experiment file of the run; optional with --profile")
       ->type_name("FILE");
   command
       ->add_option("--machine", request.machine,
                    "file that describes the machine, or a name such as h100-nvlink")
       ->type_name("FILE");
-  command->add_option("--ranks", request.ranks, "number of ranks, instead of the file's")
+  command->add_option("--ranks", request.experiment.ranks, "number of ranks, instead of the file's")
       ->type_name("N");
   command
       ->add_option("--steps", request.steps,
                    "steps of each rank (default: those of the experiment, or 10)")
       ->type_name("N");
   command
-      ->add_option("--set", request.set,
+      ->add_option("--set", request.experiment.set,
                    "override a key of the file: steps=20, slow.rank=3; may be repeated")
       ->type_name("KEY=VALUE")
       ->allow_extra_args(false);

@@ -8,9 +8,9 @@
 
 #include "analysis/best/output.h"
 #include "analysis/best/pipelines.h"
+#include "runs/experiment/method_settings.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/terminal.h"
-#include "runs/experiment/alternatives.h"
 
 namespace parajoule::cli {
 namespace {
@@ -19,19 +19,18 @@ constexpr int nothing_fits = 1;
 
 /// Whether the key chooses the method or one of its addons, or is an option of those.
 bool is_about_method(const experiment::Wish& wish) {
-  return std::ranges::any_of(
-      experiment::method_choices(), [&](const experiment::ChoiceKey& choice) {
-        if (choice.key != "strategy" && !methods::methods().front().offers(choice.key))
-          return false;
-        return wish.table.empty() ? wish.key == choice.key
-                                  : std::ranges::count(choice.alternatives, wish.table,
-                                                       &experiment::Alternative::name) > 0;
-      });
+  static const experiment::Vocabulary all = experiment::vocabulary();
+  return std::ranges::any_of(all.choices, [&](const experiment::ChoiceKey& choice) {
+    if (choice.key != "strategy" && !methods::methods().front().offers(choice.key)) return false;
+    return wish.table.empty() ? wish.key == choice.key
+                              : std::ranges::count(choice.alternatives, wish.table,
+                                                   &experiment::Alternative::name) > 0;
+  });
 }
 
-using Wishes = std::vector<experiment::Wish>;
+using simulate::Given;
 
-Wishes with_proposal(Wishes wishes, const methods::Proposal& proposal) {
+Given with_proposal(Given wishes, const methods::Proposal& proposal) {
   wishes.push_back({"", "strategy", proposal.method, "--best"});
   for (const auto& [name, value] : proposal.settings) {
     const experiment::Assignment said = experiment::assignment_in(name + "=");
@@ -42,13 +41,13 @@ Wishes with_proposal(Wishes wishes, const methods::Proposal& proposal) {
 
 /// The experiment without its method, and with what all proposals share.
 struct Baseline {
-  Wishes wishes;
-  simulate::Experiment experiment;
+  Given wishes;
+  simulate::Simulation simulation;
 };
 
-Baseline baseline_of(const RehearsalFiles& files) {
-  Baseline base{files.wishes(), {}};
-  Wishes& wishes = base.wishes;
+Baseline baseline_of(const simulate::Inputs& files) {
+  Baseline base{files.given(), {}};
+  Given& wishes = base.wishes;
   std::erase_if(wishes, is_about_method);
   const auto whole = [&](std::string_view key, std::int64_t fallback) {
     const auto found = std::ranges::find_if(
@@ -63,12 +62,12 @@ Baseline baseline_of(const RehearsalFiles& files) {
   const bool even = global % ranks == 0;
   if (global > 0 && local > 0) {
     // The experiment's own method refuses such sizes, unless its servers explain them.
-    if (!even || global / ranks != local) files.simulated(files.wishes());
+    if (!even || global / ranks != local) files.simulation(files.given());
     erase("local_batch_size");
   }
-  base.experiment =
-      files.simulated(even ? wishes : with_proposal(wishes, methods::with_any_batch()));
-  simulate::Rehearsal& r = base.experiment.rehearsal;
+  base.simulation =
+      files.simulation(even ? wishes : with_proposal(wishes, methods::with_any_batch()));
+  simulate::Rehearsal& r = base.simulation.rehearsal;
   erase("local_batch_size");
   erase("global_batch_size");
   wishes.push_back({"", "global_batch_size", r.plan.progress(0).samples_of_all, "the experiment"});
@@ -79,7 +78,7 @@ Baseline baseline_of(const RehearsalFiles& files) {
   if (whole("evaluation_batch_size", 0) == 0 && fitting < double(more.evaluation_batch_size)) {
     more.evaluation_batch_size = std::int64_t(fitting);
     wishes.push_back({"", "evaluation_batch_size", more.evaluation_batch_size, "--best"});
-    base.experiment.times += fmt::format(
+    base.simulation.times += fmt::format(
         " All rows have evaluation_batch_size = {}, to save memory.", more.evaluation_batch_size);
   }
   return base;
@@ -117,28 +116,27 @@ void add_best_options(CLI::App& command, BestArguments& arguments) {
       ->type_name("FRACTION");
 }
 
-int simulate_best(const BestArguments& arguments, const RehearsalRequest& request) {
+int simulate_best(const BestArguments& arguments, const simulate::Request& request) {
   if (!arguments.best && arguments.question.planner.empty())
     throw experiment::wrong("--by, --write and --json need --best or --planner");
   if (arguments.json && arguments.write)
     throw experiment::wrong("give --json or --write, not both");
   best::Question question = arguments.question;
   question.by_energy = arguments.by == "energy";
-  const RehearsalFiles files(request);
+  const simulate::Inputs files(request);
   const Baseline base = baseline_of(files);
-  const simulate::Experiment& given = base.experiment;
-  if (!request.profile &&
-      std::ranges::count(base.wishes, given.model, &experiment::Wish::table) > 0)
-    throw experiment::wrong(fmt::format(
-        "[{0}] changes the model, so the plans need its own profile; write one with `parajoule "
-        "models {0} --measure --set KEY=VALUE > FILE`, and add --profile FILE",
-        terminal::shown(given.model)));
+  const simulate::Simulation& given = base.simulation;
   for (const std::string& remark : given.remarks) std::cerr << "parajoule: " << remark << '\n';
   const best::Ranking ranking =
       rank(question, given, files.profile(), [&](const methods::Proposal& proposal) {
-        return files.variant(given, with_proposal(base.wishes, proposal));
+        simulate::Simulation variant = files.simulation(with_proposal(base.wishes, proposal),
+                                                        given.rehearsal.plan.local_batch_size);
+        check_trainable(variant.experiment);
+        return variant;
       });
   const best::Answer answer{question, given, files.profile(), ranking};
+  if (!arguments.json && !given.caveat.empty())
+    (arguments.write ? std::cerr : std::cout) << given.caveat << '\n';
   if (arguments.json) {
     std::cout << answer.json();
   } else if (!arguments.write) {

@@ -3,8 +3,8 @@
 // parajoule simulate --best
 
 #include "analysis/best/ranking.h"
+#include "analysis/simulate/simulation.h"
 #include "apps/cli/commands.h"
-#include "apps/cli/rehearsal_request.h"
 
 namespace parajoule::cli {
 
@@ -19,6 +19,6 @@ struct BestArguments {
 
 void add_best_options(CLI::App& command, BestArguments& arguments);
 
-int simulate_best(const BestArguments& arguments, const RehearsalRequest& request);
+int simulate_best(const BestArguments& arguments, const simulate::Request& request);
 
 }  // namespace parajoule::cli

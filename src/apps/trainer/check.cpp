@@ -4,7 +4,6 @@
 
 #include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
-#include "apps/trainer/vocabulary.h"
 #include "runs/launch/surroundings.h"
 
 namespace parajoule::trainer {

@@ -9,10 +9,10 @@
 
 #include "apps/cli/tracing.h"
 #include "apps/trainer/rank.h"
+#include "runs/experiment/read.h"
 #include "runs/launch/blas.h"
 #include "runs/launch/launch.h"
 #include "runs/study/settings.h"
-#include "runs/experiment/read.h"
 #include "training/train/generation.h"
 
 namespace parajoule::trainer {

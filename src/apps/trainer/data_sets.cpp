@@ -10,13 +10,13 @@
 #include "base/error.h"
 #include "base/text.h"
 #include "metering/meter/machine.h"
+#include "runs/experiment/wishes.h"
 #include "runs/launch/exit_status.h"
 #include "training/data/appearance.h"
 #include "training/data/catalog.h"
 #include "training/data/check.h"
 #include "training/data/prepare.h"
 #include "training/data/text.h"
-#include "runs/experiment/wishes.h"
 #include "training/weather/new_folder.h"
 
 namespace parajoule::trainer {

@@ -9,11 +9,9 @@
 
 #include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
-#include "apps/trainer/vocabulary.h"
 #include "base/error.h"
-#include "runs/launch/surroundings.h"
-#include "training/data/subset.h"
 #include "runs/experiment/keys.h"
+#include "runs/launch/surroundings.h"
 #include "training/nn/catalog.h"
 #include "training/train/job.h"
 
@@ -33,9 +31,10 @@ class Made {
       whole.data_fraction = 1;
       return open_data_sets(whole);
     });
-    const std::int64_t samples = data::part_of(data.training->size(), experiment.data_fraction);
+    const std::int64_t samples =
+        experiment::part_of(data.training->size(), experiment.data_fraction);
     experiment::check_samples(experiment, samples);
-    data::part_of(data.validation->size(), experiment.data_fraction);
+    experiment::part_of(data.validation->size(), experiment.data_fraction);
     nn::Net net = once(models_, name_of(experiment.model) + of_data,
                        [&] { return make_model(experiment.model, *data.training); });
     if (methods::method(experiment.strategy.name).splits())
@@ -104,7 +103,8 @@ study::Settings settings_of_run(const experiment::Experiment& experiment) {
   for (const experiment::Setting& setting : experiment.settings) {
     const bool usual = std::ranges::find(asked, setting.origin) == asked.end();
     const bool of_machine = setting.key == "threads" && usual;
-    if (!of_machine && !experiment::is(setting.key, experiment::Key::label))
+    if (!of_machine && !is(setting.key, experiment::Key::label) &&
+        !is(setting.key, experiment::Key::describes_file))
       settings[setting.key] = {setting.value, usual};
   }
   return settings;

@@ -8,7 +8,6 @@
 #include "apps/trainer/commands.h"
 #include "apps/trainer/forecast_page.h"
 #include "apps/trainer/parts.h"
-#include "apps/trainer/vocabulary.h"
 #include "base/text.h"
 #include "runs/launch/exit_status.h"
 #include "training/nn/backend.h"

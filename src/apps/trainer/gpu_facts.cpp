@@ -5,7 +5,6 @@
 
 #include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
-#include "apps/trainer/vocabulary.h"
 #include "runs/launch/surroundings.h"
 #include "training/nn/cuda_backend.h"
 

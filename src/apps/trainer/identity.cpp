@@ -12,15 +12,17 @@
 namespace parajoule::trainer {
 namespace {
 
-enum class Which { all, unset };
+/// The options of choices all count for the result.
+bool changes_result(const experiment::Setting& setting) {
+  return setting.key.find('.') != std::string::npos || is(setting.key, experiment::Key::result);
+}
 
 /// In the order of the keys, a line each.
-std::string settings_without(experiment::Key::Role role, const experiment::Experiment& experiment,
-                             Which which = Which::all) {
+std::string settings_text(const experiment::Experiment& experiment,
+                          bool (*wanted)(const experiment::Setting&)) {
   std::vector<std::string> lines;
   for (const experiment::Setting& setting : experiment.settings) {
-    if (experiment::is(setting.key, role)) continue;
-    if (which == Which::unset && setting.origin != "default") continue;
+    if (!wanted(setting)) continue;
     lines.push_back(setting.key + " = " + setting.value + "\n");
   }
   std::ranges::sort(lines);
@@ -47,14 +49,19 @@ bool only_another_split(const std::string& now, const std::vector<launch::Differ
 }  // namespace
 
 launch::RunIdentity identity_of(const experiment::Experiment& experiment) {
+  const auto usual = [](const experiment::Setting& setting) {
+    return changes_result(setting) && setting.origin == "default";
+  };
   return {.name = experiment.name,
-          .settings = settings_without(experiment::Key::resumes, experiment),
-          .usual = settings_without(experiment::Key::resumes, experiment, Which::unset),
+          .settings = settings_text(experiment, changes_result),
+          .usual = settings_text(experiment, usual),
           .tolerates = std::bind_front(only_another_split, experiment.strategy.name)};
 }
 
 std::string common_settings(const experiment::Experiment& experiment) {
-  return settings_without(experiment::Key::own, experiment);
+  return settings_text(experiment, [](const experiment::Setting& setting) {
+    return !is(setting.key, experiment::Key::per_rank);
+  });
 }
 
 }  // namespace parajoule::trainer

@@ -9,7 +9,6 @@
 #include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/reporting.h"
-#include "apps/trainer/vocabulary.h"
 #include "base/text.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/numbers.h"

@@ -11,11 +11,11 @@
 #include "base/error.h"
 #include "base/plain_file.h"
 #include "parallel/comm/options.h"
-#include "parallel/optimize/catalog.h"
 #include "parallel/optimize/learning_rate.h"
+#include "runs/experiment/memory.h"
+#include "runs/experiment/read.h"
 #include "runs/launch/run_folder.h"
 #include "training/data/catalog.h"
-#include "runs/experiment/read.h"
 #include "training/nn/backend.h"
 #include "training/nn/catalog.h"
 #include "training/train/job.h"
@@ -37,13 +37,6 @@ void make_folder(const std::string& folder, std::string_view key) {
                                 key, folder, error ? error.message() : std::strerror(errno)));
 }
 
-/// Of no weights: what its settings allow does not depend on them.
-void make_optimizer(const experiment::Choice& optimizer) {
-  optimize::optimizer(optimizer.name).make(optimizer.settings, {}, [](std::size_t) {
-    return base::Vector();
-  });
-}
-
 void make_rate(const experiment::Experiment& experiment) {
   optimize::LearningRate(experiment.schedule.name, experiment.schedule.settings,
                          {.learning_rate = experiment.learning_rate,
@@ -53,6 +46,13 @@ void make_rate(const experiment::Experiment& experiment) {
 }
 
 }  // namespace
+
+experiment::Vocabulary vocabulary() {
+  std::vector<experiment::Alternative> data_sets;
+  for (const auto& kind : data::kinds())
+    data_sets.push_back({kind.name, kind.summary, "", kind.options});
+  return experiment::vocabulary(experiment::alternatives(nn::models()), data_sets);
+}
 
 train::MemoryPlan make_parts(const experiment::Experiment& experiment) {
   check_settings(experiment);
@@ -74,7 +74,7 @@ void check_settings(const experiment::Experiment& experiment) {
                                   "error; use target_loss",
                                   *experiment.target_error, experiment.model.name));
   make_rate(experiment);
-  make_optimizer(experiment.optimizer);
+  optimizer_elements(experiment.optimizer, {});  // What it refuses does not depend on the weights.
   if (!experiment.start_from.empty())
     found_weights(experiment.start_from, experiment.checkpoints, train::Wanted::best);
 }

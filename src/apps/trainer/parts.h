@@ -7,13 +7,17 @@
 #include <optional>
 #include <string>
 
+#include "runs/experiment/experiment.h"
+#include "runs/experiment/vocabulary.h"
 #include "runs/launch/blas.h"
 #include "training/data/dataset.h"
-#include "runs/experiment/experiment.h"
 #include "training/train/memory_need.h"
 #include "training/train/weights.h"
 
 namespace parajoule::trainer {
+
+/// Every name of every catalog of this program.
+experiment::Vocabulary vocabulary();
 
 /// The file with the weights that a person means: a checkpoint, the folder of a run, or the name of
 /// an experiment, of which it is the last run below `checkpoints` that has any. Throws

@@ -20,7 +20,6 @@
 #include "apps/trainer/over_mpi.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/reporting.h"
-#include "apps/trainer/vocabulary.h"
 #include "base/error.h"
 #include "base/plain_file.h"
 #include "metering/meter/machine.h"
@@ -80,7 +79,7 @@ class Rank {
     const bool elastic = experiment_.elastic || options_.join;
     if (!place_ && !elastic) return alone();
     // MPI's ranks cannot change.
-    if (elastic || !place_->mpi || !built_with_mpi() || !experiment_.transport.empty())
+    if (elastic || !place_->mpi || !built_with_mpi() || experiment_.transport != "auto")
       return in_cluster();
     over_mpi(
         world_options(), [this](comm::Communicator& world) { among(world); },
@@ -213,7 +212,7 @@ class Rank {
     contact.settings = common_settings(experiment_);
     contact.stopped = [this] { return stop_.requested(); };
     contact.outage = experiment_.outage.value_or(contact.outage);
-    if (!experiment_.transport.empty()) contact.ucx = experiment_.transport == "ucx";
+    if (experiment_.transport != "auto") contact.ucx = experiment_.transport == "ucx";
     cluster_ = std::make_unique<comm::Cluster>(contact);
     const comm::Welcome& welcome = cluster_->welcome();
     rank_ = welcome.id;

@@ -6,8 +6,8 @@
 #include <optional>
 
 #include "apps/cli/other_meters.h"
-#include "runs/launch/run_folder.h"
 #include "runs/experiment/read.h"
+#include "runs/launch/run_folder.h"
 
 namespace parajoule::trainer {
 

@@ -18,16 +18,15 @@
 #include "apps/trainer/measured_profile.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/rank.h"
-#include "apps/trainer/vocabulary.h"
 #include "base/text.h"
 #include "metering/meter/machine.h"
+#include "runs/experiment/example.h"
 #include "runs/launch/cause.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/process.h"
 #include "runs/launch/spawn.h"
 #include "runs/launch/standard_streams.h"
 #include "runs/launch/surroundings.h"
-#include "runs/experiment/example.h"
 
 namespace {
 

@@ -8,10 +8,10 @@
 
 #include "base/error.h"
 #include "base/isolated.h"
+#include "runs/experiment/wishes.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/table.h"
-#include "runs/experiment/wishes.h"
 #include "training/weather/new_folder.h"
 #include "training/weather/packaged_weather.h"
 #include "training/weather/series_index.h"

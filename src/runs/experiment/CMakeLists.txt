@@ -1,6 +1,6 @@
-# An experiment as a person writes it: its keys, what was asked for where, recipes, and the example.
+# The description of a run: the keys of an experiment file, how it is read, and the memory it needs.
 part(experiment SEQUENTIAL
-  FILES alternatives.cpp batches.cpp collected.cpp example.cpp guesses.cpp keys.cpp method_settings.cpp read.cpp recipes.cpp scaled_momentum.cpp
-    top_settings.cpp wishes.cpp
-  USES base comm launch optimize methods
+  FILES collected.cpp example.cpp guesses.cpp keys.cpp memory.cpp method_settings.cpp read.cpp
+    vocabulary.cpp wishes.cpp
+  USES base comm launch layout optimize methods
   TESTS method_settings_test.cpp batches_test.cpp read_test.cpp scaled_momentum_test.cpp threads_test.cpp)

@@ -1,18 +1,18 @@
-#include "runs/experiment/batches.h"
-
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "base/error.h"
+#include "runs/testing/made_up_experiment.h"
 
 namespace parajoule::experiment {
 namespace batches_test {
 
 using testing::HasSubstr;
 
-std::string refusal(const WishedBatches& wished, std::int64_t training) {
+std::string refusal(const std::string& file, int ranks) {
   try {
-    resolve_batches(wished, training);
+    made_up::made(file, {.ranks = ranks});
   } catch (const base::Error& error) {
     EXPECT_EQ(error.fault, base::Fault::usage);
     return error.what();
@@ -21,35 +21,35 @@ std::string refusal(const WishedBatches& wished, std::int64_t training) {
 }
 
 TEST(Batches, OneGivesTheOther) {
-  for (std::int64_t training = 1; training < 9; ++training) {
-    const BatchSizes from_local = resolve_batches({.local = 7, .global = {}}, training);
-    EXPECT_EQ(from_local.global, 7 * training);
-    const BatchSizes from_global = resolve_batches({.local = {}, .global = 7 * training}, training);
-    EXPECT_EQ(from_global.local, 7);
-    const BatchSizes both = resolve_batches({.local = 7, .global = 7 * training}, training);
-    EXPECT_EQ(both.local, 7);
+  for (int ranks = 1; ranks < 9; ++ranks) {
+    const std::string local = "local_batch_size = 7\n";
+    const std::string global = fmt::format("global_batch_size = {}\n", 7 * ranks);
+    for (const std::string& file : {local, global, local + global}) {
+      const Experiment experiment = made_up::made(file, {.ranks = ranks});
+      EXPECT_EQ(experiment.local_batch_size, 7);
+      EXPECT_EQ(experiment.global_batch_size, 7 * ranks);
+    }
   }
 }
 
 TEST(Batches, NeitherMeansTheUsualLocalOne) {
-  EXPECT_EQ(resolve_batches({}, 3).local, 64);
-  EXPECT_EQ(resolve_batches({}, 3).global, 192);
+  EXPECT_EQ(made_up::made("ranks = 3").local_batch_size, 64);
+  EXPECT_EQ(made_up::made("ranks = 3").global_batch_size, 192);
 }
 
 TEST(Batches, AGlobalOneThatRanksDoNotDivideNamesItsNeighbours) {
-  const std::string line = refusal({.local = {}, .global = 100}, 3);
+  const std::string line = refusal("global_batch_size = 100", 3);
   EXPECT_THAT(line, HasSubstr("global_batch_size = 100"));
   EXPECT_THAT(line, HasSubstr("3 training ranks"));
   EXPECT_THAT(line, HasSubstr("99 or 102"));
 }
 
 TEST(Batches, AGlobalOneOfLessThanASampleForEachRankSaysHowManyThereMustBe) {
-  EXPECT_THAT(refusal({.local = {}, .global = 64}, 1024),
-              HasSubstr("use global_batch_size = 1024"));
+  EXPECT_THAT(refusal("global_batch_size = 64", 1024), HasSubstr("use global_batch_size = 1024"));
 }
 
 TEST(Batches, TwoThatDisagreeAreRefused) {
-  const std::string line = refusal({.local = 10, .global = 40}, 2);
+  const std::string line = refusal("local_batch_size = 10\nglobal_batch_size = 40", 2);
   EXPECT_THAT(line, HasSubstr("global_batch_size = 40"));
   EXPECT_THAT(line, HasSubstr("local_batch_size = 10"));
 }

@@ -13,8 +13,6 @@
 namespace parajoule::experiment {
 namespace {
 
-constexpr std::string_view command_line = "--set";
-
 template <class List>
 const base::Option* find_option(const List& options, std::string_view name) {
   const auto found = std::ranges::find(options, name, &base::Option::name);
@@ -65,6 +63,23 @@ std::string Collected::chosen(std::string_view key) const {
   return std::string(top_option(key)->fallback);
 }
 
+Choice Collected::choice(std::string_view key) const {
+  const std::string name = chosen(key);
+  const auto given = values(name);
+  if (const Alternative* known = vocabulary_.alternative(name))
+    return {name, base::Settings(name, known->options, given)};
+  using enum base::Option::Kind;
+  constexpr base::Option::Kind kinds[] = {whole, number, flag, word, wholes, numbers};  // of Value
+  std::vector<base::Option> options;
+  for (const auto& [option, value] : given)
+    options.push_back({option, kinds[value.index()], "", ""});
+  return {name, base::Settings(name, options, given)};
+}
+
+bool Collected::is_unchecked(const std::string& table) const {
+  return !table.empty() && vocabulary_.lacks_models() && !vocabulary_.alternative(table);
+}
+
 void Collected::add(const std::vector<Wish>& file) {
   // The choices first: what an error says about the rest depends on them.
   const auto is_choice = [this](const Wish& wish) {
@@ -84,7 +99,8 @@ void Collected::add(const std::vector<std::string>& assignments) {
   for (const std::string& argument : assignments) {
     Assignment assignment = assignment_in(argument);
     if (assignment.table.empty() && top_option(assignment.key)) {
-      assign(assignment);
+      assign(assignment, Origin::command_line, "--set");
+      give_way(assignment.key);
     } else {
       others.push_back(assignment);
     }
@@ -95,23 +111,19 @@ void Collected::add(const std::vector<std::string>& assignments) {
     if (bare && find_option(vocabulary_.alternative(strategy)->options, assignment.key)) {
       assignment.table = strategy;
     }
-    assign(assignment);
+    assign(assignment, Origin::command_line, "--set");
   }
 }
 
-void Collected::assign(Assignment said) {
-  Wish wish{.table = said.table,
-            .key = said.key,
-            .value = said.value,
-            .place = std::string(command_line)};
-  const base::Option& option = option_of(wish);
+void Collected::assign(const Assignment& said, Origin origin, const std::string& place) {
+  Wish wish{.table = said.table, .key = said.key, .value = said.value, .place = place};
+  const base::Option* const option = is_unchecked(said.table) ? nullptr : &option_of(wish);
   try {
-    wish.value = base::parse(option, said.table, said.value);
+    wish.value = option ? base::parse(*option, said.table, said.value) : model_or_data_value(said);
   } catch (const base::Error& error) {
-    throw wrong(fmt::format("{}: {}", command_line, error.what()));
+    throw wrong(fmt::format("{}: {}", place, error.what()));
   }
-  add(wish, Origin::command_line);
-  if (wish.table.empty()) give_way(wish.key);
+  add(wish, origin);
 }
 
 void Collected::give_way(const std::string& key) {
@@ -121,6 +133,10 @@ void Collected::give_way(const std::string& key) {
 }
 
 void Collected::add(const Wish& wish, Origin origin) {
+  if (is_unchecked(wish.table)) {
+    tables_[wish.table][wish.key] = {wish.value, origin, wish.place};
+    return;
+  }
   const base::Option& option = option_of(wish);
   try {
     const base::Settings checked(wish.table, {&option, 1}, {{wish.key, wish.value}});
@@ -138,16 +154,10 @@ void Collected::add_recipe() {
   const auto recipe = std::ranges::find(vocabulary_.recipes, chosen("recipe"), &Recipe::name);
   if (recipe == vocabulary_.recipes.end()) return;
   for (const Preset& preset : recipe->presets) {
-    const std::string table(preset.table);
-    const std::string key(preset.key);
-    const bool known = table.empty() || vocabulary_.alternative(table);
-    if (!known || tables_[table].contains(key)) continue;
-    Wish wish{.table = table,
-              .key = key,
-              .value = std::string(preset.value),
-              .place = fmt::format("recipe {}", recipe->name)};
-    wish.value = base::parse(option_of(wish), table, preset.value);
-    add(wish, Origin::recipe);
+    const Assignment said{std::string(preset.table), std::string(preset.key),
+                          std::string(preset.value)};
+    if (!table(said.table).contains(said.key))
+      assign(said, Origin::recipe, fmt::format("recipe {}", recipe->name));
   }
 }
 
@@ -181,7 +191,8 @@ std::string Collected::not_chosen_with(std::string_view option) const {
 base::Error Collected::unknown_key(const Wish& wish) const {
   for (const ChoiceKey& choice : vocabulary_.choices) {
     const std::string name = chosen(choice.key);
-    if (find_option(vocabulary_.alternative(name)->options, wish.key)) {
+    const Alternative* const known = vocabulary_.alternative(name);
+    if (known && find_option(known->options, wish.key)) {
       return wrong(fmt::format("{}: unknown key; it is an option of {}: write {}.{}", said(wish),
                                name, name, base::public_name(wish.key)));
     }

@@ -10,7 +10,8 @@
 
 #include "base/error.h"
 #include "base/settings.h"
-#include "runs/experiment/keys.h"
+#include "runs/experiment/experiment.h"
+#include "runs/experiment/vocabulary.h"
 #include "runs/experiment/wishes.h"
 
 namespace parajoule::experiment {
@@ -39,8 +40,7 @@ class Collected {
   /// An option of the command line that is called like the key it stands for: `--ranks`.
   void add_option(const std::string& key, std::int64_t value);
 
-  /// What the chosen recipe sets and nobody said otherwise. Tables that this vocabulary does not
-  /// have are left out: a rehearsal knows no options of data sets.
+  /// What the chosen recipe sets and nobody said otherwise.
   void add_recipe();
 
   /// The given values of a table; the empty name is the top of the file.
@@ -50,11 +50,16 @@ class Collected {
 
   /// The name that holds for a choice: given, or its fallback.
   std::string chosen(std::string_view key) const;
+  /// The same with its options. Without its catalog, it has only those that were given.
+  Choice choice(std::string_view key) const;
+  const Vocabulary& vocabulary() const { return vocabulary_; }
 
  private:
   const base::Option* top_option(std::string_view key) const;
   const base::Option& option_of(const Wish& wish) const;
-  void assign(Assignment said);
+  /// Whether the table may be that of a model or data set, which this program does not know.
+  bool is_unchecked(const std::string& table) const;
+  void assign(const Assignment& said, Origin origin, const std::string& place);
   /// A batch size on the command line holds against the other one of the file, which follows from
   /// it.
   void give_way(const std::string& key);

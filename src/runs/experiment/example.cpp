@@ -11,7 +11,6 @@
 #include "base/option_text.h"
 #include "base/public_names.h"
 #include "runs/experiment/collected.h"
-#include "runs/experiment/top_settings.h"
 
 namespace parajoule::experiment {
 namespace {
@@ -152,26 +151,16 @@ std::string meaning_of(const base::Option& option) {
   return help_of(option) + (whole ? " (integer)" : "");
 }
 
-std::string rows(std::span<const base::Option> options) {
-  std::string text = "\n| key | default | meaning |\n|---|---|---|\n";
-  for (const base::Option& option : options) {
-    const std::string fallback = left_out(option) ? "" : fmt::format("`{}`", value_text(option));
-    text += fmt::format("| `{}` | {} | {} |\n", base::public_name(option.name), fallback,
-                        cell(meaning_of(option)));
-  }
-  return text;
-}
-
 std::string key_sections() {
   std::string text;
-  std::vector<base::Option> options;
-  const auto all = keys();
-  for (std::size_t i = 0; i < all.size(); ++i) {
-    options.push_back(all[i].option);
-    const bool last = i + 1 == all.size() || all[i + 1].section != all[i].section;
-    if (!last) continue;
-    text += fmt::format("\n## {}\n{}", all[i].section, rows(options));
-    options.clear();
+  for (const Section& section : sections()) {
+    text += fmt::format("\n## {}\n\n| key | default | meaning |\n|---|---|---|\n", section.title);
+    for (const Key& key : section.keys) {
+      const base::Option& option = key.option;
+      const std::string fallback = left_out(option) ? "" : fmt::format("`{}`", value_text(option));
+      text += fmt::format("| `{}` | {} | {} |\n", base::public_name(option.name), fallback,
+                          cell(meaning_of(option)));
+    }
   }
   return text;
 }
@@ -275,13 +264,13 @@ std::string example(const Vocabulary& vocabulary, const Request& request) {
       "A Parajoule experiment: train it with `parajoule train FILE`. Every key "
       "may be left out; the values below are the defaults{}.",
       said.nothing() ? "" : ", except those given on the command line or by its recipe"));
-  std::string_view section;
-  for (const Key& key : keys()) {
-    const bool first = section.empty();
-    if (key.section != section) text += heading(section = key.section);
-    if (key.option.name == "recipe") text += of_recipes(vocabulary);
-    text += explained(said.option(key.option));
-    if (first) text += of_choices(vocabulary, said);
+  for (const Section& section : sections()) {
+    text += heading(section.title);
+    for (const Key& key : section.keys) {
+      if (key.option.name == "recipe") text += of_recipes(vocabulary);
+      text += explained(said.option(key.option));
+      if (key.option.name == "version") text += of_choices(vocabulary, said);
+    }
   }
   return text + "\n# --- Options of the choices above\n" + of_chosen_tables(vocabulary, said);
 }

@@ -7,8 +7,8 @@
 
 #include "base/settings.h"
 #include "runs/experiment/experiment.h"
-#include "runs/experiment/keys.h"
 #include "runs/experiment/read.h"
+#include "runs/experiment/vocabulary.h"
 
 namespace parajoule::experiment {
 

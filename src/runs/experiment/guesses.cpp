@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "base/public_names.h"
-#include "runs/experiment/alternatives.h"
 #include "runs/experiment/keys.h"
 
 namespace parajoule::experiment {
@@ -83,13 +82,6 @@ const Guess* guess(std::string_view word) {
 
 bool is_device(std::string_view word) { return std::ranges::find(devices, word) != devices.end(); }
 
-bool is_key(std::string_view word) {
-  const auto is_it = [&](const auto& each) { return each == word; };
-  return word == "model" || word == "data" ||
-         std::ranges::any_of(method_choices(), is_it, &ChoiceKey::key) ||
-         std::ranges::any_of(keys(), is_it, [](const Key& key) { return key.option.name; });
-}
-
 }  // namespace
 
 std::string guessed(std::string_view key) {
@@ -106,7 +98,7 @@ std::string as_setting(std::string_view option) {
   std::ranges::replace(word, '-', '_');
   if (is_device(word)) return std::string(of_devices);
   const Guess* const meant = guess(word);
-  if (!meant && !is_key(base::stored_name(word))) return "";
+  if (!meant && !key_of(base::stored_name(word))) return "";
   const std::string_view value =
       option.find('=') == option.npos ? "VALUE" : option.substr(option.find('=') + 1);
   std::string set =

@@ -2,393 +2,362 @@
 
 #include <algorithm>
 #include <limits>
+#include <type_traits>
+
+#include "base/option_text.h"
+#include "parallel/comm/collectives/sums.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/methods/compression/compressor.h"
+#include "parallel/methods/synchronous/overlap.h"
+#include "runs/experiment/experiment.h"
 
 namespace parajoule::experiment {
+namespace declarations {
 namespace {
 
 using Kind = base::Option::Kind;
+using E = Experiment;
+using enum Effect;
+using enum Key::Role;
 
-constexpr std::string_view training = "What is trained, and for how long";
-constexpr std::string_view ranks = "Ranks and batches";
-constexpr std::string_view rate = "Learning rate";
-constexpr std::string_view judging = "Evaluation";
-constexpr std::string_view numbers = "Numbers";
-constexpr std::string_view trouble = "When something goes wrong";
-constexpr std::string_view machine = "This machine";
-constexpr std::string_view energy = "Energy and records";
+/// A key that still lacks its effect, without which no table takes it.
+struct Draft {
+  Key key;
 
-// What a key has to do with which run it is.
-constexpr unsigned decides = 0;
-constexpr unsigned resumes = Key::resumes;
-constexpr unsigned own = Key::own;
-constexpr unsigned label = Key::label;
-
-/// Of samples in a batch, and of epochs: their products must not overflow.
-constexpr double most_counted = 1e9;
-
-/// A smaller part would hold nothing of any data set that is counted so far.
-constexpr double least_fraction = 1 / most_counted;
-
-constexpr double any_whole = std::numeric_limits<double>::infinity();
-
-const std::vector<Key> table = {
-    {training,
-     resumes | label,
-     {"version", Kind::whole, "1", "version of this file's format", {}, 1, 1}},
-    {training,
-     label,
-     {"name", Kind::word, "experiment", "name of the run, its record and its folder"}},
-    {training,
-     resumes | label,
-     {"recipe", Kind::word, "none",
-      "published settings (docs/experiment.md) for the keys that neither this file nor the command "
-      "line sets"}},
-    {training,
-     decides,
-     {"seed",
-      Kind::whole,
-      "0",
-      "seed of initial weights, sample order and augmentation",
-      {},
-      0,
-      any_whole}},
-    {training,
-     decides,
-     {"data_fraction",
-      Kind::number,
-      "1",
-      "fraction of each class used in training and validation, drawn by the seed",
-      {},
-      least_fraction,
-      1}},
-    {training,
-     decides,
-     {"start_from", Kind::word, "",
-      "initial weights: a checkpoint, a run's folder, or an experiment's name for its last run; a "
-      "run's best weights are preferred; empty: "
-      "random weights"}},
-    {training,
-     decides,
-     {"keep_best", Kind::flag, "false",
-      "keep the epoch with the lowest validation loss as best.ckpt"}},
-    {training,
-     decides,
-     {"epochs", Kind::whole, "1", "passes over the training set", {}, 1, most_counted}},
-    {training,
-     decides,
-     {"steps",
-      Kind::whole,
-      "",
-      "stop after this many steps, even within an epoch; the fastest rank counts; left out: all "
-      "epochs",
-      {},
-      1}},
-
-    {ranks, resumes, {"ranks", Kind::whole, "1", "number of ranks (processes)", {}, 1, 1e6}},
-    {ranks,
-     resumes,
-     {"elastic", Kind::flag, "false",
-      "go on if a rank other than rank 0 dies, and let new ranks join with `parajoule train "
-      "--join`; global_batch_size stays the same; only some methods allow it"}},
-    {ranks,
-     resumes,
-     {"transport",
-      Kind::word,
-      "auto",
-      "what connects the nodes; the secret guards only tls; auto: MPI if it started the ranks, ucx "
-      "if UCX_TLS, UCX_NET_DEVICES or UCX_TCP_PORT_RANGE is set, else tls",
-      {"auto", "tls", "ucx"}}},
-    {ranks,
-     resumes,
-     {"ranks_per_node",
-      Kind::whole,
-      "",
-      "for tests: act as if each node had this many ranks; left out: the real nodes",
-      {},
-      1,
-      1e6}},
-    {ranks,
-     resumes,
-     {"local_batch_size",
-      Kind::whole,
-      "",
-      "samples per rank and step (LBS); left out: global_batch_size / training ranks, or 64",
-      {},
-      1,
-      most_counted}},
-    {ranks,
-     decides,
-     {"global_batch_size",
-      Kind::whole,
-      "",
-      "samples of one update over all ranks (GBS); left out: local_batch_size * training ranks",
-      {},
-      1,
-      most_counted}},
-
-    {rate,
-     decides,
-     {"learning_rate",
-      Kind::number,
-      "0.1",
-      "learning rate at a global batch size of reference_batch_size",
-      {},
-      0}},
-    {rate,
-     decides,
-     {"reference_batch_size",
-      Kind::whole,
-      "",
-      "global batch size that learning_rate is meant for; for others it is scaled in proportion "
-      "(linear scaling rule); left out: no scaling",
-      {},
-      1,
-      most_counted}},
-    {rate,
-     decides,
-     {"scale_momentum", Kind::flag, "false",
-      "for small batches (Kosson et al.): sgd.momentum becomes m = momentum^(global_batch_size / "
-      "reference_batch_size), and learning_rate is also multiplied by (1 - m) / (1 - momentum)"}},
-    {rate,
-     decides,
-     {"clip_norm",
-      Kind::number,
-      "",
-      "a gradient with a larger norm is scaled down to it; not 0; left out: no clipping",
-      {},
-      0}},
-
-    {judging,
-     decides,
-     {"evaluation_batch_size",
-      Kind::whole,
-      "500",
-      "batch size in evaluation (default of gpt2: 1024 / context); the error is independent of the "
-      "ranks",
-      {},
-      1,
-      most_counted}},
-    {judging,
-     decides,
-     {"evaluate_training_set", Kind::flag, "false",
-      "after every epoch also evaluate the whole training set"}},
-    {judging,
-     decides,
-     {"augment_validation", Kind::flag, "false",
-      "augment validation samples as in training (Huber et al.)"}},
-    {judging,
-     resumes,
-     {"evaluate_every_steps",
-      Kind::whole,
-      "",
-      "steps between evaluations within an epoch; left out: only after "
-      "each epoch",
-      {},
-      1,
-      most_counted}},
-    {judging,
-     decides,
-     {"target_error",
-      Kind::number,
-      "",
-      "stop when an evaluation reaches this top-1 validation error, in percent; left out: no "
-      "target",
-      {},
-      0,
-      100}},
-    {judging,
-     decides,
-     {"target_loss",
-      Kind::number,
-      "",
-      "stop when an evaluation reaches this validation loss; left out: no "
-      "target",
-      {},
-      0}},
-
-    {numbers,
-     decides,
-     {"precision",
-      Kind::word,
-      "float32",
-      "number format of matrix products; weights are at least float32",
-      {"float64", "float32", "bfloat16", "float16"}}},
-    {numbers,
-     decides,
-     {"buffers",
-      Kind::word,
-      "mean",
-      "normalisation statistics in evaluation: the ranks' mean, or the first rank's",
-      {"mean", "first"}}},
-    {numbers,
-     resumes,
-     {"settling_steps",
-      Kind::whole,
-      "0",
-      "first steps that the results' second column leaves out",
-      {},
-      0}},
-
-    {trouble,
-     resumes,
-     {"on_bad_sample",
-      Kind::word,
-      "abort",
-      "what to do with an unreadable sample",
-      {"abort", "skip", "replace"}}},
-    {trouble,
-     resumes,
-     {"on_no_gradient",
-      Kind::word,
-      "abort",
-      "what to do if a parameter gets no gradient",
-      {"abort", "zero"}}},
-    {trouble,
-     resumes,
-     {"on_nan", Kind::word, "abort", "if the loss is not a number: end the run", {"abort"}}},
-    {trouble,
-     resumes,
-     {"checkpoint_every_steps",
-      Kind::whole,
-      "0",
-      "steps between additional checkpoints; 0: only by time",
-      {},
-      0}},
-    {trouble,
-     resumes,
-     {"checkpoint_every_minutes",
-      Kind::number,
-      "10",
-      "minutes between checkpoints; 0: only when the run ends or is stopped",
-      {},
-      0}},
-    {trouble,
-     resumes | label,
-     {"checkpoints", Kind::word, "checkpoints", "parent of each run's checkpoint folder"}},
-    {trouble,
-     resumes,
-     {"stall_seconds",
-      Kind::number,
-      "60",
-      "a rank that waits this long names the missing ranks",
-      {},
-      0.1}},
-    {trouble,
-     resumes,
-     {"give_up_seconds", Kind::number, "600", "a rank that waits this long ends the run", {}, 0.1}},
-    {trouble,
-     resumes,
-     {"outage_seconds",
-      Kind::number,
-      "",
-      "without MPI: a machine that is silent this long counts as lost; left "
-      "out: 60",
-      {},
-      1,
-      1e6}},
-    {trouble,
-     resumes,
-     {"check_collectives", Kind::flag, "false",
-      "check that all ranks call the same collectives; slow"}},
-
-    {machine,
-     resumes,
-     {"device",
-      Kind::word,
-      "cpu",
-      "cuda: one NVIDIA GPU for each rank (docs/gpus.md); auto: cuda where possible",
-      {"cpu", "cuda", "auto"}}},
-    {machine,
-     resumes,
-     {"convolutions",
-      Kind::word,
-      "estimated",
-      "how CPUs choose each layer's algorithm (docs/convolutions.md)",
-      {"estimated", "measured", "libtorch"}}},
-    {machine, resumes, {"cudnn", Kind::flag, "true", "use cuDNN on GPUs"}},
-    {machine,
-     resumes,
-     {"tf32", Kind::flag, "false",
-      "on GPUs, multiply float32 as TF32: faster, with a 10-bit mantissa"}},
-    {machine,
-     resumes | own,
-     {"threads",
-      Kind::whole,
-      "",
-      "compute threads of each rank; left out: the node's cores divided by its ranks, not counting "
-      "parameter servers",
-      {},
-      1,
-      4096}},
-    {machine,
-     resumes | own,
-     {"loader_threads",
-      Kind::whole,
-      "1",
-      "threads of each rank that read and augment samples",
-      {},
-      1,
-      4096}},
-
-    {energy,
-     resumes,
-     {"meter_profile",
-      Kind::word,
-      "plain",
-      "how readings become energy; study: as in Huber et al.",
-      {"plain", "study"}}},
-    {energy,
-     resumes,
-     {"sampling_hertz", Kind::number, "10", "readings per second of each meter", {}, 0.01, 1000}},
-    {energy,
-     resumes | label,
-     {"prediction", Kind::word, "",
-      "time and energy that `parajoule plan --write` predicted, recorded for `parajoule "
-      "validate`"}},
-    {energy,
-     resumes | own | label,
-     {"records", Kind::word, "records", "folder for records; default: PARAJOULE_RECORDS, if set"}},
+  Draft& range(double least, std::optional<double> most = {}) {
+    key.option.least = least;
+    key.option.most = most;
+    return *this;
+  }
+  Key is(Effect effect, unsigned roles = 0) const { return {key.option, effect, roles, key.fill}; }
 };
 
+template <class T>
+T unwrapped(const T&);
+template <class T>
+T unwrapped(const std::optional<T>&);
+
+template <class T>
+constexpr Kind kind_of = std::is_same_v<T, bool>                               ? Kind::flag
+                         : std::is_integral_v<T>                               ? Kind::whole
+                         : std::is_enum_v<T> || std::is_same_v<T, std::string> ? Kind::word
+                                                                               : Kind::number;
+
+template <class T>
+T converted(const base::Value& value, const std::vector<std::string_view>& words) {
+  if constexpr (std::is_enum_v<T>)
+    return T(std::ranges::find(words, std::get<std::string>(value)) - words.begin());
+  else if constexpr (kind_of<T> == Kind::whole)
+    return T(std::get<std::int64_t>(value));
+  else if constexpr (kind_of<T> == Kind::number)
+    return T(std::get<double>(value));
+  else
+    return std::get<T>(value);
+}
+
+/// The type of the key is that of its member. `words` are those that it takes, if not all.
+template <class Member>
+Draft key(std::string_view name, Member E::*member, std::string_view fallback,
+          std::string_view help, const std::vector<std::string_view>& words = {}) {
+  using T = decltype(unwrapped(std::declval<Member>()));
+  return {
+      {.option = {name, kind_of<T>, fallback, help, words},
+       .fill = [=](E& e, const base::Value& value) { e.*member = converted<T>(value, words); }}};
+}
+
+/// A key without a member: a choice, or a word that is only recorded.
+Draft word(std::string_view name, std::string_view fallback, std::string_view help,
+           const std::vector<std::string_view>& words = {}) {
+  return {{.option = {name, Kind::word, fallback, help, words}}};
+}
+
+/// Products of samples in a batch and of epochs must not overflow.
+constexpr double most_counted = 1e9;
+
+std::vector<Key> choices() {
+  return {
+      word("model", "resnet20", "the model").is(simulated, result | step | step_options),
+      word("data", "fashion_mnist", "the data set")
+          .is(simulated, result | step | step_options | length),
+      word("strategy", methods::methods().front().name, "the method of parallel training")
+          .is(simulated, result | method),
+      word("overlap", methods::usual_overlap,
+           "how sums of gradients overlap with the backward pass, for methods that sum them there")
+          .is(simulated, result | method),
+      word("compression", methods::compressions().front().name,
+           "how exchanges are compressed, for methods that allow it")
+          .is(simulated, result | method),
+      word("sum", comm::sums().front().name, "the all-reduce algorithm")
+          .is(simulated, result | method),
+      word("optimizer", "sgd", "the optimizer").is(simulated, result | step),
+      // Some methods communicate less once the learning rate has fallen.
+      word("schedule", "cosine", "the learning rate schedule").is(simulated, result)};
+}
+
+std::vector<Key> training() {
+  return {{{"version", Kind::whole, "1", "version of this file's format", {}, 1, 1},
+           none,
+           describes_file},
+          key("name", &E::name, "experiment", "name of the run, its record and its folder")
+              .is(none, result | label),
+          word("recipe", "none",
+               "published settings (docs/experiment.md) for the keys that neither this file nor "
+               "the command line sets")
+              .is(simulated, describes_file),
+          key("seed", &E::seed, "0", "seed of initial weights, sample order and augmentation")
+              .range(0, std::numeric_limits<double>::infinity())
+              .is(none, result),
+          key("data_fraction", &E::data_fraction, "1",
+              "fraction of each class used in training and validation, drawn by the seed")
+              .range(1 / most_counted, 1)
+              .is(simulated, result | length | column),
+          key("start_from", &E::start_from, "",
+              "initial weights: a checkpoint, a run's folder, or an experiment's name for its last "
+              "run; a run's best weights are preferred; empty: random weights")
+              .is(none, result),
+          key("keep_best", &E::keep_best, "false",
+              "keep the epoch with the lowest validation loss as best.ckpt")
+              .is(not_simulated, result),
+          key("epochs", &E::epochs, "1", "passes over the training set")
+              .range(1, most_counted)
+              .is(simulated, result | length | column),
+          key("steps", &E::steps, "",
+              "stop after this many steps, even within an epoch; the fastest rank counts; left "
+              "out: all epochs")
+              .range(1)
+              .is(simulated, result | length)};
+}
+
+std::vector<Key> ranks() {
+  return {
+      key("ranks", &E::ranks, "1", "number of ranks (processes)")
+          .range(1, 1e6)
+          .is(simulated, column),
+      key("elastic", &E::elastic, "false",
+          "go on if a rank other than rank 0 dies, and let new ranks join with `parajoule train "
+          "--join`; global_batch_size stays the same; only some methods allow it")
+          .is(simulated),
+      key("transport", &E::transport, "auto",
+          "what connects the nodes; the secret guards only tls; auto: MPI if it started the ranks, "
+          "ucx if UCX_TLS, UCX_NET_DEVICES or UCX_TCP_PORT_RANGE is set, else tls",
+          {"auto", "tls", "ucx"})
+          .is(not_simulated),
+      key("ranks_per_node", &E::ranks_per_node, "",
+          "for tests: act as if each node had this many ranks; left out: the real nodes")
+          .range(1, 1e6)
+          .is(simulated),
+      key("local_batch_size", &E::local_batch_size, "",
+          "samples per rank and step (LBS); left out: global_batch_size / training ranks, or 64")
+          .range(1, most_counted)
+          .is(simulated, column),
+      key("global_batch_size", &E::global_batch_size, "",
+          "samples of one update over all ranks (GBS); left out: local_batch_size * training ranks")
+          .range(1, most_counted)
+          .is(simulated, result | column)};
+}
+
+std::vector<Key> learning_rate() {
+  return {key("learning_rate", &E::learning_rate, "0.1",
+              "learning rate at a global batch size of reference_batch_size")
+              .range(0)
+              .is(none, result),
+          key("reference_batch_size", &E::reference_batch_size, "",
+              "global batch size that learning_rate is meant for; for others it is scaled in "
+              "proportion (linear scaling rule); left out: no scaling")
+              .range(1, most_counted)
+              .is(none, result),
+          key("scale_momentum", &E::scale_momentum, "false",
+              "for small batches (Kosson et al.): sgd.momentum becomes m = "
+              "momentum^(global_batch_size / reference_batch_size), and learning_rate is also "
+              "multiplied by (1 - m) / (1 - momentum)")
+              .is(none, result),
+          key("clip_norm", &E::clip_norm, "",
+              "a gradient with a larger norm is scaled down to it; not 0; left out: no clipping")
+              .range(0)
+              .is(simulated, result)};
+}
+
+std::vector<Key> evaluation() {
+  return {key("evaluation_batch_size", &E::evaluation_batch_size, "500",
+              "batch size in evaluation (default of gpt2: 1024 / context); the error is "
+              "independent of the ranks")
+              .range(1, most_counted)
+              .is(simulated, result),
+          key("evaluate_training_set", &E::evaluate_training_set, "false",
+              "after every epoch also evaluate the whole training set")
+              .is(simulated, result),
+          key("augment_validation", &E::augment_validation, "false",
+              "augment validation samples as in training (Huber et al.)")
+              .is(not_simulated, result),
+          key("evaluate_every_steps", &E::evaluate_every_steps, "",
+              "steps between evaluations within an epoch; left out: only after each epoch")
+              .range(1, most_counted)
+              .is(not_simulated),
+          key("target_error", &E::target_error, "",
+              "stop when an evaluation reaches this top-1 validation error, in percent; left out: "
+              "no target")
+              .range(0, 100)
+              .is(not_simulated, result),
+          key("target_loss", &E::target_loss, "",
+              "stop when an evaluation reaches this validation loss; left out: no target")
+              .range(0)
+              .is(not_simulated, result)};
+}
+
+std::vector<Key> numbers() {
+  return {key("precision", &E::precision, "float32",
+              "number format of matrix products; weights are at least float32",
+              {"float64", "float32", "bfloat16", "float16"})
+              .is(simulated, result | step),
+          key("buffers", &E::buffers, "mean",
+              "normalisation statistics in evaluation: the ranks' mean, or the first rank's",
+              {"mean", "first"})
+              .is(none, result),
+          key("settling_steps", &E::settling_steps, "0",
+              "first steps that the results' second column leaves out")
+              .range(0)
+              .is(none)};
+}
+
+std::vector<Key> trouble() {
+  return {
+      key("on_bad_sample", &E::on_bad_sample, "abort", "what to do with an unreadable sample",
+          {"abort", "skip", "replace"})
+          .is(none),
+      key("on_no_gradient", &E::on_no_gradient, "abort",
+          "what to do if a parameter gets no gradient", {"abort", "zero"})
+          .is(none),
+      word("on_nan", "abort", "if the loss is not a number: end the run", {"abort"}).is(none),
+      key("checkpoint_every_steps", &E::checkpoint_every_steps, "0",
+          "steps between additional checkpoints; 0: only by time")
+          .range(0)
+          .is(not_simulated),
+      key("checkpoint_every_minutes", &E::checkpoint_every, "10",
+          "minutes between checkpoints; 0: only when the run ends or is stopped")
+          .range(0)
+          .is(not_simulated),
+      key("checkpoints", &E::checkpoints, "checkpoints", "parent of each run's checkpoint folder")
+          .is(none, label),
+      key("stall_seconds", &E::stall, "60", "a rank that waits this long names the missing ranks")
+          .range(0.1)
+          .is(none),
+      key("give_up_seconds", &E::give_up, "600", "a rank that waits this long ends the run")
+          .range(0.1)
+          .is(none),
+      key("outage_seconds", &E::outage, "",
+          "without MPI: a machine that is silent this long counts as lost; left out: 60")
+          .range(1, 1e6)
+          .is(none),
+      key("check_collectives", &E::check_collectives, "false",
+          "check that all ranks call the same collectives; slow")
+          .is(not_simulated)};
+}
+
+std::vector<Key> machine() {
+  return {key("device", &E::device, "cpu",
+              "cuda: one NVIDIA GPU for each rank (docs/gpus.md); auto: cuda where possible",
+              {"cpu", "cuda", "auto"})
+              .is(not_simulated, step),
+          key("convolutions", &E::convolutions, "estimated",
+              "how CPUs choose each layer's algorithm (docs/convolutions.md)",
+              {"estimated", "measured", "libtorch"})
+              .is(not_simulated, step),
+          key("cudnn", &E::cudnn, "true", "use cuDNN on GPUs").is(not_simulated, step),
+          key("tf32", &E::tf32, "false",
+              "on GPUs, multiply float32 as TF32: faster, with a 10-bit mantissa")
+              .is(simulated, step),
+          key("threads", &E::threads, "",
+              "compute threads of each rank; left out: the node's cores divided by its ranks, not "
+              "counting parameter servers")
+              .range(1, 4096)
+              .is(not_simulated, step | per_rank),
+          key("loader_threads", &E::loader_threads, "1",
+              "threads of each rank that read and augment samples")
+              .range(1, 4096)
+              .is(simulated, step | per_rank)};
+}
+
+std::vector<Key> energy() {
+  return {key("meter_profile", &E::meter_profile, "plain",
+              "how readings become energy; study: as in Huber et al.", {"plain", "study"})
+              .is(none),
+          key("sampling_hertz", &E::sampling_hertz, "10", "readings per second of each meter")
+              .range(0.01, 1000)
+              .is(none),
+          word("prediction", "",
+               "time and energy that `parajoule plan --write` predicted, recorded for `parajoule "
+               "validate`")
+              .is(none, label),
+          key("records", &E::records, "records",
+              "folder for records; default: PARAJOULE_RECORDS, if set")
+              .is(none, per_rank | label)};
+}
+
+std::span<const Key> all_choices() {
+  static const std::vector<Key> all = choices();
+  return all;
+}
+
 }  // namespace
+}  // namespace declarations
 
-std::span<const Key> keys() { return table; }
-
-bool is(std::string_view key, Key::Role role) {
-  const auto found =
-      std::ranges::find(table, key, [](const Key& each) { return each.option.name; });
-  return found != table.end() && (found->roles & role) != 0;
+std::span<const Section> sections() {
+  static const std::vector<Section> all = {
+      {"What is trained, and for how long", declarations::training()},
+      {"Ranks and batches", declarations::ranks()},
+      {"Learning rate", declarations::learning_rate()},
+      {"Evaluation", declarations::evaluation()},
+      {"Numbers", declarations::numbers()},
+      {"When something goes wrong", declarations::trouble()},
+      {"This machine", declarations::machine()},
+      {"Energy and records", declarations::energy()}};
+  return all;
 }
 
-const ChoiceKey* Vocabulary::choice(std::string_view key) const {
-  const auto found = std::ranges::find(choices, key, &ChoiceKey::key);
-  return found == choices.end() ? nullptr : &*found;
+std::span<const Key> keys() {
+  static const std::vector<Key> all = [] {
+    std::vector<Key> joined = declarations::choices();
+    for (const Section& section : sections())
+      joined.insert(joined.end(), section.keys.begin(), section.keys.end());
+    return joined;
+  }();
+  return all;
 }
 
-const Alternative* Vocabulary::alternative(std::string_view name) const {
-  for (const ChoiceKey& choice : choices) {
-    const auto found = std::ranges::find(choice.alternatives, name, &Alternative::name);
-    if (found != choice.alternatives.end()) return &*found;
-  }
-  return nullptr;
+Experiment::Experiment()
+    : local_batch_size(usual_local_batch_size),
+      global_batch_size(local_batch_size),
+      reference_batch_size(local_batch_size),
+      threads(1) {
+  for (const Key& key : keys())
+    if (key.fill && !left_out(key.option))
+      key.fill(*this, base::value_in(key.option.kind, key.option.fallback).value());
 }
 
-std::vector<base::Option> Vocabulary::top() const {
-  std::vector<base::Option> options;
-  for (const ChoiceKey& choice : choices) {
-    options.push_back(
-        {.name = choice.key, .kind = Kind::word, .fallback = choice.fallback, .help = choice.help});
-    for (const Alternative& known : choice.alternatives) {
-      options.back().choices.push_back(known.name);
-    }
-  }
-  for (const Key& key : keys()) {
-    options.push_back(key.option);
-    if (key.option.name != "recipe") continue;
-    options.back().choices.push_back("none");
-    for (const Recipe& recipe : recipes) options.back().choices.push_back(recipe.name);
-  }
-  return options;
+const Key* key_of(std::string_view setting, const Recorded& recorded) {
+  const std::size_t dot = setting.find('.');
+  const std::span<const Key> all = dot == setting.npos ? keys() : declarations::all_choices();
+  const auto found = std::ranges::find_if(all, [&](const Key& key) {
+    if (dot == setting.npos) return key.option.name == setting;
+    const auto chosen = recorded.find(std::string(key.option.name));
+    return chosen != recorded.end() && chosen->second == setting.substr(0, dot);
+  });
+  return found == all.end() || setting.ends_with(".folder") ? nullptr : &*found;
+}
+
+bool is(std::string_view setting, Key::Role role, const Recorded& recorded) {
+  const Key* const key = key_of(setting, recorded);
+  if (role == Key::step && setting.find('.') != setting.npos) role = Key::step_options;
+  return key != nullptr && (key->roles & role) != 0;
+}
+
+bool changes_work(std::string_view setting, const Recorded& recorded) {
+  const Key* const key = key_of(setting, recorded);
+  return key != nullptr && key->effect != Effect::none;
+}
+
+bool left_out(const base::Option& option) {
+  return option.fallback.empty() && option.kind != base::Option::Kind::word;
 }
 
 }  // namespace parajoule::experiment

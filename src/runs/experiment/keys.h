@@ -1,8 +1,12 @@
 #pragma once
 
-// The keys of an experiment file: one table, from which parsing, errors, the example and the page
-// docs/experiment.md are made.
+// The keys of an experiment file. Each is declared once, in keys.cpp. Parsing, errors, the example,
+// docs/experiment.md, a run's identity, and what plans and simulations make of a key follow from
+// it.
 
+#include <cstdint>
+#include <functional>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -12,73 +16,65 @@
 
 namespace parajoule::experiment {
 
-/// A key at the top of the file that holds a value. An option without a fallback is left out unless
-/// given; its help says what holds then.
-struct Key {
-  /// All other keys decide what is computed: with another value it is another run.
-  enum Role : unsigned {
-    resumes = 1,  ///< says where or how fast: an unfinished run goes on with another value
-    own = 2,      ///< each rank may have its own
-    label = 4,    ///< names the run or its files: runs of a study do not differ by it
-  };
-  std::string_view section;  ///< heading in the example and the page
-  unsigned roles;
-  base::Option option;
+struct Experiment;
+
+/// What a key does to the work of a run: its time, energy and memory.
+enum class Effect : std::uint8_t {
+  none,
+  simulated,      ///< It changes them, also in a simulation.
+  not_simulated,  ///< It changes them, and a simulation says that it ignores the key.
 };
 
+/// A key at the top of the file. An option without a fallback is left out unless it is given; its
+/// help says what holds then. Every key is recorded.
+struct Key {
+  enum Role : std::uint16_t {
+    result = 1,        ///< With another value it is another run; otherwise a run can resume.
+    step = 2,          ///< A pilot run with another value tells nothing about the time of a step.
+    step_options = 4,  ///< The same holds for the options of this choice.
+    method = 8,        ///< It says how the ranks train together.
+    length = 16,       ///< It decides which samples a run trains on, and how often.
+    column = 32,       ///< A report has a column for it, so its values make no series.
+    per_rank = 64,     ///< Each rank may have its own value.
+    label = 128,       ///< It names the run or its files: runs that differ in it are repeats.
+    describes_file = 256  ///< It acts only through the other keys.
+  };
+  base::Option option;
+  Effect effect = Effect::none;
+  unsigned roles = 0;
+  /// Stores a checked value in its member. It is empty for choices, and for keys without a member.
+  std::function<void(Experiment&, const base::Value&)> fill = {};
+};
+
+/// A heading of the example and of docs/experiment.md.
+struct Section {
+  std::string_view title;
+  std::vector<Key> keys;
+};
+
+/// The keys that hold a value.
+std::span<const Section> sections();
+
+/// The keys that name an entry of a catalog, followed by those of `sections`.
 std::span<const Key> keys();
 
-/// Whether the key has that role; names of choices and their options have none.
-bool is(std::string_view key, Key::Role role);
+/// The settings of a run as its record has them: "epochs", "sgd.momentum".
+using Recorded = std::map<std::string, std::string>;
 
-/// A name that can be given for a choice, with the options of its table.
-struct Alternative {
-  std::string_view name;
-  std::string_view summary;
-  std::string_view paper;
-  std::span<const base::Option> options;
-};
+/// The declaration of a key. For an option, it is that of the choice that `recorded` makes with the
+/// option's table. Null for anything else, and for a `folder`, which only says where files lie.
+const Key* key_of(std::string_view setting, const Recorded& recorded = {});
 
-/// A key at the top of the file that holds a name: `optimizer = "sgd"`.
-struct ChoiceKey {
-  std::string_view key;
-  std::string_view fallback;
-  std::string_view help;
-  std::vector<Alternative> alternatives;
-};
+/// An option has the roles of its choice, except that `step` needs `step_options`.
+bool is(std::string_view setting, Key::Role role, const Recorded& recorded = {});
 
-/// The model of an experiment that names none.
-inline constexpr std::string_view usual_model = "resnet20";
+/// Whether another value changes the time, energy or memory of a run.
+bool changes_work(std::string_view setting, const Recorded& recorded);
 
-/// What a recipe sets: the key `key` of the table `table`, or of the top if that is empty.
-struct Preset {
-  std::string_view table;
-  std::string_view key;
-  std::string_view value;
-};
+/// Words may be empty; of other kinds nothing means that the key is left out unless given.
+bool left_out(const base::Option& option);
 
-/// A published way to train, as one key: `recipe = "goyal"`.
-struct Recipe {
-  std::string_view name;
-  std::string_view summary;
-  std::string_view source;
-  std::vector<Preset> presets;
-};
-
-/// Everything that can be named in an experiment.
-struct Vocabulary {
-  std::vector<ChoiceKey> choices;
-  std::vector<Recipe> recipes;
-
-  /// The choice that has a name `name`, and that entry; names are unique over all choices.
-  const Alternative* alternative(std::string_view name) const;
-  const ChoiceKey* choice(std::string_view key) const;
-
-  /// Every key of the top of the file: the choices, with the names they take, and `keys()`.
-  std::vector<base::Option> top() const;
-};
-
-/// The recipes that ship with the program.
-std::vector<Recipe> recipes();
+/// The local batch size of an experiment that names no batch size.
+inline constexpr std::int64_t usual_local_batch_size = 64;
 
 }  // namespace parajoule::experiment

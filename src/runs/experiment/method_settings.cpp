@@ -22,27 +22,6 @@ std::string why_not_offered(const std::string& addon, const std::string& strateg
   return methods::why_not_compressed(strategy);
 }
 
-}  // namespace
-
-base::Settings method_settings(const Collected& collected, const std::string& strategy) {
-  const auto& method = methods::method(strategy);
-  auto given = collected.values(strategy);
-  // The default method offers all addons. The example file names their defaults, and people then
-  // choose another method in that file.
-  for (const methods::Addon& addon : methods::methods().front().addons) {
-    const std::string key(addon.name), name = collected.chosen(key);
-    if (method.offers(key)) {
-      given[key] = name;
-      given.merge(collected.values(name));
-    } else if (name != addon.options.front().fallback) {
-      throw base::Error(base::Fault::usage, fmt::format("{0}: {1} = {2}: {3}; leave out `{1}`",
-                                                        collected.table("").at(key).place, key,
-                                                        name, why_not_offered(key, strategy)));
-    }
-  }
-  return base::Settings(strategy, method.options, given);
-}
-
 void check_optimizer(const std::string& strategy, const base::Settings& options,
                      const std::string& optimizer, const base::Settings& settings) {
   if (methods::method(strategy).splits() && optimize::optimizer(optimizer).layerwise)
@@ -61,26 +40,6 @@ void check_optimizer(const std::string& strategy, const base::Settings& options,
     throw base::Error(error.fault,
                       fmt::format("optimizer = {}{}: {}", optimizer, with, error.what()));
   }
-}
-
-void check_precision(const std::string& strategy, const base::Settings& settings,
-                     const std::string& precision) {
-  const methods::Serving serving = methods::method(strategy).traits(settings).serving;
-  if (precision != "float16" || serving != methods::Serving::updates) return;
-  throw base::Error(base::Fault::usage,
-                    fmt::format("precision = float16: with {} a server updates the weights, and "
-                                "cannot adapt the loss scale of the ranks that train; use bfloat16 "
-                                "or float32",
-                                strategy));
-}
-
-void need_whole_gradient(const std::string& strategy, const base::Settings& settings,
-                         const std::string& key) {
-  if (methods::method(strategy).traits(settings).drains)
-    throw base::Error(base::Fault::usage,
-                      fmt::format("{}: needs the gradient of the whole model, but the stages of {} "
-                                  "update at different times; leave it out",
-                                  key, strategy));
 }
 
 void check_elastic(const std::string& strategy, const base::Settings& settings, int ranks) {
@@ -107,6 +66,47 @@ void check_elastic(const std::string& strategy, const base::Settings& settings, 
                     fmt::format("elastic = true: {} cannot go on when ranks leave or join; leave "
                                 "out `elastic`, or choose one of: {}",
                                 strategy, fmt::join(able, ", ")));
+}
+
+}  // namespace
+
+base::Settings method_settings(const Collected& collected, const std::string& strategy) {
+  const auto& method = methods::method(strategy);
+  auto given = collected.values(strategy);
+  // The default method offers all addons. The example file names their defaults, and people then
+  // choose another method in that file.
+  for (const methods::Addon& addon : methods::methods().front().addons) {
+    const std::string key(addon.name), name = collected.chosen(key);
+    if (method.offers(key)) {
+      given[key] = name;
+      given.merge(collected.values(name));
+    } else if (name != addon.options.front().fallback) {
+      throw base::Error(base::Fault::usage, fmt::format("{0}: {1} = {2}: {3}; leave out `{1}`",
+                                                        collected.table("").at(key).place, key,
+                                                        name, why_not_offered(key, strategy)));
+    }
+  }
+  return base::Settings(strategy, method.options, given);
+}
+
+void check_method(const Experiment& e) {
+  check_optimizer(e.strategy.name, e.strategy.settings, e.optimizer.name, e.optimizer.settings);
+  if ((e.clip_norm || e.precision == "float16") &&
+      methods::method(e.strategy.name).traits(e.strategy.settings).drains)
+    throw wrong(
+        fmt::format("{}: needs the gradient of the whole model, but the stages of {} "
+                    "update at different times; leave it out",
+                    e.clip_norm ? "clip_norm" : "precision = float16", e.strategy.name));
+}
+
+void check_trainable(const Experiment& e) {
+  const methods::Traits traits = methods::method(e.strategy.name).traits(e.strategy.settings);
+  if (e.precision == "float16" && traits.serving == methods::Serving::updates)
+    throw wrong(
+        fmt::format("precision = float16: with {} a server updates the weights, and cannot adapt "
+                    "the loss scale of the ranks that train; use bfloat16 or float32",
+                    e.strategy.name));
+  if (e.elastic) check_elastic(e.strategy.name, e.strategy.settings, e.ranks);
 }
 
 bool equals_one_process(const std::string& strategy) {

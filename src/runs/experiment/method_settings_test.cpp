@@ -12,7 +12,11 @@ using testing::HasSubstr;
 using testing::ThrowsMessage;
 
 void check(const std::string& name, const std::map<std::string, base::Value>& given) {
-  check_elastic(name, {name, methods::method(name).options, given}, 2);
+  Experiment experiment;
+  experiment.strategy = {name, {name, methods::method(name).options, given}};
+  experiment.elastic = true;
+  experiment.ranks = 2;
+  check_trainable(experiment);
 }
 
 TEST(Elastic, NeedsAMethodAndOptionsThatFitAnyNumberOfRanks) {

@@ -6,9 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "runs/experiment/collected.h"
 #include "runs/experiment/experiment.h"
-#include "runs/experiment/keys.h"
-#include "runs/experiment/wishes.h"
 
 namespace parajoule::experiment {
 
@@ -22,6 +21,7 @@ struct Request {
   std::optional<int> started = {};    ///< by srun or mpirun: holds against the file
   std::optional<std::string> records = {};  ///< PARAJOULE_RECORDS: holds where no file says more
   int cores = 1;                            ///< that this process may use
+  std::optional<int> ranks_per_node = {};   ///< of a simulated machine, unless the file has the key
 };
 
 /// Throws Error{usage} in one line: where it was said, the key, the value, and the choices, the
@@ -31,6 +31,18 @@ Experiment read_experiment(const Request& request, const Vocabulary& vocabulary)
 /// The same for a file already read, on one node.
 Experiment resolve(const std::vector<Wish>& file, const Request& request,
                    const Vocabulary& vocabulary);
+
+/// The two halves of that, for a simulation, which edits the settings in between. They leave out
+/// `check_trainable`.
+Collected collect(const std::vector<Wish>& file, const Request& request,
+                  const Vocabulary& vocabulary);
+Experiment resolve(Collected collected, const Request& request);
+
+/// How many ranks take batches. Throws Error{usage} if the method refuses these ranks.
+std::int64_t training_ranks(const Experiment& experiment);
+
+/// The default of a language model. It counts tokens, whose logits take up to 200 kB each.
+std::int64_t evaluation_batch_for_context(std::int64_t context);
 
 /// What of the file and of --set is for rehearsals only, as a remark; none: "".
 std::string rehearsals_alone(const Request& request);

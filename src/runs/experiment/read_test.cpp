@@ -111,7 +111,7 @@ TEST(Experiment, HasTheSameStoredSettingsInEitherSpelling) {
 }
 
 TEST(Experiment, NoOptionIsHiddenByThePublicNameOfAnother) {
-  for (const ChoiceKey& choice : method_choices())
+  for (const ChoiceKey& choice : vocabulary().choices)
     for (const Alternative& alternative : choice.alternatives)
       for (const Option& option : alternative.options)
         EXPECT_EQ(base::stored_name(option.name), option.name) << alternative.name;

@@ -18,7 +18,7 @@
 #include "base/text.h"
 #include "base/toml.h"
 #include "base/toml_string.h"
-#include "training/data/word_options.h"
+#include "runs/experiment/data_sets.h"
 
 namespace parajoule::experiment {
 namespace {
@@ -125,7 +125,7 @@ std::string written(const std::vector<Wish>& wishes) {
 
 base::Value model_or_data_value(const Assignment& said) {
   using enum base::Option::Kind;
-  if (!said.table.empty() && !data::is_word_option(said.key) && !said.value.empty())
+  if (!said.table.empty() && !is_word_option(said.key) && !said.value.empty())
     for (const auto kind : {whole, number, flag, wholes, numbers})
       if (const auto value = base::value_in(kind, said.value)) return *value;
   return base::value_in(word, said.value).value_or(said.value);

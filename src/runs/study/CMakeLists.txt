@@ -1,5 +1,5 @@
 part(study SEQUENTIAL
   FILES hosts.cpp plan.cpp program.cpp questions.cpp remaining.cpp runs.cpp settings.cpp slurm.cpp
     study_file.cpp
-  USES base store
+  USES base experiment store
   TESTS plan_test.cpp program_test.cpp questions_test.cpp remaining_test.cpp runs_test.cpp slurm_test.cpp study_file_test.cpp)

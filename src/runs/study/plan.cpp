@@ -9,16 +9,10 @@
 #include "base/public_names.h"
 #include "base/seed.h"
 #include "base/text.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::study {
 namespace {
-
-/// What a report has columns for; any other axis makes series of its own.
-bool has_a_column(std::string_view key) {
-  constexpr std::string_view columns[] = {"ranks", "local_batch_size", "global_batch_size",
-                                          "data_fraction", "epochs"};
-  return std::ranges::find(columns, key) != std::end(columns);
-}
 
 /// One more setting, with each of its values, for all `points`.
 std::vector<Point> times(const std::vector<Point>& points, const Axis& axis) {
@@ -27,7 +21,7 @@ std::vector<Point> times(const std::vector<Point>& points, const Axis& axis) {
     for (const std::string& value : axis.values) {
       Point next = point;
       next.set.push_back({axis.key, value});
-      if (!has_a_column(axis.key) && axis.key != "seed")
+      if (!is(axis.key, experiment::Key::column) && axis.key != "seed")
         for (std::string& series : next.series) series += fmt::format(", {}", value);
       more.push_back(std::move(next));
     }

@@ -10,8 +10,8 @@
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/synchronous/overlap.h"
-#include "runs/experiment/alternatives.h"
 #include "runs/experiment/read.h"
+#include "runs/experiment/vocabulary.h"
 
 namespace parajoule::experiment::made_up {
 
@@ -55,8 +55,7 @@ inline Vocabulary small() {
 }
 
 inline Experiment made(std::string_view file, Request request = {}) {
-  const Vocabulary vocabulary = small();
-  return resolve(wishes_in(file, "x.toml"), request, vocabulary);
+  return resolve(wishes_in(file, "x.toml"), request, small());
 }
 
 inline std::string origin_of(const Experiment& experiment, std::string_view key) {

@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 
 #include "base/error.h"
+#include "runs/experiment/data_sets.h"
 #include "training/data/catalog.h"
-#include "training/data/known_size.h"
 #include "training/testing/made_pictures.h"
 
 namespace parajoule::data {
@@ -154,7 +154,10 @@ TEST(FashionMnist, IsTheDataSetItsPaperDescribes) {
     const auto set = kind.pictures(settings(kind, {}), split);
     EXPECT_EQ(set->size(), samples);
     if (split == Split::training) {
-      EXPECT_EQ(known_size(kind.name), set->size());
+      const experiment::KnownData known = experiment::known_data(kind.name);
+      EXPECT_EQ(known.samples, set->size());
+      EXPECT_EQ((Shape{known.channels, known.size, known.size}), set->shape());
+      EXPECT_EQ(known.outputs, set->outputs());
     }
     EXPECT_EQ(set->shape(), (Shape{1, 28, 28}));
     std::vector<int> counts(10);

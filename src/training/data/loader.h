@@ -14,15 +14,13 @@
 #include <vector>
 
 #include "base/quantity.h"
+#include "runs/experiment/data_sets.h"
 #include "training/data/dataset.h"
 #include "training/data/order.h"
 
 namespace parajoule::data {
 
-/// What becomes of a sample that cannot be decoded. `abort`: `take` throws Error{input}. `skip`:
-/// the batch is that much smaller. `replace`: another sample takes its place, drawn from (seed,
-/// epoch, index); in a pass that evaluates, or a view without chance, it is skipped instead.
-enum class OnBadSample { abort, skip, replace };
+using experiment::OnBadSample;
 
 class Loader {
  public:

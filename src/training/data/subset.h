@@ -3,31 +3,16 @@
 // A part of a data set, as the study cut ImageNet (arXiv:2508.07706, from 5004 to 1,281,167
 // samples): each class keeps its share.
 
-#include <algorithm>
-#include <cmath>
 #include <cstdint>
 #include <memory>
 #include <vector>
 
-#include <fmt/format.h>
-
-#include "base/error.h"
+#include "runs/experiment/data_sets.h"
 #include "training/data/dataset.h"
 
 namespace parajoule::data {
 
-/// So many of `count` samples are `fraction` of them, rounded down; a fraction that only its binary
-/// form keeps from a whole number gives that number: 0.29 of 100 are 29. Throws Error{usage} if it
-/// leaves none.
-inline std::int64_t part_of(std::int64_t count, double fraction) {
-  constexpr double inexact = 1e-12;
-  const auto part = std::int64_t(std::floor(double(count) * fraction * (1 + inexact)));
-  if (part == 0 && count > 0)
-    throw base::Error(
-        base::Fault::usage,
-        fmt::format("data_fraction = {} leaves none of the {} samples", fraction, count));
-  return std::min(count, part);
-}
+using experiment::part_of;
 
 /// How many samples each class gives to a part of `size`: its share of them, rounded down, and one
 /// more in the classes with the largest remainders. Which of equal remainders is drawn by `seed`:

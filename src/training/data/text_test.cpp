@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "runs/experiment/data_sets.h"
 #include "training/data/catalog.h"
-#include "training/data/word_options.h"
 
 namespace parajoule::data {
 namespace text_test {
@@ -21,7 +21,7 @@ using testing::HasSubstr;
 TEST(WordOptions, AreThoseOfTheCatalog) {
   for (const Kind& set : kinds())
     for (const base::Option& option : set.options)
-      EXPECT_EQ(is_word_option(option.name), option.kind == base::Option::Kind::word)
+      EXPECT_EQ(experiment::is_word_option(option.name), option.kind == base::Option::Kind::word)
           << set.name << '.' << option.name;
 }
 

@@ -6,7 +6,7 @@ part(train_state
   FILES agreement.cpp bad_samples.cpp checkpoint.cpp checkpoint_file.cpp checkpoint_header.cpp
     earlier_record.cpp fault.cpp merged_phases.cpp nan_guard.cpp pace.cpp phases.cpp place.cpp recorder.cpp rows.cpp
     stage_passes.cpp stop.cpp weights.cpp handover.cpp broadcast.cpp checkpoint_shards.cpp memory_limits.cpp
-  USES base comm energy launch layout measure meter store LINKS ZLIB::ZLIB
+  USES base comm energy experiment launch layout measure meter store LINKS ZLIB::ZLIB
   TESTS agreement_test.cpp bad_samples_test.cpp checkpoint_file_test.cpp checkpoint_test.cpp
     earlier_record_test.cpp ../testing/failing_disk.cpp fault_test.cpp merged_phases_test.cpp pace_test.cpp phases_test.cpp
     place_test.cpp recorder_test.cpp rows_test.cpp stage_passes_test.cpp stop_test.cpp weights_test.cpp

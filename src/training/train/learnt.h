@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "base/archive.h"
-#include "training/data/dataset.h"
 #include "runs/experiment/experiment.h"
+#include "training/data/dataset.h"
 #include "training/weather/series.h"
 
 namespace parajoule::train {

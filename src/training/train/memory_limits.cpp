@@ -25,7 +25,7 @@ std::optional<double> bytes_after(std::string_view key, const std::filesystem::p
 
 double MemoryLimit::counted(const MemoryNeed& need) const {
   if (covers == Covers::all) return need.total();
-  const double shared = need.weights + need.buffers + need.spares;
+  const double shared = need.weights + need.of_method();
   return covers == Covers::shared_memory ? shared : need.total() - shared;
 }
 

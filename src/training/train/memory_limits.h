@@ -8,24 +8,11 @@
 #include <vector>
 
 #include "metering/meter/open.h"
+#include "runs/experiment/memory.h"
 
 namespace parajoule::train {
 
-/// What a rank needs beside the program and the data.
-struct MemoryNeed {
-  double weights = 0;  ///< with their gradients
-  double buffers = 0;  ///< for gathered blocks, and for the weights to evaluate
-  double optimizer = 0;
-  // The others are estimates, on which no refusal may rest.
-  double spares = 0;
-  double rescue = 0;
-  double activations = 0;
-  double workspace = 0;  ///< of convolutions
-
-  double total() const {
-    return weights + buffers + optimizer + spares + rescue + activations + workspace;
-  }
-};
+using experiment::MemoryNeed;
 
 struct MemoryLimit {
   enum class Covers : std::uint8_t { all, shared_memory, private_memory };

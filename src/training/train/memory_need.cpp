@@ -8,7 +8,6 @@
 #include <fmt/ranges.h>
 
 #include "base/error.h"
-#include "parallel/methods/activation_memory.h"
 #include "parallel/optimize/catalog.h"
 #include "runs/terminal/numbers.h"
 #include "training/nn/profile.h"
@@ -20,16 +19,6 @@ namespace {
 std::string bytes_text(double bytes) {
   const terminal::Prefix prefix = terminal::prefix_of(bytes);
   return fmt::format("{} {}B", terminal::three_digits(bytes / prefix.factor), prefix.sign);
-}
-
-/// The elements that an optimizer asks for.
-double state_of(const experiment::Choice& optimizer, const layout::Layout& layout) {
-  double elements = 0;
-  optimize::optimizer(optimizer.name).make(optimizer.settings, layout, [&](std::size_t count) {
-    elements += double(count);
-    return base::Vector();
-  });
-  return elements;
 }
 
 }  // namespace
@@ -53,45 +42,31 @@ methods::Holding MemoryPlan::holding(const experiment::Choice& method, int rank,
                              {rank, ranks, experiment_.global_batch_size});
 }
 
-MemoryNeed MemoryPlan::certain(const experiment::Choice& method, int rank, int ranks) const {
+MemoryNeed MemoryPlan::estimate(const experiment::Choice& method, int rank, int ranks,
+                                methods::Footprint sample) const {
   const methods::Holding held = holding(method, rank, ranks);
-  const std::size_t whole = layout_.parameter_count();
-  const std::size_t own = held.kind == methods::Holding::Kind::shard ? held.shard.count() : whole;
-  const bool one_model = methods::method(method.name).traits(method.settings).one_model;
-  return {.weights = 2 * element_bytes_ * double(own),
-          .buffers = element_bytes_ * double(held.buffered + (one_model ? 0 : whole)),
-          .optimizer = element_bytes_ *
-                       state_of(experiment_.optimizer, layout::layout_of(layout_, held.shard))};
+  return experiment::memory_need(
+      {.gpu = on_gpu_,
+       .elastic = experiment_.elastic,
+       .bytes_per_weight = element_bytes_,
+       .bytes_per_activation = experiment::bytes_per_activation(experiment_.precision, on_gpu_),
+       .optimizer_elements =
+           optimizer_elements(experiment_.optimizer, layout::layout_of(layout_, held.shard)),
+       .sample = sample,
+       .local_batch_size = batch_,
+       .evaluation_batch_size = experiment_.evaluation_batch_size,
+       .validation_samples = double(validation_samples_)},
+      layout_, methods::method(method.name).traits(method.settings), held,
+      {rank, ranks, experiment_.global_batch_size});
+}
+
+MemoryNeed MemoryPlan::certain(const experiment::Choice& method, int rank, int ranks) const {
+  return estimate(method, rank, ranks, {}).certain();
 }
 
 MemoryNeed MemoryPlan::expected(const experiment::Choice& method, int rank, int ranks) {
-  const methods::Traits traits = methods::method(method.name).traits(method.settings);
-  MemoryNeed need = certain(method, rank, ranks);
-  const methods::Holding held = holding(method, rank, ranks);
-  const double weights = need.weights / 2;
-  need.spares = traits.spares * weights +
-                element_bytes_ * gathered_activations(held, layout_, batch_,
-                                                      evaluation_batch(held.model_parallel));
-  // An elastic run keeps another copy for its next generation.
-  need.rescue =
-      (weights + need.optimizer) * (int(!traits.one_model && ranks > 1) + int(experiment_.elastic));
-  need.activations = activations(held, rank);
-  if (on_gpu_) need.rescue = 0;  // That copy is on the host.
-  if (on_gpu_ && experiment_.precision.ends_with("16")) need.activations /= 2;
-  return need;
-}
-
-double MemoryPlan::evaluation_batch(int ranks) const {
-  return double(std::min(ranks * experiment_.evaluation_batch_size, validation_samples_));
-}
-
-/// Evaluation reuses the memory of training.
-double MemoryPlan::activations(const methods::Holding& held, int rank) {
-  const layout::Profile& profile = profile_ ? *profile_ : profile_.emplace(nn::profile_of(net_));
-  const methods::Footprint sample = methods::footprint_of(profile);
-  const methods::Placement at{rank, experiment_.ranks, experiment_.global_batch_size};
-  return element_bytes_ * std::max(training_activations(held, at, batch_, sample),
-                                   evaluation_batch(1) * sample.working);
+  if (!sample_) sample_ = methods::footprint_of(nn::profile_of(net_));
+  return estimate(method, rank, ranks, *sample_);
 }
 
 std::int64_t MemoryPlan::batch_of_pass() const {
@@ -108,7 +83,7 @@ nn::WorkspaceLimit MemoryPlan::workspace_limit(const std::vector<MemoryLimit>& l
   return {.bytes = memory_left(limits, expected(experiment_.strategy, rank, experiment_.ranks)),
           .element = nn::element_of(nn::precision(experiment_.precision)),
           .threads = experiment_.threads,
-          .evaluation_batch = std::int64_t(evaluation_batch(1))};
+          .evaluation_batch = std::min(experiment_.evaluation_batch_size, validation_samples_)};
 }
 
 /// The workspace takes only what is left, so it never decides whether a model fits.
@@ -156,9 +131,9 @@ std::string MemoryPlan::text() {
   std::vector<std::string> parts;
   for (const auto& [name, bytes] : {std::pair{"weights and gradients", need.weights},
                                     {"optimizer", need.optimizer},
-                                    {"method", need.buffers + need.spares},
+                                    {"method", need.of_method()},
                                     {"rescue copy", need.rescue},
-                                    {"activations", need.activations},
+                                    {"activations", std::max(need.activations, need.evaluation)},
                                     {"workspace", need.workspace}})
     if (bytes > 0) parts.push_back(fmt::format("{} {}", name, bytes_text(bytes)));
   std::string line =

@@ -5,10 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "parallel/layout/profile.h"
 #include "parallel/methods/holding.h"
-#include "training/data/dataset.h"
 #include "runs/experiment/experiment.h"
+#include "training/data/dataset.h"
 #include "training/nn/convolution_choice.h"
 #include "training/nn/net.h"
 #include "training/train/device_choice.h"
@@ -43,12 +42,12 @@ class MemoryPlan {
  private:
   int fullest_rank();
   methods::Holding holding(const experiment::Choice& method, int rank, int ranks) const;
+  MemoryNeed estimate(const experiment::Choice& method, int rank, int ranks,
+                      methods::Footprint sample) const;
   MemoryNeed certain(const experiment::Choice& method, int rank, int ranks) const;
   MemoryNeed expected(const experiment::Choice& method, int rank, int ranks);
   std::vector<int> distinct_ranks() const;
-  double activations(const methods::Holding& held, int rank);
   double workspace(int rank);
-  double evaluation_batch(int ranks) const;
   std::string remedy(const std::vector<MemoryLimit>& limits, int ranks_on_node);
 
   experiment::Experiment experiment_;
@@ -58,7 +57,7 @@ class MemoryPlan {
   bool on_gpu_ = false;
   bool chain_;  ///< whether its blocks can run one by one
   std::int64_t batch_, training_samples_, validation_samples_;
-  std::optional<layout::Profile> profile_;
+  std::optional<methods::Footprint> sample_;
   std::vector<MemoryLimit> limits_;
 };
 

@@ -4,8 +4,8 @@
 
 #include <memory>
 
-#include "training/data/dataset.h"
 #include "runs/experiment/experiment.h"
+#include "training/data/dataset.h"
 #include "training/nn/catalog.h"
 #include "training/nn/forecast.h"
 #include "training/weather/series.h"

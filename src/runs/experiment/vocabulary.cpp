@@ -1,6 +1,14 @@
-// Published ways to train, as presets of keys.
+#include "runs/experiment/vocabulary.h"
 
-#include "runs/experiment/keys.h"
+#include <algorithm>
+#include <utility>
+
+#include "parallel/comm/collectives/sums.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/methods/compression/compressor.h"
+#include "parallel/methods/synchronous/overlap.h"
+#include "parallel/optimize/catalog.h"
+#include "parallel/optimize/learning_rate.h"
 
 namespace parajoule::experiment {
 namespace {
@@ -71,8 +79,58 @@ Recipe goyal() {
   };
 }
 
+/// What a method shares with others stands in tables of its own.
+std::vector<Alternative> own_tables_of_methods() {
+  std::vector<Alternative> entries;
+  for (const auto& method : methods::methods())
+    entries.push_back({method.name, method.summary, method.paper, method.own_options()});
+  return entries;
+}
+
 }  // namespace
 
-std::vector<Recipe> recipes() { return {study(), goyal()}; }
+Vocabulary vocabulary(std::vector<Alternative> models, std::vector<Alternative> data) {
+  const auto with = [](std::string_view key, std::vector<Alternative> entries) {
+    const base::Option& option = key_of(key)->option;
+    return ChoiceKey{key, option.fallback, option.help, std::move(entries)};
+  };
+  return {.choices = {with("model", std::move(models)), with("data", std::move(data)),
+                      with("strategy", own_tables_of_methods()),
+                      with("overlap", alternatives(methods::overlaps())),
+                      with("compression", alternatives(methods::compressions())),
+                      with("sum", alternatives(comm::sums())),
+                      with("optimizer", alternatives(optimize::optimizers())),
+                      with("schedule", alternatives(optimize::schedules()))},
+          .recipes = {study(), goyal()}};
+}
+
+const ChoiceKey* Vocabulary::choice(std::string_view key) const {
+  const auto found = std::ranges::find(choices, key, &ChoiceKey::key);
+  return found == choices.end() ? nullptr : &*found;
+}
+
+const Alternative* Vocabulary::alternative(std::string_view name) const {
+  for (const ChoiceKey& choice : choices) {
+    const auto found = std::ranges::find(choice.alternatives, name, &Alternative::name);
+    if (found != choice.alternatives.end()) return &*found;
+  }
+  const auto found = std::ranges::find(tables, name, &Alternative::name);
+  return found == tables.end() ? nullptr : &*found;
+}
+
+std::vector<base::Option> Vocabulary::top() const {
+  std::vector<base::Option> options;
+  for (const Key& key : keys()) {
+    base::Option& option = options.emplace_back(key.option);
+    if (const ChoiceKey* named = choice(option.name)) {
+      option.fallback = named->fallback;
+      for (const Alternative& known : named->alternatives) option.choices.push_back(known.name);
+    } else if (option.name == "recipe") {
+      option.choices = {"none"};
+      for (const Recipe& recipe : recipes) option.choices.push_back(recipe.name);
+    }
+  }
+  return options;
+}
 
 }  // namespace parajoule::experiment

@@ -1,0 +1,337 @@
+#include "analysis/simulate/simulation.h"
+
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <memory>
+#include <set>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "analysis/simulate/profile_file.h"
+#include "base/error.h"
+#include "base/public_names.h"
+#include "base/text.h"
+#include "metering/store/folder.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/methods/compression/compressor.h"
+#include "parallel/optimize/catalog.h"
+#include "parallel/optimize/learning_rate.h"
+#include "runs/experiment/memory.h"
+
+namespace parajoule::simulate {
+namespace {
+
+using experiment::Collected;
+using experiment::Experiment;
+using experiment::wrong;
+
+/// It has the tables of slow devices, which training ignores.
+const experiment::Vocabulary& vocabulary() {
+  using enum base::Option::Kind;
+  constexpr double any = std::numeric_limits<double>::infinity();
+  static const base::Option factor{"factor", number, "1", "how many times longer it computes",
+                                   {},       1,      1e6};
+  static const std::vector<base::Option> always{
+      {"rank", whole, "-1", "the rank whose device is always slow", {}, 0}, factor};
+  static const std::vector<base::Option> random{
+      {"probability", number, "0", "probability that a step of a rank is slow", {}, 0, 1},
+      factor,
+      {"seed", whole, "0", "seed of the random numbers", {}, 0, any}};
+  static const experiment::Vocabulary all = [] {
+    experiment::Vocabulary words = experiment::vocabulary();
+    words.tables = {{"slow", "", "", always}, {"slow.random", "", "", random}};
+    return words;
+  }();
+  return all;
+}
+
+Slow slow_of(const Collected& collected, int ranks) {
+  const auto table = [&](std::string_view name) {
+    return base::Settings(name, vocabulary().alternative(name)->options, collected.values(name));
+  };
+  Slow slow;
+  if (!collected.table("slow").empty()) {
+    const base::Settings always = table("slow");
+    const std::int64_t rank = always.whole("rank");
+    if (rank < 0) throw wrong("slow.factor: also say which rank is slow: slow.rank = 0");
+    if (rank >= ranks)
+      throw wrong(
+          fmt::format("slow.rank = {}: the last of {} ranks is {}", rank, ranks, ranks - 1));
+    slow = {int(rank), always.number("factor")};
+  }
+  if (!collected.table("slow.random").empty()) {
+    const base::Settings now = table("slow.random");
+    slow.random = {now.number("probability"), now.number("factor"),
+                   std::uint64_t(now.whole("seed"))};
+  }
+  return slow;
+}
+
+/// The formula of two levels is that of halving and doubling among the nodes.
+virtual_time::Sum simulated_sum(const experiment::Choice& sum) {
+  if (sum.settings.entries().contains("leaders") &&
+      sum.settings.word("leaders") != "halving_doubling")
+    throw wrong(fmt::format(
+        "hierarchical.leaders = {}: a simulation supports only halving_doubling between nodes",
+        sum.settings.word("leaders")));
+  return virtual_time::sum_named(sum.name);
+}
+
+/// The learning rate of a training in which the loss does not fall, by the position in epochs.
+class Rates {
+ public:
+  explicit Rates(const Experiment& e)
+      : schedule_(e.schedule),
+        options_{.learning_rate = e.learning_rate,
+                 .reference_batch_size = e.reference_batch_size,
+                 .global_batch_size = e.global_batch_size,
+                 .epochs = e.epochs} {
+    restart();  // What its options do not allow is said before anything starts.
+  }
+
+  /// It is quick for positions that come one after the other.
+  double operator()(double position) {
+    constexpr std::int64_t samples = 1'000'000;  // of an epoch: any will do
+    const auto epoch = std::int64_t(position);
+    if (epoch < ended_) restart();
+    for (; ended_ < epoch; ++ended_) rate_->epoch_ended(ended_, 0);
+    return rate_->at({.epochs = epoch,
+                      .samples = std::llround((position - double(epoch)) * double(samples)),
+                      .of = samples});
+  }
+
+ private:
+  void restart() {
+    rate_ = std::make_shared<optimize::LearningRate>(schedule_.name, schedule_.settings, options_);
+    ended_ = 0;
+  }
+
+  experiment::Choice schedule_;
+  optimize::LearningRate::Options options_;
+  std::shared_ptr<optimize::LearningRate> rate_;
+  std::int64_t ended_ = 0;  ///< epochs
+};
+
+bool asks_for_tf32(const Experiment& e, const Machine& machine) {
+  return e.tf32 && e.precision == "float32" && machine.device_kind == "gpu";
+}
+
+std::string format_of(const Experiment& e, const Machine& machine, const layout::Profile& profile) {
+  const bool known =
+      machine.flops_per_second.contains("tf32") || has_times_for(profile, machine, "tf32");
+  return known && asks_for_tf32(e, machine) ? "tf32" : e.precision;
+}
+
+std::string source_of_times(const Simulation& s, const layout::Profile& profile) {
+  const std::string counted =
+      "The layers' times follow from their operations and the machine's rates";
+  const auto& measured = profile.measured;
+  if (!measured) return counted + ".";
+  if (!has_times_for(profile, s.rehearsal.machine, s.format))
+    return fmt::format("{}, because the profile was measured on a {} in {}.", counted,
+                       measured->kind == "gpu" ? "GPU" : "CPU", measured->precision);
+  return fmt::format("The layers' times were measured on {}, with batches of up to {}.",
+                     base::shown(measured->device), measured->batch_sizes.back());
+}
+
+/// The time of a rank's loader for one sample; 0 if the machine has no rate for the data. Threads
+/// beyond the rank's share of the cores gain nothing.
+base::Seconds loading_time(const Experiment& e, const Rehearsal& r) {
+  const Machine& machine = r.machine;
+  const int cores = std::max(1, machine.cores / std::min(r.ranks, r.ranks_per_node));
+  double seconds = 0;
+  if (machine.loading.contains(e.data.name)) seconds = 1 / machine.loading.at(e.data.name);
+  if (const auto rate = machine.loading_per_thread.find(e.data.name);
+      rate != machine.loading_per_thread.end())
+    seconds = std::max(seconds, 1 / (std::min(e.loader_threads, cores) * rate->second));
+  return base::Seconds(seconds);
+}
+
+/// A model that begins with an embedding is a language model. PyTorch programs have no default.
+std::int64_t evaluation_batch(const Experiment& e, const layout::Profile& profile) {
+  if (e.top.entries().at("evaluation_batch_size").given) return e.evaluation_batch_size;
+  if (profile.pytorch) return 0;
+  const layout::LayerProfile& first = profile.layers.front();
+  const bool tokens = first.forward_flops == 0 && first.shape.size() == 2;
+  return tokens ? experiment::evaluation_batch_for_context(first.shape[0])
+                : e.evaluation_batch_size;
+}
+
+Overheads overheads_of(const Experiment& e, const Machine& machine,
+                       const layout::Profile& profile) {
+  constexpr double margin = 4.0 / 3;  // by which estimates of activations are often off
+  const bool gpu = machine.device_kind == "gpu";
+  const double in_profile = experiment::bytes_per_activation(
+      profile.measured ? profile.measured->precision : "float32", /*autocast=*/true);
+  return {
+      .program_bytes = gpu ? 1e9 : 300e6,
+      .sample = methods::footprint_of(profile),
+      .bytes_per_activation = margin * sizeof(float) / in_profile *
+                              experiment::bytes_per_activation(e.precision, gpu || profile.pytorch),
+      .evaluation_batch_size = evaluation_batch(e, profile),
+      .temporary_vectors = profile.pytorch ? 1.0 : 0.0,
+      .elastic = e.elastic};
+}
+
+/// The keys and tables that change the work of the run, but not its simulation.
+std::set<std::string> ignored(const Simulation& s, const Collected& collected) {
+  const Experiment& e = s.experiment;
+  std::set<std::string> names;
+  for (const auto& [name, entry] : e.top.entries())
+    if (const experiment::Key& key = *experiment::key_of(name);
+        key.effect == experiment::Effect::not_simulated &&
+        base::written(entry.value) != key.option.fallback)
+      names.insert(base::public_name(name));
+  for (const auto& [table, keys] : collected.tables())
+    for (const auto& [key, given] : keys) {
+      const bool used = table.empty() || table == e.model.name || vocabulary().alternative(table) ||
+                        (table == e.data.name && key == "size");
+      if (!used && given.origin != experiment::Origin::recipe)
+        names.insert(fmt::format("{}.{}", base::shown(table), base::shown(key)));
+    }
+  if (experiment::known_data(e.data.name).samples == 0 && s.length.samples == 0)
+    names.insert("data");
+  return names;
+}
+
+/// The record has the options of an overlap under the method's name, and those of a compression
+/// under its own.
+std::vector<store::Setting> recorded_settings(const Experiment& e, const Collected& collected) {
+  std::vector<store::Setting> rows;
+  const auto add = [&](const experiment::Choice& table) {
+    for (const auto& [key, entry] : table.settings.entries())
+      rows.push_back({.key = table.name.empty() ? key : table.name + "." + key,
+                      .value = base::written(entry.value),
+                      .origin = entry.given ? "given" : "default"});
+  };
+  add({"", e.top});
+  add(e.strategy);
+  std::set<std::string> left_out{"model", "data"};
+  if (methods::method(e.strategy.name).offers("compression"))
+    for (const base::Option& option : methods::compression_addon().options)
+      left_out.insert(fmt::format("{}.{}", e.strategy.name, option.name));
+  std::erase_if(rows, [&](const store::Setting& row) { return left_out.contains(row.key); });
+  add(collected.choice("compression"));
+  add(collected.choice("optimizer"));
+  return rows;
+}
+
+}  // namespace
+
+Inputs::Inputs(const Request& request) : request_(request) {
+  const std::string& path = request.experiment.path;
+  Collected collected = collect(path.empty() ? Given() : experiment::read_wishes(path),
+                                request.experiment, vocabulary());
+  for (const auto& [table, keys] : collected.tables())
+    for (const auto& [key, said] : keys) given_.push_back({table, key, said.value, said.place});
+  machine_ = read_machine(file_of_machine(request.machine));
+  collected.add_recipe();
+  costs_ = request.profile
+               ? ModelCosts{.profile = read_profile(*request.profile),
+                            .settings = {{"rehearsal.profile", *request.profile, "rehearsal"}}}
+               : costs_of(collected.choice("model"), collected.choice("data"));
+  if (profile().pytorch || path.empty()) suggest_from_profile();
+}
+
+/// A PyTorch model is trained as it was measured, and with AdamW, unless the experiment says
+/// otherwise.
+void Inputs::suggest_from_profile() {
+  const auto lacks = [&](std::string_view key) {
+    return std::ranges::none_of(
+        given_, [&](const auto& one) { return one.table.empty() && one.key == key; });
+  };
+  const auto suggest = [&](const std::string& key, const base::Value& value) {
+    if (lacks(key)) given_.push_back({"", key, value, "the profile"});
+  };
+  suggest("model", profile().name);
+  if (profile().pytorch && lacks("recipe")) suggest("optimizer", std::string("adamw"));
+  const auto& measured = profile().measured;
+  if (!measured) return;
+  if (measured->precision == "tf32")
+    suggest("tf32", true);
+  else
+    suggest("precision", measured->precision);
+  if (lacks("global_batch_size")) suggest("local_batch_size", measured->batch_sizes.back());
+}
+
+/// It is 0 if nobody said it, and the data set would have to be read. The default data set belongs
+/// only to an experiment file for one of our models.
+std::int64_t Inputs::samples_of_epoch(const Experiment& e) const {
+  if (request_.samples > 0) return experiment::part_of(request_.samples, e.data_fraction);
+  if ((profile().pytorch || request_.experiment.path.empty()) && !e.top.entries().at("data").given)
+    return 0;
+  const std::int64_t known = known_data(e.data).samples;
+  return double(known) * e.data_fraction < 1 ? 0 : experiment::part_of(known, e.data_fraction);
+}
+
+Plan Inputs::plan_of(const Simulation& s, std::int64_t timed_batch) const {
+  const Experiment& e = s.experiment;
+  layout::Layout one_weight;
+  one_weight.parameters.push_back({.name = "w", .shape = {1, 1}, .range = {0, 1}});
+  const auto batch = double(e.local_batch_size);
+  const base::Seconds scale(batch / double(timed_batch));
+  Plan plan{.layers = layer_times(profile(), machine_, s.format, e.local_batch_size),
+            .layout = layout_of(profile()),
+            .element = e.precision == "float64" ? base::Element::float64 : base::Element::float32,
+            .memory_bytes_per_second = machine_.device.memory_bytes_per_second.value_or(1),
+            .state_vectors = optimizer_elements(e.optimizer, one_weight),
+            .momentum = optimize::momentum(e.optimizer.settings),
+            .clips = e.clip_norm.has_value(),
+            .learning_rate = e.learning_rate,
+            .local_batch_size = e.local_batch_size,
+            .ranks_that_train = training_ranks(e),
+            .samples = experiment::part_of(request_.samples, e.data_fraction),
+            .seed = e.seed,
+            .load = request_.load_seconds ? *request_.load_seconds * scale
+                                          : batch * loading_time(e, s.rehearsal),
+            .prefetch = request_.prefetch,
+            .overheads = overheads_of(e, machine_, profile())};
+  if (e.global_batch_size % plan.ranks_that_train != 0)
+    plan.global_batch_size = e.global_batch_size;
+  if (request_.pass_seconds) stretch(plan.layers, *request_.pass_seconds * scale);
+  return plan;
+}
+
+Simulation Inputs::simulation(const Given& given, std::optional<std::int64_t> timed_batch) const {
+  Collected collected = experiment::collect(given, {}, vocabulary());
+  collected.add_recipe();
+  // `--steps` is not about the run, but about how much of it is simulated.
+  std::optional<std::int64_t> steps_of_run;
+  if (collected.table("").contains("steps"))
+    steps_of_run = std::get<std::int64_t>(collected.table("").at("steps").value);
+  if (request_.steps) collected.add_option("steps", *request_.steps);
+  Simulation s{resolve(collected, {.records = store::records_folder("").string(),
+                                   .ranks_per_node = machine_.devices})};
+  const Experiment& e = s.experiment;
+  Rehearsal& r = s.rehearsal;
+  r = {.ranks = e.ranks,
+       .ranks_per_node = e.ranks_per_node.value_or(machine_.devices),
+       .strategy = e.strategy.name,
+       .options = e.strategy.settings,
+       .sum = simulated_sum(e.sum),
+       .expand = request_.expand,
+       .machine = machine_,
+       .plan = {}};
+  s.format = format_of(e, machine_, profile());
+  s.length = {e.epochs, samples_of_epoch(e), steps_of_run, e.evaluate_training_set};
+  s.course = {.epochs = e.epochs,
+              .learning_rate = Rates(e),
+              .steps = steps_of(s.length, double(e.global_batch_size)).value_or(0)};
+  r.plan = plan_of(s, timed_batch.value_or(e.local_batch_size));
+  r.plan.slow = slow_of(collected, r.ranks);
+  r.plan.steps = e.steps.value_or(usual_steps(r, s.course));
+  s.settings = costs_.settings;
+  std::ranges::move(recorded_settings(e, collected), std::back_inserter(s.settings));
+  s.times = request_.pass_seconds ? "The time of a pass was given." : source_of_times(s, profile());
+  s.caveat = costs_.caveat;
+  s.remarks = costs_.remarks;
+  if (const auto names = ignored(s, collected); !names.empty())
+    s.remarks.push_back(fmt::format("a simulation ignores {}", fmt::join(names, ", ")));
+  if (asks_for_tf32(e, machine_) && s.format != "tf32")
+    s.remarks.emplace_back("the machine has no flops_per_second for tf32, so float32's is used");
+  return s;
+}
+
+}  // namespace parajoule::simulate
