@@ -1,7 +1,7 @@
 # What a run will take, and which one to choose, by a few small runs.
 part(plan SEQUENTIAL
   FILES answer.cpp answer_json.cpp cells.cpp choices.cpp column_title.cpp curve.cpp gather.cpp
-    kept.cpp known.cpp model.cpp options.cpp pilot.cpp pilot_table.cpp pooled.cpp predictions.cpp rehearsed.cpp
+    kept.cpp known.cpp model.cpp options.cpp pilot.cpp pilot_table.cpp predictions.cpp rehearsed.cpp
     request.cpp tariff.cpp tariff_table.cpp time_zone.cpp validation.cpp words.cpp program_run.cpp
   USES metrics base energy experiment measure report summary store tables terminal
   TESTS answer_test.cpp choices_test.cpp curve_test.cpp gather_test.cpp kept_test.cpp model_test.cpp pilot_test.cpp

@@ -48,4 +48,7 @@ struct NoModel {
 /// As if all ranks were through with a sum at the same time, which they are with `ring`.
 std::variant<Bounds, NoModel> bounds_of(const Rehearsal& rehearsal);
 
+/// The lines of `simulate --why`: by this model, or what was simulated where it does not hold.
+std::string why_text(const Rehearsal& rehearsal, const Outcome& outcome);
+
 }  // namespace parajoule::simulate

@@ -1,4 +1,3 @@
-#include "analysis/simulate/why.h"
 
 #include <algorithm>
 #include <cmath>

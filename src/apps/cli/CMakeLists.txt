@@ -21,9 +21,8 @@ part(cli_sweep FILES sweep_placement.cpp sweep_study.cpp USES cli)
 
 # bin/parajoule: neither torch nor MPI.
 add_executable(parajoule data.cpp doctor.cpp forecast.cpp import.cpp machine.cpp main.cpp measure.cpp
-  models.cpp plan.cpp plan_pilots.cpp rehearse.cpp report.cpp
-  sensors.cpp serve.cpp sweep.cpp trace.cpp train.cpp inference.cpp pipelines.cpp
-  simulate_best.cpp)
+  models.cpp plan.cpp rehearse.cpp report.cpp
+  sensors.cpp serve.cpp sweep.cpp trace.cpp train.cpp inference.cpp pipelines.cpp)
 target_link_libraries(parajoule cli cli_sweep schedule simulate best)
 usual_headers(parajoule)
 light(parajoule)

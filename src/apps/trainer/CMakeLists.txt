@@ -16,7 +16,7 @@ if(PARAJOULE_TRAIN)
     part(trainer_with_mpi FILES with_mpi.cpp USES comm_mpi)
     set(world trainer_with_mpi)
   endif()
-  add_executable(parajoule-train as_rank.cpp check.cpp cores.cpp data_sets.cpp examine.cpp forecast_page.cpp forecast_run.cpp
+  add_executable(parajoule-train as_rank.cpp check.cpp data_sets.cpp examine.cpp forecast_run.cpp
     gpu_facts.cpp identity.cpp machine_rank.cpp parts.cpp rank.cpp shown.cpp trace_rank.cpp trainer.cpp weather_files.cpp
     inference_run.cpp measured_profile.cpp)
   target_link_libraries(parajoule-train cli data regions nn simulate train trainer trainer_contact

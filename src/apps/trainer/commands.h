@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "apps/cli/other_meters.h"
 #include "apps/cli/tracing.h"
 #include "apps/trainer/rank.h"
 #include "runs/experiment/read.h"
@@ -77,5 +78,30 @@ std::string model_profile(const ProfileWords& words);
 
 /// One rank of `parajoule trace --world mpi`; gives the status to end with.
 int trace_rank(const cli::TraceWords& words);
+
+struct TimingWords {
+  std::int64_t batch_size = 32;  ///< the largest
+  std::string precision = "float32";
+  std::optional<int> threads;
+  std::optional<int> ranks;
+  std::vector<std::string> again;  ///< the command line, with which the ranks are started
+};
+
+/// The first rank prints the profile. Throws base::Error for a wrong model or precision, and if
+/// cores or memory do not suffice.
+void print_measured_profile(const ProfileWords& model, const TimingWords& words);
+
+/// What the command line of `parajoule machine` says.
+struct MachineWords {
+  std::optional<double> seconds = {};   ///< to measure for; none: it is another command
+  std::string write = {};               ///< a file
+  std::optional<int> ranks = {};        ///< on a node
+  std::vector<double> network = {};     ///< GB/s and seconds
+  std::string transport = "auto";       ///< as in an experiment
+  std::vector<std::string> again = {};  ///< the program with all its words
+};
+
+/// Measures the machine: as one of several ranks, or by starting them. Gives the exit status.
+int measure_machine(const MachineWords& words, const cli::OtherMeters& meters);
 
 }  // namespace parajoule::trainer

@@ -1,5 +1,3 @@
-#include "apps/trainer/machine_rank.h"
-
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -17,6 +15,7 @@
 
 #include "analysis/simulate/rounds.h"
 #include "apps/trainer/as_rank.h"
+#include "apps/trainer/commands.h"
 #include "apps/trainer/measured_machine.h"
 #include "apps/trainer/meeting.h"
 #include "base/error.h"

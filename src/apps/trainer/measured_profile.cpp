@@ -1,5 +1,3 @@
-#include "apps/trainer/measured_profile.h"
-
 #include <algorithm>
 #include <iostream>
 
@@ -7,6 +5,7 @@
 
 #include "analysis/simulate/profile_file.h"
 #include "apps/trainer/as_rank.h"
+#include "apps/trainer/commands.h"
 #include "apps/trainer/shown.h"
 #include "base/environment.h"
 #include "base/error.h"

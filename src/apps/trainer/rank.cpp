@@ -5,6 +5,7 @@
 #include <csignal>
 #include <exception>
 #include <iostream>
+#include <string>
 #include <thread>
 #include <utility>
 
@@ -15,7 +16,6 @@
 #include "analysis/summary/told.h"
 #include "apps/trainer/as_rank.h"
 #include "apps/trainer/contact.h"
-#include "apps/trainer/cores.h"
 #include "apps/trainer/meeting.h"
 #include "apps/trainer/over_mpi.h"
 #include "apps/trainer/parts.h"
@@ -24,8 +24,11 @@
 #include "base/plain_file.h"
 #include "metering/meter/machine.h"
 #include "parallel/comm/collectives/sums.h"
+#include "parallel/comm/communicator.h"
 #include "parallel/comm/rendezvous/cluster.h"
 #include "parallel/comm/solo.h"
+#include "runs/experiment/experiment.h"
+#include "runs/experiment/read.h"
 #include "runs/launch/difference.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/notes.h"
@@ -36,6 +39,34 @@
 
 namespace parajoule::trainer {
 namespace {
+
+/// The first rank on which it holds prints the line.
+void say_once(comm::Communicator& world, bool holds, const std::string& line) {
+  if (int(world.minimum(holds ? world.rank() : world.size())) == world.rank())
+    std::cerr << line + "\n" << std::flush;
+}
+
+/// Collective. Sets `threads`, unless it was given, and starts that many. Only now is it known who
+/// else computes on the same cores: MPI itself may have bound this rank. Says so if `threads` is
+/// too high, or if servers have no cores of their own.
+void choose_threads(comm::Communicator& world, experiment::Experiment& experiment) {
+  const int cores = meter::usable_cores();
+  const int servers = experiment::servers_without_cores(experiment);
+  const bool guest = world.rank() >= world.size() - servers;
+  const int sharing = ranks_on_own_cores(world, guest ? Counts::no : Counts::yes);
+  const bool enough = experiment::share_cores(experiment, cores, std::max(1, sharing));
+  nn::use_threads(experiment.threads);
+  nn::keep_memory();
+  say_once(world, !enough,
+           fmt::format("rank {}: threads = {} is more than its cores (cores: {}, ranks that share "
+                       "them: {}); give it more cores with srun --cpus-per-task or mpirun --map-by "
+                       "slot:PE=, or lower `threads`",
+                       world.rank(), experiment.threads, cores, sharing));
+  say_once(world, guest && sharing > 0,
+           fmt::format("parajoule: {} the cores of the ranks that train; set `threads` to give "
+                       "each rank its own share",
+                       servers == 1 ? "the server shares" : "the servers share"));
+}
 
 base::Error busy(const std::filesystem::path& folder) {
   return {base::Fault::environment,

@@ -14,8 +14,6 @@
 #include "apps/cli/other_meters.h"
 #include "apps/trainer/commands.h"
 #include "apps/trainer/data_sets.h"
-#include "apps/trainer/machine_rank.h"
-#include "apps/trainer/measured_profile.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/rank.h"
 #include "base/text.h"

@@ -16,8 +16,8 @@ fuzz(checkpoint FILE ../testing/checkpoint_fuzz.cpp USES train_state)
 if(PARAJOULE_TRAIN)
   part(train
     FILES batches.cpp beginning.cpp epoch_end.cpp evaluation.cpp forecasting.cpp found.cpp job.cpp learnt.cpp checkpoint_content.cpp steps.cpp task_of.cpp timed.cpp train.cpp worker.cpp
-      batch_tensors.cpp generation.cpp device_choice.cpp gpu.cpp gpu_clock.cpp gpu_uploads.cpp
-      inference.cpp model_blocks.cpp rescue.cpp speeds.cpp memory_need.cpp streamed_net.cpp pass_times.cpp convolutions.cpp
+      batch_tensors.cpp generation.cpp device_choice.cpp gpu.cpp
+      inference.cpp model_blocks.cpp rescue.cpp speeds.cpp memory_need.cpp pass_times.cpp convolutions.cpp
     USES base layout optimize nn data weather comm comm_gpu energy meter store methods experiment train_state TORCH
     TESTS batches_test.cpp methods_test.cpp resume_test.cpp shares_test.cpp speeds_test.cpp split_test.cpp target_test.cpp train_test.cpp weather_test.cpp
       stored_split_test.cpp pass_times_test.cpp convolutions_test.cpp

@@ -1,5 +1,3 @@
-#include "training/train/epoch_end.h"
-
 #include <algorithm>
 #include <iterator>
 
@@ -9,6 +7,7 @@
 #include "training/train/agreement.h"
 #include "training/train/found.h"
 #include "training/train/learnt.h"
+#include "training/train/training.h"
 
 namespace parajoule::train {
 namespace {

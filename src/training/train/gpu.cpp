@@ -1,16 +1,123 @@
+#include <algorithm>
+#include <array>
+#include <deque>
+#include <exception>
+#include <optional>
+
 #include <fmt/format.h>
 
 #include <torch/torch.h>
 
+#include "parallel/comm/gpu/cuda.h"
 #include "parallel/comm/gpu/nccl.h"
 #include "training/nn/cuda_backend.h"
 #include "training/nn/device_operations.h"
+#include "training/train/batch_tensors.h"
 #include "training/train/device.h"
-#include "training/train/gpu_clock.h"
-#include "training/train/gpu_uploads.h"
+#include "training/train/phases.h"
 
 namespace parajoule::train {
 namespace {
+
+class GpuClock {
+ public:
+  /// Marks the compute stream. Phases end in destructors, so only `passed` throws a failure.
+  void mark(Phases::Reached reached) noexcept;
+  /// How many marks the GPU has passed and `deliver` has not had yet.
+  std::size_t passed() const;
+  void deliver(std::size_t marks);
+
+ private:
+  struct Mark {
+    comm::cuda::Event event;
+    base::Seconds time;  ///< when it was set; once delivered, when it was passed
+    Phases::Reached reached;
+  };
+
+  std::deque<Mark> marks_;
+  std::optional<Mark> last_;
+  std::exception_ptr failure_;
+};
+
+void GpuClock::mark(Phases::Reached reached) noexcept {
+  using comm::cuda::Event;
+  try {
+    const base::Seconds now = monotonic_now();
+    marks_.push_back(
+        {Event(comm::cuda::Stream::compute(), Event::Kind::timed), now, std::move(reached)});
+  } catch (...) {
+    failure_ = std::current_exception();
+  }
+}
+
+std::size_t GpuClock::passed() const {
+  if (failure_) std::rethrow_exception(failure_);
+  const auto pending = [](const Mark& mark) { return !mark.event.passed(); };
+  return std::size_t(std::ranges::find_if(marks_, pending) - marks_.begin());
+}
+
+/// A mark was passed after it was set and before now, which keeps the two clocks from drifting.
+void GpuClock::deliver(std::size_t marks) {
+  for (; marks > 0; --marks) {
+    Mark mark = std::move(marks_.front());
+    marks_.pop_front();
+    if (last_)
+      mark.time =
+          std::clamp(last_->time + mark.event.since(last_->event), mark.time, monotonic_now());
+    mark.reached(mark.time);
+    last_ = std::move(mark);
+  }
+}
+
+/// Two slots take turns: one is filled on a stream of its own while the GPU computes on the other.
+/// A host that is more than three batches ahead of the GPU waits here.
+class GpuUploads {
+ public:
+  /// The host's memory is free on return. Work on the result must be started before the next call.
+  BatchTensors upload(const BatchTensors& batch);
+
+ private:
+  struct Slot {
+    at::Tensor pinned, device;  ///< bytes
+    std::optional<comm::cuda::Event> uploaded, used;
+  };
+
+  comm::cuda::Stream stream_ = comm::cuda::Stream::create();
+  std::array<Slot, 2> slots_;
+  std::size_t turn_ = 0;  ///< the slot of the last batch
+};
+
+BatchTensors GpuUploads::upload(const BatchTensors& batch) {
+  const auto compute = comm::cuda::Stream::compute();
+  slots_[turn_].used.emplace(compute);
+  turn_ = 1 - turn_;
+  Slot& slot = slots_[turn_];
+  if (slot.uploaded) slot.uploaded->wait();
+
+  constexpr std::size_t alignment = 512;
+  const std::size_t targets = (batch.inputs.nbytes() / alignment + 1) * alignment;
+  const std::size_t bytes = targets + batch.targets.nbytes();
+  if (!slot.used || !slot.device.defined() || slot.device.nbytes() < bytes) {
+    slot.device.reset();
+    slot.pinned = at::empty(std::int64_t(bytes), at::dtype(at::kByte).pinned_memory(true));
+    slot.device = at::empty(std::int64_t(bytes), at::dtype(at::kByte).device(at::kCUDA));
+    slot.used.emplace(compute);  // libtorch hands out memory that earlier kernels still use
+  }
+  const auto staged = [&](const at::Tensor& values, std::size_t offset) {
+    const auto place_in = [&](const at::Tensor& memory) {
+      return memory.narrow(0, std::int64_t(offset), std::int64_t(values.nbytes()))
+          .view(values.scalar_type())
+          .as_strided(values.sizes(), values.strides());
+    };
+    place_in(slot.pinned).copy_(values);
+    return place_in(slot.device);
+  };
+  BatchTensors result{staged(batch.inputs, 0), staged(batch.targets, targets)};
+  slot.used->block(stream_);
+  stream_.upload(slot.device.data_ptr(), slot.pinned.data_ptr(), bytes);
+  slot.uploaded.emplace(stream_).block(compute);
+  return result;
+}
 
 class Gpu final : public Device {
  public:

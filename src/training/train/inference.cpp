@@ -7,13 +7,16 @@
 #include <numeric>
 #include <span>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
 #include <torch/torch.h>
 
+#include "base/archive.h"
 #include "base/error.h"
 #include "base/settings.h"
+#include "parallel/comm/communicator.h"
 #include "parallel/comm/solo.h"
 #include "runs/experiment/collected.h"
 #include "training/data/appearance.h"
@@ -23,6 +26,7 @@
 #include "training/data/order.h"
 #include "training/nn/archived.h"
 #include "training/nn/catalog.h"
+#include "training/nn/chain.h"
 #include "training/nn/precision.h"
 #include "training/nn/replica.h"
 #include "training/train/convolutions.h"
@@ -30,13 +34,66 @@
 #include "training/train/found.h"
 #include "training/train/job.h"
 #include "training/train/learnt.h"
-#include "training/train/streamed_net.h"
 #include "training/train/task_of.h"
 #include "training/train/weights.h"
 #include "training/train/worker.h"
 
 namespace parajoule::train {
 namespace {
+
+/// Each pass reads the weights anew, block by block into the same memory. Only tied blocks stay.
+class StreamedNet {
+ public:
+  /// `net` and `memory` outlive it. Throws as `nn::load`.
+  StreamedNet(nn::Net& net, const base::Archive& values, base::Element element,
+              comm::Communicator& memory);
+
+  /// Gradients must be switched off.
+  at::Tensor forward(const at::Tensor& inputs);
+
+ private:
+  void read(std::size_t block);
+
+  nn::Net& net_;
+  layout::Layout layout_;
+  nn::Chain chain_;
+  base::Archive::Entry weights_;
+  std::vector<base::Vector> blocks_;
+};
+
+StreamedNet::StreamedNet(nn::Net& net, const base::Archive& values, base::Element element,
+                         comm::Communicator& memory)
+    : net_(net),
+      layout_(nn::layout_of(net)),
+      chain_(net, layout_),
+      weights_(nn::flat_weights(values, layout_, net.order(), element)) {
+  nn::bind_buffers(net, memory.allocate(element, layout_.buffer_count()));
+  nn::load_buffers(net, values);
+  std::size_t largest = 0;
+  for (const layout::Block& block : layout_.blocks)
+    if (!block.tied) largest = std::max(largest, block.range.size());
+  const base::Vector common = memory.allocate(element, largest);
+  for (const layout::Block& block : layout_.blocks) {
+    const std::size_t index = blocks_.size(), count = block.range.size();
+    blocks_.push_back(block.tied ? memory.allocate(element, count) : common[{0, count}]);
+    chain_.bind(int(index), blocks_.back(), {});
+    if (block.tied) read(index);
+  }
+}
+
+void StreamedNet::read(std::size_t block) {
+  weights_.read(layout_.blocks[block].range.begin * base::bytes_of(weights_.element),
+                {static_cast<std::byte*>(blocks_[block].data()), blocks_[block].bytes()});
+}
+
+at::Tensor StreamedNet::forward(const at::Tensor& inputs) {
+  at::Tensor x = net_.prepared(inputs);
+  for (std::size_t block = 0; block < blocks_.size(); ++block) {
+    if (!layout_.blocks[block].tied) read(block);
+    x = chain_.forward(int(block), x);
+  }
+  return x;
+}
 
 bool classifies(const experiment::Experiment& experiment) {
   return nn::model(experiment.model.name).usual.output == nn::Output::classes;

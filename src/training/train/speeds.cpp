@@ -1,5 +1,3 @@
-#include "training/train/speeds.h"
-
 #include <algorithm>
 #include <span>
 #include <utility>
@@ -10,6 +8,7 @@
 
 #include "parallel/methods/own_pace.h"
 #include "training/nn/archived.h"
+#include "training/train/training.h"
 
 namespace parajoule::train {
 namespace {

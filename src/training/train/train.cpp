@@ -9,10 +9,9 @@
 #include "parallel/comm/everyone.h"
 #include "training/train/convolutions.h"
 #include "training/train/device_choice.h"
-#include "training/train/epoch_end.h"
-#include "training/train/speeds.h"
 #include "training/train/steps.h"
 #include "training/train/task_of.h"
+#include "training/train/training.h"
 
 namespace parajoule::train {
 namespace {
