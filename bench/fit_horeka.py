@@ -66,7 +66,7 @@ def main() -> None:
                key=lambda rate: math.hypot(*fit_start(runs, rate)[1]))
     start, times = fit_start(runs, rate)
     host, compute, energies = fit_powers(runs, rate, start)
-    print(f"float32 = {rate / 1e12:.1f}e12\nstart_seconds = {start:.2f}\n"
+    print(f"tf32 = {rate / 1e12:.1f}e12\nstart_seconds = {start:.2f}\n"
           f"compute_watts = {compute:.0f}\nhost_watts = {host:.0f}")
     for run, time, energy in zip(runs, times, energies, strict=True):
         print(f"{run.gpus} GPUs, batch {run.batch:3}, {run.steps:6} steps: "

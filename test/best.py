@@ -7,6 +7,8 @@
 import contextlib
 import json
 import pathlib
+import re
+import shutil
 import sqlite3
 import subprocess
 import sys
@@ -156,11 +158,25 @@ class Rankings(Simulations):
         for method in ("bsp", "pipelined_backpropagation"):
             self.assertEqual(self.best("--set=global_batch_size=30", f"--set=method={method}"), found)
 
-    def test_built_in_profiles_are_for_default_options_and_evaluate_within_memory(self):
-        words = ["simulate", "e.toml", "--machine=rtx4090-1gbit", "--best", "--write=1"]
-        self.write("e.toml", "model = 'vgg16'")
-        self.assertLess(tomllib.loads(self.program(*words))["evaluation_batch_size"], 500)
-        self.assertIn("its own profile", self.program(*words, "--set=vgg16.width=8", status=2))
+    def test_the_default_evaluation_stays_within_memory(self):
+        self.write("e.toml", "model = 'vgg16'\ndata = 'images'")
+        written = self.program("simulate", "e.toml", "--machine=rtx4090-1gbit", "--best", "--write=1")
+        self.assertLess(tomllib.loads(written)["evaluation_batch_size"], 500)
+
+    def test_the_first_line_says_if_the_costs_are_not_those_of_the_experiment(self):
+        (self.folder / "bin").mkdir()
+        alone = shutil.copy(PROGRAM, self.folder / "bin")  # without the trainer, which counts layers
+        (self.folder / "models").symlink_to(pathlib.Path(__file__).resolve().parents[1] / "models")
+        for experiment, command in [
+                ("model = 'resnet50'", "resnet50 --profile --input 1x28x28 --classes 10 >"),
+                ("model = 'mlp'\nmlp.hidden = [8]", "mlp --profile --set 'hidden=[8]' >"),
+                ("model = 'mlp'\ndata = 'idx'", "mlp --profile --input CxHxW --classes N >")]:
+            self.write("e.toml", experiment)
+            for flags in (["--no-record"], ["--best"], ["--best", "--json"]):
+                said = subprocess.run([alone, "simulate", "e.toml", "--machine=m.toml", *flags],
+                                      cwd=self.folder, capture_output=True, text=True, check=True).stdout
+                first = json.loads(said)["answer"] if "--json" in flags else said.splitlines()[0]
+                self.assertRegex(first, "^The costs are those of .*`parajoule models " + re.escape(command))
 
     def test_batch_sizes_must_agree_under_the_given_method(self):
         self.write("e.toml", "ranks = 4\nglobal_batch_size = 12\nlocal_batch_size = 4\n")
@@ -217,6 +233,25 @@ class Times(Simulations):
 
 
 class Training(Simulations):
+    def test_the_options_and_the_input_of_the_model_are_simulated(self):
+        self.write("e.toml", "model = 'resnet50'\ndata = 'fashion_mnist'\nresnet50.width = 24")
+        self.write("p.toml", self.program("models", "resnet50", "--profile", "--set=width=24", "--input=1x28x28", "--classes=10"))
+        self.assertEqual(json.loads(self.program("simulate", "e.toml", "--machine=m.toml", "--best", "--json")), self.best())
+
+    def test_training_announces_the_memory_that_is_simulated(self):
+        self.write("e.toml", """model = "mlp"
+            method = "local_sgd"
+            optimizer = "adamw"
+            ranks = 2
+            steps = 1
+            local_batch_size = 1
+            evaluation_batch_size = 1
+            data_fraction = 0.001""")
+        said = subprocess.run([PROGRAM, "train", "e.toml"], cwd=self.folder, capture_output=True, text=True, check=True)
+        announced, = re.findall(r"needs about (\S+) MB", said.stderr)
+        simulated, = re.findall(r"about (\S+) MB per device", self.program("simulate", "e.toml", "--machine=m.toml"))
+        self.assertAlmostEqual(float(simulated), float(announced) + 300, delta=0.2)
+
     def test_a_written_plan_keeps_the_experiment_and_trains(self):
         self.machine(network=1e5)
         self.write("p.toml", self.program("models", "mlp", "--profile", "--set=hidden=[64,8,512]"))

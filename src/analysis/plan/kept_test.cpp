@@ -52,6 +52,32 @@ TEST(Validation, HoldsRunsAgainstTheirPredictions) {
               HasSubstr("1 of 2 intervals of time hold, and 1 of 2 of energy"));
 }
 
+TEST(Validation, LeavesOutRunsWhoseWorkTheCommandLineChanged) {
+  const std::map<std::string, std::string> settings = {{"prediction", plan::written(prediction)},
+                                                       {"compression", "powersgd"},
+                                                       {"powersgd.rank", "2"},
+                                                       {"optimizer", "adamw"},
+                                                       {"overlap", "layer"},
+                                                       {"sum", "ring"},
+                                                       {"loader_threads", "2"},
+                                                       {"data", "images"},
+                                                       {"images.size", "64"},
+                                                       {"images.folder", "here"},
+                                                       {"seed", "1"},
+                                                       {"learning_rate", "1"},
+                                                       {"records", "there"}};
+  const auto is_scored = [&](const std::string& key) {
+    const store::TemporaryFolder folder;
+    MadeUpRun{.settings = settings, .overridden = key}.write(folder.path());
+    return !plan::validate({folder.path()}).runs.empty();
+  };
+  for (const char* key : {"compression", "powersgd.rank", "optimizer", "overlap", "sum",
+                          "loader_threads", "images.size"})
+    EXPECT_FALSE(is_scored(key)) << key;
+  for (const char* key : {"images.folder", "seed", "learning_rate", "records"})
+    EXPECT_TRUE(is_scored(key)) << key;
+}
+
 TEST(Validation, PutsTheStartsOfATrainingTogether) {
   const store::TemporaryFolder folder;
   const std::string told = plan::written(prediction);

@@ -131,6 +131,15 @@ TEST(Predictions, OfAModelWithOptionsNeedItsProfile) {
   EXPECT_NEAR(input_of(folder).predictions.steps[0].simulated, 1.6, 1e-9);
 }
 
+TEST(Predictions, OfACountedModelNeedTheSameOptions) {
+  const store::TemporaryFolder folder;
+  MadeUpRun{.settings = {{"model", "mlp"}, {"mlp.hidden", "[8]"}}}.write(folder.path());
+  rehearse(folder.path(), 4, 1.5, {{"model", "mlp"}, {"mlp.hidden", "[16]"}});
+  EXPECT_THAT(input_of(folder).predictions.steps, IsEmpty());
+  rehearse(folder.path(), 4, 1.6, {{"model", "mlp"}, {"mlp.hidden", "[8]"}});
+  EXPECT_EQ(input_of(folder).predictions.steps.size(), 1);
+}
+
 TEST(Predictions, OfRehearsalsThatDifferAreNone) {
   const store::TemporaryFolder folder;
   MadeUpRun{}.write(folder.path());

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <array>
+#include <numeric>
 
 #include <gtest/gtest.h>
 
@@ -90,12 +91,15 @@ TEST(SimulatedBlocks, ZeroFetchesTheNextBlockDuringAPass) {
 TEST(SimulatedBlocks, HoldTheShardAndTheBuffers) {
   constexpr double p = 3104, two_blocks = 2048 + 512;
   const auto bytes = [](std::int64_t stage) {
-    return simulated("zero", "stage", stage, infinite).memory_bytes;
+    return simulated("zero", "stage", stage, infinite).peak_bytes;
   };
   EXPECT_EQ(bytes(1), 8 * p + 8 * p / 4);
   EXPECT_EQ(bytes(2), 4 * p + 16 * p / 4 + 4 * two_blocks);
   EXPECT_EQ(bytes(3), 16 * p / 4 + 8 * two_blocks);
-  EXPECT_EQ(simulated("hybrid", "groups", std::int64_t(1), infinite).memory_bytes, 16 * p / 4);
+  const double outputs = std::accumulate(widths.begin() + 1, widths.end(), 0.0);
+  EXPECT_EQ(simulated("hybrid", "groups", std::int64_t(1), infinite).peak_bytes,
+            16 * p / 4 + 4 * 3 * 4 * outputs)
+      << "three times the outputs of four samples";
 }
 
 TEST(SimulatedBlocks, ComeFromTheProfileFile) {

@@ -166,6 +166,7 @@ void expect_read_as_written(const Machine& machine) {
   EXPECT_EQ(read.cores, machine.cores);
   EXPECT_EQ(read.host, machine.host);
   EXPECT_EQ(read.loading, machine.loading);
+  EXPECT_EQ(read.loading_per_thread, machine.loading_per_thread);
   EXPECT_EQ(read.loader_start, machine.loader_start);
   expect_equal(read.node, machine.node);
   expect_equal(read.network, machine.network);
@@ -191,6 +192,7 @@ TEST(Machine, MaySayHowFastItLoads) {
   EXPECT_EQ(rates.loading, (decltype(rates.loading){{"images", 900}, {"weather", 0.5}}));
   EXPECT_EQ(rates.loader_start.count(), 0);
   expect_read_as_written(rates);
+  expect_read_as_written(with("samples_per_second_per_thread = {images = 320}"));
   const Machine start = with("start_seconds = 1.5");
   EXPECT_EQ(start.loader_start.count(), 1.5);
   expect_read_as_written(start);

@@ -165,11 +165,11 @@ TEST(Rehearsal, OfDasoIsMostlyItsCycle) {
   EXPECT_LT(run(rehearsal, course()).bytes_per_step, 0.9 * run(blocking, course()).bytes_per_step);
 }
 
-TEST(Rehearsal, KnowsWhatMemoryADeviceNeedsAtLeast) {
+TEST(Rehearsal, KnowsWhatMemoryADeviceNeeds) {
   Rehearsal rehearsal = small("synchronous");
-  rehearsal.plan.activation_bytes = 1e6;
+  rehearsal.plan.overheads = {.sample = {.kept = 31250}, .bytes_per_activation = 4};
   // Weights, gradients and the optimizer's one vector.
-  EXPECT_DOUBLE_EQ(run(rehearsal).memory_bytes, 3 * 8000 + 1e6);
+  EXPECT_DOUBLE_EQ(run(rehearsal).peak_bytes, 3 * 8000 + 1e6);
 }
 
 TEST(Rehearsal, CountsTheRanksThatTrain) {

@@ -32,7 +32,8 @@ struct MadeUpRun {
   store::State state = store::State::done;
   double delay = 0;  ///< seconds that the last step takes longer; at most `end`
   store::Kind kind = store::Kind::run;
-  int evaluate_every = 0;  ///< steps, instead of once in the middle
+  int evaluate_every = 0;       ///< steps, instead of once in the middle
+  std::string overridden = {};  ///< a setting that is from the command line
 
   static constexpr double begin = 10, evaluation = 8, end = 3;
   static constexpr int slow = 5;
@@ -55,7 +56,8 @@ struct MadeUpRun {
                                               {"settling_steps", "5"}};
     for (const auto& [key, value] : settings) all[key] = value;
     for (const auto& [key, value] : all)
-      record.add(store::Setting{.key = key, .value = value, .origin = "file"});
+      record.add(store::Setting{
+          .key = key, .value = value, .origin = key == overridden ? "command line" : "file"});
     for (int node = 0; node < nodes; ++node) add_node(record, node);
     add_steps(record);
     record.finish(state);

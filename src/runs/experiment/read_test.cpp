@@ -117,6 +117,14 @@ TEST(Experiment, NoOptionIsHiddenByThePublicNameOfAnother) {
         EXPECT_EQ(base::stored_name(option.name), option.name) << alternative.name;
 }
 
+TEST(Experiment, WordsFillTheirEnumerations) {
+  EXPECT_EQ(made("on_bad_sample = 'skip'").on_bad_sample, OnBadSample::skip);
+  EXPECT_EQ(made("on_bad_sample = 'replace'").on_bad_sample, OnBadSample::replace);
+  EXPECT_EQ(made("on_no_gradient = 'zero'").on_no_gradient, OnNoGradient::zero);
+  EXPECT_EQ(made("buffers = 'first'").buffers, Buffers::first);
+  EXPECT_EQ(made("checkpoint_every_minutes = 2").checkpoint_every, base::Seconds(120));
+}
+
 TEST(Experiment, AnEmptyFileIsAllDefaults) {
   const auto e = made("");
   EXPECT_EQ(e.model.name, "net");
