@@ -25,17 +25,6 @@ using SeriesOfNodes = std::map<int, std::vector<energy::Series>>;
 
 constexpr int least_steps = 5;
 
-std::optional<double> number_of(const std::map<std::string, std::string>& settings,
-                                const std::string& key) {
-  const auto found = settings.find(key);
-  if (found == settings.end()) return {};
-  const std::string& text = found->second;
-  double number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const bool whole = error == std::errc() && end == text.data() + text.size();
-  return whole ? std::optional(number) : std::nullopt;
-}
-
 /// Mean power of a node over some spans.
 Power power_in(const SeriesOfNodes& nodes, const std::vector<Span>& spans) {
   std::map<energy::Label, base::Joules> joules;
@@ -368,10 +357,24 @@ std::variant<Pilot, std::string> command_pilot(const store::Reader& record, Pilo
 
 }  // namespace
 
+experiment::Recorded settings_in(const store::Reader& record) {
+  experiment::Recorded settings;
+  for (const store::Setting& row : record.rows<store::Setting>()) settings[row.key] = row.value;
+  return settings;
+}
+
+std::optional<double> number_of(const experiment::Recorded& settings, const std::string& key) {
+  const auto found = settings.find(key);
+  if (found == settings.end()) return {};
+  const std::string& text = found->second;
+  double number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  const bool whole = error == std::errc() && end == text.data() + text.size();
+  return whole ? std::optional(number) : std::nullopt;
+}
+
 std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
-  Pilot pilot{.source = record.path().string()};
-  const auto settings = record.rows<store::Setting>();
-  for (const store::Setting& setting : settings) pilot.settings[setting.key] = setting.value;
+  Pilot pilot{.source = record.path().string(), .settings = settings_in(record)};
   pilot.machine = machine_of(record);
   if (record.run().kind == store::Kind::measure) return command_pilot(record, std::move(pilot));
   if (record.run().kind != store::Kind::run) return "is not of a run that was measured";
@@ -385,7 +388,7 @@ std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
   if (part.steps < least_steps) return too_few(part);
   if (auto why = place_ranks(record, part, pilot)) return *why;
 
-  pilot.method = method_of(settings);
+  pilot.method = method_of(record.rows<store::Setting>());
   pilot.batch = std::int64_t(number_of(pilot.settings, "local_batch_size").value_or(0));
   if (pilot.batch == 0) return "does not say its local batch size";
   const SeriesOfNodes series = measure::series_of(record);

@@ -12,6 +12,7 @@
 #include "analysis/plan/choices.h"
 #include "metering/energy/reading.h"
 #include "metering/store/reader.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::plan {
 
@@ -53,6 +54,11 @@ struct Pilot {
   bool counted = true;  ///< false: its samples are not known, and a step counts as a batch of 1
   std::optional<WholeRun> whole = {};  ///< none for a row of a table
 };
+
+experiment::Recorded settings_in(const store::Reader& record);
+
+/// The value of a setting, if it has one and that is a number.
+std::optional<double> number_of(const experiment::Recorded& settings, const std::string& key);
 
 /// What a record tells, or why it tells nothing. Its first steps are left out: `settling_steps`, or
 /// without those the first minute, but no more than a third. Throws Error{input} as `Reader`.

@@ -1,7 +1,6 @@
 // Which training a rehearsal was one of.
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <optional>
 #include <utility>
@@ -16,7 +15,7 @@
 namespace parajoule::plan {
 namespace {
 
-using Settings = std::map<std::string, std::string>;
+using Settings = experiment::Recorded;
 
 struct Rehearsal {
   std::string id;
@@ -28,22 +27,11 @@ struct Rehearsal {
     const auto found = settings.find(key);
     return found == settings.end() ? "" : found->second;
   }
-  double number(const std::string& key) const {
-    const std::string text = word(key);
-    double number = 0;
-    std::from_chars(text.data(), text.data() + text.size(), number);
-    return number;
-  }
+  double number(const std::string& key) const { return number_of(settings, key).value_or(0); }
 };
 
-Settings settings_of(const store::Reader& record) {
-  Settings settings;
-  for (const store::Setting& row : record.rows<store::Setting>()) settings[row.key] = row.value;
-  return settings;
-}
-
 Rehearsal rehearsal_in(const store::Reader& record) {
-  Rehearsal rehearsal{.id = record.run().id, .settings = settings_of(record), .device_kind = {}};
+  Rehearsal rehearsal{.id = record.run().id, .settings = settings_in(record), .device_kind = {}};
   for (const store::Source& source : record.rows<store::Source>())
     if (source.device == "devices") rehearsal.device_kind = source.device_kind;
   for (const store::Node& node : record.rows<store::Node>()) rehearsal.cores = node.cpus;
@@ -95,7 +83,7 @@ bool same_size(const Rehearsal& rehearsal, const Pilot& run) {
 
 /// None if no rehearsal was one of this training, or if they differ.
 std::optional<Rehearsed> rehearsed(const store::Reader& record, const std::vector<Rehearsal>& all) {
-  const Settings settings = settings_of(record);
+  const Settings settings = settings_in(record);
   std::vector<const Rehearsal*> alike;
   for (const Rehearsal& each : all)
     if (same_step(each.settings, settings) && same_machine(each, record) &&

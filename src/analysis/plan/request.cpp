@@ -1,7 +1,6 @@
 #include "analysis/plan/request.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <set>
 
@@ -9,20 +8,12 @@
 #include <fmt/ranges.h>
 
 #include "analysis/plan/interval.h"
+#include "analysis/plan/pilot.h"
 #include "analysis/plan/words.h"
 #include "base/error.h"
 
 namespace parajoule::plan {
 namespace {
-
-double number_in(const Planned& planned, const std::string& key, double otherwise) {
-  const auto found = planned.settings.find(key);
-  if (found == planned.settings.end()) return otherwise;
-  double number = otherwise;
-  const std::string& text = found->second;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
-}
 
 /// Over all epochs, or until the steps are over.
 double samples_of(const Planned& planned) {
@@ -30,9 +21,12 @@ double samples_of(const Planned& planned) {
     throw base::Error(base::Fault::usage,
                       "--samples is missing: how many samples the run trains on, over all epochs; "
                       "or give --steps");
-  const double all = double(planned.training_set) * number_in(planned, "epochs", 1);
-  const double steps = number_in(planned, "steps", 0);
-  return steps > 0 ? std::min(all, steps * number_in(planned, "global_batch_size", 1)) : all;
+  const double all =
+      double(planned.training_set) * number_of(planned.settings, "epochs").value_or(1);
+  const double steps = number_of(planned.settings, "steps").value_or(0);
+  return steps > 0
+             ? std::min(all, steps * number_of(planned.settings, "global_batch_size").value_or(1))
+             : all;
 }
 
 void require_positive(const char* option, const std::optional<double>& value) {
@@ -100,7 +94,8 @@ Wanted wanted_of(const Request& request, const Planned& planned) {
   if (planned.training_set > 0) {
     const double samples = request.samples ? *request.samples : samples_of(planned);
     wanted.evaluations = int(std::ceil(samples / double(planned.training_set)));
-    wanted.interims = {.every_steps = std::int64_t(number_in(planned, "evaluate_every_steps", 0)),
+    wanted.interims = {.every_steps = std::int64_t(
+                           number_of(planned.settings, "evaluate_every_steps").value_or(0)),
                        .epoch_samples = planned.training_set};
   }
   if (request.network) wanted.network = *request.network * 1e9;

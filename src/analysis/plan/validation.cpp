@@ -9,6 +9,7 @@
 #include "analysis/metrics/run_account.h"
 #include "analysis/plan/interval.h"
 #include "analysis/plan/kept.h"
+#include "analysis/plan/pilot.h"
 #include "analysis/summary/whole_training.h"
 #include "base/error.h"
 #include "base/public_names.h"
@@ -64,10 +65,8 @@ class Validator {
     if (record.standing() != store::Standing::done)
       return leave_out(record, "did not come to its end");
     if (program) return add_program(record, *prediction, work_in(*text));
-    const auto rows = record.rows<store::Setting>();
-    experiment::Recorded recorded;
-    for (const store::Setting& row : rows) recorded[row.key] = row.value;
-    for (const store::Setting& setting : rows)
+    const experiment::Recorded recorded = settings_in(record);
+    for (const store::Setting& setting : record.rows<store::Setting>())
       if (setting.origin == "command line" && experiment::changes_work(setting.key, recorded))
         return leave_out(record, base::public_name(setting.key) +
                                      " was set on the command line, after the prediction");
