@@ -1,8 +1,9 @@
 # part(comm FILES threads.cpp USES base TESTS threads_test.cpp): one folder, one library, one test
 # program. Files are listed, so a half-added one does not build silently. Tests find files they read
 # in the folder PARAJOULE_SOURCE of where/PARAJOULE_SOURCE.h.
-#   FAST          the files that compute. They are optimised in full, FILES a little, and tests not at
-#                 all. Under a sanitizer only these are optimised, a little
+#   FAST          the files that compute, for -O3. FILES get -O1, and tests -O0. Under a sanitizer these
+#                 get -O1, and all others -O0
+#   COLD          the files that only read options, start programs or print, for -Og
 #   TORCH         gives libtorch and its precompiled header
 #   LINKS         what is not ours
 #   SEQUENTIAL    nothing in the folder starts a thread, so the thread sanitizer could find nothing
@@ -12,19 +13,18 @@
 #                 times as long
 function(part name)
   cmake_parse_arguments(PARSE_ARGV 1 part "TORCH;SEQUENTIAL" "LONG"
-    "FILES;FAST;USES;LINKS;TESTS;NO_THREADS;RELEASE_TESTS")
+    "FILES;FAST;COLD;USES;LINKS;TESTS;NO_THREADS;RELEASE_TESTS")
   set(links ours ${part_USES} ${part_LINKS})
   if(part_TORCH)
     list(APPEND links torch_libraries)
   endif()
-  set(fast_objects "")
+  add_library(${name} STATIC ${part_FILES})
   if(part_FAST)
-    add_library(${name}_fast OBJECT ${part_FAST})
-    target_link_libraries(${name}_fast ${links})
-    usual_headers(${name}_fast fast_headers $<$<CONFIG:Release>:-O3> $<$<CONFIG:RelWithDebInfo>:-O1>)
-    set(fast_objects $<TARGET_OBJECTS:${name}_fast>)
+    part_objects(fast ${part_FAST})
   endif()
-  add_library(${name} STATIC ${part_FILES} ${fast_objects})
+  if(part_COLD)
+    part_objects(cold ${part_COLD})
+  endif()
   target_link_libraries(${name} PUBLIC ${links})
   if(part_FILES)
     part_headers(${name} "${part_TORCH}")
@@ -41,6 +41,14 @@ function(part name)
   if(part_RELEASE_TESTS AND PARAJOULE_TESTS AND NOT PARAJOULE_SANITIZE)
     part_tests(${name}_release_test ${part_RELEASE_TESTS})
   endif()
+endfunction()
+
+# part_objects(fast FILE...): those files of the part that have another level of optimisation.
+function(part_objects level)
+  add_library(${name}_${level} OBJECT ${ARGN})
+  target_link_libraries(${name}_${level} ${links})
+  usual_headers(${name}_${level} ${level})
+  target_sources(${name} PRIVATE $<TARGET_OBJECTS:${name}_${level}>)
 endfunction()
 
 # part_tests(PROGRAM FILE...): a test program of the part that is being declared.
@@ -111,7 +119,7 @@ endfunction()
 function(part_headers target torch)
   get_target_property(type ${target} TYPE)
   if(torch)
-    precompiled(${target} torch_header torch_libraries <torch/torch.h> ${usual_includes})
+    precompiled(${target} torch_header torch_libraries <training/nn/libtorch.h> ${usual_includes})
     if(NOT TARGET with_torch)
       add_custom_target(with_torch)
     endif()
@@ -141,16 +149,20 @@ set(usual_includes <algorithm> <charconv> <chrono> <cmath> <condition_variable> 
   <fstream> <functional> <iostream> <map> <memory> <mutex> <numeric> <optional> <random> <set> <span>
   <sstream> <string> <thread> <variant> <vector> <fmt/format.h> <fmt/ranges.h> <nlohmann/json.hpp>)
 
-# usual_headers(TARGET [NAME OPTION...]): a precompiled header fits only one level of optimisation, so
-# other OPTIONs need a header of another NAME.
+# usual_headers(TARGET [fast|cold]): sets the level of optimisation too, as each needs its own header.
 function(usual_headers target)
   set(header usual_headers)
-  if(ARGN)
-    list(POP_FRONT ARGN header)
+  set(optimisation "")
+  if("${ARGN}" STREQUAL fast)
+    set(header fast_headers)
+    set(optimisation $<$<CONFIG:Release>:-O3> $<$<CONFIG:RelWithDebInfo>:-O1>)
+  elseif("${ARGN}" STREQUAL cold AND CMAKE_BUILD_TYPE STREQUAL Release)
+    set(header cold_headers)
+    set(optimisation -Og)
   endif()
   precompiled(${target} ${header} "" ${usual_includes})
   foreach(user ${header} ${target})
-    target_compile_options(${user} PRIVATE ${ARGN} $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds>)
+    target_compile_options(${user} PRIVATE ${optimisation} $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds>)
   endforeach()
 endfunction()
 

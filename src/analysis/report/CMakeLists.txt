@@ -1,8 +1,12 @@
 part(report SEQUENTIAL
-  FILES advice.cpp answer.cpp bootstrap.cpp caveats.cpp chance.cpp findings.cpp comparison.cpp cost.cpp coverage.cpp decimal.cpp derived.cpp difference.cpp energy_curve.cpp energy_line.cpp gnuplot.cpp
-        hardware.cpp html.cpp inputs.cpp intensity.cpp json.cpp maps.cpp moments.cpp node_model.cpp onset.cpp page.cpp point.cpp predictions.cpp profile.cpp power_section.cpp published_section.cpp
-        ranks.cpp ranks_section.cpp regression.cpp relation.cpp runs_section.cpp scaling.cpp stages_section.cpp staleness_section.cpp study_csv.cpp study_page.cpp
-        target.cpp target_answer.cpp target_section.cpp tidy.cpp units.cpp uses.cpp uses_section.cpp whole_node.cpp words.cpp write_page.cpp
+  FILES bootstrap.cpp chance.cpp comparison.cpp coverage.cpp decimal.cpp derived.cpp difference.cpp
+    energy_curve.cpp energy_line.cpp gnuplot.cpp intensity.cpp maps.cpp moments.cpp node_model.cpp
+    onset.cpp point.cpp profile.cpp ranks.cpp regression.cpp relation.cpp scaling.cpp study_csv.cpp
+    target.cpp tidy.cpp whole_node.cpp
+  COLD advice.cpp answer.cpp caveats.cpp cost.cpp findings.cpp hardware.cpp html.cpp inputs.cpp json.cpp
+    page.cpp power_section.cpp predictions.cpp published_section.cpp ranks_section.cpp runs_section.cpp
+    stages_section.cpp staleness_section.cpp study_page.cpp target_answer.cpp target_section.cpp
+    units.cpp uses.cpp uses_section.cpp words.cpp write_page.cpp
   USES base store tables terminal
   TESTS answer_test.cpp bootstrap_test.cpp chance_test.cpp findings_test.cpp comparison_test.cpp decimal_test.cpp difference_test.cpp maps_test.cpp moments_test.cpp
         gnuplot_test.cpp html_test.cpp onset_test.cpp predictions_test.cpp profile_test.cpp published_section_test.cpp published_test.cpp regression_test.cpp strd_test.cpp

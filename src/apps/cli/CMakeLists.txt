@@ -1,28 +1,27 @@
 # What `parajoule` shares with parajoule-train and parajoule-hosts.
 part(cli
-  FILES listing.cpp other_meters.cpp sweep_ask.cpp sweep_here.cpp sweep_jobs.cpp sweep_placement.cpp
+  COLD listing.cpp other_meters.cpp sweep_ask.cpp sweep_here.cpp sweep_jobs.cpp sweep_placement.cpp
     sweep_record.cpp sweep_rest.cpp sweep_run.cpp sweep_study.cpp tracing.cpp
   USES base comm energy experiment launch measure meter methods metrics optimize store study summary
     terminal trace)
 
 # The commands of `parajoule`. Every translation unit that uses CLI11 compiles all of it, so they are one.
 part(commands
-  FILES command_line.cpp data.cpp doctor.cpp doctor_cluster.cpp doctor_machine.cpp doctor_meters.cpp
-    doctor_programs.cpp doctor_text.cpp forecast.cpp import.cpp inference.cpp installed_files.cpp
-    machine.cpp measure.cpp measure_options.cpp measure_output.cpp models.cpp notation.cpp patient.cpp
-    pipelines.cpp plan.cpp plan_options.cpp plan_pilots.cpp rehearsal_request.cpp rehearsal_wishes.cpp
-    rehearse.cpp report.cpp runs.cpp sensed.cpp sensors.cpp sensors_json.cpp
-    sensors_text.cpp serve.cpp simulate_best.cpp sweep.cpp trace.cpp train.cpp
+  COLD command_line.cpp data.cpp doctor.cpp doctor_cluster.cpp doctor_machine.cpp doctor_meters.cpp
+    doctor_programs.cpp doctor_text.cpp forecast.cpp import.cpp inference.cpp machine.cpp measure.cpp
+    measure_options.cpp measure_output.cpp models.cpp notation.cpp patient.cpp pipelines.cpp plan.cpp
+    plan_options.cpp rehearse.cpp report.cpp runs.cpp sensed.cpp sensors.cpp sensors_json.cpp
+    sensors_text.cpp serve.cpp sweep.cpp trace.cpp train.cpp
   USES best cli importers plan report schedule serve simulate tables
   TESTS doctor_test.cpp measure_test.cpp other_meters_test.cpp runs_test.cpp sensors_test.cpp
     sweep_test.cpp)
-set_target_properties(commands PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
+set_target_properties(commands_cold PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
 hides_programs(commands_test)
 
 # bin/parajoule: neither torch nor MPI.
 add_executable(parajoule main.cpp)
 target_link_libraries(parajoule commands)
-usual_headers(parajoule)
+usual_headers(parajoule cold)
 light(parajoule)
 set_target_properties(parajoule PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 install(TARGETS parajoule DESTINATION bin)
@@ -34,7 +33,7 @@ if(PARAJOULE_TESTS)
   add_executable(fake_train ${PROJECT_SOURCE_DIR}/test/fake/fake_run.cpp
     ${PROJECT_SOURCE_DIR}/test/fake/fake_train.cpp)
   target_link_libraries(fake_train cli)
-  usual_headers(fake_train)
+  usual_headers(fake_train cold)
   # Copied: two programs of one name would be one target to ninja.
   add_custom_command(OUTPUT ${fake}/bin/parajoule ${fake}/libexec/parajoule/parajoule-train
     DEPENDS parajoule fake_train

@@ -19,10 +19,10 @@
 #include "base/nearest.h"
 #include "base/public_names.h"
 #include "base/text.h"
+#include "runs/experiment/guesses.h"
 #include "runs/launch/cause.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/standard_streams.h"
-#include "training/experiment/guesses.h"
 
 namespace parajoule::cli {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "training/experiment/keys.h"
+#include "runs/experiment/vocabulary.h"
 
 namespace parajoule::cli {
 

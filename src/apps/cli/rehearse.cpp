@@ -1,5 +1,6 @@
 // parajoule simulate: what a run would take, in virtual time.
 
+#include <algorithm>
 #include <chrono>
 #include <iostream>
 #include <memory>
@@ -8,30 +9,180 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "analysis/best/output.h"
+#include "analysis/best/pipelines.h"
+#include "analysis/best/ranking.h"
+#include "analysis/simulate/bounds.h"
 #include "analysis/simulate/output.h"
-#include "analysis/simulate/why.h"
+#include "analysis/simulate/simulation.h"
 #include "analysis/summary/summary.h"
 #include "analysis/summary/timeline.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
-#include "apps/cli/rehearsal_request.h"
-#include "apps/cli/simulate_best.h"
 #include "base/error.h"
 #include "base/shell.h"
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
+#include "runs/experiment/method_settings.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/live.h"
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/output_file.h"
+#include "runs/terminal/terminal.h"
 
 namespace parajoule::cli {
 namespace {
 
+struct BestArguments {
+  bool best = false, json = false;
+  std::string by;
+  std::optional<int> write;
+  best::Question question;
+
+  bool wanted() const { return best || json || write || !by.empty() || !question.planner.empty(); }
+};
+
+constexpr int nothing_fits = 1;
+
+/// Whether the key chooses the method or one of its addons, or is an option of those.
+bool is_about_method(const experiment::Wish& wish) {
+  static const experiment::Vocabulary all = experiment::vocabulary();
+  return std::ranges::any_of(all.choices, [&](const experiment::ChoiceKey& choice) {
+    if (choice.key != "strategy" && !methods::methods().front().offers(choice.key)) return false;
+    return wish.table.empty() ? wish.key == choice.key
+                              : std::ranges::count(choice.alternatives, wish.table,
+                                                   &experiment::Alternative::name) > 0;
+  });
+}
+
+using simulate::Given;
+
+Given with_proposal(Given wishes, const methods::Proposal& proposal) {
+  wishes.push_back({"", "strategy", proposal.method, "--best"});
+  for (const auto& [name, value] : proposal.settings) {
+    const experiment::Assignment said = experiment::assignment_in(name + "=");
+    wishes.push_back({said.table, said.key, value, "--best"});
+  }
+  return wishes;
+}
+
+/// The experiment without its method, and with what all proposals share.
+struct Baseline {
+  Given wishes;
+  simulate::Simulation simulation;
+};
+
+Baseline baseline_of(const simulate::Inputs& files) {
+  Baseline base{files.given(), {}};
+  Given& wishes = base.wishes;
+  std::erase_if(wishes, is_about_method);
+  const auto whole = [&](std::string_view key, std::int64_t fallback) {
+    const auto found = std::ranges::find_if(
+        wishes, [&](const auto& wish) { return wish.table.empty() && wish.key == key; });
+    return found == wishes.end() ? fallback : std::get<std::int64_t>(found->value);
+  };
+  const auto erase = [&](std::string_view key) {
+    std::erase_if(wishes, [&](const auto& wish) { return wish.key == key; });
+  };
+  const std::int64_t global = whole("global_batch_size", 0), local = whole("local_batch_size", 0),
+                     ranks = whole("ranks", 1);
+  const bool even = global % ranks == 0;
+  if (global > 0 && local > 0) {
+    // The experiment's own method refuses such sizes, unless its servers explain them.
+    if (!even || global / ranks != local) files.simulation(files.given());
+    erase("local_batch_size");
+  }
+  base.simulation =
+      files.simulation(even ? wishes : with_proposal(wishes, methods::with_any_batch()));
+  simulate::Rehearsal& r = base.simulation.rehearsal;
+  erase("local_batch_size");
+  erase("global_batch_size");
+  wishes.push_back({"", "global_batch_size", r.plan.progress(0).samples_of_all, "the experiment"});
+  // The default batch of evaluation must not decide what fits, since it changes no result.
+  simulate::Overheads& more = r.plan.overheads;
+  const double fitting = std::max(
+      1.0, r.machine.memory_bytes / 20 / (more.bytes_per_activation * more.sample.working));
+  if (whole("evaluation_batch_size", 0) == 0 && fitting < double(more.evaluation_batch_size)) {
+    more.evaluation_batch_size = std::int64_t(fitting);
+    wishes.push_back({"", "evaluation_batch_size", more.evaluation_batch_size, "--best"});
+    base.simulation.times += fmt::format(
+        " All rows have evaluation_batch_size = {}, to save memory.", more.evaluation_batch_size);
+  }
+  return base;
+}
+
+const best::Row& numbered_row(const best::Ranking& ranking, int number) {
+  const std::size_t index = std::size_t(number) - 1, exact = ranking.ranked.size();
+  if (const std::size_t rows = exact + ranking.approximate.size(); index >= rows)
+    throw experiment::wrong(fmt::format("--write {}: the last row is {}", number, rows));
+  return index < exact ? ranking.ranked[index] : ranking.approximate[index - exact];
+}
+
+void add_best_options(CLI::App& command, BestArguments& arguments) {
+  std::vector<std::string> names;
+  for (const best::Planner& planner : best::all_planners()) names.emplace_back(planner.name);
+  command.add_flag("--best", arguments.best, "rank the ways to train this model on this machine");
+  command
+      .add_option("--planner", arguments.question.planner, "show only the plan of dapple or spp")
+      ->type_name("NAME")
+      ->check(CLI::IsMember(names).description(""));
+  command.add_option("--by", arguments.by, "with --best: rank by time (default) or energy")
+      ->type_name("WHAT")
+      ->check(CLI::IsMember({"time", "energy"}).description(""));
+  command
+      .add_option("--write", arguments.write,
+                  "with --best: print row N as an experiment, or as steps in PyTorch")
+      ->type_name("N")
+      ->check(CLI::Range(1, 8).description(""));
+  command.add_flag("--json", arguments.json, "with --best: print JSON");
+  command
+      .add_option("--efficiency", arguments.question.efficiency,
+                  "with --best or --why: count the devices that stay above it (default: 0.8)")
+      ->type_name("FRACTION");
+}
+
+int simulate_best(const BestArguments& arguments, const simulate::Request& request) {
+  if (!arguments.best && arguments.question.planner.empty())
+    throw experiment::wrong("--by, --write and --json need --best or --planner");
+  if (arguments.json && arguments.write)
+    throw experiment::wrong("give --json or --write, not both");
+  best::Question question = arguments.question;
+  question.by_energy = arguments.by == "energy";
+  const simulate::Inputs files(request);
+  const Baseline base = baseline_of(files);
+  const simulate::Simulation& given = base.simulation;
+  for (const std::string& remark : given.remarks) std::cerr << "parajoule: " << remark << '\n';
+  const best::Ranking ranking =
+      rank(question, given, files.profile(), [&](const methods::Proposal& proposal) {
+        simulate::Simulation variant = files.simulation(with_proposal(base.wishes, proposal),
+                                                        given.rehearsal.plan.local_batch_size);
+        check_trainable(variant.experiment);
+        return variant;
+      });
+  const best::Answer answer{question, given, files.profile(), ranking};
+  if (!arguments.json && !given.caveat.empty())
+    (arguments.write ? std::cerr : std::cout) << given.caveat << '\n';
+  if (arguments.json) {
+    std::cout << answer.json();
+  } else if (!arguments.write) {
+    std::cout << answer.text(
+        terminal::look_of(STDOUT_FILENO),
+        std::clamp<std::size_t>(terminal::width_of(STDOUT_FILENO, 100), 20, 120));
+  } else if (ranking.ranked.empty()) {
+    std::cerr << terminal::shown(answer.sentence()) << '\n';
+  } else {
+    const methods::Proposal& proposal = numbered_row(ranking, *arguments.write).proposal;
+    std::cout << (files.profile().pytorch
+                      ? terminal::shown(proposal.usage) + '\n'
+                      : experiment::written(with_proposal(base.wishes, proposal)));
+  }
+  return ranking.ranked.empty() ? nothing_fits : int(launch::done);
+}
+
 constexpr std::int64_t most_samples = 1'000'000'000;
 
 struct RehearseArguments {
-  RehearsalRequest request;
+  simulate::Request request;
   BestArguments best;
   std::string timeline;
   std::optional<std::string> records;
@@ -41,7 +192,7 @@ struct RehearseArguments {
 };
 
 /// The measured times that are given, each with its option.
-std::vector<std::pair<std::string, double>> times_of(const RehearsalRequest& request) {
+std::vector<std::pair<std::string, double>> times_of(const simulate::Request& request) {
   std::vector<std::pair<std::string, double>> times;
   if (request.pass_seconds) times.emplace_back("--pass-seconds", *request.pass_seconds);
   if (request.load_seconds) times.emplace_back("--load-seconds", *request.load_seconds);
@@ -50,30 +201,31 @@ std::vector<std::pair<std::string, double>> times_of(const RehearsalRequest& req
 
 /// The command as records store it.
 std::string typed(const RehearseArguments& arguments) {
-  std::vector<std::string> words{"parajoule", "rehearse", arguments.request.experiment, "--machine",
-                                 arguments.request.machine};
+  std::vector<std::string> words{"parajoule", "rehearse", arguments.request.experiment.path,
+                                 "--machine", arguments.request.machine};
   std::erase(words, "");
   if (arguments.request.profile)
     words.insert(words.end(), {"--profile", *arguments.request.profile});
-  if (arguments.request.prefetch != RehearsalRequest().prefetch)
+  if (arguments.request.prefetch != simulate::Request().prefetch)
     words.insert(words.end(), {"--prefetch", fmt::to_string(arguments.request.prefetch)});
-  if (arguments.request.ranks)
-    words.insert(words.end(), {"--ranks", fmt::format("{}", *arguments.request.ranks)});
+  if (arguments.request.experiment.ranks)
+    words.insert(words.end(), {"--ranks", fmt::format("{}", *arguments.request.experiment.ranks)});
   if (arguments.request.steps)
     words.insert(words.end(), {"--steps", fmt::format("{}", *arguments.request.steps)});
   if (arguments.request.samples > 0)
     words.insert(words.end(), {"--samples", fmt::format("{}", arguments.request.samples)});
   for (const auto& [option, seconds] : times_of(arguments.request))
     words.insert(words.end(), {option, fmt::format("{}", seconds)});
-  for (const std::string& set : arguments.request.set) words.insert(words.end(), {"--set", set});
+  for (const std::string& set : arguments.request.experiment.set)
+    words.insert(words.end(), {"--set", set});
   return base::shell_command(words);
 }
 
-void check(const RehearsalRequest& request) {
+void check(const simulate::Request& request) {
   const auto refuse = [](const std::string& what) { throw base::Error(base::Fault::usage, what); };
   if (request.machine.empty())
     refuse("simulate needs --machine FILE, such as machines/a100-hdr.toml");
-  if (request.experiment.empty() && !request.profile)
+  if (request.experiment.path.empty() && !request.profile)
     refuse("simulate needs an experiment file, or a model's --profile FILE");
   constexpr double most_seconds = 1e6;
   for (const auto& [option, seconds] : times_of(request))
@@ -82,7 +234,7 @@ void check(const RehearsalRequest& request) {
 }
 
 /// Messages that run one by one take their time, which the formulas tell at once.
-void warn_of_messages(const simulate::Experiment& plan) {
+void warn_of_messages(const simulate::Simulation& plan) {
   constexpr base::Seconds a_message{1e-5};
   constexpr double many = 1e6;
   simulate::Rehearsal formulas = plan.rehearsal;
@@ -122,10 +274,11 @@ class Progress {
 };
 
 /// Writes the record and prints the result, also if the record cannot be written.
-void conclude(const RehearseArguments& arguments, simulate::Experiment plan,
+void conclude(const RehearseArguments& arguments, simulate::Simulation plan,
               const simulate::Outcome& outcome) {
   const bool output_taken = arguments.timeline == terminal::standard_output_name;
   std::ostream& out = output_taken ? std::cerr : std::cout;
+  if (!plan.caveat.empty()) out << plan.caveat << '\n';
   if (arguments.why) {
     const std::string why =
         simulate::why_text(plan.rehearsal, outcome) +
@@ -142,10 +295,11 @@ void conclude(const RehearseArguments& arguments, simulate::Experiment plan,
   const std::string without_record = "the same command with --details";
   if (arguments.no_record) return print(without_record);
   try {
-    const auto path = simulate::write_record(plan, outcome,
-                                             {.folder = arguments.records.value_or(plan.records),
-                                              .version = PARAJOULE_VERSION,
-                                              .command = typed(arguments)});
+    const auto path =
+        simulate::write_record(plan, outcome,
+                               {.folder = arguments.records.value_or(plan.experiment.records),
+                                .version = PARAJOULE_VERSION,
+                                .command = typed(arguments)});
     print(summary::show_command(path, store::Reader(path).run().id, store::records_folder("")));
     if (arguments.details) out << "record " << path.string() << '\n';
   } catch (const base::Error&) {
@@ -168,8 +322,8 @@ int rehearse(const RehearseArguments& arguments) {
           "leave out --best, and give a row's method and settings with --set (--json lists them)");
     return simulate_best(arguments.best, arguments.request);
   }
-  const RehearsalFiles files(arguments.request);
-  simulate::Experiment plan = files.simulated(files.wishes());
+  const simulate::Inputs files(arguments.request);
+  simulate::Simulation plan = files.simulation(files.given());
   if (files.profile().measured) plan.remarks.push_back(plan.times);
   for (const std::string& remark : plan.remarks) std::cerr << "parajoule: " << remark << '\n';
   if (plan.rehearsal.expand) warn_of_messages(plan);
@@ -190,7 +344,7 @@ int rehearse(const RehearseArguments& arguments) {
   return launch::done;
 }
 
-void add_times(CLI::App& command, RehearsalRequest& request) {
+void add_times(CLI::App& command, simulate::Request& request) {
   command
       .add_option("--pass-seconds", request.pass_seconds,
                   "measured time of the forward and backward pass of one batch, instead of the "
@@ -214,23 +368,23 @@ void add_simulate(CLI::App& app, Chosen& chosen) {
   auto* command =
       app.add_subcommand("simulate", "simulate a run to predict its time, traffic and energy");
   auto arguments = std::make_shared<RehearseArguments>();
-  RehearsalRequest& request = arguments->request;
+  simulate::Request& request = arguments->request;
   command
-      ->add_option("experiment", request.experiment,
+      ->add_option("experiment", request.experiment.path,
                    "experiment file of the run; optional with --profile")
       ->type_name("FILE");
   command
       ->add_option("--machine", request.machine,
                    "file that describes the machine, or a name such as h100-nvlink")
       ->type_name("FILE");
-  command->add_option("--ranks", request.ranks, "number of ranks, instead of the file's")
+  command->add_option("--ranks", request.experiment.ranks, "number of ranks, instead of the file's")
       ->type_name("N");
   command
       ->add_option("--steps", request.steps,
                    "steps of each rank (default: those of the experiment, or 10)")
       ->type_name("N");
   command
-      ->add_option("--set", request.set,
+      ->add_option("--set", request.experiment.set,
                    "override a key of the file: steps=20, slow.rank=3; may be repeated")
       ->type_name("KEY=VALUE")
       ->allow_extra_args(false);

@@ -1,5 +1,3 @@
-#include "apps/trainer/machine_rank.h"
-
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -13,10 +11,9 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <torch/torch.h>
-
 #include "analysis/simulate/rounds.h"
 #include "apps/trainer/as_rank.h"
+#include "apps/trainer/commands.h"
 #include "apps/trainer/measured_machine.h"
 #include "apps/trainer/meeting.h"
 #include "base/error.h"
@@ -30,6 +27,7 @@
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/output_file.h"
 #include "training/nn/backend.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/precision.h"
 #include "training/train/place.h"
 

@@ -9,8 +9,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/quantity.h"
 #include "base/json.h"
+#include "base/quantity.h"
 
 template <class Value>
 struct nlohmann::adl_serializer<std::optional<Value>> {

@@ -6,10 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include <torch/torch.h>
-
 #include "base/seed.h"
 #include "training/nn/backward.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/precision.h"
 #include "training/nn/slices.h"
 #include "training/nn/torch_versions.h"

@@ -4,8 +4,9 @@
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
-#include <torch/torch.h>
 #include <torch/version.h>
+
+#include "training/nn/libtorch.h"
 
 namespace parajoule::nn {
 namespace backend_test {

@@ -3,8 +3,8 @@
 #include <utility>
 
 #include <torch/csrc/autograd/functions/utils.h>
-#include <torch/torch.h>
 
+#include "training/nn/libtorch.h"
 #include "training/nn/precision.h"
 #include "training/nn/torch_versions.h"
 

@@ -7,9 +7,8 @@
 #include <cstdint>
 #include <vector>
 
-#include <torch/torch.h>
-
 #include "base/vector.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/replica.h"
 
 namespace parajoule::nn::device_math {

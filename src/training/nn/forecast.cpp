@@ -5,9 +5,8 @@
 #include <numbers>
 #include <utility>
 
-#include <torch/torch.h>
-
 #include "base/error.h"
+#include "training/nn/libtorch.h"
 
 namespace parajoule::nn {
 

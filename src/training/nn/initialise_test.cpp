@@ -5,10 +5,9 @@
 
 #include <gtest/gtest.h>
 
-#include <torch/torch.h>
-
 #include "base/seed.h"
 #include "training/nn/body.h"
+#include "training/nn/libtorch.h"
 #include "training/testing/toy.h"
 
 namespace parajoule::nn {

@@ -6,10 +6,9 @@
 #include <functional>
 #include <memory>
 
-#include <torch/torch.h>
-
 #include "base/vector.h"
 #include "parallel/layout/layout.h"
+#include "training/nn/libtorch.h"
 
 namespace parajoule::nn {
 

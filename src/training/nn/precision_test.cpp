@@ -3,11 +3,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <torch/torch.h>
-
 #include "base/error.h"
 #include "training/nn/gradients.h"
 #include "training/nn/initialise.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/task.h"
 #include "training/nn/torch_versions.h"
 #include "training/testing/toy.h"

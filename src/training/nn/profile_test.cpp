@@ -5,8 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include <torch/torch.h>
-
+#include "training/nn/libtorch.h"
 #include "training/nn/replica.h"
 #include "training/testing/toy.h"
 

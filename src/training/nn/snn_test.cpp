@@ -5,11 +5,10 @@
 
 #include <gtest/gtest.h>
 
-#include <torch/torch.h>
-
 #include "base/error.h"
 #include "training/nn/gradients.h"
 #include "training/nn/initialise.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/precision.h"
 #include "training/testing/toy.h"
 

@@ -5,9 +5,8 @@
 #include <cstdint>
 #include <vector>
 
-#include <torch/torch.h>
-
 #include "training/nn/constant.h"
+#include "training/nn/libtorch.h"
 
 namespace parajoule::nn {
 

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <span>
 
-#include <torch/torch.h>
+#include "training/nn/libtorch.h"
 
 namespace parajoule::nn {
 

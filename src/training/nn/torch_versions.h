@@ -14,8 +14,9 @@
 #include <ATen/autocast_mode.h>
 #include <c10/core/Allocator.h>
 #include <c10/core/AutogradState.h>
-#include <torch/torch.h>
 #include <torch/version.h>
+
+#include "training/nn/libtorch.h"
 #if __has_include(<c10/core/CachingDeviceAllocator.h>)
 #include <c10/core/CachingDeviceAllocator.h>
 #endif

@@ -5,14 +5,13 @@
 
 #include <fmt/format.h>
 
-#include <torch/torch.h>
-
 #include "base/error.h"
 #include "parallel/comm/solo.h"
 #include "training/data/catalog.h"
 #include "training/data/following.h"
 #include "training/nn/archived.h"
 #include "training/nn/catalog.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/precision.h"
 #include "training/train/learnt.h"
 #include "training/train/task_of.h"

@@ -1,8 +1,7 @@
 #include "training/train/model_blocks.h"
 
-#include <torch/torch.h>
-
 #include "base/error.h"
+#include "training/nn/libtorch.h"
 #include "training/train/worker.h"
 
 namespace parajoule::train {

@@ -1,0 +1,306 @@
+#include "runs/experiment/example.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <sstream>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/option_text.h"
+#include "base/public_names.h"
+#include "runs/experiment/collected.h"
+
+namespace parajoule::experiment {
+namespace {
+
+constexpr std::size_t comment_width = 96;
+
+/// `text` as comment lines that fit the width.
+std::string comment(std::string_view text) {
+  std::istringstream words{std::string(text)};
+  std::string lines;
+  std::string line = "#";
+  for (std::string word; words >> word;) {
+    if (line.size() + 1 + word.size() > comment_width) {
+      lines += line + '\n';
+      line = '#';
+    }
+    line += ' ';
+    line += word;
+  }
+  return lines + line + "\n";
+}
+
+std::string value_text(const base::Option& option) {
+  if (option.kind == base::Option::Kind::word) return fmt::format("\"{}\"", option.fallback);
+  return std::string(option.fallback);
+}
+
+/// "one of a, b", "at least 1", "0 to 1", or nothing.
+std::string allowed(const base::Option& option) {
+  // What bounds an option that names no most itself, no sensible value meets.
+  std::optional<double> most;
+  if (option.most) most = base::most_of(option);
+  if (option.kind == base::Option::Kind::word && !option.choices.empty())
+    return fmt::format("one of {}", fmt::join(option.choices, ", "));
+  if (option.least && most && *option.least == *most) return "";
+  if (option.least && most) return fmt::format("{} to {}", *option.least, *most);
+  if (option.least) return fmt::format("at least {}", *option.least);
+  if (most) return fmt::format("at most {}", *most);
+  return "";
+}
+
+std::string help_of(const base::Option& option) {
+  const std::string range = allowed(option);
+  std::istringstream words{std::string(option.help)};
+  std::string help;  // which may name other options; a word without `_` is plain English
+  for (std::string word; words >> word;)
+    help +=
+        (help.empty() ? "" : " ") + (word.find('_') == word.npos ? word : base::public_name(word));
+  return range.empty() ? help : fmt::format("{}; {}", help, range);
+}
+
+std::string heading(std::string_view text) { return fmt::format("\n# --- {}\n\n", text); }
+
+/// What the command line says, and the recipe that it names, stands in the place of fallbacks: a
+/// file that names a recipe beside the defaults would override it.
+class Said {
+ public:
+  Said(const Request& request, const Vocabulary& vocabulary) {
+    if (!request.set.empty() || request.ranks)
+      settings_ = resolve({}, request, vocabulary).settings;
+  }
+
+  bool nothing() const { return settings_.empty(); }
+
+  /// A choice that the strategy has no use for does not.
+  bool holds(const ChoiceKey& choice) const { return nothing() || find(choice.key); }
+
+  std::string_view value(std::string_view key, std::string_view fallback) const {
+    const Setting* const setting = find(key);
+    const bool said =
+        setting && (setting->origin == name_of(Origin::command_line) ||
+                    setting->origin == name_of(Origin::recipe) || setting->origin == "context");
+    return said ? setting->value : fallback;
+  }
+
+  base::Option option(base::Option option, std::string_view table = {}) const {
+    const std::string name(option.name);
+    option.fallback =
+        value(table.empty() ? name : fmt::format("{}.{}", table, name), option.fallback);
+    return option;
+  }
+
+ private:
+  const Setting* find(std::string_view key) const {
+    const auto found = std::ranges::find(settings_, key, &Setting::key);
+    return found == settings_.end() ? nullptr : &*found;
+  }
+
+  std::vector<Setting> settings_;
+};
+
+std::string of_choices(const Vocabulary& vocabulary, const Said& said) {
+  std::string text;
+  for (const ChoiceKey& choice : vocabulary.choices) {
+    if (!said.holds(choice)) continue;
+    std::vector<std::string_view> names;
+    for (const Alternative& alternative : choice.alternatives) names.push_back(alternative.name);
+    text += comment(fmt::format("{}; one of {}", choice.help, fmt::join(names, ", ")));
+    text += fmt::format("{} = \"{}\"\n", base::public_name(choice.key),
+                        said.value(choice.key, choice.fallback));
+  }
+  return text;
+}
+
+std::string of_recipes(const Vocabulary& vocabulary) {
+  std::string text;
+  for (const Recipe& recipe : vocabulary.recipes) {
+    text += comment(fmt::format("recipe \"{}\": {}", recipe.name, recipe.summary));
+  }
+  return text;
+}
+
+std::string of_chosen_tables(const Vocabulary& vocabulary, const Said& said) {
+  std::string text;
+  for (const ChoiceKey& choice : vocabulary.choices) {
+    if (!said.holds(choice)) continue;
+    const Alternative* alternative =
+        vocabulary.alternative(said.value(choice.key, choice.fallback));
+    if (alternative->options.empty()) continue;
+    text += fmt::format("\n[{}]\n", alternative->name);
+    for (const base::Option& option : alternative->options)
+      text += explained(said.option(option, alternative->name));
+  }
+  return text;
+}
+
+/// A cell of a Markdown table.
+std::string cell(std::string text) {
+  for (std::size_t at = 0; (at = text.find('|', at)) != text.npos; at += 2) {
+    text.insert(at, 1, '\\');
+  }
+  return text;
+}
+
+std::string meaning_of(const base::Option& option) {
+  using Kind = base::Option::Kind;
+  const bool whole = option.kind == Kind::whole || option.kind == Kind::wholes;
+  return help_of(option) + (whole ? " (integer)" : "");
+}
+
+std::string key_sections() {
+  std::string text;
+  for (const Section& section : sections()) {
+    text += fmt::format("\n## {}\n\n| key | default | meaning |\n|---|---|---|\n", section.title);
+    for (const Key& key : section.keys) {
+      const base::Option& option = key.option;
+      const std::string fallback = left_out(option) ? "" : fmt::format("`{}`", value_text(option));
+      text += fmt::format("| `{}` | {} | {} |\n", base::public_name(option.name), fallback,
+                          cell(meaning_of(option)));
+    }
+  }
+  return text;
+}
+
+/// Whether two options differ at most in their default.
+bool same_meaning(const base::Option& a, const base::Option& b) {
+  return a.name == b.name && a.kind == b.kind && help_of(a) == help_of(b);
+}
+
+bool same_table(const Alternative& a, const Alternative& b) {
+  const auto same = [](const base::Option& one, const base::Option& other) {
+    return same_meaning(one, other) && one.fallback == other.fallback;
+  };
+  return !a.options.empty() && std::ranges::equal(a.options, b.options, same);
+}
+
+/// The options of `entry`: a list of the new ones, and the defaults of those explained `earlier`.
+std::string options_text(const Alternative& entry, std::span<const Alternative> earlier) {
+  std::string own;
+  std::map<std::string_view, std::vector<std::string>> shared;
+  for (const base::Option& option : entry.options) {
+    const auto first = std::ranges::find_if(earlier, [&](const Alternative& other) {
+      return std::ranges::any_of(other.options, std::bind_front(same_meaning, option));
+    });
+    const std::string set =
+        fmt::format("`{}={}`", base::public_name(option.name), value_text(option));
+    if (first == earlier.end())
+      own += fmt::format("- {}: {}\n", set, meaning_of(option));
+    else
+      shared[first->name].push_back(set);
+  }
+  std::string text = own.empty() ? "" : "\nOptions:\n\n" + own;
+  for (const auto& [name, defaults] : shared)
+    text += fmt::format("\nAs for `{}`: {}\n", name, fmt::join(defaults, ", "));
+  return text;
+}
+
+/// Neighbours with equal options share a section.
+std::string choice_section(const ChoiceKey& choice) {
+  std::string text = fmt::format("\n## `{}`: {}\n", base::public_name(choice.key), choice.help);
+  text += fmt::format("\nDefault `\"{}\"`.\n", choice.fallback);
+  const std::span all(choice.alternatives);
+  for (std::size_t begin = 0, end = 1; begin < all.size(); begin = end++) {
+    while (end < all.size() && same_table(all[begin], all[end])) ++end;
+    std::vector<std::string_view> names;
+    std::string summaries;
+    for (const Alternative& each : all.subspan(begin, end - begin)) {
+      names.push_back(each.name);
+      if (end - begin > 1) summaries += fmt::format("- `{}`: ", each.name);
+      summaries += each.paper.empty() ? fmt::format("{}\n", each.summary)
+                                      : fmt::format("{} ({})\n", each.summary, each.paper);
+    }
+    text += fmt::format("\n### `{}`\n\n{}{}", fmt::join(names, "`, `"), summaries,
+                        options_text(all[begin], all.first(begin)));
+  }
+  return text;
+}
+
+bool is_word(const Vocabulary& vocabulary, const Preset& preset) {
+  const std::vector<base::Option> top = vocabulary.top();
+  const std::span<const base::Option> options = preset.table.empty()
+                                                    ? std::span<const base::Option>(top)
+                                                    : vocabulary.alternative(preset.table)->options;
+  const auto option = std::ranges::find(options, preset.key, &base::Option::name);
+  return option != options.end() && option->kind == base::Option::Kind::word;
+}
+
+std::string recipe_section(const Vocabulary& vocabulary, const Recipe& recipe) {
+  std::string text = fmt::format("\n### `{}`\n\n{}\n\n{}\n\n```toml\n", recipe.name, recipe.summary,
+                                 recipe.source);
+  std::string_view table;
+  for (const Preset& preset : recipe.presets) {
+    if (preset.table != table) text += fmt::format("\n[{}]\n", table = preset.table);
+    const std::string_view quote = is_word(vocabulary, preset) ? "\"" : "";
+    text += fmt::format("{} = {}{}{}\n", base::public_name(preset.key), quote, preset.value, quote);
+  }
+  return text + "```\n";
+}
+
+}  // namespace
+
+std::string explained(const base::Option& option) {
+  const std::string help = comment(help_of(option)), name = base::public_name(option.name);
+  if (left_out(option)) return fmt::format("{}# {} =\n", help, name);
+  return fmt::format("{}{} = {}\n", help, name, value_text(option));
+}
+
+std::string shown_settings(const Experiment& experiment) {
+  std::string text;
+  for (const Setting& setting : experiment.settings) {
+    text += fmt::format("{:<48}  # {}\n",
+                        fmt::format("{} = {}", base::public_name(setting.key), setting.value),
+                        setting.origin);
+  }
+  return text;
+}
+
+std::string example(const Vocabulary& vocabulary, const Request& request) {
+  const Said said(request, vocabulary);
+  std::string text = comment(fmt::format(
+      "A Parajoule experiment: train it with `parajoule train FILE`. Every key "
+      "may be left out; the values below are the defaults{}.",
+      said.nothing() ? "" : ", except those given on the command line or by its recipe"));
+  for (const Section& section : sections()) {
+    text += heading(section.title);
+    for (const Key& key : section.keys) {
+      if (key.option.name == "recipe") text += of_recipes(vocabulary);
+      text += explained(said.option(key.option));
+      if (key.option.name == "version") text += of_choices(vocabulary, said);
+    }
+  }
+  return text + "\n# --- Options of the choices above\n" + of_chosen_tables(vocabulary, said);
+}
+
+std::string page(const Vocabulary& vocabulary) {
+  std::string text = R"(# The experiment file
+
+Written by `parajoule train --keys`; do not edit by hand.
+
+The keys `model`, `data`, `method`, `optimizer` and `schedule` choose something by its name;
+its options are in the table of that name, such as `[resnet50]`. On the command line
+`--set key=value` and `--set table.key=value` override the file; a key without a table is a
+top-level key, or else an option of the chosen method. In the file strings need quotes,
+as in any TOML file; after `--set` they don't. Tables of anything that is not chosen are checked,
+but have no effect. The record of a run keeps every value with its origin: default, recipe,
+file, command line, or the key that it was computed from.
+
+A value has the type of its default: a string, true or false, a number, or a list of numbers.
+Numbers may have a fraction unless marked "integer". A line that begins with "As for" lists further
+options with their defaults; they are explained in the section that it names.
+)";
+  text += key_sections();
+  for (const ChoiceKey& choice : vocabulary.choices) text += choice_section(choice);
+  text +=
+      "\n## Recipes\n\nThe file and the command line override a recipe. `parajoule train "
+      "--example` sets all keys:\ndelete those that the recipe should set.\n`parajoule train FILE "
+      "--settings` prints every value and where it "
+      "comes from.\n";
+  for (const Recipe& recipe : vocabulary.recipes) text += recipe_section(vocabulary, recipe);
+  return text;
+}
+
+}  // namespace parajoule::experiment

@@ -1,0 +1,119 @@
+#include "runs/experiment/method_settings.h"
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/error.h"
+#include "parallel/methods/catalog.h"
+#include "parallel/methods/compression/compressor.h"
+#include "parallel/methods/own_pace.h"
+#include "parallel/optimize/catalog.h"
+
+namespace parajoule::experiment {
+
+namespace {
+
+std::string why_not_offered(const std::string& addon, const std::string& strategy) {
+  if (addon == "overlap") return strategy + " does not sum gradients during the backward pass";
+  return methods::why_not_compressed(strategy);
+}
+
+void check_optimizer(const std::string& strategy, const base::Settings& options,
+                     const std::string& optimizer, const base::Settings& settings) {
+  if (methods::method(strategy).splits() && optimize::optimizer(optimizer).layerwise)
+    throw base::Error(base::Fault::usage,
+                      fmt::format("optimizer = {}: needs the norm of each whole parameter, and {} "
+                                  "shards them; use sgd, adam or adamw, or another method",
+                                  optimizer, strategy));
+  std::optional<double> momentum = optimize::momentum(settings);
+  // The compensation of delays rests on w <- w - lr v, which Nesterov's step is not.
+  if (momentum && methods::method(strategy).traits(options).drains && settings.flag("nesterov"))
+    momentum.reset();
+  try {
+    methods::method(strategy).check_optimizer(options, momentum);
+  } catch (const base::Error& error) {
+    const std::string with = momentum ? fmt::format(" with momentum = {}", *momentum) : "";
+    throw base::Error(error.fault,
+                      fmt::format("optimizer = {}{}: {}", optimizer, with, error.what()));
+  }
+}
+
+void check_elastic(const std::string& strategy, const base::Settings& settings, int ranks) {
+  if (const methods::Entry& method = methods::method(strategy); method.traits(settings).elastic) {
+    methods::refuse_auto_speeds(
+        strategy, settings,
+        "the ranks of an elastic run take equally many steps; leave out `speeds` or `elastic`");
+    for (const int other : {std::max(1, ranks - 1), ranks + 1}) {
+      try {
+        method.role(0, other, {std::vector<int>(std::size_t(other))}, settings);
+      } catch (const base::Error& error) {
+        throw base::Error(base::Fault::usage,
+                          fmt::format("elastic = true: the options of {} must fit any number of "
+                                      "ranks, and these do not fit {} ({})",
+                                      strategy, other, error.what()));
+      }
+    }
+    return;
+  }
+  std::vector<std::string_view> able;
+  for (const methods::Entry& method : methods::methods())
+    if (method.traits(method.defaults()).elastic) able.push_back(method.name);
+  throw base::Error(base::Fault::usage,
+                    fmt::format("elastic = true: {} cannot go on when ranks leave or join; leave "
+                                "out `elastic`, or choose one of: {}",
+                                strategy, fmt::join(able, ", ")));
+}
+
+}  // namespace
+
+base::Settings method_settings(const Collected& collected, const std::string& strategy) {
+  const auto& method = methods::method(strategy);
+  auto given = collected.values(strategy);
+  // The default method offers all addons. The example file names their defaults, and people then
+  // choose another method in that file.
+  for (const methods::Addon& addon : methods::methods().front().addons) {
+    const std::string key(addon.name), name = collected.chosen(key);
+    if (method.offers(key)) {
+      given[key] = name;
+      given.merge(collected.values(name));
+    } else if (name != addon.options.front().fallback) {
+      throw base::Error(base::Fault::usage, fmt::format("{0}: {1} = {2}: {3}; leave out `{1}`",
+                                                        collected.table("").at(key).place, key,
+                                                        name, why_not_offered(key, strategy)));
+    }
+  }
+  return base::Settings(strategy, method.options, given);
+}
+
+void check_method(const Experiment& e) {
+  check_optimizer(e.strategy.name, e.strategy.settings, e.optimizer.name, e.optimizer.settings);
+  if ((e.clip_norm || e.precision == "float16") &&
+      methods::method(e.strategy.name).traits(e.strategy.settings).drains)
+    throw wrong(
+        fmt::format("{}: needs the gradient of the whole model, but the stages of {} "
+                    "update at different times; leave it out",
+                    e.clip_norm ? "clip_norm" : "precision = float16", e.strategy.name));
+}
+
+void check_trainable(const Experiment& e) {
+  const methods::Traits traits = methods::method(e.strategy.name).traits(e.strategy.settings);
+  if (e.precision == "float16" && traits.serving == methods::Serving::updates)
+    throw wrong(
+        fmt::format("precision = float16: with {} a server updates the weights, and cannot adapt "
+                    "the loss scale of the ranks that train; use bfloat16 or float32",
+                    e.strategy.name));
+  if (e.elastic) check_elastic(e.strategy.name, e.strategy.settings, e.ranks);
+}
+
+bool equals_one_process(const std::string& strategy) {
+  return std::ranges::any_of(methods::methods(), [&](const methods::Entry& method) {
+    const methods::Traits traits = method.traits(method.defaults());
+    return method.name == strategy && !traits.drains && (method.splits() || traits.gradients_only);
+  });
+}
+
+}  // namespace parajoule::experiment
