@@ -168,7 +168,6 @@ void explain_waiting(std::span<TrainingRank> ranks, std::span<const std::vector<
 /// step. Chance must give any rank so many such blocks in fewer than 1 % of the runs.
 std::optional<SlowRank> slow_rank(std::span<const TrainingRank> ranks,
                                   std::span<const std::vector<StepTimes>> times) {
-  using block_of;
   constexpr std::size_t fewest_blocks = 10;
   constexpr std::size_t most_blocks = 20;
   constexpr double margin = 0.05;
