@@ -175,7 +175,7 @@ std::string lacking(std::string_view head) {
 bool names_columns(std::string_view head) { return lacking(head).empty(); }
 
 /// `text` is no table of runs: its first line says what is missing.
-[[noreturn]] void refuse(std::string_view text, const std::string& name) {
+[[noreturn]] void refuse_table(std::string_view text, const std::string& name) {
   tables::Layout any = runs_layout;
   any.is_head = [](std::string_view) { return true; };
   const auto first = tables::head_of(text, any);
@@ -210,7 +210,7 @@ FromCsv read_csv(std::string_view bytes, const std::string& file,
       bytes, file, [](std::string_view sheet) { return tables::is_table(sheet, runs_layout); });
   const std::string name = text.place(file);
   const auto table = tables::clean(text.view(), runs_layout, text.notation(notation), name);
-  if (!table) refuse(text.view(), name);
+  if (!table) refuse_table(text.view(), name);
   FromCsv result;
   for (const tables::Passed& line : table->passed)
     result.missing.push_back(fmt::format("{} line {}: {}", name, line.line, line.why));

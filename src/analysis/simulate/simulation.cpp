@@ -228,10 +228,12 @@ Inputs::Inputs(const Request& request) : request_(request) {
     for (const auto& [key, said] : keys) given_.push_back({table, key, said.value, said.place});
   machine_ = read_machine(file_of_machine(request.machine));
   collected.add_recipe();
-  costs_ = request.profile
-               ? ModelCosts{.profile = read_profile(*request.profile),
-                            .settings = {{"rehearsal.profile", *request.profile, "rehearsal"}}}
-               : costs_of(collected.choice("model"), collected.choice("data"));
+  if (request.profile) {
+    costs_.profile = read_profile(*request.profile);
+    costs_.settings = {{"rehearsal.profile", *request.profile, "rehearsal"}};
+  } else {
+    costs_ = costs_of(collected.choice("model"), collected.choice("data"));
+  }
   if (profile().pytorch || path.empty()) suggest_from_profile();
 }
 

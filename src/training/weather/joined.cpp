@@ -269,8 +269,8 @@ std::optional<Joined::Place> Joined::place(std::int64_t step) const {
   for (const std::vector<At>& variable : at_) {
     const At at = variable[std::size_t(step)];
     const Source* const source = at.source < 0 ? nullptr : &sources_[std::size_t(at.source)];
-    const auto offset =
-        source && source->in_order ? source->field->offset(std::size_t(at.time)) : std::nullopt;
+    if (source == nullptr || !source->in_order) return std::nullopt;
+    const auto offset = source->field->offset(std::size_t(at.time));
     const bool same_file = place.planes.empty() || source->field->facts().file == place.file;
     if (!offset || !same_file) return std::nullopt;
     place.file = source->field->facts().file;
