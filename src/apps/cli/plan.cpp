@@ -62,6 +62,17 @@ std::int64_t whole_in(const study::Settings& settings, const std::string& key,
   return found == settings.end() ? otherwise : std::stoll(found->second.value);
 }
 
+/// What its runs vary.
+std::string experiment_of(const study::Study& study) {
+  return study.experiment_text.empty() ? base::plain_text(study.experiment, most_of_experiment)
+                                       : study.experiment_text;
+}
+
+/// Where the pilot runs of a study are kept.
+fs::path pilots_folder(const study::Study& study) {
+  return fs::path("plans") / study.folder.filename() / "pilots";
+}
+
 /// One study after the other: a few steps tell how many fill the time of a pilot run.
 class Pilots {
  public:
@@ -271,17 +282,6 @@ study::Study study_around(const std::string& file) {
     return study::read_study(file);
   const std::string name = fs::path(file).stem();
   return {.name = name, .folder = fs::path("studies") / name, .experiment = file};
-}
-
-/// What its runs vary.
-std::string experiment_of(const study::Study& study) {
-  return study.experiment_text.empty() ? base::plain_text(study.experiment, most_of_experiment)
-                                       : study.experiment_text;
-}
-
-/// Where the pilot runs of a study are kept.
-fs::path pilots_folder(const study::Study& study) {
-  return fs::path("plans") / study.folder.filename() / "pilots";
 }
 
 /// Makes those that are not done, here or as one job; they go on where they were interrupted. Gives
