@@ -41,15 +41,8 @@ foreach(folder IN LISTS releases)
   get_filename_component(release ${folder} NAME)
   stored_cases(compatibility records_${release} energies_${release})
   if(PARAJOULE_TRAIN)
-    stored_cases(compatibility checkpoints_${release} keys_${release} new_keys_${release})
-    # new_keys ends with the whole of `study`.
-    stored_cases(stress every_checkpoint_${release} study_${release})
-    if(release VERSION_GREATER 0.1.0)
-      stored_cases(compatibility prediction_${release} states_${release})
-      stored_cases(stress prepared_${release})
-    else()
-      stored_cases(compatibility prepared_${release})
-    endif()
+    stored_cases(compatibility checkpoints_${release} keys_${release})
+    stored_cases(stress every_checkpoint_${release})
     list(APPEND promises ${folder}/surface)
   endif()
   if(NOT PARAJOULE_SANITIZE)
@@ -58,6 +51,12 @@ foreach(folder IN LISTS releases)
 endforeach()
 
 if(PARAJOULE_TRAIN)
+  # Every check continues the study of each release (new_keys ends with `study`), and opens each
+  # other format once. The same format of another release is left to `stress`.
+  stored_cases(compatibility study_0.1.0 new_keys_0.2.0 study_0.3.0 prepared_0.1.0 states_0.2.0
+    states_0.3.0 prediction_0.3.0 ranking_0.3.0)
+  stored_cases(stress new_keys_0.1.0 study_0.2.0 new_keys_0.3.0 prepared_0.2.0 prepared_0.3.0
+    prediction_0.2.0)
   compatible(all_are_registered ${stored} --registered ${all})
   compatible(surface ${surface} ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR} --keeps ${promises})
   compatible(surface_self_test ${surface} --self-test)

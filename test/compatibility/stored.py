@@ -13,10 +13,12 @@ from __future__ import annotations
 import json
 import math
 import pathlib
+import re
 import shutil
 import sqlite3
 import sys
 import tarfile
+import tomllib
 from typing import Any
 
 import renamed
@@ -35,10 +37,14 @@ QUICK = {
     "0.1.0": ("synchronous", "local_sgd", "overlap_local_sgd", "coarse_sparse"),
     # A server's optimizer, messages under way between two ranks, a rank that was lost.
     "0.2.0": ("single_asp", "sgp", "elastic"),
+    # The choice of convolutions, shards, stages, residuals with an outer momentum.
+    "0.3.0": ("winograd", "zero", "pipeline", "compressed_diloco"),
 }
 # Kernels of another processor differ by 1e-16 a step; a moment or a sample that is lost by 1e-3.
 MOST_APART = 1e-9
-SENTENCES = {"assumed", "why", "pilot", "left_out"}  # members of JSON that are text for people
+# Members of JSON that are text for people: in a plan and its validation, and in a ranking.
+SENTENCES = {"assumed", "why", "pilot", "left_out",
+             "answer", "basis", "checked", "description", "reason", "pytorch"}
 
 
 class Bench:
@@ -113,13 +119,22 @@ def energies(bench: Bench) -> None:
         bench.run("runs", "recompute", bench.records()[name])
 
 
+def convolutions_in(checkpoint: pathlib.Path) -> bytes:
+    """The algorithm of each layer; empty if none is stored."""
+    return trainings.entries(checkpoint).get("convolutions.algorithms", (b"",))[-1]
+
+
 def goes_on(bench: Bench, method: str, *words: str) -> None:
     """A training that was interrupted goes on. If it repeats, it ends with the stored weights."""
     folder = run_folder(bench.folder, method)
     before = newest_checkpoint(folder)
+    algorithms = convolutions_in(before)
+    assert method != "winograd" or b"winograd" in algorithms, f"stored are {algorithms!r}"
     run([bench.program, *words] if words else words_of(bench.program, method), bench.folder)
     after = newest_checkpoint(run_folder(bench.folder, method))
     assert int(after.stem) > int(before.stem), f"{method}: no step was taken"
+    # A new choice would change the weights by less than MOST_APART.
+    assert not algorithms or convolutions_in(after) == algorithms, f"{method}: other convolutions"
     whole = bench.folder / "expected" / f"{method}.ckpt"
     expected, found = weights(whole), weights(after)
     assert expected.keys() == found.keys(), f"{method}: other weights: {list(found)}"
@@ -136,7 +151,8 @@ def checkpoints(bench: Bench) -> None:
 
 
 def every_checkpoint(bench: Bench) -> None:
-    methods = sorted(file.stem for file in bench.folder.glob("expected/*.ckpt"))
+    methods = sorted(file.stem for file in bench.folder.glob("expected/*.ckpt")
+                     if ".rank" not in file.name)
     assert set(QUICK[bench.release.name]) < set(methods), methods
     for method in methods:
         goes_on(bench, method)
@@ -167,7 +183,7 @@ def study(bench: Bench) -> None:
 
 def new_keys(bench: Bench) -> None:
     """A run and a study go on after their files were rewritten with the new names of keys."""
-    # 0.1.0 has stored the renamed keys at their defaults, 0.2.0 with other values.
+    # 0.1.0 has stored the renamed keys at their defaults, later releases with other values.
     method = "synchronous" if bench.release.name == "0.1.0" else "ring"
     settings = {"sum": "auto", "give_up_seconds": "600", "merged.merge_bytes": "4194304",
                 **trainings.settings_of(method)}
@@ -192,12 +208,20 @@ def prepared(bench: Bench) -> None:
               "--set=steps=1")
 
 
+def keys_in(experiment: dict[str, Any]) -> list[str]:
+    return [key for name, value in experiment.items() for key in
+            ([f"{name}.{option}" for option in value] if isinstance(value, dict) else [name])]
+
+
 def keys(bench: Bench) -> None:
     """Files that name every key of their kind are read."""
     for experiment in bench.folder.glob("keys/experiment.toml"):  # from 0.2.0 on
+        promised = re.findall(r"(?m)^experiment: (\S+)$", (bench.release / "surface").read_text())
+        missing = set(promised) - set(keys_in(tomllib.loads(experiment.read_text())))
+        assert promised and not missing, f"{experiment} lacks {sorted(missing)}"
         bench.run("train", experiment, "--settings")
-    for study_file in ("study.toml", "axes.toml"):
-        bench.run("sweep", f"keys/{study_file}", "--dry-run")
+    for study_file in ("keys/study.toml", "keys/axes.toml", *bench.folder.glob("keys/cases.toml")):
+        bench.run("sweep", study_file, "--dry-run")
     bench.run("rehearse", "small.toml", "--machine=keys/machine.toml",
               "--profile=keys/profile.toml", "--no-record")
     problems = sorted(bench.folder.glob("keys/*.json"))
@@ -251,6 +275,15 @@ def prediction(bench: Bench) -> None:
         assert before[member] == again[member], f"{before} and {again} differ in {member}"
 
 
+def ranking(bench: Bench) -> None:
+    """Measured profiles and a calibrated machine give the rankings that they gave."""
+    for name, words in written.BEST.items():
+        stored = json.loads((bench.folder / f"{name}.json").read_text())
+        today = json.loads(trainings.output([bench.program, *words.split()], bench.folder))
+        wrong = differences(stored, today)
+        assert stored["ranked"] and not wrong, f"{name}: {wrong}"
+
+
 def states(bench: Bench) -> None:
     """A PyTorch program goes on from the state of each method, and from that of a Sampler."""
     trainings.with_torch(bench.root, bench.program, "resume", bench.folder / "states.pt",
@@ -259,8 +292,10 @@ def states(bench: Bench) -> None:
 
 CASES = {"records": records, "energies": energies, "checkpoints": checkpoints,
          "every_checkpoint": every_checkpoint, "study": study, "prepared": prepared,
-         "keys": keys, "prediction": prediction, "states": states, "new_keys": new_keys}
-NOT_STORED = {"prediction_0.1.0", "states_0.1.0"}  # that release had neither
+         "keys": keys, "prediction": prediction, "ranking": ranking, "states": states,
+         "new_keys": new_keys}
+# These releases did not have the feature.
+NOT_STORED = {"prediction_0.1.0", "states_0.1.0", "ranking_0.1.0", "ranking_0.2.0"}
 ALL = {f"{name}_{release.name}": case for release in RELEASED for name, case in CASES.items()
        if f"{name}_{release.name}" not in NOT_STORED}
 

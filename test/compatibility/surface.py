@@ -195,8 +195,8 @@ def arguments(owner: str, function: Any) -> Iterator[str]:
             yield f"{owner}: {each.name} is {each.default!r} if left out"
 
 
-def interface(owner: str, value: Any) -> Iterator[str]:
-    """The arguments of a function; or the bases, fields and methods of a class."""
+def signature(owner: str, value: Any) -> Iterator[str]:
+    """The arguments of a function; or the bases of a class, and its fields or arguments."""
     yield owner
     if not isinstance(value, type):
         yield from arguments(owner, value)
@@ -208,6 +208,12 @@ def interface(owner: str, value: Any) -> Iterator[str]:
     yield from (f"{owner}: field {number} {field}" for number, field in enumerate(fields, 1))
     if not fields and not issubclass(value, Exception):
         yield from arguments(owner, value.__init__)
+
+
+def interface(owner: str, value: Any) -> Iterator[str]:
+    """The signature, and the methods of a class that is neither a tuple nor an exception."""
+    yield from signature(owner, value)
+    if isinstance(value, type) and not issubclass(value, (tuple, Exception)):
         for method, body in inspect.getmembers(value, inspect.isfunction):
             if method[0] != "_" or method in ("__enter__", "__call__", "__len__", "__iter__"):
                 yield f"{owner}.{method}"
@@ -284,12 +290,18 @@ def types_in(place: str, value: Any) -> Iterator[str]:
 
 
 def predictions(program: pathlib.Path, archive: pathlib.Path) -> Iterator[str]:
-    """The JSON of `plan` and `validate`, for the pilot runs and the record of a release."""
+    """The JSON of `plan`, `validate`, `pipelines` and `simulate --best`, for a release's files."""
     with tempfile.TemporaryDirectory() as folder, tarfile.open(archive) as files:
         files.extractall(folder)
-        for words in (written.PLAN.split(), ["validate", "predicted", "--json"]):
+        for words in (written.PLAN.split(), ["validate", "predicted", "--json"],
+                      ["pipelines", "1f1b", "--json"]):
             answer = json.loads(said([program, *words], cwd=folder))
             yield from types_in(f"JSON of {words[0]}: it", answer)
+        for question in written.BEST.values():
+            answer = json.loads(said([program, *question.split()], cwd=folder))
+            # The members of `settings` are keys of an experiment, and depend on the ranking.
+            yield from (line for line in types_in("JSON of simulate --best: it", answer)
+                        if ".settings." not in line)
 
 
 def outputs(program: pathlib.Path, records: pathlib.Path) -> Iterator[str]:

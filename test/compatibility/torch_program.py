@@ -3,24 +3,29 @@
     torch_program.py surface            prints the interface of parajoule.torch, for surface.py
     torch_program.py write FILE         trains with each method; stores its state in the middle
     torch_program.py resume FILE APART  goes on from these states; weights may differ by APART
+    torch_program.py profile FILE       measures a model for `parajoule simulate`
 """
 
 from __future__ import annotations
 
+import importlib
 import pathlib
 import sys
+import types
+from collections.abc import Iterator
 from typing import Any
 
 import parajoule.torch
 import surface
 import torch
-from parajoule.torch import Method, Sampler
+from parajoule.torch import Method, Sampler, profile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "python"))
 import ranks
 
 SAMPLES, BATCH, EPOCHS = 30, 4, 3  # four steps an epoch, of which the last is smaller
 SAVED_AT = 7  # within the second epoch, and within a period
+# A training is called like its method, unless it sets `name`.
 REPEATING: dict[str, dict[str, Any]] = {
     "synchronous": {"merge_bytes": 64},
     "local_sgd": {"period": 3},
@@ -41,6 +46,12 @@ REPEATING: dict[str, dict[str, Any]] = {
     "dpsgd": {},
     "sgp": {"late": 2},
     "noloco": {"period": 3},
+    "diloco": {"period": 3},
+    "compressed_diloco": {"name": "diloco", "period": 3, "compression": "powersgd", "rank": 1},
+    "half": {"name": "synchronous", "compression": "half"},
+    "topk": {"name": "synchronous", "compression": "topk", "density": 0.5},
+    "one_bit": {"name": "synchronous", "compression": "one_bit"},
+    "powersgd": {"name": "synchronous", "compression": "powersgd", "rank": 1},
 }
 ASYNCHRONOUS: dict[str, dict[str, Any]] = {
     "asp": {"staleness": "compensated"}, "ssp": {}, "dssp": {}, "easgd": {"period": 3},
@@ -48,6 +59,8 @@ ASYNCHRONOUS: dict[str, dict[str, Any]] = {
     "prague": {"group_size": 2},
 }
 METHODS = REPEATING | ASYNCHRONOUS
+# These also store one checkpoint for all ranks: equal replicas, a server, and replicas that differ.
+WITH_CHECKPOINT = ("synchronous", "bsp", "compressed_diloco")
 DATA = torch.arange(SAMPLES * 3, dtype=torch.float64).square().sin().reshape(SAMPLES, 3)
 
 
@@ -61,8 +74,9 @@ class Training:
         momentum = 0 if name == "hierarchical_parallel_sgd" else 0.9
         self.optimizer = torch.optim.SGD(self.model.parameters(), 0.05, momentum=momentum)
         self.sampler = Sampler(DATA, BATCH, seed=seed)
-        self.method = Method(name, self.model, self.optimizer, sampler=self.sampler,
-                             **METHODS[name])
+        self.name, options = name, dict(METHODS[name])
+        self.method = Method(options.pop("name", name), self.model, self.optimizer,
+                             sampler=self.sampler, **options)
 
     def weights(self) -> list[float]:
         return [value for tensor in self.model.state_dict().values()
@@ -86,6 +100,8 @@ class Training:
                 if (step := step + 1) == saved_at:
                     seen = {"state": self.method.state_dict(), "averaged": self.averaged(),
                             "sampler": self.sampler.state_dict(), "batches": []}
+                    if self.name in WITH_CHECKPOINT:
+                        seen["checkpoint"] = self.method.checkpoint()
         self.method.finish()
         return {**seen, "weights": self.weights()}
 
@@ -100,13 +116,14 @@ def resume(rank: int, stored: list[dict[str, Any]], most_apart: float) -> None:
                    for one, other in zip(expected, found, strict=True)), f"{what}: other weights"
 
     for name, then in stored[rank].items():
-        training = Training(name, seed=2)
-        training.method.load_state_dict(then["state"])
-        compare(f"{name}, when loaded", then["averaged"], training.averaged())
-        now = training.train()
-        assert now["batches"] == then["batches"], f"{name}: other samples"
-        if name in REPEATING:
-            compare(f"{name}, at the end", then["weights"], now["weights"])
+        for kind in (kind for kind in ("state", "checkpoint") if kind in then):
+            training = Training(name, seed=2)
+            training.method.load_state_dict(then[kind])
+            compare(f"{kind} of {name}, when loaded", then["averaged"], training.averaged())
+            now = training.train()
+            assert now["batches"] == then["batches"], f"{kind} of {name}: other samples"
+            if name in REPEATING:
+                compare(f"{kind} of {name}, at the end", then["weights"], now["weights"])
 
 
 def resume_sampler(stored: list[dict[str, Any]]) -> None:
@@ -119,12 +136,42 @@ def resume_sampler(stored: list[dict[str, Any]]) -> None:
         "the Sampler goes on with other samples"
 
 
+def write_profile(file: str) -> None:
+    """A frozen layer and shared weights give the profile its optional keys."""
+    embedding, last = torch.nn.Embedding(32, 64), torch.nn.Linear(64, 32, bias=False)
+    last.weight = embedding.weight
+    layers = [torch.nn.Linear(64, 64) for _ in range(3)]
+    layers[1].requires_grad_(False)
+    profile(torch.nn.Sequential(embedding, *layers, last), torch.arange(32).reshape(4, 8), file)
+
+
+def integrations() -> Iterator[str]:
+    """What docs/pytorch-frameworks.md names. Empty base classes stand in for the frameworks, which
+    a list of arguments does not need."""
+    for name, base in (("lightning.pytorch", "Callback"), ("transformers", "TrainerCallback")):
+        sys.modules[name] = types.ModuleType(name)
+        setattr(sys.modules[name], base, type(base, (), {}))
+    for framework in ("lightning", "accelerate", "transformers"):
+        module = importlib.import_module(f"parajoule.torch.{framework}")
+        for public in module.__all__:
+            # The hooks of a callback are called by the framework, and may change with it.
+            yield from surface.signature(f"{module.__name__}: {public}", getattr(module, public))
+    accelerate = sys.modules["parajoule.torch.accelerate"]
+    result = getattr(accelerate, accelerate.attach.__annotations__["return"])
+    for method in ("averaged", "finish", "checkpoint", "load_state_dict"):
+        yield from surface.signature(f"{accelerate.__name__}: attach().{method}",
+                                     getattr(result, method))
+
+
 if __name__ == "__main__":
     match sys.argv[1:]:
         case ["surface"]:
             for public in parajoule.torch.__all__:
                 print(*surface.interface(f"parajoule.torch: {public}",
                                          getattr(parajoule.torch, public)), sep="\n")
+            print(*integrations(), sep="\n")
+        case ["profile", file]:
+            write_profile(file)
         case ["write", file]:
             torch.save(ranks.values(2, write), file)
         case ["resume", file, apart]:

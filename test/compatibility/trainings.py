@@ -12,11 +12,13 @@ import subprocess
 import sys
 import time
 from collections.abc import Sequence
+from typing import Any
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "examples"))
 from read_checkpoint import entries
 
 Word = str | pathlib.Path
+Entry = tuple[str, tuple[int, ...], bytes]  # of a checkpoint: type, shape and content
 
 HERE = pathlib.Path(__file__).resolve().parent
 START_SECONDS = 100  # a machine under load takes its time to start ranks
@@ -53,6 +55,29 @@ REPEATING: dict[str, dict[str, str]] = {
              "give_up_seconds": "500"},
     "elastic": {"strategy": "local_sgd", "local_sgd.period": "3", "elastic": "true",
                 "global_batch_size": "18"},
+    "diloco": {"diloco.period": "4"},
+    "compressed_diloco": {"strategy": "diloco", "diloco.period": "4", "compression": "powersgd",
+                          "powersgd.rank": "1"},
+    "half": {"strategy": "synchronous", "compression": "half"},
+    "topk": {"strategy": "synchronous", "compression": "topk", "topk.density": "0.25",
+             "topk.momentum": "0.9", "sgd.momentum": "0"},
+    "one_bit": {"strategy": "synchronous", "compression": "one_bit"},
+    "powersgd": {"strategy": "synchronous", "compression": "powersgd", "powersgd.rank": "1"},
+    "zero": {"optimizer": "adamw", "clip_norm": "0.5"},
+    "zero1": {"strategy": "zero", "zero.stage": "1"},
+    "zero2": {"strategy": "zero", "zero.stage": "2"},
+    "hybrid": {"hybrid.groups": "1"},
+    "pipeline": {"pipeline.microbatches": "2"},
+    "interleaved": {"strategy": "pipeline", "pipeline.order": "interleaved",
+                    "pipeline.microbatches": "2", "pipeline.recompute": "true",
+                    "mlp.hidden": "[2, 4, 4]"},
+    "pipelined_backpropagation": {},
+    # The last stage of this ResNet gets Winograd's algorithm only with pictures of this size.
+    "winograd": {"strategy": "synchronous", "model": "resnet20", "resnet20.width": "2",
+                 "idx.folder": "large_pictures", "sgd.momentum": "0"},
+    "gpt2": {"strategy": "synchronous", "model": "gpt2", "gpt2.layers": "1", "gpt2.width": "4",
+             "gpt2.heads": "2", "gpt2.context": "4", "data": "text", "text.path": "text.txt",
+             "sgd.momentum": "0"},
 }
 # The order of their exchanges depends on timing, so their weights differ from run to run.
 ASYNCHRONOUS: dict[str, dict[str, str]] = {
@@ -102,21 +127,24 @@ def write_idx(path: pathlib.Path, extents: tuple[int, ...], values: list[int]) -
     path.write_bytes(header + bytes(values))
 
 
-def write_pictures(folder: pathlib.Path) -> None:
-    """Bright stripes whose place is the class, and noise."""
+def write_pictures(folder: pathlib.Path, zoom: int = 1) -> None:
+    """Bright stripes whose place is the class, and noise, in 8 x 8 squares of `zoom` pixels."""
     folder.mkdir()
     chance = random.Random(7)
     for part, count in (("train", 96), ("t10k", 32)):
         labels = [sample % 4 for sample in range(count)]
-        pixels = [chance.randrange(120) + (130 if row // 2 == label else 0)
-                  for label in labels for row in range(8) for _ in range(8)]
-        write_idx(folder / f"{part}-images-idx3-ubyte", (count, 8, 8), pixels)
+        rows = [[chance.randrange(120) + (130 if row // 2 == label else 0) for _ in range(8)]
+                for label in labels for row in range(8)]
+        pixels = [pixel for row in rows for _ in range(zoom) for pixel in row for _ in range(zoom)]
+        write_idx(folder / f"{part}-images-idx3-ubyte", (count, 8 * zoom, 8 * zoom), pixels)
         write_idx(folder / f"{part}-labels-idx1-ubyte", (count,), labels)
 
 
 def write_experiment(folder: pathlib.Path) -> None:
     """Paths in it begin at the folder it is started in, so that all of it can be moved."""
     write_pictures(folder / "pictures")
+    write_pictures(folder / "large_pictures", zoom=6)
+    (folder / "text.txt").write_text("".join(f"{n} squared is {n * n}. " for n in range(24)))
     (folder / "small.toml").write_text(EXPERIMENT)
 
 
@@ -136,6 +164,15 @@ def run(words: Sequence[Word], folder: pathlib.Path, status: int = DONE,
                           errors="replace", timeout=300)
     assert done.returncode == status, \
         f"{' '.join(map(str, words))}: status {done.returncode}, not {status}:\n{done.stdout}"
+    return done.stdout
+
+
+def output(words: Sequence[Word], folder: pathlib.Path) -> str:
+    """The standard output of a command that must succeed."""
+    done = subprocess.run([str(word) for word in words], check=False, cwd=folder, env=environment(),
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300)
+    assert done.returncode == DONE, \
+        f"{' '.join(map(str, words))}: status {done.returncode}:\n{done.stderr}"
     return done.stdout
 
 
@@ -199,11 +236,33 @@ def newest_checkpoint(run: pathlib.Path) -> pathlib.Path:
     return max(files, key=lambda file: int(file.stem))
 
 
+def numbers(entry: Entry) -> list[Any]:
+    kind, _, data = entry
+    return array.array({"float32": "f", "float64": "d", "int64": "q"}[kind], data).tolist()
+
+
+def shard_files(file: pathlib.Path) -> list[pathlib.Path]:
+    """The ranks' files beside the checkpoint of a split model; none for a whole model."""
+    ranks = sum(name.startswith("split.shards.") for name in entries(file))
+    return [file.with_suffix(f".rank{rank}.ckpt") for rank in range(ranks)]
+
+
+def joined_shards(file: pathlib.Path) -> list[float]:
+    """The flat weights of a split model, which do not depend on how it was split."""
+    stored, by_place = entries(file), {}
+    for rank, part in enumerate(shard_files(file)):
+        ends = numbers(stored[f"split.shards.{rank}"])
+        places = [place for begin, end in zip(ends[::2], ends[1::2]) for place in range(begin, end)]
+        by_place.update(zip(places, numbers(entries(part)["shard.weights"]), strict=True))
+    return [by_place[place] for place in range(numbers(stored["split.count"])[0])]
+
+
 def weights(file: pathlib.Path) -> dict[str, list[float]]:
     """What was evaluated last: of all ranks, or of each where they differ."""
-    letters = {"float32": "f", "float64": "d"}
-    found = {name: array.array(letters[kind], data).tolist()
-             for name, (kind, _, data) in entries(file).items()
-             if name.startswith(("model.", "evaluated.")) and kind in letters}
+    stored = entries(file)
+    found = {name: numbers(entry) for name, entry in stored.items()
+             if name.startswith(("model.", "evaluated.")) and entry[0] in ("float32", "float64")}
+    if "split.count" in stored:
+        found["shards"] = joined_shards(file)
     assert found, f"{file} holds no weights"
     return found

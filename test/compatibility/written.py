@@ -1,6 +1,6 @@
 """All that a release writes, small: an interrupted training of each method, a record of each kind,
-an unfinished study, prepared data, a prediction, states of PyTorch programs. It is stored for later
-releases, which open it: stored.py."""
+an unfinished study, prepared data, a prediction, measured profiles and a calibrated machine, states
+of PyTorch programs. It is stored for later releases, which open it: stored.py."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ import signal
 import socket
 import struct
 import subprocess
-import sys
 import time
 
 import trainings
@@ -33,7 +32,10 @@ merged.merge_bytes = 64
 [axes]
 ranks = [1]
 strategy = ["synchronous"]
-optimizer = ["sgd", "adam"]
+
+[cases]
+plain = {{}}
+compressed = {{ optimizer = "adam", compression = "powersgd", powersgd.rank = 1 }}
 """
 
 WEATHER = """
@@ -91,6 +93,12 @@ PRICES = """time,price_per_kwh
 PLAN = ("plan small.toml --pilots=pilots.csv --nodes=1..4 --batches=4,8,16 --deadline=2h "
         "--most-kwh=1 --most-node-hours=10 --largest-global-batch=16 --price=prices.csv "
         "--carbon=300 --start=2026-12-24T00:00Z --json")
+# Questions about the measured files, by the name of the stored answer. Together their answers have
+# every member: a whole run, stages, excluded and approximate methods, and advice for PyTorch.
+BEST = {"best": "simulate small.toml --profile=measured.toml --machine=calibrated.toml --ranks=4 "
+                "--set=precision=float32 --set=clip_norm=1 --samples=96 --best --json",
+        "best_pytorch": "simulate --profile=pytorch.toml --machine=calibrated.toml --ranks=8 "
+                        "--samples=25600 --best --json"}
 
 
 def write_wall(file: pathlib.Path) -> None:
@@ -142,9 +150,8 @@ def undisturbed(program: pathlib.Path, method: str, folder: pathlib.Path) -> pat
     return trainings.newest_checkpoint(trainings.run_folder(folder, method))
 
 
-def elastic(program: pathlib.Path, folder: pathlib.Path) -> pathlib.Path:
-    """Three ranks lose one, and the others are interrupted. No undisturbed run is like it, so the
-    last checkpoint that is returned is that of a copy which was resumed."""
+def interrupt_elastic(program: pathlib.Path, folder: pathlib.Path) -> None:
+    """Three ranks lose one, and the others are interrupted."""
     words = words_of(program, "elastic", "--ranks=3")
     with socket.socket() as reserved:  # nobody else is given this port, but rank 0 can listen at it
         reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -158,9 +165,13 @@ def elastic(program: pathlib.Path, folder: pathlib.Path) -> pathlib.Path:
         interrupt(words, folder, RANK="0", **world)
     ended = [process.wait(trainings.START_SECONDS) for process in others]
     assert ended == [trainings.STOPPED, -signal.SIGKILL], ended
-    copy = shutil.copytree(folder, folder.parent / "resumed")
-    run(words_of(program, "elastic"), copy)
-    return trainings.newest_checkpoint(trainings.run_folder(copy, "elastic"))
+
+
+def resumed(program: pathlib.Path, method: str, folder: pathlib.Path) -> pathlib.Path:
+    """The last checkpoint of an interrupted training, which goes on in a copy of the folder."""
+    copy = shutil.copytree(folder, folder.parent / f"resumed_{method}")
+    run(words_of(program, method), copy)
+    return trainings.newest_checkpoint(trainings.run_folder(copy, method))
 
 
 def trained(program: pathlib.Path, folder: pathlib.Path) -> None:
@@ -168,11 +179,25 @@ def trained(program: pathlib.Path, folder: pathlib.Path) -> None:
     (folder / "expected").mkdir()
     for method in METHODS:
         if method == "elastic":
-            last = elastic(program, folder)
+            interrupt_elastic(program, folder)
         else:
             interrupt(words_of(program, method), folder)
+        # No undisturbed run is like one that has lost a rank, or has drained its pipeline to stop.
+        if method in ("elastic", "pipelined_backpropagation"):
+            last = resumed(program, method, folder)
+        else:
             last = undisturbed(program, method, folder.parent / "undisturbed")
-        shutil.copy(last, folder / "expected" / f"{method}.ckpt")
+        for file in (last, *trainings.shard_files(last)):
+            shutil.copy(file, folder / "expected" / file.name.replace(last.stem, method, 1))
+        keep_newest(trainings.run_folder(folder, method))
+
+
+def keep_newest(checkpoints: pathlib.Path) -> None:
+    """Removes the checkpoint before the newest, which would only make the archive larger."""
+    newest = trainings.newest_checkpoint(checkpoints).stem
+    for file in checkpoints.glob("[0-9]*.ckpt"):
+        if not file.name.startswith(f"{newest}."):
+            file.unlink()
 
 
 def killed(program: pathlib.Path, folder: pathlib.Path) -> None:
@@ -201,7 +226,7 @@ def recorded(program: pathlib.Path, root: pathlib.Path, folder: pathlib.Path) ->
          "--set=keep_best=true", "--set=settling_steps=2"], folder)
     killed(program, folder)
     run([program, "measure", "--idle", "300ms", "--wall", "wall.csv", "--pue", "1.2", "--name",
-         "regions", "--quiet", "--", sys.executable, "-c", REGIONS], folder)
+         "regions", "--quiet", "--", "python3", "-c", REGIONS], folder)
     (folder / "board.csv").write_text(BOARD)
     run([program, "import", "board.csv"], folder)
     rehearsed(program, root, folder)
@@ -238,6 +263,18 @@ def planned(program: pathlib.Path, folder: pathlib.Path) -> None:
     (folder / "validate.json").write_text(run([program, "validate", "predicted", "--json"], folder))
 
 
+def measured(program: pathlib.Path, root: pathlib.Path, folder: pathlib.Path) -> None:
+    """The profile of a built-in model and of one in PyTorch, this machine, and their rankings."""
+    (folder / "measured.toml").write_text(trainings.output(
+        [program, "models", "mlp", "--measure", "--batch-size=8", "--threads=1", "--input=1x8x8",
+         "--classes=4", "--set=hidden=[256, 256, 256]"], folder))
+    trainings.with_torch(root, program, "profile", folder / "pytorch.toml")
+    run([program, "calibrate", "--seconds=0.5", "--network=0.125,5e-5", "--write=calibrated.toml"],
+        folder)
+    for name, words in BEST.items():
+        (folder / f"{name}.json").write_text(trainings.output([program, *words.split()], folder))
+
+
 def write_all(root: pathlib.Path, program: pathlib.Path, folder: pathlib.Path) -> None:
     """By `program`, which is of the checkout `root`, into a new folder."""
     folder.mkdir()
@@ -247,4 +284,5 @@ def write_all(root: pathlib.Path, program: pathlib.Path, folder: pathlib.Path) -
     studied(program, folder)
     prepared(program, folder)
     planned(program, folder)
+    measured(program, root, folder)
     trainings.with_torch(root, program, "write", folder / "states.pt")
