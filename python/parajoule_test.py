@@ -2,6 +2,8 @@
 
 import asyncio
 import os
+import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -142,7 +144,9 @@ class Alone(unittest.TestCase):
         self.assertEqual(len(calls), 2)
 
     def test_says_its_version(self):
-        self.assertRegex(parajoule.version(), r"^parajoule \d+\.\d+\.\d+$")
+        project = (pathlib.Path(__file__).resolve().parents[1] / "CMakeLists.txt").read_text()
+        declared = re.search(r"project\(parajoule VERSION (\d+\.\d+\.\d+)", project)[1]
+        self.assertEqual(parajoule.version(), f"parajoule {declared}")
 
 
 class Wrapped(unittest.TestCase):

@@ -166,7 +166,7 @@ def _text(raw):
 
 
 def version():
-    """`parajoule 0.1.0`"""
+    """The library's name and version, as `parajoule --version` prints them."""
     return _text(_library.parajoule_version())
 
 

@@ -39,6 +39,9 @@ endfunction()
 file(GLOB releases CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/released/*)
 foreach(folder IN LISTS releases)
   get_filename_component(release ${folder} NAME)
+  if(NOT PROJECT_VERSION VERSION_GREATER release)
+    message(FATAL_ERROR "${release} is released: raise the version in the top CMakeLists.txt")
+  endif()
   stored_cases(compatibility records_${release} energies_${release})
   if(PARAJOULE_TRAIN)
     stored_cases(compatibility checkpoints_${release} keys_${release})
@@ -49,6 +52,10 @@ foreach(folder IN LISTS releases)
     program_in(c_${release} program.c ${folder})
   endif()
 endforeach()
+
+compatible(version $<TARGET_FILE:parajoule> --version)
+set_tests_properties(compatible.version PROPERTIES
+  PASS_REGULAR_EXPRESSION "^parajoule ${PROJECT_VERSION}\n$")
 
 if(PARAJOULE_TRAIN)
   # Every check continues the study of each release (new_keys ends with `study`), and opens each
