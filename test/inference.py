@@ -125,7 +125,7 @@ class Inference(unittest.TestCase):
         (self.folder / "pets/labels.csv").write_text("")
         table = self.command("predict pets --top 1", model, status=2).splitlines()
         self.assertRegex(self.errors, "(?s)left out: 1, such as pets/labels.csv.*0a.gif: a GIF")
-        for line, image in zip(table[-7:], images):
+        for line, image in zip(table[-7:], images, strict=True):
             self.assertRegex(line, f"{image['file']} +{image['classes'][0]['name']} +[0-9.]+ %")
 
     def test_convolutional_models_equal_their_modules(self) -> None:

@@ -138,7 +138,10 @@ Outcome run(const Case& wanted, const World& world) {
     const Outcome outcome = outcome_of(wanted, group, clock);
     if (group.rank() == 0) found = written(outcome);
   });
-  return read(world.share(std::move(found)), wanted.ranks);
+  Outcome outcome = read(world.share(std::move(found)), wanted.ranks);
+  // Many tests loop over the steps, and would pass without any.
+  EXPECT_EQ(outcome.weights.empty(), wanted.steps == 0) << wanted.method;
+  return outcome;
 }
 
 Outcome run(const Case& wanted) {

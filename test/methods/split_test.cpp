@@ -1,4 +1,6 @@
 // zero and hybrid on linear networks. Items F-n are of Das et al., On of the study of DDP and FSDP.
+#include <atomic>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -63,13 +65,20 @@ TEST(SplitModel, PartReduceAndPartBroadcastGiveTheBitsOfAnAllReduce) {
 // F-2
 TEST(SplitModel, OnlyTheOwnerHasTheOptimizersState) {
   for (Case each : every_split(network({4, 8, 12}, {1, 1, 1, 1}), 4)) {
-    each.optimizer = [](const layout::Layout& layout, const optimize::Memory& memory) {
+    std::atomic<int> vectors = 0;
+    each.optimizer = [&](const layout::Layout& layout, const optimize::Memory& memory) {
       return adamw(layout, [&](std::size_t count) {
         EXPECT_EQ(count, (4 * 8 + 8 * 12) / 4U);
+        ++vectors;
         return memory(count);
       });
     };
-    run(each);
+    for (const World& world : worlds()) {
+      vectors = 0;
+      run(each, world);
+      // Each rank has two moments. Under mpirun, a process sees at most those of one rank.
+      EXPECT_GE(vectors, world.name == "mpi" ? 0 : 2 * each.ranks) << named(each);
+    }
   }
 }
 

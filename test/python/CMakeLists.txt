@@ -33,6 +33,8 @@ torch_test(state)
 torch_test(stopped)
 torch_test(trace $<TARGET_FILE:parajoule>)
 torch_test(unfinished)
+message(STATUS "left to the stage pytorch: the Python tests of frameworks, pipelines, torchrun and "
+  "torch.compile, which need PyTorch 2")
 
 # What stands for a GPU is loaded by the Python above, so it is built with the libtorch of that one.
 if(PARAJOULE_TRAIN)

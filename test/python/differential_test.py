@@ -13,6 +13,7 @@ import time
 import unittest
 from typing import Any, NamedTuple
 
+import stages
 import torch
 import torch.distributed as dist
 from differential import features, loop, pool, verdict
@@ -128,6 +129,7 @@ class TheTestItself(unittest.TestCase):
         programs = chosen(parser().parse_args([]))
         self.assertEqual({each for program in programs for each in program.features},
                          set(features.available()))
+        stages.can_test("fused" in features.available(), "random programs with fused optimizers")
         self.assertEqual({program.method for program in programs}, set(features.methods()))
 
     def test_a_job_that_fails_does_not_hide_the_next(self) -> None:

@@ -28,6 +28,7 @@ os.environ["PARAJOULE_REGIONS"] = FOLDER.name
 phases.begin()
 
 import ranks
+import stages
 import torch
 import torch.distributed as dist
 import torch.fx
@@ -308,7 +309,8 @@ class Loops(Case):
     def test_models_can_be_copied_traced_and_pickled(self):
         def program():
             model = nn.Sequential(nn.Linear(4, 1))
-            if hasattr(torch.jit, "trace"):  # the newest PyTorch has none
+            # The newest PyTorch has no TorchScript.
+            if stages.can_test(hasattr(torch.jit, "trace"), "a traced model", stage="tests"):
                 torch.jit.trace(model, torch.ones(2, 4))
             torch.fx.symbolic_trace(model)
             train(loader(), copy.deepcopy(model))

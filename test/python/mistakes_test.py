@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 import ranks
+import stages
 import torch
 from parajoule.torch import Method, Sampler
 from torch import nn
@@ -190,7 +191,8 @@ class Calls(unittest.TestCase):
         run.model[2][0] = nn.Linear(3, 2)
         self.assertIn("2.weight was replaced", error_of(run.train))
 
-    if hasattr(torch.jit, "script"):  # the newest PyTorch has no TorchScript
+    # The newest PyTorch has no TorchScript.
+    if stages.can_test(hasattr(torch.jit, "script"), "a scripted model", stage="tests"):
         def test_a_scripted_model_trains_like_any_other(self) -> None:
             first, second = ranks.values(2, scripted)
             self.assertEqual([first[1], *second], [first[0]] * 3)

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 import ranks
+import stages
 import torch
 from parajoule.torch import Method, gradients
 from torch import nn
@@ -124,7 +125,7 @@ CASES = {
     "DDP that the loop switches on": Case(
         wrapped=functools.partial(DistributedDataParallel, find_unused_parameters=True),
         before_step=let_ddp_sum)}
-if hasattr(torch, "compile"):  # from PyTorch 2 on
+if stages.since("2", "a compiled model"):
     CASES["compiled"] = Case(wrapped=compiled)
 
 

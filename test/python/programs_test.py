@@ -10,6 +10,7 @@ import warnings
 from collections.abc import Callable
 from typing import Any
 
+import stages
 import torch
 import torch.distributed as dist
 from differential import pool
@@ -548,7 +549,7 @@ class Loops(Case):
         self.assert_warned(program, "bsp", "method.clip()")
         self.quietly(program, "asp")  # whose server applies each rank's gradient by itself
 
-    if torch.__version__ >= "2.1":
+    if stages.since("2.1", "the warning for an optimizer that is saved without its server"):
         def test_saving_the_optimizer_without_the_servers_state_is_a_warning(self) -> None:
             def program(name: str) -> None:
                 model = network()
@@ -589,12 +590,12 @@ class Loops(Case):
     def test_a_gradient_that_the_program_keeps_is_not_overwritten(self) -> None:
         self.assert_like_ddp(lambda name: self.keeps_a_gradient(name, lambda gradient: gradient))
 
-    if torch.__version__ >= "2.1":
+    if stages.since("2.1", "the warning for a gradient that the program keeps"):
         def test_or_there_is_a_warning(self) -> None:
             self.assert_warned(lambda name: self.keeps_a_gradient(name, torch.Tensor.detach),
                                "synchronous", "keep a clone()")
 
-    if torch.__version__ >= "2.3":
+    if stages.since("2.3", "GradScaler on one rank's gradients"):
         def scaled(self, name: str, call: str, given: bool, taken_over: bool) -> None:
             model, scaler = network(), torch.amp.GradScaler("cpu")
             optimizer = sgd(model)

@@ -382,13 +382,14 @@ class Checkpoint(unittest.TestCase):
 
     def test_resumes_bit_for_bit(self) -> None:
         for ends in ranks.values(2, from_checkpoints, self.saved):
-            for (name, *_), then, end in zip(REPEATING, self.saved, ends):
+            for (name, *_), then, end in zip(REPEATING, self.saved[:len(REPEATING)], ends,
+                                             strict=True):
                 self.assertEqual(end, then["end"], name)
 
     def test_resumes_on_another_number_of_ranks(self) -> None:
         for count in (1, 3):
             found = ranks.values(count, on_other_ranks, self.saved, count)
-            for (name, *_), then, *of_ranks in zip(ALL, self.saved, *found):
+            for (name, *_), then, *of_ranks in zip(ALL, self.saved, *found, strict=True):
                 with self.subTest(name, ranks=count):
                     for each in filter(None, of_ranks):
                         self.check_restart(then, *each)
@@ -416,15 +417,16 @@ class Checkpoint(unittest.TestCase):
         self.assertEqual(ranks.values(2, sizes)[0], [3, 3, 7])
 
     def test_what_does_not_fit_is_refused(self) -> None:
-        (told,) = ranks.values(1, refusals, self.saved[1]["file"])
+        ((*told, fitting),) = ranks.values(1, refusals, self.saved[1]["file"])
         for error, wanted in zip(told, (
                 "the options (period=3), but this run has (period=2)",
                 "the options (period=3), but this run has (period=2)",
                 "is missing or malformed", "'mean' is missing", "'states' is empty",
                 "'averaged' is missing", "the state has method = local_sgd",
-                "load it right after Method(...)", "save method.checkpoint() to resume")):
+                "load it right after Method(...)", "save method.checkpoint() to resume"),
+                strict=True):
             self.assertIn(wanted, error)
-        self.assertEqual(told[-1], "")
+        self.assertEqual(fitting, "")
         for error in ranks.values(2, only_rank_1_has_it, self.saved[0]["file"]):
             self.assertIn("rank 1: a checkpoint is given here, but not on rank 0", error)
 

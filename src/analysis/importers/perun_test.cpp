@@ -172,6 +172,7 @@ TEST(PerunRounds, InWhichTheScriptFailedAreFailedRuns) {
 
 TEST(PerunSensors, HaveAnErrorEach) {
   const OldFile file = read_tree(with_extras);
+  ASSERT_FALSE(file.runs.at(0).sources.empty());
   for (const OldRun& run : file.runs)
     for (const store::Source& source : run.sources)
       EXPECT_GT(source.bias_relative.value_or(0), 0) << source.device;

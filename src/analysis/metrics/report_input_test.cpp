@@ -194,10 +194,8 @@ TEST(ReportInput, CutsLongPathsBetweenLetters) {
   std::string path = "/";
   for (int i = 0; i < 30; ++i) path += "\u00e4";
   for (const char* end : {"a", "bc"}) measured(folder, {"solve", path + end});
-  for (const auto& [series, repeats] : series_in(folder)) {
-    const std::string shown = series.substr(series.find("...") + 3);
-    EXPECT_EQ(shown.substr(0, 2), "\u00e4") << series;
-  }
+  const auto cut = testing::Key(testing::HasSubstr("...\u00e4"));
+  EXPECT_THAT(series_in(folder), ElementsAre(cut, cut));
 }
 
 TEST(ReportInput, TellsCommandsApartThatBeginAlikeAtLength) {

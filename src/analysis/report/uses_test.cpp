@@ -88,8 +88,9 @@ TEST(Uses, SumToTheTotal) {
 }
 
 TEST(Uses, OfACleanRunCallForNothing) {
-  for (const auto& [use, saving] : savings_of(*uses_of(run_of({{}, {}, {}, {}}))))
-    EXPECT_LT(saving, 0.05) << use;
+  const Savings savings = savings_of(*uses_of(run_of({{}, {}, {}, {}})));
+  ASSERT_FALSE(savings.empty());
+  for (const auto& [use, saving] : savings) EXPECT_LT(saving, 0.05) << use;
 }
 
 const Suggestion& largest(const Uses& uses) {

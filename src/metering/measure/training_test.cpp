@@ -207,6 +207,7 @@ TEST(Steps, LackSamplesAndTokensIfOneDoes) {
   EXPECT_EQ(told("S 1 4 0 40\nS 2 0 0 0\nS 3 4 0 40\n").tokens, 80);
   EXPECT_EQ(told("S 1 4 0 40\nS 2 4 0\n").tokens, 0);
   const ToldRegions unknown = told("S 1 4 0 40\nS 2 ? 0 40\n");
+  EXPECT_EQ(unknown.steps.size(), 2U);
   EXPECT_THAT(unknown.steps, testing::Each(Field(&store::Step::samples, 0)));
   EXPECT_EQ(unknown.tokens, 80);
 }

@@ -253,8 +253,9 @@ TEST(Hwmon, OfSeveralAcpiMetersThatSayNothingNoneIsTheNodes) {
   Chips chips;
   for (const char* place : {"ACPI000D:00", "ACPI000D:01"})
     chips.tree.write(chips.add("power_meter", place) / "device/power1_average", "95000000\n");
-  for (const auto& source : chips.open().sources)
-    EXPECT_EQ(source->description().device_kind, "sensor");
+  const Opened opened = chips.open();
+  ASSERT_THAT(opened.sources, SizeIs(2));
+  for (const auto& source : opened.sources) EXPECT_EQ(source->description().device_kind, "sensor");
 }
 
 TEST(Hwmon, EnergyOfAGpuCountsAndItsPackageIsWithin) {

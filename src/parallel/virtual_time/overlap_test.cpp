@@ -41,6 +41,7 @@ TEST(Account, OfADeviceNeverPassesItsLimit) {
     world.spend(Seconds(2));
     sum.wait();
   });
+  ASSERT_EQ(world.accounts().size(), 2U);
   for (const Account& account : world.accounts()) {
     EXPECT_DOUBLE_EQ(account.computing.count(), 2);
     EXPECT_DOUBLE_EQ(account.transferring.count(), 1);

@@ -85,6 +85,7 @@ TEST(PictureFile, BlackInkDarkensAllColours) {
 
 TEST(PictureFile, GreyIsAllThreeColours) {
   const Decoded decoded = decode(made::jpeg(made::plain(20, 10, {77}), {.colours = Colours::grey}));
+  EXPECT_EQ(decoded.pixels.size(), 20U * 10 * 3);
   EXPECT_THAT(decoded.pixels, testing::Each(77));
   EXPECT_EQ(decoded.pixels.size(), 600u);
 }

@@ -115,6 +115,7 @@ TEST(Resize, NormalisesEachChannel) {
       .channels = {{1 / 255.0f, 0}, {1 / 255.0f, -0.5f}, {2 / 255.0f, 1}}};
   const Floats got = resized_picture(whole.part, resized({.width = 9, .height = 9}, 2, 2),
                                      Axes::channels_last, normalisation);
+  ASSERT_EQ(got.size(), 2U * 2 * 3);
   for (std::size_t i = 0; i < got.size(); i += 3) {
     EXPECT_NEAR(got[i], 1, 1e-6);
     EXPECT_NEAR(got[i + 1], -0.5, 1e-6);

@@ -11,6 +11,7 @@
 #include "training/nn/initialise.h"
 #include "training/nn/task.h"
 #include "training/nn/torch_versions.h"
+#include "training/testing/newer_torch.h"
 #include "training/testing/toy.h"
 
 namespace parajoule::nn {
@@ -45,7 +46,7 @@ TEST(Attention, IsItsFormulaWithWholeAndPartialTiles) {
 TEST(Attention, IsTheSameByTensorOperations) {
   torch::manual_seed(1);
   std::vector<Masks> cases = {{{1, 0.3}, {2, 0.3}}, {{3, 0.3}}};
-  if (torch_versions::supports_gpus) cases.emplace_back();
+  if (toy::can_test(torch_versions::supports_gpus, "fused attention")) cases.emplace_back();
   for (const Masks& masks : cases)
     for (const std::int64_t tokens : {1, 64, 150}) {
       const std::int64_t samples = masks.empty() ? 2 : std::ssize(masks);

@@ -79,9 +79,11 @@ TEST(Initialise, DrawsFromTheStreamOfTheParameter) {
 TEST(Initialise, WeightsHaveTheSpreadOfHe) {
   Net net = toy::make("resnet18", image, 10);
   initialise(net, 3);
+  int convolutions = 0;
   for (const auto& item : net.body().named_parameters()) {
     const at::Tensor& weight = item.value();
     if (weight.dim() != 4) continue;
+    ++convolutions;
     const double fan_out = double(weight.numel()) / double(weight.size(1));
     const double expected = std::sqrt(2 / fan_out);
     // Six deviations of the estimate.
@@ -90,6 +92,7 @@ TEST(Initialise, WeightsHaveTheSpreadOfHe) {
     EXPECT_NEAR(weight.mean().item<double>() / expected, 0, 6 / std::sqrt(1.0 * weight.numel()))
         << item.key();
   }
+  EXPECT_EQ(convolutions, 17 + 3);  // three shortcuts are projections
 }
 
 TEST(Initialise, ClassifierHasTheDeviationThatWasAskedFor) {

@@ -10,6 +10,7 @@
 #include "training/nn/initialise.h"
 #include "training/nn/task.h"
 #include "training/nn/torch_versions.h"
+#include "training/testing/newer_torch.h"
 #include "training/testing/toy.h"
 
 namespace parajoule::nn {
@@ -91,7 +92,8 @@ double cosine(const std::vector<float>& a, const std::vector<float>& b) {
 
 TEST(Precision, LowerPrecisionsGiveNearlyTheSameGradients) {
   std::vector<Precision> lower = {Precision::bfloat16};
-  if (torch_versions::lowers_to_half) lower.push_back(Precision::float16);
+  if (toy::can_test(torch_versions::lowers_to_half, "gradients in float16"))
+    lower.push_back(Precision::float16);
   for (const std::string name : {"mlp", "resnet20"}) {
     const auto full = gradients_in(Precision::float32, name);
     for (const Precision precision : lower) {

@@ -225,11 +225,14 @@ TEST(Replica, ConvolutionsLieInTheNetsMemoryOrder) {
   Net net = made("resnet20");
   toy::Memory<float> memory(net);
   bind(net, memory.replica());
+  int convolutions = 0;
   for (const at::Tensor& parameter : net.body().parameters()) {
     if (parameter.dim() != 4) continue;
+    ++convolutions;
     EXPECT_TRUE(parameter.is_contiguous(at::MemoryFormat::ChannelsLast));
     EXPECT_EQ(parameter.strides(), parameter.grad().strides());
   }
+  EXPECT_GE(convolutions, 19);
 }
 
 /// Counts its passes in a whole number, as libtorch's own normalisation does.

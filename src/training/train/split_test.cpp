@@ -2,9 +2,8 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
-#include <torch/version.h>
-
 #include "training/nn/profile.h"
+#include "training/testing/newer_torch.h"
 #include "training/testing/small_run.h"
 
 namespace parajoule::train {
@@ -202,19 +201,22 @@ TEST_F(Split, DecoderWithTiedEmbeddingAndDropoutEqualsOneProcess) {
   expect_same(piped(made, {1, 1}, {{"order", (folder_ / "v.csv").string()}}), fresh(made, 1), 1e-6);
 }
 
-#if TORCH_VERSION_MAJOR * 100 + TORCH_VERSION_MINOR >= 207
 // With one sample on a rank, the first loss scales overflow in some blocks and not in others.
 TEST_F(Split, AllRanksSkipAStepThatOverflowsInOneShard) {
   experiment::Experiment made = small();
   made.precision = "float16";
   made.clip_norm.reset();
   made.global_batch_size = made.reference_batch_size = 4;
+  if (!nn::toy::can_test(nn::torch_versions::lowers_to_half, "float16 that overflows in a shard")) {
+    EXPECT_THAT([&] { fresh(made, 1); },
+                testing::ThrowsMessage<base::Error>(HasSubstr("cannot multiply float16")));
+    return;
+  }
   const Result whole = fresh(made, 4);
   ASSERT_LT(read_archive(*train::weights_in(made.folder, Wanted::last)).number("loss_scale.scale"),
             65536);
   expect_equal(whole, made, 4, "zero", {1, 2, 3}, 1e-6);
 }
-#endif
 
 TEST_F(Split, RunsFourCastNetOrSaysWhyNot) {
   const auto weather = [&](const std::string& target, std::int64_t steps) {
