@@ -4,9 +4,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -16,7 +13,6 @@
 #include "analysis/summary/beside.h"
 #include "analysis/summary/energy_text.h"
 #include "apps/cli/commands.h"
-#include "apps/cli/measure_options.h"
 #include "apps/cli/notation.h"
 #include "base/error.h"
 #include "base/nearest.h"

@@ -2,10 +2,10 @@
 if(NOT PARAJOULE_TRAIN)
   return()
 endif()
-add_executable(parajoule-hosts addresses.cpp agent.cpp host_set.cpp hosted_run.cpp main.cpp
+add_executable(parajoule-hosts addresses.cpp agent.cpp host_set.cpp main.cpp
   processes.cpp)
-target_link_libraries(parajoule-hosts cli_sweep trainer_contact)
-usual_headers(parajoule-hosts)
+target_link_libraries(parajoule-hosts cli trainer_contact)
+usual_headers(parajoule-hosts cold)
 add_dependencies(parajoule-train parajoule-hosts)
 set_target_properties(parajoule-hosts PROPERTIES
   RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/libexec/parajoule)

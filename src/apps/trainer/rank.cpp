@@ -5,6 +5,7 @@
 #include <csignal>
 #include <exception>
 #include <iostream>
+#include <string>
 #include <thread>
 #include <utility>
 
@@ -15,18 +16,19 @@
 #include "analysis/summary/told.h"
 #include "apps/trainer/as_rank.h"
 #include "apps/trainer/contact.h"
-#include "apps/trainer/cores.h"
 #include "apps/trainer/meeting.h"
 #include "apps/trainer/over_mpi.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/reporting.h"
-#include "apps/trainer/vocabulary.h"
 #include "base/error.h"
 #include "base/plain_file.h"
 #include "metering/meter/machine.h"
 #include "parallel/comm/collectives/sums.h"
+#include "parallel/comm/communicator.h"
 #include "parallel/comm/rendezvous/cluster.h"
 #include "parallel/comm/solo.h"
+#include "runs/experiment/experiment.h"
+#include "runs/experiment/read.h"
 #include "runs/launch/difference.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/notes.h"
@@ -37,6 +39,34 @@
 
 namespace parajoule::trainer {
 namespace {
+
+/// The first rank on which it holds prints the line.
+void say_once(comm::Communicator& world, bool holds, const std::string& line) {
+  if (int(world.minimum(holds ? world.rank() : world.size())) == world.rank())
+    std::cerr << line + "\n" << std::flush;
+}
+
+/// Collective. Sets `threads`, unless it was given, and starts that many. Only now is it known who
+/// else computes on the same cores: MPI itself may have bound this rank. Says so if `threads` is
+/// too high, or if servers have no cores of their own.
+void choose_threads(comm::Communicator& world, experiment::Experiment& experiment) {
+  const int cores = meter::usable_cores();
+  const int servers = experiment::servers_without_cores(experiment);
+  const bool guest = world.rank() >= world.size() - servers;
+  const int sharing = ranks_on_own_cores(world, guest ? Counts::no : Counts::yes);
+  const bool enough = experiment::share_cores(experiment, cores, std::max(1, sharing));
+  nn::use_threads(experiment.threads);
+  nn::keep_memory();
+  say_once(world, !enough,
+           fmt::format("rank {}: threads = {} is more than its cores (cores: {}, ranks that share "
+                       "them: {}); give it more cores with srun --cpus-per-task or mpirun --map-by "
+                       "slot:PE=, or lower `threads`",
+                       world.rank(), experiment.threads, cores, sharing));
+  say_once(world, guest && sharing > 0,
+           fmt::format("parajoule: {} the cores of the ranks that train; set `threads` to give "
+                       "each rank its own share",
+                       servers == 1 ? "the server shares" : "the servers share"));
+}
 
 base::Error busy(const std::filesystem::path& folder) {
   return {base::Fault::environment,
@@ -80,7 +110,7 @@ class Rank {
     const bool elastic = experiment_.elastic || options_.join;
     if (!place_ && !elastic) return alone();
     // MPI's ranks cannot change.
-    if (elastic || !place_->mpi || !built_with_mpi() || !experiment_.transport.empty())
+    if (elastic || !place_->mpi || !built_with_mpi() || experiment_.transport != "auto")
       return in_cluster();
     over_mpi(
         world_options(), [this](comm::Communicator& world) { among(world); },
@@ -213,7 +243,7 @@ class Rank {
     contact.settings = common_settings(experiment_);
     contact.stopped = [this] { return stop_.requested(); };
     contact.outage = experiment_.outage.value_or(contact.outage);
-    if (!experiment_.transport.empty()) contact.ucx = experiment_.transport == "ucx";
+    if (experiment_.transport != "auto") contact.ucx = experiment_.transport == "ucx";
     cluster_ = std::make_unique<comm::Cluster>(contact);
     const comm::Welcome& welcome = cluster_->welcome();
     rank_ = welcome.id;

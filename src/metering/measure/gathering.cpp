@@ -8,13 +8,13 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "base/fnv.h"
+#include "base/json.h"
 #include "base/plain_file.h"
 
 namespace parajoule::measure {
@@ -57,11 +57,11 @@ std::string written(const Page& page) {
   if (page.begin) object["begin"] = page.begin->count();
   if (page.end) object["end"] = page.end->count();
   if (page.status) object["status"] = *page.status;
-  return object.dump(-1, ' ', false, json::error_handler_t::replace);
+  return base::json_text(object);
 }
 
 std::optional<Page> page_in(std::string_view text) {
-  const json object = json::parse(text, nullptr, false);
+  const json object = base::parse_json(text);
   if (!object.is_object()) return {};
   try {
     Page page{.rank = object.at("rank").get<int>(),
@@ -89,23 +89,9 @@ std::optional<Lock> Lock::take(const path& name) {
   throw unusable(name, errno);
 }
 
-Lock::Lock(Lock&& other) noexcept : file_(std::exchange(other.file_, -1)) {}
-
-Lock& Lock::operator=(Lock&& other) noexcept {
-  std::swap(file_, other.file_);
-  return *this;
-}
-
-Lock::~Lock() {
-  if (file_ >= 0) close(file_);
-}
-
 bool held(const path& name) {
-  const int file = open(name.c_str(), O_RDONLY | O_CLOEXEC);
-  if (file < 0) return false;
-  const bool free = flock(file, LOCK_SH | LOCK_NB) == 0;
-  close(file);
-  return !free;
+  const base::Descriptor file(open(name.c_str(), O_RDONLY | O_CLOEXEC));
+  return file >= 0 && flock(file, LOCK_SH | LOCK_NB) != 0;
 }
 
 void wait_until_free(const path& name) {

@@ -2,23 +2,19 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
 
-namespace parajoule::meter {
+#include "base/parse.h"
 
+namespace parajoule::meter {
 namespace {
 
 /// The number at the front of `text`, which is cut off; none if there is no number.
 std::optional<double> take_number(std::string_view& text) {
   text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
-  unsigned long long number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc()) return {};
-  text.remove_prefix(std::size_t(end - text.data()));
-  return double(number);
+  return base::take_number<unsigned long long>(text);
 }
 
 /// Of the fields user nice system idle iowait irq softirq steal; old kernels have fewer.
@@ -37,6 +33,15 @@ std::variant<Ticks, Failure> ticks_of(const std::variant<std::string, Failure>& 
 }
 
 }  // namespace
+
+const std::variant<std::string, Failure>& SharedFile::text(base::Seconds now) {
+  constexpr base::Seconds one_round{0.005};
+  if (!at_ || now < *at_ || now - *at_ >= one_round) {
+    text_ = file_.text();
+    at_ = now;
+  }
+  return text_;
+}
 
 std::variant<Ticks, Failure> ticks_in(std::string_view stat, const std::vector<int>& processors) {
   Ticks sum;

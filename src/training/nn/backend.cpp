@@ -11,9 +11,9 @@
 #include <sys/mman.h>
 
 #include <c10/core/CPUAllocator.h>
-#include <torch/torch.h>
 #include <torch/version.h>
 
+#include "training/nn/libtorch.h"
 #include "training/nn/parts.h"
 #include "training/nn/torch_versions.h"
 

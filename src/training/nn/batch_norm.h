@@ -3,9 +3,8 @@
 // Batch normalisation with what follows it, in two passes over memory each way. Only sources of nn/
 // that know torch include this.
 
-#include <torch/torch.h>
-
 #include "training/nn/channel_loops.h"
+#include "training/nn/libtorch.h"
 
 namespace parajoule::nn {
 

@@ -7,8 +7,7 @@
 #include <string>
 #include <vector>
 
-#include <torch/torch.h>
-
+#include "training/nn/libtorch.h"
 #include "training/nn/net.h"
 
 namespace parajoule::nn {

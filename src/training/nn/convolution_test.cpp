@@ -8,8 +8,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include <torch/torch.h>
-
+#include "training/nn/libtorch.h"
 #include "training/nn/simd.h"
 
 namespace parajoule::nn {

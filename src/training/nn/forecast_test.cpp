@@ -6,7 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <torch/torch.h>
+#include "training/nn/libtorch.h"
 
 namespace parajoule::nn {
 namespace forecast_test {

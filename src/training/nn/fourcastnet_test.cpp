@@ -10,13 +10,12 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <torch/torch.h>
-
 #include "base/error.h"
 #include "training/nn/afno.h"
 #include "training/nn/body.h"
 #include "training/nn/gradients.h"
 #include "training/nn/initialise.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/precision.h"
 #include "training/nn/profile.h"
 #include "training/testing/plain_fourcastnet.h"

@@ -3,10 +3,9 @@
 // A fully connected layer with the activation that may follow. Only sources of nn/ that know torch
 // include this.
 
-#include <torch/torch.h>
-
 #include "training/nn/channel_loops.h"
 #include "training/nn/gelu.h"
+#include "training/nn/libtorch.h"
 
 namespace parajoule::nn {
 

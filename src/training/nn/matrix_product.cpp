@@ -6,10 +6,9 @@
 
 #include <dlfcn.h>
 
-#include <torch/torch.h>
-
 #include "base/error.h"
 #include "training/nn/block_product.h"
+#include "training/nn/libtorch.h"
 
 namespace parajoule::nn {
 namespace {

@@ -1,13 +1,13 @@
 #include "training/nn/replica.h"
 
 #include <ATen/core/Tensor.h>
-#include <torch/torch.h>
 
 #include "base/error.h"
 #include "base/vector.h"
 #include "training/nn/body.h"
 #include "training/nn/device_operations.h"
 #include "training/nn/embedding.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/net.h"
 
 namespace parajoule::nn {

@@ -5,11 +5,10 @@
 
 #include <gtest/gtest.h>
 
-#include <torch/torch.h>
-
 #include "training/nn/body.h"
 #include "training/nn/gradients.h"
 #include "training/nn/initialise.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/task.h"
 #include "training/testing/toy.h"
 

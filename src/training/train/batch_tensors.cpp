@@ -1,6 +1,6 @@
 #include "training/train/batch_tensors.h"
 
-#include <torch/torch.h>
+#include "training/nn/libtorch.h"
 
 namespace parajoule::train {
 

@@ -1,7 +1,6 @@
 #include "training/train/evaluation.h"
 
-#include <torch/torch.h>
-
+#include "training/nn/libtorch.h"
 #include "training/train/worker.h"
 
 namespace parajoule::train {

@@ -6,11 +6,10 @@
 #include <string>
 #include <utility>
 
-#include <torch/torch.h>
-
 #include "base/error.h"
 #include "training/nn/forecast.h"
 #include "training/nn/initialise.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/loss_scale.h"
 #include "training/train/worker.h"
 

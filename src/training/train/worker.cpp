@@ -8,9 +8,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <torch/torch.h>
-
 #include "base/error.h"
+#include "training/nn/libtorch.h"
 
 namespace parajoule::train {
 
