@@ -5,7 +5,7 @@ part(trainer SEQUENTIAL FILES measured_machine.cpp reporting.cpp
   USES trainer_meeting energy simulate virtual_time terminal
   TESTS measured_machine_test.cpp reporting_test.cpp)
 if(TARGET comm_cluster)
-  part(trainer_contact SEQUENTIAL FILES contact.cpp contact_slurm.cpp USES comm_cluster launch
+  part(trainer_contact SEQUENTIAL FILES contact.cpp USES comm_cluster launch
     TESTS contact_test.cpp)
 endif()
 if(PARAJOULE_TRAIN)
@@ -17,8 +17,8 @@ if(PARAJOULE_TRAIN)
     set(world trainer_with_mpi)
   endif()
   add_executable(parajoule-train as_rank.cpp check.cpp data_sets.cpp examine.cpp forecast_run.cpp
-    gpu_facts.cpp identity.cpp machine_rank.cpp parts.cpp rank.cpp shown.cpp trace_rank.cpp trainer.cpp weather_files.cpp
-    inference_run.cpp measured_profile.cpp)
+    identity.cpp machine_rank.cpp parts.cpp rank.cpp trace_rank.cpp trainer.cpp
+    inference_run.cpp models.cpp)
   target_link_libraries(parajoule-train cli data regions nn simulate train trainer trainer_contact
     ${world})
   part_headers(parajoule-train TORCH)

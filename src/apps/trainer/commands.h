@@ -1,6 +1,6 @@
 #pragma once
 
-// The commands of parajoule-train other than training. Each has a source of its own.
+// The commands of parajoule-train other than training.
 
 #include <cstdint>
 #include <optional>
@@ -14,7 +14,7 @@
 #include "runs/launch/blas.h"
 #include "runs/launch/launch.h"
 #include "runs/study/settings.h"
-#include "training/train/generation.h"
+#include "training/train/inference.h"
 
 namespace parajoule::trainer {
 
@@ -103,5 +103,26 @@ struct MachineWords {
 
 /// Measures the machine: as one of several ranks, or by starting them. Gives the exit status.
 int measure_machine(const MachineWords& words, const cli::OtherMeters& meters);
+
+/// What the command line of `parajoule data` says.
+struct DataWords {
+  std::string name;                   ///< of the data set
+  std::vector<std::string> set = {};  ///< key=value, its options
+  std::string folder = {};            ///< where to write
+  std::optional<long> samples = {};   ///< of each part, at most
+  std::optional<int> quality = {};    ///< of JPEGs
+};
+
+/// The table of data sets, or one with its options.
+std::string shown_data_sets(const std::string& name);
+
+/// Decodes every sample. Prints what is bad; gives the exit status: 2 if something is.
+int check_data(const DataWords& words);
+
+/// Writes training and validation pictures as folders of JPEGs.
+int prepare_data(const DataWords& words);
+
+/// Whether a data set is one for language models.
+bool is_text(const std::string& name);
 
 }  // namespace parajoule::trainer

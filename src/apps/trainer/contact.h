@@ -2,15 +2,25 @@
 
 // Where ranks meet without MPI, from what their launcher has put into the environment.
 
+#include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
-#include "apps/trainer/contact_slurm.h"
 #include "base/environment.h"
 #include "parallel/comm/rendezvous/contact.h"
 #include "runs/launch/surroundings.h"
 
 namespace parajoule::trainer {
+
+/// Ways to ask Slurm where rank 0 is, in the cases in which its variables do not say so.
+struct SlurmQueries {
+  std::function<bool(const std::string& name)> resolves;
+  /// The output of one of Slurm's commands; empty if it is not installed.
+  std::function<std::string(const std::vector<std::string>& words)> output_of;
+};
+
+SlurmQueries real_slurm();
 
 /// Of a rank that starts with the others. Throws Error{environment} that names the variable that is
 /// wrong or missing.

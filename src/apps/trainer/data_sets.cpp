@@ -1,26 +1,154 @@
-#include "apps/trainer/data_sets.h"
-
+#include <algorithm>
 #include <iostream>
 #include <memory>
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include "apps/cli/listing.h"
-#include "apps/trainer/weather_files.h"
+#include "apps/trainer/commands.h"
 #include "base/error.h"
+#include "base/isolated.h"
 #include "base/text.h"
 #include "metering/meter/machine.h"
 #include "runs/experiment/wishes.h"
 #include "runs/launch/exit_status.h"
+#include "runs/terminal/numbers.h"
+#include "runs/terminal/table.h"
 #include "training/data/appearance.h"
 #include "training/data/catalog.h"
 #include "training/data/check.h"
 #include "training/data/prepare.h"
 #include "training/data/text.h"
 #include "training/weather/new_folder.h"
+#include "training/weather/packaged_weather.h"
+#include "training/weather/series_index.h"
+#include "training/weather/time_text.h"
+#include "training/weather/weather.h"
 
 namespace parajoule::trainer {
 namespace {
+
+std::string written(const weather::Timeline& timeline, std::int64_t step) {
+  return weather::written(weather::after(timeline.begin, timeline.interval, step));
+}
+
+/// The first few, and how many more there are.
+std::string steps_left_out(const weather::Weather& weather) {
+  constexpr std::size_t most = 4;
+  const auto& steps = weather.left_out;
+  if (steps.empty()) return "no step is left out\n";
+  std::string text =
+      fmt::format("left out because values are missing: {} of {} steps: ", steps.size(),
+                  weather.timeline.steps);
+  for (std::size_t i = 0; i < std::min(steps.size(), most); ++i)
+    text += (i == 0 ? "" : ", ") + written(weather.timeline, steps[i]);
+  if (steps.size() > most) text += fmt::format(" and {} more", steps.size() - most);
+  return text + "\n";
+}
+
+std::string variables_table(const weather::Weather& weather) {
+  using enum terminal::Table::Align;
+  terminal::Table table({{"variable", left},
+                         {"unit", left},
+                         {"mean", right},
+                         {"deviation", right},
+                         {"min", right},
+                         {"max", right},
+                         {"missing steps", right},
+                         {"fill values", right},
+                         {"NaN", right},
+                         {"masked cells", right}});
+  for (const weather::Weather::Found& found : weather.found) {
+    const weather::Surveyed& values = found.surveyed;
+    const auto number = [&](double value) {
+      return values.values == 0 ? "" : terminal::rounded(value);
+    };
+    table.add({found.variable.name, found.variable.unit, number(values.mean),
+               number(values.deviation), number(values.least), number(values.most),
+               std::to_string(values.absent), std::to_string(values.marked),
+               std::to_string(values.not_a_number), std::to_string(found.masked)});
+  }
+  return table.text(terminal::look_of(STDOUT_FILENO));
+}
+
+std::string text_of(const weather::Weather& weather) {
+  const weather::Timeline& times = weather.timeline;
+  std::string text = fmt::format(
+      "{} steps of {}, {} to {}\n{} latitudes, {} to {} degrees north; {} longitudes, {} to {} "
+      "degrees east\n\n{}mean, deviation, min and max are those of the training "
+      "period\n\n",
+      times.steps, times.interval.text(), written(times, 0), written(times, times.steps - 1),
+      weather.latitudes.size(), weather.latitudes.front(), weather.latitudes.back(),
+      weather.longitudes.size(), weather.longitudes.front(), weather.longitudes.back(),
+      variables_table(weather));
+  text += steps_left_out(weather);
+  constexpr std::string_view names[] = {"training", "validation", "test"};
+  for (const weather::Weather::Part& part : weather.parts)
+    if (part.states > 0)
+      text += fmt::format("{}: {} states, {} pairs of consecutive states\n",
+                          names[std::size_t(part.period)], part.states, part.pairs);
+  for (const std::string& remark : weather.remarks) text += remark + "\n";
+  return text;
+}
+
+struct Packaged {
+  std::string_view name;
+  std::string_view folder;
+  base::Settings (*settings)(const std::filesystem::path& folder);
+};
+constexpr Packaged all_packaged[] = {
+    {"storm", weather::storm_folder, weather::storm_settings},
+    {"navy_winds", weather::navy_winds_folder, weather::navy_winds_settings}};
+
+base::Settings settings_in(const DataWords& words) {
+  for (const Packaged& set : all_packaged) {
+    if (set.name != words.name) continue;
+    const base::Option folder{.name = "folder",
+                              .kind = base::Option::Kind::word,
+                              .fallback = set.folder,
+                              .help = "of its files"};
+    return set.settings(
+        experiment::settings_of(set.name, std::span(&folder, 1), words.set).word("folder"));
+  }
+  return experiment::settings_of("weather", weather::weather_options(), words.set);
+}
+
+/// Whether the data set of that name is one of weather.
+bool is_weather(std::string_view name) {
+  return name == "weather" ||
+         std::ranges::find(all_packaged, name, &Packaged::name) != std::end(all_packaged);
+}
+
+/// Looks at every value of files of weather. Prints what is there and what is missing; gives the
+/// exit status: 2 if training on them could only fail.
+int check_weather_files(const DataWords& words) {
+  const base::Settings settings = settings_in(words);
+  const std::string text = base::isolated([&](const base::NowReading& reading) {
+    const weather::Weather weather = weather::check_weather(settings, reading);
+    std::string bad;
+    for (const std::string& obstacle : weather.obstacles()) bad += "bad: " + obstacle + "\n";
+    return bad + text_of(weather);
+  });
+  std::cout << text;
+  return text.starts_with("bad: ") ? launch::wrong_usage : launch::done;
+}
+
+/// The same, and writes the folder that training reads.
+int prepare_weather_files(const DataWords& words) {
+  if (words.samples || words.quality)
+    throw base::Error(base::Fault::usage, fmt::format("{}: only pictures have this option",
+                                                      words.samples ? "--samples" : "--quality"));
+  const base::Settings settings = settings_in(words);
+  weather::NewFolder folder(words.folder);
+  std::cout << base::isolated([&](const base::NowReading& reading) {
+    return text_of(weather::prepare_weather(settings, folder.path(), reading));
+  });
+  folder.keep(weather::series_index_name);
+  std::cout << fmt::format("to train on them: data = \"weather\" and [weather] folder = \"{}\"\n",
+                           words.folder);
+  return launch::done;
+}
 
 struct Part {
   std::string_view name;

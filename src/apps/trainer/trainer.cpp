@@ -12,7 +12,6 @@
 #include <CLI/Formatter.hpp>
 
 #include "apps/trainer/commands.h"
-#include "apps/trainer/data_sets.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/rank.h"
 #include "base/text.h"

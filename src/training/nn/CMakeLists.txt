@@ -14,12 +14,12 @@ set_source_files_properties(${fused} ${parts} PROPERTIES
 
 # Each translation unit instantiates much of libtorch's templates, so all FILES are one.
 part(nn
-  FILES afno.cpp archived.cpp backend.cpp batch_norm.cpp blocks.cpp body.cpp catalog.cpp chain.cpp
-    cifar_resnet.cpp forecast.cpp fourcastnet.cpp gradients.cpp initialise.cpp landing.cpp layers.cpp
+  FILES archived.cpp backend.cpp batch_norm.cpp body.cpp catalog.cpp chain.cpp
+    forecast.cpp fourcastnet.cpp gradients.cpp initialise.cpp landing.cpp layers.cpp
     linear.cpp loss_scale.cpp mlp.cpp net.cpp ${parts} precision.cpp profile.cpp replica.cpp
     resnet.cpp snn.cpp spectrum.cpp task.cpp tokens.cpp
-    attention.cpp backward.cpp dropout.cpp embedding.cpp gpt2.cpp matrix_product.cpp vgg.cpp
-    cuda_backend.cpp device_kernels.cpp device_operations.cpp device_updates.cpp
+    attention.cpp backward.cpp dropout.cpp gpt2.cpp matrix_product.cpp vgg.cpp
+    cuda_backend.cpp device_operations.cpp
     block_product.cpp convolution.cpp convolution_choice.cpp winograd_transforms.cpp
   FAST channel_loops.cpp gelu.cpp gemm_convolution.cpp token_loops.cpp winograd.cpp
   USES base kernels layout optimize

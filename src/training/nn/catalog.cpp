@@ -7,13 +7,10 @@
 
 #include "base/error.h"
 #include "base/nearest.h"
-#include "training/nn/cifar_resnet.h"
+#include "training/nn/classifiers.h"
 #include "training/nn/fourcastnet.h"
 #include "training/nn/gpt2.h"
-#include "training/nn/mlp.h"
-#include "training/nn/resnet.h"
 #include "training/nn/snn.h"
-#include "training/nn/vgg.h"
 
 namespace parajoule::nn {
 
@@ -82,13 +79,14 @@ Order order(const base::Settings& settings) {
   return settings.word("memory_order") == "contiguous" ? Order::contiguous : Order::channels_last;
 }
 
-template <ResNet::Block block, int a, int b, int c, int d>
-Net resnet(const base::Settings& settings, const Input& input, int classes) {
-  const bool cifar = settings.word("stem") == "cifar";
+Net residual_net(ResNet::Block block, const std::vector<int>& blocks, ResNet::Stem stem,
+                 ResNet::Shortcut shortcut, const base::Settings& settings, const Input& input,
+                 int classes) {
   return make_resnet({.block = block,
-                      .blocks = {a, b, c, d},
+                      .blocks = blocks,
                       .width = settings.whole("width"),
-                      .stem = cifar ? ResNet::Stem::cifar : ResNet::Stem::imagenet,
+                      .stem = stem,
+                      .shortcut = shortcut,
                       .norm = norm(settings),
                       .last_gamma = settings.flag("zero_gamma") ? 0.0 : 1.0,
                       .classifier_deviation = settings.number("classifier_deviation"),
@@ -96,17 +94,19 @@ Net resnet(const base::Settings& settings, const Input& input, int classes) {
                      input, classes);
 }
 
+template <ResNet::Block block, int a, int b, int c, int d>
+Net resnet(const base::Settings& settings, const Input& input, int classes) {
+  const auto stem = settings.word("stem") == "cifar" ? ResNet::Stem::cifar : ResNet::Stem::imagenet;
+  return residual_net(block, {a, b, c, d}, stem, ResNet::Shortcut::projection, settings, input,
+                      classes);
+}
+
 template <int blocks>
 Net cifar_resnet(const base::Settings& settings, const Input& input, int classes) {
-  const bool projection = settings.word("shortcut") == "projection";
-  return make_cifar_resnet({.blocks = blocks,
-                            .width = settings.whole("width"),
-                            .shortcut = projection ? Shortcut::projection : Shortcut::identity,
-                            .norm = norm(settings),
-                            .last_gamma = settings.flag("zero_gamma") ? 0.0 : 1.0,
-                            .classifier_deviation = settings.number("classifier_deviation"),
-                            .order = order(settings)},
-                           input, classes);
+  const auto shortcut = settings.word("shortcut") == "projection" ? ResNet::Shortcut::projection
+                                                                  : ResNet::Shortcut::identity;
+  return residual_net(ResNet::Block::basic, {blocks, blocks, blocks}, ResNet::Stem::cifar, shortcut,
+                      settings, input, classes);
 }
 
 Net mlp(const base::Settings& settings, const Input& input, int classes) {

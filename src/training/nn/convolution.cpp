@@ -5,10 +5,9 @@
 #include <torch/csrc/autograd/functions/utils.h>
 
 #include "base/error.h"
-#include "training/nn/gemm_convolution.h"
+#include "training/nn/convolution_call.h"
 #include "training/nn/landing.h"
 #include "training/nn/torch_versions.h"
-#include "training/nn/winograd.h"
 
 namespace parajoule::nn {
 namespace {

@@ -2,24 +2,387 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstddef>
+#include <cstdint>
 #include <span>
+#include <tuple>
 #include <unordered_map>
 #include <vector>
 
 #include "base/error.h"
 #include "base/host_elements.h"
 #include "base/narrow.h"
-#include "training/nn/device_kernels.h"
-#include "training/nn/device_tensors.h"
-#include "training/nn/device_updates.h"
+#include "base/vector.h"
+#include "parallel/kernels/kernels.h"
+#include "parallel/optimize/updater.h"
+#include "training/nn/libtorch.h"
+#include "training/nn/replica.h"
 
 namespace parajoule::nn {
+
 namespace device_math {
 namespace {
 
 using base::Element;
 using base::Vector;
 using Indices = std::span<const std::int64_t>;
+
+at::Tensor flat(base::Vector values) { return view(values, {std::int64_t(values.count())}); }
+
+/// `range` in pieces of `size` elements; the last may be shorter.
+std::vector<base::Range> pieces(base::Range range, std::size_t size) {
+  std::vector<base::Range> all;
+  for (std::size_t begin = range.begin; begin < range.end; begin += size)
+    all.push_back({begin, std::min(begin + size, range.end)});
+  return all;
+}
+
+/// `value` in the precision in which `x` is computed. A value beyond float32 becomes infinite, as
+/// in the host's loops; libtorch would throw.
+double scalar_for(const at::Tensor& x, double value) {
+  return x.scalar_type() == at::kDouble ? value : double(float(value));
+}
+
+// The kernels of compression as calls of libtorch.
+
+using kernels::Matrix;
+
+at::Tensor matrix(const Matrix& m) {
+  return view(m.memory, {std::int64_t(m.rows), std::int64_t(m.memory.count() / m.rows)})
+      .slice(1, std::int64_t(m.columns.begin), std::int64_t(m.columns.end));
+}
+
+at::Tensor indices_in(Vector bytes) { return flat(bytes).view(at::kInt); }
+
+void cast_scaled(Vector to, Vector from, double factor, std::size_t piece) {
+  if (!base::host::is_narrow(to)) {
+    to.cast(from);
+    return to.scale(factor);
+  }
+  const auto type = from.element() == base::Element::float64 ? at::kDouble : at::kFloat;
+  for (const base::Range range : pieces({0, to.count()}, piece)) {
+    const at::Tensor wide = flat(from[range]).to(type);
+    flat(to[range]).copy_(wide * scalar_for(wide, factor));
+  }
+}
+
+void select_top(const at::Tensor& x, Vector values, Vector indices) {
+  if (values.empty()) return;
+  at::Tensor out = flat(values);
+  const at::Tensor chosen =
+      std::get<1>(x.abs().topk(out.numel(), 0, /*largest=*/true, /*sorted=*/false));
+  at::index_select_out(out, x, 0, chosen);
+  indices_in(indices).copy_(chosen);
+}
+
+void zero_sparse(const at::Tensor& x, Vector indices) {
+  if (!indices.empty()) x.index_fill_(0, indices_in(indices).to(at::kLong), 0);
+}
+
+/// A row has no index twice, so the order of atomic additions does not matter.
+void add_sparse(const at::Tensor& x, const Matrix& values, const Matrix& indices, double factor) {
+  if (values.columns.size() == 0) return;
+  for (std::size_t row = 0; row < values.rows; ++row)
+    x.index_add_(0, indices_in(indices.row(row)), flat(values.row(row)), scalar_for(x, factor));
+}
+
+/// Equally long blocks of signs. Each tensor has a row for each block.
+struct SignBlocks {
+  at::Tensor values, means, bits;
+};
+
+/// The blocks of a call for one row of its means and bits. A short last block comes by itself.
+std::vector<SignBlocks> sign_blocks(const kernels::Call& call, std::size_t row, std::size_t piece) {
+  using kernels::sign_bytes, kernels::sign_means;
+  const Vector x = call.operands[0].memory;
+  const Vector means = call.operands[1].row(row), bits = call.operands[2].row(row);
+  const std::size_t whole = x.count() - x.count() % kernels::sign_block;
+  std::vector<base::Range> ranges = pieces({0, whole}, piece);
+  if (whole < x.count()) ranges.push_back({whole, x.count()});
+  std::vector<SignBlocks> all;
+  for (const auto& [begin, end] : ranges) {
+    const std::size_t rows = sign_means(end - begin) / 2;
+    all.push_back({matrix({x[{begin, end}], rows}),
+                   matrix({means[{sign_means(begin), sign_means(end)}], rows}),
+                   matrix({bits[{sign_bytes(begin), sign_bytes(end)}], rows})});
+  }
+  return all;
+}
+
+/// 0 ... 7, computed beside `x`: a copy from the host would wait.
+at::Tensor bit_positions(Vector x) { return at::arange(8, flat(x).options().dtype(at::kByte)); }
+
+void encode_signs(const kernels::Call& call, std::size_t piece) {
+  const at::Tensor shifts = bit_positions(call.operands[0].memory);
+  for (const auto& [x, means, bits] : sign_blocks(call, 0, piece)) {
+    const std::int64_t rows = x.size(0), length = x.size(1);
+    const at::Tensor signs = at::zeros({rows, 8 * bits.size(1)}, bits.options());
+    signs.narrow(1, 0, length).copy_(x > 0);
+    const at::Tensor positive = signs.sum(1, /*keepdim=*/false, x.scalar_type());
+    means.select(1, 0).copy_(x.clamp_max(0).sum(1) / at::rsub(positive, length).clamp_min(1));
+    means.select(1, 1).copy_(x.clamp_min(0).sum(1) / positive.clamp_min(1));
+    bits.copy_(
+        signs.view({rows, -1, 8}).bitwise_left_shift(shifts).sum(2, /*keepdim=*/false, at::kByte));
+  }
+}
+
+void decode_signs(const kernels::Call& call, std::size_t piece) {
+  const at::Tensor shifts = bit_positions(call.operands[0].memory);
+  const at::Tensor masks = at::ones_like(shifts).bitwise_left_shift(shifts);
+  for (std::size_t row = 0; row < call.operands[2].rows; ++row)
+    for (const auto& [x, means, bits] : sign_blocks(call, row, piece)) {
+      const at::Tensor set =
+          bits.unsqueeze(2).bitwise_and(masks).flatten(1).narrow(1, 0, x.size(1)) != 0;
+      x.add_(at::where(set, means.narrow(1, 1, 1), means.narrow(1, 0, 1)),
+             scalar_for(x, call.factor));
+    }
+}
+
+/// A product with a given output keeps its type under autocast.
+void multiply_into(at::Tensor out, const at::Tensor& left, const at::Tensor& right) {
+  at::mm_out(out, left, right);
+}
+
+/// Replicas need equal bits here, and a matrix product might round differently on another GPU.
+void subtract_outer_products(const at::Tensor& m, const at::Tensor& p, const at::Tensor& q,
+                             const at::Tensor& product) {
+  product.zero_();
+  for (std::int64_t j = 0; j < p.size(0); ++j) product.addcmul_(p[j].unsqueeze(1), q[j]);
+  m.sub_(product);
+}
+
+void gram_schmidt(const at::Tensor& basis, const at::Tensor& from) {
+  constexpr double independent = 1e-6;  // the least part of a row's length that has to remain
+  // Squares might overflow or vanish without the division. A row of zeros becomes NaN.
+  const at::Tensor rows = from.to(at::kDouble) / from.abs().amax(1, /*keepdim=*/true);
+  const at::Tensor least = rows.norm(2, 1) * independent;
+  for (std::int64_t j = 0; j < rows.size(0); ++j) {
+    const at::Tensor row = rows[j], length = row.norm();
+    const at::Tensor unusable = (length > least[j]).logical_not();
+    row.div_(length).masked_fill_(unusable, 0);
+    basis[j].copy_(at::where(unusable, basis[j], row.to(basis.scalar_type())));
+    const at::Tensor later = rows.slice(0, j + 1);
+    if (later.size(0) > 0) later.addcmul_((later * row).sum(1, /*keepdim=*/true), row, -1);
+  }
+}
+
+/// No kernel makes the host wait. Casts and signs work on `piece` elements at a time; the selection
+/// needs a temporary copy of its vector, and breaks ties in any way.
+void run_kernel(const kernels::Call& call, std::size_t piece) {
+  using Kernel = kernels::Call::Kernel;
+  const auto& [a, b, c, d] = call.operands;
+  if (a.memory.empty()) return;
+  switch (call.kernel) {
+    case Kernel::scaled_cast:
+      return cast_scaled(a.memory, b.memory, call.factor, piece);
+    case Kernel::select_largest:
+      return select_top(flat(a.memory), b.memory, c.memory);
+    case Kernel::zero_at:
+      return zero_sparse(flat(a.memory), b.memory);
+    case Kernel::add_at:
+      return add_sparse(flat(a.memory), b, c, call.factor);
+    case Kernel::pack_signs:
+      return encode_signs(call, piece);
+    case Kernel::add_signs:
+      return decode_signs(call, piece);
+    case Kernel::multiply:
+      return multiply_into(matrix(b), matrix(c), matrix(a).t());
+    case Kernel::multiply_transposed:
+      return multiply_into(matrix(c), matrix(b), matrix(a));
+    case Kernel::subtract_product:
+      return subtract_outer_products(matrix(a), matrix(b), matrix(c), matrix(d));
+    case Kernel::orthonormalise:
+      return gram_schmidt(matrix(a), matrix(b));
+  }
+}
+
+// The arithmetic of the optimizers as calls of libtorch.
+// The formulas and their symbols are in the optimizers' sources. Each call of libtorch that
+// computes takes a whole piece of the flat vector, or a list of its parts.
+
+using optimize::Update;
+using Rule = Update::Rule;
+using LayerSpan = std::span<const optimize::Layers::Layer>;
+using Tensors = std::vector<at::Tensor>;
+
+/// The update of one piece. All tensors begin at its first element.
+class PieceUpdate {
+ public:
+  PieceUpdate(const Update& update, base::Range range, LayerSpan layers)
+      : update_(update),
+        range_(range),
+        layers_(layers),
+        w_(flat(update.weights[range])),
+        g_(flat(update.gradients[range])) {
+    for (const optimize::Decay::Piece& each : update.decay.within(range)) {
+      if (each.strength == 0 || each.range.size() == 0) continue;
+      decayed_.push_back(each.range);
+      lambda_ = scalar(each.strength);
+    }
+  }
+
+  void run() const {
+    switch (update_.rule) {
+      case Rule::sgd:
+      case Rule::nesterov:
+        return sgd();
+      case Rule::adam:
+      case Rule::adamw:
+        return adam();
+      case Rule::lars:
+        return lars();
+      case Rule::lamb:
+        return lamb();
+    }
+  }
+
+ private:
+  void sgd() const {
+    const at::Tensor g = decayed_gradient();
+    if (update_.momentum == 0) return descend(g);
+    at::Tensor v = flat(update_.velocity[range_]);
+    at::add_out(v, g, v, update_.momentum);
+    if (update_.rule == Rule::sgd) return descend(v);
+    if (!g.is_same(g_)) return descend(g.add_(v, update_.momentum));
+    descend(g);  // Two steps need no temporary tensor.
+    w_.add_(v, scalar(-update_.rate * update_.momentum));
+  }
+
+  void adam() const {
+    advance_moments(update_.rule == Rule::adam ? decayed_gradient() : g_);
+    if (update_.rule == Rule::adamw && !decayed_.empty())
+      at::_foreach_mul_(decayed(w_), at::Scalar(scalar(1 - update_.rate * lambda_)));
+    const at::Tensor roots = flat(update_.second[range_]).sqrt();
+    for (const auto& [range, factor, epsilon] : corrections())
+      part(w_, range).addcdiv_(flat(update_.first[range]), part(roots, range).add_(epsilon),
+                               scalar(-update_.rate * factor));
+  }
+
+  void lars() const {
+    const Tensors sizes = norms(w_), wholes = norms(g_);
+    std::vector<at::Scalar> lambdas;
+    for (const auto& layer : layers_)
+      lambdas.emplace_back(scalar(update_.decay.within(layer.range).front().strength));
+    at::_foreach_add_(wholes, at::_foreach_mul(sizes, lambdas));
+    const at::Tensor size = at::stack(sizes), whole = at::stack(wholes);
+    const at::Tensor unusable = (at::minimum(size, whole) > 0).logical_not();
+    const at::Tensor rho =
+        spread((size / whole).mul_(scalar(update_.trust)).masked_fill_(unusable, 1));
+    const at::Tensor v = flat(update_.velocity[range_]);
+    v.mul_(update_.momentum).addcmul_(rho, g_);
+    if (!decayed_.empty())
+      at::_foreach_addcmul_(decayed(v), decayed(rho), decayed(w_), at::Scalar(lambda_));
+    descend(v);
+  }
+
+  void lamb() const {
+    advance_moments(g_);
+    const at::Tensor u = flat(update_.second[range_]).sqrt();
+    for (const auto& [range, factor, epsilon] : corrections()) {
+      at::Tensor some = part(u, range).add_(epsilon);
+      at::div_out(some, flat(update_.first[range]), some).mul_(factor);
+    }
+    add_decay(u);
+    const at::Tensor above = at::stack(norms(w_)), below = at::stack(norms(u));
+    const at::Tensor ratios = (above / below).masked_fill_((above == 0).logical_or(below == 0), 1);
+    w_.addcmul_(spread(ratios), u, scalar(-update_.rate));
+  }
+
+  void descend(const at::Tensor& direction) const { w_.add_(direction, scalar(-update_.rate)); }
+
+  /// g + lambda w; without weight decay g itself, not a copy.
+  at::Tensor decayed_gradient() const {
+    if (decayed_.empty()) return g_;
+    if (decayed_.front() == range_) return g_.add(w_, lambda_);
+    at::Tensor sum = g_.clone();
+    add_decay(sum);
+    return sum;
+  }
+
+  void add_decay(const at::Tensor& x) const {
+    if (!decayed_.empty()) at::_foreach_add_(decayed(x), decayed(w_), lambda_);
+  }
+
+  void advance_moments(const at::Tensor& g) const {
+    const optimize::Betas& betas = update_.betas.value();
+    flat(update_.first[range_]).lerp_(g, 1 - betas.first);
+    flat(update_.second[range_]).mul_(betas.second).addcmul_(g, g, 1 - betas.second);
+  }
+
+  /// Adam's direction with both bias corrections is factor m / (sqrt(v) + epsilon) in this range.
+  struct Correction {
+    base::Range range;
+    double factor, epsilon;
+  };
+
+  std::vector<Correction> corrections() const {
+    std::vector<Correction> all;
+    for (const auto& [range, steps] : update_.steps) {
+      const base::Range both{std::max(range.begin, range_.begin), std::min(range.end, range_.end)};
+      if (both.begin >= both.end) continue;
+      const optimize::Coefficients<double> c(update_.betas.value(), steps, 1, 0);
+      all.push_back({both, c.rate * c.root, scalar(c.epsilon * c.root)});
+    }
+    return all;
+  }
+
+  Tensors norms(const at::Tensor& x) const {
+    Tensors parts;
+    for (const auto& layer : layers_) parts.push_back(part(x, layer.range));
+    return at::_foreach_norm(parts, 2);
+  }
+
+  /// For each element the ratio of its layer, or 1 if that is not adapted. `cat` launches a kernel
+  /// for dozens of layers; a _foreach_ call that broadcasts would launch one for each.
+  at::Tensor spread(const at::Tensor& ratios) const {
+    const at::Tensor one = at::ones({}, ratios.options());
+    Tensors parts;
+    for (const auto& layer : layers_) {
+      const at::Tensor ratio = layer.adapted ? ratios[std::ssize(parts)] : one;
+      parts.push_back(ratio.expand({std::int64_t(layer.range.size())}));
+    }
+    return parts.size() == 1 ? parts.front() : at::cat(parts);
+  }
+
+  Tensors decayed(const at::Tensor& x) const {
+    Tensors parts;
+    for (const base::Range range : decayed_) parts.push_back(part(x, range));
+    return parts;
+  }
+
+  at::Tensor part(const at::Tensor& x, base::Range range) const {
+    return x.narrow(0, std::int64_t(range.begin - range_.begin), std::int64_t(range.size()));
+  }
+
+  double scalar(double value) const { return scalar_for(w_, value); }
+
+  const Update& update_;
+  base::Range range_;
+  LayerSpan layers_;
+  at::Tensor w_, g_;
+  std::vector<base::Range> decayed_;  ///< the parts with weight decay, which share `lambda_`
+  double lambda_ = 0;
+};
+
+/// An update never makes the host wait, and leaves the gradients as they are. It works on up to
+/// `piece` elements at a time, or on one longer layer of LARS or LAMB, with at most one temporary
+/// tensor of that size (LAMB: two). Norms have the precision of the weights.
+void run_update(const Update& update, std::size_t piece) {
+  if (update.rule != Rule::lars && update.rule != Rule::lamb) {
+    for (const base::Range range : pieces(update.range, piece))
+      PieceUpdate(update, range, {}).run();
+    return;
+  }
+  for (LayerSpan rest = update.layers; !rest.empty();) {
+    const std::size_t begin = rest.front().range.begin;
+    std::size_t count = 1;
+    while (count < rest.size() && rest[count].range.end - begin <= piece) ++count;
+    PieceUpdate(update, {begin, rest[count - 1].range.end}, rest.first(count)).run();
+    rest = rest.subspan(count);
+  }
+}
+
+// The operations of vectors.
 
 bool is_integer(Vector x) { return x.element() == Element::int64 || x.element() == Element::byte; }
 

@@ -3,14 +3,63 @@
 // FourCastNet: forecasts of the weather, a step ahead.
 
 #include <cstdint>
+#include <vector>
 
 #include "training/nn/net.h"
+#include "training/nn/spectrum.h"
+#include "training/nn/tokens.h"
 
 namespace parajoule::nn {
 
+/// Mixes tokens by their frequencies (Guibas et al. 2021, arXiv:2111.13587): transforms (B, h, w,
+/// D) over both axes of tokens, sends each frequency through a complex perceptron whose matrices
+/// are block-diagonal in the channels, shrinks the result softly and transforms it back.
+///
+/// Frequencies, perceptron and shrinkage compute in float32 (in float64 where the weights are)
+/// whatever the rest of the net runs in; the output has the type of the input.
+class AfnoFilter final : public TokenLayer {
+ public:
+  struct Options {
+    std::int64_t height;             ///< tokens
+    std::int64_t width;              ///< tokens
+    std::int64_t depth;              ///< D, divided by `blocks`
+    std::int64_t blocks;             ///< of channels
+    std::int64_t hidden_factor = 1;  ///< width of the hidden layer / that of a block
+    double sparsity = 0.01;          ///< lambda of the shrinkage
+    double fraction = 1;             ///< of the frequencies; the others give zero
+    bool published_modes = true;     ///< as `afno_modes` says
+    bool skip = true;                ///< adds the input to the output
+  };
+  explicit AfnoFilter(const Options& options);
+  std::vector<Initial> initials() const override;
+  /// Of the perceptron; what the transforms cost depends on how they are done.
+  std::int64_t multiply_adds(const at::Tensor& output) const override;
+
+ protected:
+  at::Tensor compute(const at::Tensor& input) override;
+
+ private:
+  at::Tensor perceptron(const at::Tensor& spectrum) const;
+
+  Options options_;
+  std::int64_t modes_;  ///< how many frequencies are looked at
+  Spectrum spectrum_;
+  at::Tensor w1_, b1_;  ///< (2, blocks, block, hidden), (2, blocks, hidden): real, imaginary
+  at::Tensor w2_, b2_;  ///< (2, blocks, hidden, block), (2, blocks, block)
+};
+
+/// Frequencies that a filter over height x width tokens looks at. With n = height / 2 + 1 and
+/// m = floor(n fraction):
+///   published: rows n - m ... n + m - 1 and columns 0 ... m - 1, as far as there are such. So the
+///              height limits the zonal wavenumbers, and a fraction below 1 keeps the highest
+///              meridional ones.
+///   otherwise: the lowest of each axis: meridional wavenumbers below m of both signs, and zonal
+///              ones below floor((width / 2 + 1) fraction).
+Modes afno_modes(std::int64_t height, std::int64_t width, double fraction, bool published);
+
 /// FourCastNet (Pathak et al. 2022, arXiv:2202.11214): fields (B, C, H, W) -> (B, C', H, W).
 /// Patches become tokens with learned positions; each block mixes tokens by their frequencies
-/// (nn/afno.h) and then the channels of each token; a head turns tokens into patches.
+/// (AfnoFilter) and then the channels of each token; a head turns tokens into patches.
 ///
 ///   x = patches(fields) + positions
 ///   depth times:  x = x + filter(norm1(x));  x = x + mlp(norm2(x))

@@ -11,7 +11,6 @@
 #include <gtest/gtest.h>
 
 #include "base/error.h"
-#include "training/nn/afno.h"
 #include "training/nn/body.h"
 #include "training/nn/gradients.h"
 #include "training/nn/initialise.h"

@@ -1,8 +1,7 @@
-#include "training/nn/gemm_convolution.h"
-
 #include <algorithm>
 
 #include "training/nn/block_product.h"
+#include "training/nn/convolution_call.h"
 #include "training/nn/parts.h"
 #include "training/nn/simd.h"
 

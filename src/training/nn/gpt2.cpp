@@ -9,8 +9,8 @@
 
 #include "base/error.h"
 #include "training/nn/attention.h"
-#include "training/nn/embedding.h"
 #include "training/nn/linear.h"
+#include "training/nn/tokens.h"
 
 namespace parajoule::nn {
 namespace {

@@ -1,11 +1,8 @@
-#include "training/nn/mlp.h"
-
 #include <string>
 
-#include "training/nn/layers.h"
+#include "training/nn/classifiers.h"
 
 namespace parajoule::nn {
-
 namespace {
 
 class Mlp final : public Body {

@@ -6,9 +6,9 @@
 #include "base/vector.h"
 #include "training/nn/body.h"
 #include "training/nn/device_operations.h"
-#include "training/nn/embedding.h"
 #include "training/nn/libtorch.h"
 #include "training/nn/net.h"
+#include "training/nn/tokens.h"
 
 namespace parajoule::nn {
 

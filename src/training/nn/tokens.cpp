@@ -2,10 +2,11 @@
 
 #include <cmath>
 
+#include "training/nn/backward.h"
+#include "training/nn/landing.h"
 #include "training/nn/linear.h"
 
 namespace parajoule::nn {
-
 namespace {
 
 // The published model cuts its normal distribution at 2, a hundred deviations away.
@@ -103,6 +104,20 @@ at::Tensor joined_patches(const at::Tensor& tokens, std::int64_t patch) {
   return tokens.reshape({batch, h, w, patch, patch, -1})
       .permute({0, 5, 1, 3, 2, 4})
       .reshape({batch, -1, h * patch, w * patch});
+}
+
+Embedding::Embedding(std::int64_t rows, std::int64_t depth, double deviation)
+    : weight_(register_parameter("weight", lazy_zeros({rows, depth}))), deviation_(deviation) {}
+
+at::Tensor Embedding::compute(const at::Tensor& input) {
+  const at::Tensor indices = input.flatten();
+  const at::Tensor y = at::_unsafe_view(weight_.detach().index_select(0, indices), shape_of(input));
+  return with_backward(weight_, y, [weight = weight_, indices](const at::Tensor& dy) -> at::Tensor {
+    const at::Tensor rows = dy.reshape({-1, weight.size(1)});
+    if (Landing* const landing = landing_of(weight); landing && landing->add_rows(indices, rows))
+      return {};
+    return place_of(weight).zero_().index_add_(0, indices, rows);
+  });
 }
 
 }  // namespace parajoule::nn

@@ -1,10 +1,8 @@
-#include "training/nn/vgg.h"
-
 #include <algorithm>
 #include <string>
 
+#include "training/nn/classifiers.h"
 #include "training/nn/dropout.h"
-#include "training/nn/layers.h"
 
 namespace parajoule::nn {
 namespace {

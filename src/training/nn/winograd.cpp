@@ -1,9 +1,8 @@
-#include "training/nn/winograd.h"
-
 #include <algorithm>
 #include <utility>
 
 #include "training/nn/block_product.h"
+#include "training/nn/convolution_call.h"
 #include "training/nn/parts.h"
 #include "training/nn/winograd_transforms.h"
 

@@ -3,9 +3,9 @@ set_source_files_properties(../testing/failing_disk.cpp PROPERTIES SKIP_UNITY_BU
 # What a run keeps and decides by itself: without torch, so that it is built and tested under the
 # sanitizers too.
 part(train_state
-  FILES agreement.cpp bad_samples.cpp checkpoint.cpp checkpoint_file.cpp checkpoint_header.cpp
-    earlier_record.cpp fault.cpp merged_phases.cpp nan_guard.cpp pace.cpp phases.cpp place.cpp recorder.cpp rows.cpp
-    stage_passes.cpp stop.cpp weights.cpp handover.cpp broadcast.cpp checkpoint_shards.cpp memory_limits.cpp
+  FILES agreement.cpp checkpoint.cpp checkpoint_file.cpp checkpoint_header.cpp
+    fault.cpp nan_guard.cpp pace.cpp phases.cpp place.cpp recorder.cpp rows.cpp
+    stop.cpp weights.cpp handover.cpp broadcast.cpp memory_limits.cpp
   USES base comm energy experiment launch layout measure meter store LINKS ZLIB::ZLIB
   TESTS agreement_test.cpp bad_samples_test.cpp checkpoint_file_test.cpp checkpoint_test.cpp
     earlier_record_test.cpp ../testing/failing_disk.cpp fault_test.cpp merged_phases_test.cpp pace_test.cpp phases_test.cpp
@@ -15,9 +15,9 @@ part(train_state
 fuzz(checkpoint FILE ../testing/checkpoint_fuzz.cpp USES train_state)
 if(PARAJOULE_TRAIN)
   part(train
-    FILES batches.cpp beginning.cpp epoch_end.cpp evaluation.cpp forecasting.cpp found.cpp job.cpp learnt.cpp checkpoint_content.cpp steps.cpp task_of.cpp timed.cpp train.cpp worker.cpp
-      batch_tensors.cpp generation.cpp device_choice.cpp gpu.cpp
-      inference.cpp model_blocks.cpp rescue.cpp speeds.cpp memory_need.cpp pass_times.cpp convolutions.cpp
+    FILES batches.cpp beginning.cpp epoch_end.cpp evaluation.cpp forecasting.cpp job.cpp learnt.cpp checkpoint_content.cpp task_of.cpp timed.cpp train.cpp worker.cpp
+      batch_tensors.cpp device_choice.cpp gpu.cpp
+      inference.cpp rescue.cpp speeds.cpp memory_need.cpp pass_times.cpp convolutions.cpp
     USES base layout optimize nn data weather comm comm_gpu energy meter store methods experiment train_state TORCH
     TESTS batches_test.cpp methods_test.cpp resume_test.cpp shares_test.cpp speeds_test.cpp split_test.cpp target_test.cpp train_test.cpp weather_test.cpp
       stored_split_test.cpp pass_times_test.cpp convolutions_test.cpp

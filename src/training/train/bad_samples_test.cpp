@@ -1,10 +1,10 @@
-#include "training/train/bad_samples.h"
-
 #include <string>
 #include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+
+#include "training/train/recorder.h"
 
 namespace parajoule::train {
 namespace bad_samples_test {

@@ -1,5 +1,3 @@
-#include "training/train/beginning.h"
-
 #include <fmt/format.h>
 
 #include "base/error.h"
@@ -7,6 +5,7 @@
 #include "training/data/appearance.h"
 #include "training/nn/backend.h"
 #include "training/train/learnt.h"
+#include "training/train/training.h"
 #include "training/train/weights.h"
 
 namespace parajoule::train {
@@ -74,7 +73,9 @@ void warn_of_appearance(const Job& job, Recorder& recorder) {
 
 }  // namespace
 
-void begin(Job& job, Position& position, Checkpoints& checkpoints, Recorder& recorder) {
+void begin(Training& run) {
+  Job& job = run.job;
+  Recorder& recorder = run.recorder;
   say_what_computes(recorder);
   if (job.held.stages.size() > 1)
     record_stages(job, recorder);
@@ -83,28 +84,29 @@ void begin(Job& job, Position& position, Checkpoints& checkpoints, Recorder& rec
                    fmt::to_string(job.group.size() / job.held.model_parallel));
   warn_of_large_batch(job, recorder);
   warn_of_appearance(job, recorder);
-  const auto restored = checkpoints.restore(job.held.shard);
+  const auto restored = run.checkpoints.restore(job.held.shard);
   if (!restored) return take_first_weights(job, recorder);
   for (const std::string& line : restored->skipped) recorder.note(store::Severity::warning, line);
-  for (const std::string& line : take_up(job, position, *restored))
+  for (const std::string& line : take_up(job, run.at, *restored))
     recorder.note(store::Severity::warning, line);
   recorder.note(store::Severity::note,
-                fmt::format("resumed after step {} from the checkpoint in {}", position.steps,
+                fmt::format("resumed after step {} from the checkpoint in {}", run.at.steps,
                             job.experiment.folder));
 }
 
-bool take_over(const Handover& handover, Job& job, Position& position, Recorder& recorder) {
+bool take_over(Training& run, const Handover& handover) {
+  Job& job = run.job;
   base::ensure(job.all_train() && job.one_pace(), "all ranks of an elastic method take all steps");
   const auto state = handover.take_up(job.group, job.worker.weights(), job.worker.buffers());
   if (!state) return false;
-  take_up(job, position, *state);
-  say_what_computes(recorder);
+  take_up(job, run.at, *state);
+  say_what_computes(run.recorder);
   const int ranks = job.group.size();
   if (job.group.rank() == 0)
-    recorder.note(store::Severity::note,
-                  fmt::format("{}{}training goes on after step {} with {} rank{}", handover.change,
-                              handover.change.empty() ? "" : "; ", position.steps, ranks,
-                              ranks == 1 ? "" : "s"));
+    run.recorder.note(store::Severity::note,
+                      fmt::format("{}{}training goes on after step {} with {} rank{}",
+                                  handover.change, handover.change.empty() ? "" : "; ",
+                                  run.at.steps, ranks, ranks == 1 ? "" : "s"));
   return true;
 }
 

@@ -1,10 +1,9 @@
-#include "training/train/earlier_record.h"
-
 #include <fstream>
 
 #include <gtest/gtest.h>
 
 #include "base/error.h"
+#include "training/train/recorder.h"
 
 namespace parajoule::train {
 namespace earlier_record_test {

@@ -5,7 +5,7 @@
 
 #include "metering/store/target.h"
 #include "training/train/agreement.h"
-#include "training/train/found.h"
+#include "training/train/evaluation.h"
 #include "training/train/learnt.h"
 #include "training/train/training.h"
 

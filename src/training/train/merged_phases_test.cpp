@@ -1,5 +1,3 @@
-#include "training/train/merged_phases.h"
-
 #include <cmath>
 
 #include <gtest/gtest.h>
@@ -8,6 +6,7 @@
 #include "metering/store/record.h"
 #include "metering/store/summary.h"
 #include "metering/testing/test_record.h"
+#include "training/train/recorder.h"
 
 namespace parajoule::train {
 namespace merged_phases_test {

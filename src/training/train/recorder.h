@@ -2,7 +2,10 @@
 
 // Keeps the record of a run: rows of all ranks, and the meter of every node.
 
+#include <array>
+#include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -16,19 +19,99 @@
 #include "metering/meter/open.h"
 #include "metering/meter/sampler.h"
 #include "metering/store/record.h"
+#include "metering/store/rows.h"
+#include "metering/store/stages.h"
 #include "parallel/comm/communicator.h"
 #include "runs/experiment/experiment.h"
 #include "training/data/loader.h"
-#include "training/train/bad_samples.h"
 #include "training/train/hardware.h"
-#include "training/train/merged_phases.h"
 #include "training/train/phases.h"
 #include "training/train/place.h"
 #include "training/train/reporter.h"
 #include "training/train/rows.h"
-#include "training/train/stage_passes.h"
 
 namespace parajoule::train {
+
+/// A training that was stopped and went on has a record for each start. Its folder lists them, so
+/// that what it took as a whole can be added up.
+/// Adds the record `id` to the list of the run's folder; gives the one before, if there is one.
+/// Throws Error{environment} that names the file if it cannot be read or written.
+std::optional<std::string> follow_earlier_record(const std::filesystem::path& run_folder,
+                                                 const std::string& id);
+
+/// What a person is told, while it happens, of samples that cannot be read.
+/// The first few by name, after that how many more every now and then: a data set of which much is
+/// broken shall not fill a screen or a log. The record holds them all.
+class BadSamples {
+ public:
+  static constexpr int named = 3;
+  static constexpr base::Seconds between{10};
+  using Tell = std::function<void(std::string_view line)>;
+
+  explicit BadSamples(Tell tell) : tell_(std::move(tell)) {}
+
+  /// One more, of any rank.
+  void add(std::string_view line, base::Seconds now);
+
+  /// Tells what was not told yet.
+  void finish();
+
+ private:
+  void tell_count();
+
+  Tell tell_;
+  std::int64_t found_ = 0;
+  std::int64_t told_ = 0;
+  base::Seconds told_at_{0};
+};
+
+/// Puts the spans of a phase that a rank enters again and again into one row for each quarter of a
+/// second, so that a thousand steps a second make no more rows than four. The time of each phase
+/// stays the same; within the quarter of a second its rows stand one after the other. Longer spans
+/// are rows of their own, at their place.
+class MergedPhases {
+ public:
+  static constexpr base::Seconds window{0.25};
+
+  /// `origin`: of the record, on the clock of the intervals.
+  MergedPhases(int rank, base::Seconds origin) : rank_(rank), origin_(origin) {}
+
+  /// Takes intervals in their order and adds the rows that are complete.
+  void add(const std::vector<Phases::Interval>& intervals, std::vector<store::Phase>& rows);
+
+  /// Adds what is left.
+  void flush(std::vector<store::Phase>& rows);
+
+ private:
+  int rank_;
+  base::Seconds origin_;
+  std::optional<base::Seconds> begin_ = {};  ///< of the first interval that is not yet a row
+  std::array<base::Seconds, phase_count> spent_{};
+};
+
+/// Adds up the time and samples of each stage, and keeps the first passes for the timeline.
+class StagePasses {
+ public:
+  static constexpr std::size_t most_passes = 1000;
+
+  /// `origin`: of the record, on the clock of the intervals.
+  StagePasses(int rank, base::Seconds origin) : rank_(rank), origin_(origin) {}
+
+  /// Takes intervals in their order. It flushes whenever the number of passes has doubled, so the
+  /// record of a killed run has the settings too.
+  void add(const std::vector<Phases::Interval>& intervals, std::vector<store::Setting>& rows);
+
+  /// Adds settings that replace the earlier ones.
+  void flush(std::vector<store::Setting>& rows);
+
+ private:
+  int rank_;
+  base::Seconds origin_;
+  std::map<int, store::StageWork> work_;  ///< by stage
+  std::vector<store::MicrobatchPass> first_;
+  std::optional<Phases::Interval> latest_;
+  std::size_t passes_ = 0, flushed_ = 0;
+};
 
 /// One on each rank. Rank 0 writes the record; the first rank of each node (by boot id) reads the
 /// node's meters, whatever the number of ranks. All members are called by the training thread.

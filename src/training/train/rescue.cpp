@@ -1,5 +1,3 @@
-#include "training/train/rescue.h"
-
 #include <algorithm>
 #include <ctime>
 #include <utility>
@@ -8,6 +6,7 @@
 
 #include "runs/launch/run_folder.h"
 #include "training/nn/archived.h"
+#include "training/train/training.h"
 
 namespace parajoule::train {
 namespace {

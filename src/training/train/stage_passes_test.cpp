@@ -1,9 +1,8 @@
-#include "training/train/stage_passes.h"
-
 #include <gtest/gtest.h>
 
 #include "metering/store/record.h"
 #include "metering/testing/test_record.h"
+#include "training/train/recorder.h"
 
 namespace parajoule::train::stage_passes_test {
 

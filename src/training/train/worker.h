@@ -3,16 +3,20 @@
 // One rank that trains a model on data: what methods see as a Worker.
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
 #include <vector>
 
 #include "parallel/comm/communicator.h"
+#include "parallel/methods/blocks.h"
+#include "parallel/methods/driver.h"
 #include "parallel/methods/worker.h"
 #include "parallel/optimize/optimizer.h"
 #include "runs/experiment/experiment.h"
 #include "training/data/loader.h"
+#include "training/nn/chain.h"
 #include "training/nn/gradients.h"
 #include "training/nn/loss_scale.h"
 #include "training/nn/net.h"
@@ -23,10 +27,45 @@
 #include "training/train/batches.h"
 #include "training/train/device.h"
 #include "training/train/fault.h"
-#include "training/train/model_blocks.h"
 #include "training/train/phases.h"
 
 namespace parajoule::train {
+
+class ModelWorker;
+
+/// A model's passes block by block: what methods that split it see of the worker.
+class ModelBlocks final : public methods::Blocks {
+ public:
+  explicit ModelBlocks(ModelWorker& worker);
+
+  /// Collective. The outputs for a batch that is evaluated, from the method's own forward pass. A
+  /// rank without samples gives and gets an undefined tensor.
+  at::Tensor evaluate(methods::Driver& driver, const at::Tensor& inputs);
+
+  const methods::Held& held() const override;
+  void bind(int block, methods::Parameters memory) override;
+  methods::Samples samples() const override;
+  base::Vector inputs() override;
+  base::Vector targets() override;
+  void begin_gradients(int block) override;
+  void end_gradients(int block) override;
+  base::Vector forward(int block, methods::Microbatch part, base::Vector input) override;
+  void discard(int block, methods::Microbatch part) override;
+  base::Vector loss(methods::Microbatch part, base::Vector output, base::Vector targets,
+                    double weight) override;
+  base::Vector backward(int block, methods::Microbatch part, base::Vector gradient,
+                        schedule::Pass pass) override;
+
+ private:
+  base::Vector returned(const at::Tensor& result);
+  /// The last result, or values of the method that enter `block` or leave the one before.
+  at::Tensor tensor_of(base::Vector values, std::size_t samples, std::size_t block) const;
+
+  ModelWorker& worker_;
+  nn::Chain chain_;
+  at::Tensor result_, targets_;
+  std::map<int, at::Tensor> loss_gradients_;  ///< by microbatch
+};
 
 /// Memory in which `replica.h` of nn/ lays a model, handed out by the communicator: sums then work
 /// in place on it. With `gradients` it can be trained.
