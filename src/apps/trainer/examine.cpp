@@ -13,7 +13,7 @@
 #include "runs/experiment/keys.h"
 #include "runs/launch/surroundings.h"
 #include "training/nn/catalog.h"
-#include "training/train/job.h"
+#include "training/train/model_state.h"
 
 namespace parajoule::trainer {
 namespace {

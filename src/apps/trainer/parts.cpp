@@ -19,7 +19,7 @@
 #include "training/nn/backend.h"
 #include "training/nn/catalog.h"
 #include "training/train/job.h"
-#include "training/train/task_of.h"
+#include "training/train/learnt.h"
 
 namespace parajoule::trainer {
 namespace {
@@ -87,17 +87,15 @@ DataSets open_data_sets(const experiment::Experiment& experiment) {
 }
 
 nn::Net make_model(const experiment::Choice& model, const data::Dataset& training) {
-  const data::Shape shape = training.shape();
   const nn::Model& known = nn::model(model.name);
-  const nn::Output wanted = train::output_for(training);
+  const nn::Output wanted = train::objective_of(training)->output();
   if (known.usual.output != wanted)
     throw base::Error(
         base::Fault::usage,
         fmt::format("model = {}: its output is {}, but the data set has {}; choose a model for {}: "
                     "parajoule models",
                     known.name, nn::word(known.usual.output), nn::word(wanted), nn::word(wanted)));
-  return known.make(model.settings, {shape.channels, shape.height, shape.width},
-                    int(training.outputs()));
+  return train::make_net(model, training);
 }
 
 fs::path found_weights(const std::string& meant, const fs::path& checkpoints,

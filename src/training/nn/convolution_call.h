@@ -54,8 +54,8 @@ struct ConvolutionAlgorithm {
   void (*float64)(const ConvolutionCall<double>&);
 };
 
-/// A convolution as the matrix product of its weights and the input's patches (im2col). With a 1 x
-/// 1 kernel and stride 1, channels-last memory already is the matrix of patches.
+/// A convolution as the matrix product of its weights and the input's patches (im2col). With a
+/// 1 x 1 kernel and stride 1, channels-last memory already is the matrix of patches.
 ConvolutionAlgorithm gemm_convolution();
 
 /// 3 x 3 convolutions of stride 1 with fewer multiplications (Lavin and Gray, arXiv:1509.09308).

@@ -15,7 +15,7 @@ part(train_state
 fuzz(checkpoint FILE ../testing/checkpoint_fuzz.cpp USES train_state)
 if(PARAJOULE_TRAIN)
   part(train
-    FILES batches.cpp beginning.cpp epoch_end.cpp evaluation.cpp forecasting.cpp job.cpp learnt.cpp checkpoint_content.cpp task_of.cpp timed.cpp train.cpp worker.cpp
+    FILES batches.cpp beginning.cpp epoch_end.cpp evaluation.cpp forecasting.cpp job.cpp model_state.cpp learnt.cpp checkpoint_content.cpp timed.cpp train.cpp worker.cpp
       batch_tensors.cpp device_choice.cpp gpu.cpp
       inference.cpp rescue.cpp speeds.cpp memory_need.cpp pass_times.cpp convolutions.cpp
     USES base layout optimize nn data weather comm comm_gpu energy meter store methods experiment train_state TORCH

@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "metering/store/stages.h"
 #include "training/data/appearance.h"
 #include "training/nn/backend.h"
 #include "training/train/learnt.h"
@@ -17,15 +16,6 @@ void say_what_computes(Recorder& recorder) {
   recorder.found("blas", backend.blas);
   recorder.found("blas_kernel", backend.kernel);
   recorder.found("onednn", backend.onednn);
-}
-
-void record_stages(const Job& job, Recorder& recorder) {
-  std::vector<store::Stage> stages;
-  for (const auto& [blocks, ranks] : job.held.stages)
-    stages.push_back({.blocks = {int(blocks.begin), int(blocks.end) - 1},
-                      .ranks = store::Stage::Numbers::of(ranks.all)});
-  const store::Setting row = store::stages_setting(stages);
-  recorder.found(row.key, row.value);
 }
 
 /// What an archive says of weights that do not fit is meant for a run that is resumed.
@@ -77,14 +67,10 @@ void begin(Training& run) {
   Job& job = run.job;
   Recorder& recorder = run.recorder;
   say_what_computes(recorder);
-  if (job.held.stages.size() > 1)
-    record_stages(job, recorder);
-  else if (job.held.split())
-    recorder.found("data_parallel_groups",
-                   fmt::to_string(job.group.size() / job.held.model_parallel));
+  job.model.record_division(recorder);
   warn_of_large_batch(job, recorder);
   warn_of_appearance(job, recorder);
-  const auto restored = run.checkpoints.restore(job.held.shard);
+  const auto restored = run.checkpoints.restore(job.model.held.shard);
   if (!restored) return take_first_weights(job, recorder);
   for (const std::string& line : restored->skipped) recorder.note(store::Severity::warning, line);
   for (const std::string& line : take_up(job, run.at, *restored))

@@ -120,34 +120,18 @@ base::Archive take_own(base::Archive& all, comm::Communicator& group) {
 void label(Checkpoint& checkpoint, const Job& job, const Position& position) {
   checkpoint.number = position.steps + position.epoch;
   checkpoint.shared.nest("learnt", learnt_by(job.experiment, *job.training));
-  checkpoint.shared.nest("convolutions", job.convolutions);
+  checkpoint.shared.nest("convolutions", job.model.convolutions);
   checkpoint.shared.put(samples, job.training->size());
   save(checkpoint.shared, position);
   for (const auto& [key, value] : identity(job.experiment))
     checkpoint.shared.put("identity." + key, std::string_view(value));
 }
 
-/// This rank's shard of the weights and of the vectors in `optimizer`. The optimizer's count of
-/// steps is that of rank 0, whose shard is never empty.
-Checkpoint shard_with(Job& job, const base::Archive& optimizer) {
-  Checkpoint checkpoint;
-  base::Archive vectors = base::Archive::borrowing();
-  vectors.lend("weights", job.replica.weights);
-  for (const auto& [name, entry] : optimizer.entries())
-    (entry.element == job.element ? vectors : checkpoint.shared).put("optimizer." + name, entry);
-  const Partition partition{job.layout, job.net.order() == nn::Order::channels_last,
-                            job.all_shards};
-  put_shard(partition, vectors, checkpoint.shared, checkpoint.own.emplace());
-  return checkpoint;
-}
-
 }  // namespace
-
-Checkpoint shard_of_weights(Job& job) { return shard_with(job, {}); }
 
 Checkpoint gather(Job& job, const Position& position) {
   Checkpoint checkpoint;
-  job.save(checkpoint.shared, job.held.split() ? "optimizer" : "");
+  job.save(checkpoint.shared, Job::Saving::together);
   // A rank that serves has nothing in common with the others.
   base::Archive own = job.together ? take_own(checkpoint.shared, *job.together)
                                    : std::exchange(checkpoint.shared, {});
@@ -158,15 +142,9 @@ Checkpoint gather(Job& job, const Position& position) {
   const bool replicas_differ = job.together && differing.find("model") != std::string::npos;
   if (job.group.maximum(double(replicas_differ)) > 0) {
     job.fill_evaluated();
-    checkpoint.shared.nest("evaluated", job.lend_evaluated());
+    checkpoint.shared.nest("evaluated", job.model.lend_evaluated());
   }
-  if (job.held.split()) {
-    base::Archive optimizer = base::Archive::borrowing();
-    job.optimizer->save(optimizer);
-    Checkpoint shard = shard_with(job, optimizer);
-    checkpoint.shared.entries().merge(shard.shared.entries());
-    own.entries().merge(shard.own->entries());
-  }
+  job.model.save_shard(checkpoint.shared, own);
   save_ahead(own, position);
   if (job.group.maximum(double(!own.entries().empty())) > 0) checkpoint.own = std::move(own);
   label(checkpoint, job, position);
@@ -184,7 +162,7 @@ Checkpoint gather_alone(Job& job, Position position) {
   }
   Checkpoint checkpoint;
   base::Archive& all = checkpoint.shared;
-  job.save(all, "strategy");
+  job.save(all, Job::Saving::alone);
   for (const char* of_this_rank : {"samples.drawn", "samples.losses"})
     all.entries().erase(of_this_rank);
   // A method that follows the learning rate from the start of training cannot start anew.
@@ -260,14 +238,15 @@ std::vector<std::string> take_up(Job& job, Position& position,
   const base::Archive& shared = restored.checkpoint.shared;
   check_identity(job, shared);
   position = load_position(shared);
-  job.convolutions = stored_convolutions(shared);
+  job.model.convolutions = stored_convolutions(shared);
   if (shared.holds("rescue.rank")) return {take_up_rescued(job, shared)};
   base::Archive all = shared;
   if (is_split(shared)) all.entries().merge(whole_vectors(shared, restored.files).entries());
   const auto load = [&](std::string_view part, std::string_view from) {
     if (part != "model" || !is_split(shared)) return job.load(part, all.part(from));
-    job.load_model(all.at("weights", job.element, {std::int64_t(job.layout.parameter_count())}),
-                   all.part(from));
+    job.model.load(
+        all.at("weights", job.model.element, {std::int64_t(job.model.layout.parameter_count())}),
+        all.part(from));
   };
   if (restored.ranks_with_own == 0 || restored.ranks_with_own == job.group.size()) {
     if (restored.checkpoint.own)
@@ -303,12 +282,12 @@ Handover::State state_to_hand_over(Job& job, const Position& position) {
   Handover::State state{.steps = position.steps};
   base::Archive schedule, optimizer, loss_scale;
   job.rate.save(schedule);
-  job.optimizer->save(optimizer);
-  job.loss_scale.save(loss_scale);
+  job.model.optimizer->save(optimizer);
+  job.model.loss_scale.save(loss_scale);
   save(state.common, position);
   state.common.put(samples, job.training->size());
   state.common.nest("schedule", schedule);
-  state.common.nest("convolutions", job.convolutions);
+  state.common.nest("convolutions", job.model.convolutions);
   state.own.nest("optimizer", optimizer);
   state.own.nest("loss_scale", loss_scale);
   return state;
@@ -321,7 +300,7 @@ void take_up(Job& job, Position& position, const Handover::State& state) {
                                   "the same data to this machine",
                                   job.training->size(), state.common.whole(samples)));
   position = load_position(state.common);
-  job.convolutions = state.common.part("convolutions").owning();
+  job.model.convolutions = state.common.part("convolutions").owning();
   job.load("schedule", state.common.part("schedule"));
   for (const std::string_view part : {"optimizer", "loss_scale"})
     job.load(part, state.own.part(part));

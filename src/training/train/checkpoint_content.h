@@ -34,9 +34,6 @@ struct Position {
 /// on from there. The entries show the job's memory, so they must be written before the next step.
 Checkpoint gather(Job& job, const Position& position);
 
-/// This rank's shard of a split model's weights, and nothing else.
-Checkpoint shard_of_weights(Job& job);
-
 /// What this rank holds between two steps, as a checkpoint from which all ranks can go on. It is
 /// not collective, and so lacks the method's state. Its entries show the job's memory too.
 Checkpoint gather_alone(Job& job, Position position);

@@ -27,7 +27,7 @@ MemoryPlan memory_plan_of(const Job& job) {
   const std::int64_t trainers = std::ssize(job.trainers);
   started.ranks = job.group.size();
   started.local_batch_size = (started.global_batch_size + trainers - 1) / trainers;
-  return {std::move(started), job.net, *job.training, job.validation->size()};
+  return {std::move(started), job.model.net, *job.training, job.validation->size()};
 }
 
 /// Collective. Servers take part without computing, because they may share the others' cores.
@@ -41,7 +41,7 @@ std::optional<nn::Convolutions> measured_convolutions(Training& run, const nn::C
     stopped = stopped || run.any_rank_is_asked_to_stop();
     if (stopped) return 0.0;
     std::function<void()> pass = [] {};
-    if (run.job.part.trains) pass = nn::trial_convolution(algorithm, shape, run.job.element);
+    if (run.job.part.trains) pass = nn::trial_convolution(algorithm, shape, run.job.model.element);
     return agreed_time(run.control, pass).count();
   };
   nn::Convolutions fastest = nn::fastest_convolutions(layers, limit, time);
@@ -63,9 +63,9 @@ ChosenConvolutions agreed_convolutions(Training& run, const std::vector<MemoryLi
                       fmt::format("about {} of memory is left for convolutions, {}",
                                   terminal::amount(limit.bytes, "B"), what));
   };
-  nn::Convolutions layers = nn::convolutions_of(run.job.net, plan.batch_of_pass());
-  if (run.job.convolutions.holds("key")) {
-    layers = restored_convolutions(layers, run.job.convolutions);
+  nn::Convolutions layers = nn::convolutions_of(run.job.model.net, plan.batch_of_pass());
+  if (run.job.model.convolutions.holds("key")) {
+    layers = restored_convolutions(layers, run.job.model.convolutions);
     if (limit.needed(layers) > limit.bytes)
       warn("less than this run's algorithms need; if it runs out, set convolutions = \"libtorch\"");
     return {key, layers};
@@ -93,7 +93,7 @@ void keep_convolutions(Training& run, std::string_view key, const nn::Convolutio
   base::Archive stored;
   stored.put("key", key);
   stored.put("algorithms", std::string_view(fmt::format("{}", fmt::join(algorithms, " "))));
-  run.job.convolutions = std::move(stored);
+  run.job.model.convolutions = std::move(stored);
   run.recorder.found("convolutions_used", fmt::format("{}", fmt::join(by_layer, " ")));
 }
 
@@ -101,27 +101,26 @@ void keep_convolutions(Training& run, std::string_view key, const nn::Convolutio
 
 void choose_convolutions(Training& run, const std::vector<MemoryLimit>& limits) {
   Job& job = run.job;
-  if (!nn::has_convolutions(job.net)) return job.convolutions.entries().clear();
+  if (!nn::has_convolutions(job.model.net)) return job.model.convolutions.entries().clear();
   const auto note = [&](std::string_view text) {
     if (run.control.rank() == 0) run.recorder.note(store::Severity::note, text);
   };
   const bool possible = job.device->place() == base::Place::host &&
-                        nn::can_choose_convolutions(job.net, job.precision);
+                        nn::can_choose_convolutions(job.model.net, job.model.precision);
   const std::string key = possible ? run.experiment.convolutions : "libtorch";
   if (!possible && run.experiment.convolutions == "measured")
     note(
         "convolutions = measured needs CPUs, float32 or float64, and channels_last; libtorch "
         "computes all convolutions");
-  if (job.convolutions.holds("key") && job.convolutions.text("key") != key) {
-    if (job.convolutions.holds("algorithms") || key != "libtorch")
+  if (job.model.convolutions.holds("key") && job.model.convolutions.text("key") != key) {
+    if (job.model.convolutions.holds("algorithms") || key != "libtorch")
       note(fmt::format("convolutions are chosen anew ({}), which may change the rounding", key));
-    job.convolutions = {};
+    job.model.convolutions = {};
   }
-  const auto [chosen_by, layers] = key == "libtorch"
-                                       ? ChosenConvolutions{key, nn::convolutions_of(job.net, 1)}
-                                       : agreed_convolutions(run, limits, key);
-  nn::use_convolutions(job.net, layers);
-  nn::use_convolutions(job.evaluated, layers);
+  const auto [chosen_by, layers] =
+      key == "libtorch" ? ChosenConvolutions{key, nn::convolutions_of(job.model.net, 1)}
+                        : agreed_convolutions(run, limits, key);
+  job.model.use_convolutions(layers);
   keep_convolutions(run, chosen_by, layers);
 }
 

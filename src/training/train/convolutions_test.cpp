@@ -137,14 +137,14 @@ TEST_F(ChosenConvolutions, AreRescuedAndHandedOver) {
   const Experiment made = small("lost");
   comm::Threads(1).run([&](comm::Communicator& world) {
     Job job(made, world), rescued(made, world), next(made, world);
-    job.convolutions.put("key", std::string_view("measured"));
+    job.model.convolutions.put("key", std::string_view("measured"));
     Position position;
     Checkpoints::Restored restored;
     restored.checkpoint = gather_alone(job, position);
     take_up(rescued, position, restored);
     take_up(next, position, state_to_hand_over(job, position));
-    EXPECT_EQ(rescued.convolutions.text("key"), "measured");
-    EXPECT_EQ(next.convolutions.text("key"), "measured");
+    EXPECT_EQ(rescued.model.convolutions.text("key"), "measured");
+    EXPECT_EQ(next.model.convolutions.text("key"), "measured");
   });
 }
 
@@ -169,7 +169,7 @@ TEST_F(ChosenConvolutions, AreEvaluatedAsStoredUnlessTheKeyForcesLibtorch) {
 TEST_F(ChosenConvolutions, CountInTheMemoryEstimateWithTheBatchOfOnePass) {
   Experiment made = small("plan");
   const auto data = open_data(made, data::Split::training);
-  const auto plan = [&] { return MemoryPlan(made, make_net(made, *data), *data, 40); };
+  const auto plan = [&] { return MemoryPlan(made, make_net(made.model, *data), *data, 40); };
   EXPECT_THAT(plan().text(), HasSubstr("workspace"));
   MemoryPlan tight = plan();
   tight.require_fit(no_room, 1);

@@ -52,20 +52,13 @@ bool reaches_target(const Training& run, const Scores& scores) {
   });
 }
 
-/// If the weights cannot be written, the record says so and training goes on.
 void keep_best(Training& run, Best& best, double loss) {
-  const Weights weights{.values = run.job.lend_evaluated(),
+  ModelState& model = run.job.model;
+  const Weights weights{.values = model.lend_evaluated(),
                         .learnt = learnt_by(run.experiment, *run.job.training),
                         .epoch = run.at.epoch,
-                        .convolutions = run.job.convolutions};
-  if (run.job.held.split())
-    return best.keep_split(weights, loss, shard_of_weights(run.job), run.checkpoints);
-  try {
-    best.keep(weights, loss, run.at.epoch);
-  } catch (const base::Error& error) {
-    if (error.fault != base::Fault::environment) throw;
-    run.recorder.unwritten_checkpoint(error.what());
-  }
+                        .convolutions = model.convolutions};
+  model.keep_best(best, weights, loss, run.checkpoints, run.recorder);
 }
 
 void close_epoch(Training& run, std::optional<Best>& best, const Scores& scores) {

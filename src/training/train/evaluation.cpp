@@ -1,12 +1,12 @@
 #include "training/train/evaluation.h"
 
 #include "training/nn/libtorch.h"
-#include "training/train/worker.h"
 
 namespace parajoule::train {
 
-std::optional<std::vector<nn::Score>> Evaluation::run(nn::Net& net, const Between& between,
-                                                      const nn::Task::Forward& split) {
+std::optional<std::vector<nn::Score>> Evaluation::run(
+    nn::Net& net, const Between& between, const nn::Task::Forward& split,
+    const std::optional<methods::Ranks>& readers) {
   const torch::NoGradGuard no_gradients;
   const nn::Lowered lowered(options_.precision);
   net.evaluate();
@@ -15,15 +15,11 @@ std::optional<std::vector<nn::Score>> Evaluation::run(nn::Net& net, const Betwee
   // Each chunk's sums stand in one place on one rank and are zero elsewhere, so the order in which
   // ranks are added does not matter. The last number says that a rank was interrupted.
   std::vector<double> sums(std::size_t(chunks) * metrics * 2 + 1);
-  data::Loader::Options options = options_.loader;
-  options.view = options_.view;
-  const methods::Ranks readers =
-      options_.readers.value_or(methods::Ranks::consecutive(0, group_.size()));
-  const int reader = readers.index_of(group_.rank());
+  const methods::Ranks dealt = readers.value_or(methods::Ranks::consecutive(0, group_.size()));
+  const int reader = dealt.index_of(group_.rank());
   data::Loader loader(
-      dataset_,
-      data::evaluation_pass(dataset_.size(), options_.chunk_size, reader, readers.count()),
-      options);
+      dataset_, data::evaluation_pass(dataset_.size(), options_.chunk_size, reader, dealt.count()),
+      options_.loader);
   const nn::Task::Forward whole = [&](const at::Tensor& inputs) { return net.forward(inputs); };
   const auto interrupted = [&] {
     const double own = between.interrupted();
@@ -31,7 +27,7 @@ std::optional<std::vector<nn::Score>> Evaluation::run(nn::Net& net, const Betwee
   };
   // Asked once more than there are chunks: a rank that was dealt none is asked too.
   for (std::int64_t chunk = split ? 0 : group_.rank(); !interrupted() && chunk < chunks;
-       chunk += readers.count()) {
+       chunk += dealt.count()) {
     data::Loader::Batch batch{};
     if (loader.remaining() > 0) between.taken(batch = loader.take());
     const std::size_t begin = std::size_t(batch.number) * metrics * 2;
@@ -56,7 +52,7 @@ std::optional<std::vector<nn::Score>> Evaluation::run(nn::Net& net, const Betwee
 void Evaluation::add_chunk(const nn::Input& input, const nn::Task::Forward& forward,
                            const data::Loader::Batch& batch, base::Vector sums) const {
   const BatchTensors made = options_.upload(
-      tensors(batch, options_.view.axes, input, nn::element_of(options_.precision)));
+      tensors(batch, options_.loader.view.axes, input, nn::element_of(options_.precision)));
   const at::Tensor outputs = task_.outputs(made.inputs, forward);
   const auto scores =
       task_.scores({.inputs = made.inputs, .outputs = outputs, .targets = made.targets});
@@ -67,6 +63,18 @@ void Evaluation::add_chunk(const nn::Input& input, const nn::Task::Forward& forw
       numbers[2 * metric + 1] += score.denominator;
     }
   }
+}
+
+Evaluation::Options evaluation_options(const experiment::Experiment& experiment, std::int64_t epoch,
+                                       const nn::Net& net, nn::Precision precision) {
+  data::View view = experiment.augment_validation ? data::View::training(experiment.seed, epoch)
+                                                  : data::View::evaluation();
+  view.axes = axes_of(net);
+  return {.chunk_size = experiment.evaluation_batch_size,
+          .precision = precision,
+          .loader = {.view = view,
+                     .threads = experiment.loader_threads,
+                     .on_bad_sample = experiment.on_bad_sample}};
 }
 
 std::vector<store::Epoch> rows_of(const Evaluated& evaluated,

@@ -12,6 +12,7 @@
 #include "metering/store/rows.h"
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/holding.h"
+#include "runs/experiment/experiment.h"
 #include "training/data/dataset.h"
 #include "training/data/loader.h"
 #include "training/nn/net.h"
@@ -28,11 +29,9 @@ namespace parajoule::train {
 class Evaluation {
  public:
   struct Options {
-    std::int64_t chunk_size = 500;
-    data::View view;
-    nn::Precision precision = nn::Precision::float32;
-    data::Loader::Options loader = {};
-    std::optional<methods::Ranks> readers = {};  ///< The chunks go to these ranks, or to all.
+    std::int64_t chunk_size;
+    nn::Precision precision;
+    data::Loader::Options loader;
     std::function<BatchTensors(const BatchTensors&)> upload =
         std::identity();  ///< to the net's device
   };
@@ -49,9 +48,10 @@ class Evaluation {
 
   /// For each metric of the task the sum over all samples, equal on all ranks. `split` replaces the
   /// net's forward pass if no rank has all weights. All ranks call it together; one without samples
-  /// passes an undefined tensor.
+  /// passes an undefined tensor. The chunks go to the `readers`, or else to all ranks.
   std::optional<std::vector<nn::Score>> run(nn::Net& net, const Between& between,
-                                            const nn::Task::Forward& split = {});
+                                            const nn::Task::Forward& split = {},
+                                            const std::optional<methods::Ranks>& readers = {});
 
  private:
   void add_chunk(const nn::Input& input, const nn::Task::Forward& forward,
@@ -62,6 +62,10 @@ class Evaluation {
   const nn::Task& task_;
   Options options_;
 };
+
+/// How the experiment evaluates `net` after `epoch`.
+Evaluation::Options evaluation_options(const experiment::Experiment& experiment, std::int64_t epoch,
+                                       const nn::Net& net, nn::Precision precision);
 
 /// When an evaluation was, and of which set.
 struct Evaluated {

@@ -8,15 +8,12 @@
 #include "base/error.h"
 #include "parallel/comm/solo.h"
 #include "training/data/catalog.h"
-#include "training/data/following.h"
 #include "training/nn/archived.h"
-#include "training/nn/catalog.h"
 #include "training/nn/libtorch.h"
 #include "training/nn/precision.h"
 #include "training/train/learnt.h"
-#include "training/train/task_of.h"
+#include "training/train/model_state.h"
 #include "training/train/weights.h"
-#include "training/train/worker.h"
 
 namespace parajoule::train {
 namespace {
@@ -53,13 +50,10 @@ class Standard {
 /// The trained model, one step at a time.
 class Forecaster {
  public:
-  Forecaster(const experiment::Experiment& experiment, const weather::Grid& grid,
-             const Weights& weights)
+  Forecaster(const experiment::Experiment& experiment, const data::Dataset& dataset,
+             const weather::Grid& grid, const Weights& weights)
       : precision_(nn::precision(experiment.precision)),
-        net_(nn::model(experiment.model.name)
-                 .make(experiment.model.settings,
-                       {grid.shape().channels, grid.shape().height, grid.shape().width},
-                       int(grid.shape().channels))),
+        net_(make_net(experiment.model, dataset)),
         task_(nn::forecast(fields_of(grid), 1)),
         learnt_(grid, as_learnt(weights.learnt, grid.variables)) {
     nn::bind(net_, allocate_replica(memory_, nn::layout_of(net_), nn::element_of(precision_)));
@@ -84,9 +78,9 @@ class Forecaster {
   Standard learnt_;
 };
 
-const data::Following& weather_in(const data::Dataset& dataset,
+const weather::Series& weather_in(const data::Dataset& dataset,
                                   const experiment::Experiment& experiment) {
-  if (const auto* weather = dynamic_cast<const data::Following*>(&dataset)) return *weather;
+  if (const weather::Series* series = objective_of(dataset)->series()) return *series;
   throw base::Error(base::Fault::usage,
                     fmt::format("data = {}: is not weather data; only weather can be forecast",
                                 experiment.data.name));
@@ -124,7 +118,7 @@ Forecasts forecast(const experiment::Experiment& experiment, const FindWeights& 
   auto dataset = kind.open(experiment.data.settings, data::Split::test);
   const bool tests = dataset->size() > 0;
   if (!tests) dataset = kind.open(experiment.data.settings, data::Split::validation);
-  const weather::Series& series = weather_in(*dataset, experiment).series();
+  const weather::Series& series = weather_in(*dataset, experiment);
   const auto cases = series.cases(steps);
   const weather::Grid& grid = series.grid();
   const auto [channels, height, width] = grid.shape();
@@ -137,7 +131,7 @@ Forecasts forecast(const experiment::Experiment& experiment, const FindWeights& 
                       fmt::format("{}: was trained with other settings: {}; forecast with the "
                                   "settings and the data of its training",
                                   weights.string(), changed));
-  Forecaster forecaster(experiment, grid, trained);
+  Forecaster forecaster(experiment, *dataset, grid, trained);
   Forecasts found{.grid = grid,
                   .interval = series.times().interval,
                   .weights = weights,

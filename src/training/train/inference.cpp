@@ -36,9 +36,7 @@
 #include "training/train/evaluation.h"
 #include "training/train/job.h"
 #include "training/train/learnt.h"
-#include "training/train/task_of.h"
 #include "training/train/weights.h"
-#include "training/train/worker.h"
 
 namespace parajoule::train {
 namespace {
@@ -148,7 +146,7 @@ Weights adopt_weights(Inference& inference) {
 struct LoadedNet {
   LoadedNet(const Inference& inference, const Weights& weights, const data::Dataset& set)
       : precision(nn::precision(inference.experiment.precision)),
-        net(make_net(inference.experiment, set)) {
+        net(make_net(inference.experiment.model, set)) {
     try {
       if (weights.split) {
         streamed.emplace(net, weights.values, nn::element_of(precision), world);
@@ -171,16 +169,12 @@ struct LoadedNet {
     return streamed ? streamed->forward(inputs) : net.forward(inputs);
   }
 
-  data::Axes axes() const {
-    return net.order() == nn::Order::channels_last ? data::Axes::channels_last
-                                                   : data::Axes::channels_first;
-  }
-
   /// (N, classes) float64.
   at::Tensor probabilities(const data::Loader::Batch& batch) {
     const torch::NoGradGuard no_gradients;
     const nn::Lowered lowered(precision);
-    const at::Tensor inputs = tensors(batch, axes(), net.input(), nn::element_of(precision)).inputs;
+    const at::Tensor inputs =
+        tensors(batch, axes_of(net), net.input(), nn::element_of(precision)).inputs;
     return forward(inputs).to(at::kDouble).softmax(1).contiguous();
   }
 
@@ -266,7 +260,7 @@ Validated evaluate(Inference inference) {
   const Weights weights = adopt_weights(inference);
   const experiment::Experiment& e = inference.experiment;
   const auto set = open_data(e, data::Split::validation);
-  if (nn::model(e.model.name).usual.output != output_for(*set))
+  if (nn::model(e.model.name).usual.output != objective_of(*set)->output())
     refuse_changes(inference, fmt::format("data = {} does not fit the model", e.data.name));
   const base::Archive now = learnt_by(e, *set);
   refuse_changes(inference, difference(weights.learnt, now));
@@ -274,16 +268,9 @@ Validated evaluate(Inference inference) {
     refuse_changes(inference, "the grid or the mean and standard deviation of the data differ");
   for (const std::string& line : data::appearance_warnings(*set)) inference.warn(line);
   LoadedNet loaded(inference, weights, *set);
-  const auto task = task_of(*set);
-  data::View view =
-      e.augment_validation ? data::View::training(e.seed, weights.epoch) : data::View::evaluation();
-  view.axes = loaded.axes();
-  Evaluation evaluation(
-      loaded.world, *set, *task,
-      {.chunk_size = e.evaluation_batch_size,
-       .view = view,
-       .precision = loaded.precision,
-       .loader = {.threads = e.loader_threads, .on_bad_sample = e.on_bad_sample}});
+  const auto task = objective_of(*set)->task();
+  Evaluation evaluation(loaded.world, *set, *task,
+                        evaluation_options(e, weights.epoch, loaded.net, loaded.precision));
   Validated found;
   std::int64_t repairs = 0;
   const auto taken = [&](const data::Loader::Batch& batch) {
@@ -339,7 +326,7 @@ std::vector<Classified> classify(Inference inference,
                                 std::int64_t(classes));
   LoadedNet loaded(inference, weights, images);
   data::Loader loader(images, data::evaluation_pass(images.size(), e.evaluation_batch_size, 0, 1),
-                      {.view = {.axes = loaded.axes()},
+                      {.view = {.axes = axes_of(loaded.net)},
                        .threads = e.loader_threads,
                        .on_bad_sample = data::OnBadSample::skip});
   std::vector<Classified> found;

@@ -12,6 +12,8 @@
 #include "base/text.h"
 #include "training/data/following.h"
 #include "training/data/text.h"
+#include "training/nn/catalog.h"
+#include "training/nn/forecast.h"
 
 namespace parajoule::train {
 namespace {
@@ -20,13 +22,6 @@ namespace {
 constexpr std::string_view settings = "settings";
 constexpr std::string_view means = "means";
 constexpr std::string_view deviations = "deviations";
-
-std::vector<double> of_each(const std::vector<weather::Variable>& variables,
-                            double weather::Variable::*number) {
-  std::vector<double> values;
-  for (const weather::Variable& variable : variables) values.push_back(variable.*number);
-  return values;
-}
 
 /// Long lists from their first difference on.
 std::pair<std::string, std::string> where_they_part(std::string_view one, std::string_view other) {
@@ -46,61 +41,124 @@ std::pair<std::string, std::string> where_they_part(std::string_view one, std::s
 constexpr const char* preprocessing[] = {"size",      "resize",      "mean",
                                          "deviation", "orientation", "background"};
 
-void keep_shape(base::Archive& kept, const data::Shape& shape) {
-  const std::int64_t sizes[] = {shape.channels, shape.height, shape.width};
-  kept.put("shape", std::span<const std::int64_t>(sizes));
+void keep_setting(base::Archive& kept, std::string_view key, std::string_view value) {
+  kept.put(fmt::format("{}.{}", settings, key), value);
 }
 
-base::Archive images_of(const experiment::Choice& data_set, const data::Pictures& pictures) {
-  base::Archive kept;
-  kept.put("data", std::string_view(data_set.name));
-  std::string classes;  // a name may contain anything but a zero byte
-  for (const std::string& name : pictures.class_names()) (classes += name) += '\0';
-  kept.put("classes", std::string_view(classes));
-  const auto& options = data_set.settings.entries();
-  for (const char* key : preprocessing)
-    if (const auto option = options.find(key); option != options.end())
-      kept.put(key, std::string_view(base::written(option->second.value)));
-  return kept;
-}
+class ClassesOfPictures final : public Objective {
+ public:
+  explicit ClassesOfPictures(const data::Pictures& pictures) : pictures_(pictures) {}
+  nn::Output output() const override { return nn::Output::classes; }
+  std::unique_ptr<nn::Task> task() const override {
+    return nn::classification(int(pictures_.outputs()));
+  }
+
+  void describe(const experiment::Choice& data_set, base::Archive& kept) const override {
+    keep_setting(kept, "classes", fmt::format("{}", fmt::join(pictures_.class_names(), ", ")));
+    base::Archive images;
+    images.put("data", std::string_view(data_set.name));
+    std::string classes;  // a name may contain anything but a zero byte
+    for (const std::string& name : pictures_.class_names()) (classes += name) += '\0';
+    images.put("classes", std::string_view(classes));
+    const auto& options = data_set.settings.entries();
+    for (const char* key : preprocessing)
+      if (const auto option = options.find(key); option != options.end())
+        images.put(key, std::string_view(base::written(option->second.value)));
+    kept.nest("images", images);
+  }
+
+ private:
+  const data::Pictures& pictures_;
+};
+
+class NextStates final : public Objective {
+ public:
+  explicit NextStates(const data::Following& states) : states_(states) {}
+  nn::Output output() const override { return nn::Output::fields; }
+  std::unique_ptr<nn::Task> task() const override {
+    return nn::forecast(fields_of(series()->grid()), passes());
+  }
+  std::int64_t passes() const override { return states_.steps(); }
+  const weather::Series* series() const override { return &states_.series(); }
+
+  void describe(const experiment::Choice&, base::Archive& kept) const override {
+    std::vector<std::string> names;
+    std::vector<double> mean, deviation;
+    for (const weather::Variable& variable : series()->grid().variables) {
+      names.push_back(variable.name);
+      mean.push_back(variable.mean);
+      deviation.push_back(variable.deviation);
+    }
+    keep_setting(kept, "variables", fmt::format("{}", fmt::join(names, ", ")));
+    kept.put(means, base::Vector(std::span(mean)));
+    kept.put(deviations, base::Vector(std::span(deviation)));
+  }
+
+ private:
+  const data::Following& states_;
+};
+
+class NextTokens final : public Objective {
+ public:
+  explicit NextTokens(const data::Text& text) : text_(text) {}
+  nn::Output output() const override { return nn::Output::tokens; }
+  std::unique_ptr<nn::Task> task() const override { return nn::next_token(); }
+
+  void describe(const experiment::Choice& data_set, base::Archive& kept) const override {
+    keep_setting(kept, "data", data_set.name);
+    kept.put("vocabulary", text_.outputs());
+  }
+
+ private:
+  const data::Text& text_;
+};
 
 }  // namespace
 
+std::unique_ptr<Objective> objective_of(const data::Dataset& dataset) {
+  const data::Dataset& whole = dataset.whole();
+  if (const auto* states = dynamic_cast<const data::Following*>(&whole))
+    return std::make_unique<NextStates>(*states);
+  if (const auto* text = dynamic_cast<const data::Text*>(&whole))
+    return std::make_unique<NextTokens>(*text);
+  return std::make_unique<ClassesOfPictures>(dynamic_cast<const data::Pictures&>(whole));
+}
+
+void cut_for_model(const experiment::Experiment& experiment, data::Dataset& dataset) {
+  auto* const text = dynamic_cast<data::Text*>(&dataset);
+  const experiment::Choice& model = experiment.model;
+  if (!text || nn::model(model.name).usual.output != nn::Output::tokens) return;
+  text->cut(model.settings.whole("context"), model.settings.whole("vocabulary"));
+  constexpr std::int64_t quickly_read = 4'000'000;
+  if (experiment.on_bad_sample == data::OnBadSample::abort) text->scan(quickly_read);
+}
+
+nn::Fields fields_of(const weather::Grid& grid) {
+  nn::Fields fields{.variables = {},
+                    .latitudes = grid.latitudes,
+                    .width = std::int64_t(grid.longitudes.size()),
+                    .mask = grid.mask,
+                    .climatology = grid.climatology};
+  for (const weather::Variable& variable : grid.variables)
+    fields.variables.push_back(
+        {.name = variable.name, .unit = variable.unit, .deviation = variable.deviation});
+  return fields;
+}
+
 base::Archive learnt_by(const experiment::Choice& model) {
   base::Archive kept;
-  kept.put(fmt::format("{}.model", settings), std::string_view(model.name));
+  keep_setting(kept, "model", model.name);
   for (const auto& [key, entry] : model.settings.entries())
-    kept.put(fmt::format("{}.{}.{}", settings, model.name, key),
-             std::string_view(base::written(entry.value)));
+    keep_setting(kept, fmt::format("{}.{}", model.name, key), base::written(entry.value));
   return kept;
 }
 
 base::Archive learnt_by(const experiment::Experiment& experiment, const data::Dataset& data) {
   base::Archive kept = learnt_by(experiment.model);
-  const auto keep = [&](std::string_view key, std::string_view value) {
-    kept.put(fmt::format("{}.{}", settings, key), value);
-  };
-  if (const auto* weather = dynamic_cast<const data::Following*>(&data.whole())) {
-    const std::vector<weather::Variable>& variables = weather->series().grid().variables;
-    std::vector<std::string> names;
-    for (const weather::Variable& variable : variables) names.push_back(variable.name);
-    keep("variables", fmt::format("{}", fmt::join(names, ", ")));
-    std::vector<double> mean = of_each(variables, &weather::Variable::mean);
-    std::vector<double> deviation = of_each(variables, &weather::Variable::deviation);
-    keep_shape(kept, data.shape());
-    kept.put(means, base::Vector(std::span(mean)));
-    kept.put(deviations, base::Vector(std::span(deviation)));
-  }
-  if (const auto* pictures = dynamic_cast<const data::Pictures*>(&data.whole())) {
-    keep("classes", fmt::format("{}", fmt::join(pictures->class_names(), ", ")));
-    keep_shape(kept, data.shape());
-    kept.nest("images", images_of(experiment.data, *pictures));
-  }
-  if (dynamic_cast<const data::Text*>(&data.whole())) {
-    keep("data", experiment.data.name);
-    keep_shape(kept, data.shape());
-    kept.put("vocabulary", data.outputs());
-  }
+  const data::Shape shape = data.shape();
+  const std::int64_t sizes[] = {shape.channels, shape.height, shape.width};
+  kept.put("shape", std::span<const std::int64_t>(sizes));
+  objective_of(data)->describe(experiment.data, kept);
   return kept;
 }
 

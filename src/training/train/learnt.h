@@ -1,8 +1,11 @@
 #pragma once
 
-// What weights were trained to do, which their shapes do not tell. It is kept with them.
+// What a model is trained to do. That follows from its data, and is kept with its weights, whose
+// shapes do not tell it.
 
+#include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -12,7 +15,40 @@
 #include "training/data/dataset.h"
 #include "training/weather/series.h"
 
+namespace parajoule::nn {
+enum class Output : std::uint8_t;
+class Task;
+struct Fields;
+}  // namespace parajoule::nn
+
 namespace parajoule::train {
+
+/// All that training does differently for pictures, weather and text.
+class Objective {
+ public:
+  virtual ~Objective() = default;
+
+  /// What a model must give for a sample.
+  virtual nn::Output output() const = 0;
+  /// The loss and the metrics, for this data set and all that are like it.
+  virtual std::unique_ptr<nn::Task> task() const = 0;
+  /// How often the loss runs the model.
+  virtual std::int64_t passes() const { return 1; }
+  /// The weather that can be forecast; null for other data.
+  virtual const weather::Series* series() const { return nullptr; }
+  /// Adds the meaning of the inputs and outputs to the archive of `learnt_by`.
+  virtual void describe(const experiment::Choice& data_set, base::Archive& kept) const = 0;
+};
+
+/// The result refers to `dataset`.
+std::unique_ptr<Objective> objective_of(const data::Dataset& dataset);
+
+/// Cuts a text into the samples of the experiment's language model; other data and models need
+/// nothing. Throws Error{input} if the text is too short or begins with unknown tokens.
+void cut_for_model(const experiment::Experiment& experiment, data::Dataset& dataset);
+
+/// What the task of a forecast has to know of a grid.
+nn::Fields fields_of(const weather::Grid& grid);
 
 /// The model's settings, and what its inputs and outputs are: classes, weather variables, tokens.
 base::Archive learnt_by(const experiment::Experiment& experiment, const data::Dataset& data);

@@ -11,7 +11,7 @@
 #include "parallel/optimize/catalog.h"
 #include "runs/terminal/numbers.h"
 #include "training/nn/profile.h"
-#include "training/train/job.h"
+#include "training/train/model_state.h"
 
 namespace parajoule::train {
 namespace {

@@ -11,7 +11,7 @@
 #include "training/nn/initialise.h"
 #include "training/nn/libtorch.h"
 #include "training/nn/loss_scale.h"
-#include "training/train/worker.h"
+#include "training/train/model_state.h"
 
 namespace parajoule::train {
 namespace {

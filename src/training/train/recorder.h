@@ -32,16 +32,15 @@
 
 namespace parajoule::train {
 
-/// A training that was stopped and went on has a record for each start. Its folder lists them, so
-/// that what it took as a whole can be added up.
-/// Adds the record `id` to the list of the run's folder; gives the one before, if there is one.
-/// Throws Error{environment} that names the file if it cannot be read or written.
+/// A run has a record for each start. Its folder lists them, so that they can be added up. This
+/// adds the record `id` to the list, and returns the one before, if there is one. Throws
+/// Error{environment} that names the file if it cannot be read or written.
 std::optional<std::string> follow_earlier_record(const std::filesystem::path& run_folder,
                                                  const std::string& id);
 
-/// What a person is told, while it happens, of samples that cannot be read.
-/// The first few by name, after that how many more every now and then: a data set of which much is
-/// broken shall not fill a screen or a log. The record holds them all.
+/// Tells of samples that cannot be read: the first few by name, after that how many more every now
+/// and then. A data set of which much is broken shall not fill a screen or a log. The record holds
+/// them all.
 class BadSamples {
  public:
   static constexpr int named = 3;

@@ -42,7 +42,7 @@ std::string without_rescue(const std::string& folder) {
 }  // namespace
 
 Rescue::Rescue(Job& job) : job_(job), keeps_(keeps_a_copy(job)) {
-  buffers_.nest("model", nn::lend_buffers(job.net));
+  buffers_.nest("model", nn::lend_buffers(job.model.net));
   if (!on_cpus()) least_interval_ = std::chrono::minutes(1);  // A copy stops the GPU.
 }
 
@@ -51,7 +51,7 @@ void Rescue::keep(const Position& position) {
 }
 
 void Rescue::renew(const Position& position) {
-  if (job_.held.split()) return;
+  if (!job_.model.can_be_saved_alone()) return;
   if (job_.traits.one_model && on_cpus()) {
     base::Archive schedule;
     job_.rate.save(schedule);
@@ -93,7 +93,8 @@ std::optional<std::string> Rescue::save(const std::exception& error,
   const bool same_disk =
       dynamic_cast<const Unwritten*>(&error) != nullptr && job_.group.nodes().count() == 1;
   if (!is_a_lost_rank(error) || same_disk) return std::nullopt;
-  if (job_.held.split() && job_.group.rank() == 0) return without_rescue(job_.experiment.folder);
+  if (!job_.model.can_be_saved_alone() && job_.group.rank() == 0)
+    return without_rescue(job_.experiment.folder);
   return write(checkpoints,
                "start the same command again to resume, with this host among the ranks");
 }

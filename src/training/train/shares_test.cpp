@@ -249,7 +249,7 @@ class SingleLosses : public Train {
 
   std::vector<std::int64_t> begin_step() {
     const data::Loader::Batch batch = job_->batches.take();
-    job_->worker.begin_step(batch, job_->axes, {.samples = batch.count});
+    job_->worker.begin_step(batch, {.samples = batch.count});
     return {batch.indices.begin(), batch.indices.end()};
   }
 
@@ -257,9 +257,9 @@ class SingleLosses : public Train {
   double loss_of(std::int64_t sample) {
     data::Loader loader(*job_->training, {.samples = {sample}, .batches = {{.range = {0, 1}}}},
                         {.view = data::View::training(made_.seed, 0), .threads = 0});
-    const auto [inputs, targets] =
-        tensors(loader.take(), job_->axes, job_->net.input(), base::Element::float64);
-    return job_->task->loss(job_->net.forward(inputs), targets).item<double>();
+    const auto [inputs, targets] = tensors(loader.take(), axes_of(job_->model.net),
+                                           job_->model.net.input(), base::Element::float64);
+    return job_->task->loss(job_->model.net.forward(inputs), targets).item<double>();
   }
 
   void expect_losses_of(const std::set<std::int64_t>& samples) {

@@ -53,14 +53,14 @@ base::Seconds communication_per_step(Job& job) {
 /// Collective over the ranks that train, which are timed together because they may share cores.
 double trial_samples_per_second(Job& job) {
   data::Loader loader(*job.training, trial_batches(job), job.training_options(0));
-  job.worker.trial_pass(loader.take(), job.axes);  // The first pass allocates, and chooses kernels.
+  job.worker.trial_pass(loader.take());  // The first pass allocates, and chooses kernels.
   const base::Seconds communication = communication_per_step(job);
   const base::Seconds begin = monotonic_now();
   std::int64_t samples = 0, done = 0;
   for (; done < most_trial_batches; ++done) {
     if (done >= least_trial_batches && monotonic_now() - begin >= trial_time) break;
     const data::Loader::Batch batch = loader.take();
-    job.worker.trial_pass(batch, job.axes);
+    job.worker.trial_pass(batch);
     samples += batch.planned;
   }
   return double(samples) / (monotonic_now() - begin + double(done) * communication).count();
@@ -70,9 +70,9 @@ std::vector<double> measure_speeds(Training& run) {
   Job& job = run.job;
   std::vector<double> speeds(std::size_t(run.control.size()));
   if (job.part.trains) {
-    const base::Archive buffers = nn::lend_buffers(job.net).owning();
+    const base::Archive buffers = nn::lend_buffers(job.model.net).owning();
     speeds[std::size_t(run.control.rank())] = trial_samples_per_second(job);
-    nn::load_buffers(job.net, buffers);
+    nn::load_buffers(job.model.net, buffers);
     job.worker.gradients().fill(0);
     job.phases.take();  // These passes are part of the start-up, not of the first step.
   }

@@ -80,7 +80,7 @@ class StoredSplit : public Train {
     made.ranks = ranks;
     made.local_batch_size = 1;
     const auto data = open_data(made, data::Split::training);
-    return {made, make_net(made, *data), *data, 1};
+    return {made, make_net(made.model, *data), *data, 1};
   }
 };
 

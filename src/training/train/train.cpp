@@ -15,11 +15,12 @@
 
 #include "base/error.h"
 #include "parallel/comm/everyone.h"
+#include "training/nn/catalog.h"
 #include "training/train/agreement.h"
 #include "training/train/convolutions.h"
 #include "training/train/device_choice.h"
+#include "training/train/learnt.h"
 #include "training/train/pace.h"
-#include "training/train/task_of.h"
 #include "training/train/training.h"
 
 namespace parajoule::train {
@@ -235,7 +236,7 @@ void Steps::compute() {
   const data::Loader::Batch batch = job_.batches.take();
   waiting.end();
   elasticity_.begin_step();
-  job_.worker.begin_step(batch, job_.axes, progress(batch.count));
+  job_.worker.begin_step(batch, progress(batch.count));
   job_.driver.step();
   elasticity_.end_step();
 }
@@ -349,9 +350,7 @@ void loop(Training& run, Elasticity& elasticity) {
     if (const auto damage = collect_best(run.experiment.folder, run.control); !damage.empty())
       run.recorder.note(store::Severity::warning, damage);
   std::optional<Best> best;
-  if (run.experiment.keep_best && (run.control.rank() == 0 || run.job.held.split()))
-    best.emplace(run.experiment.folder);
-  if (best && run.job.held.split()) best->agree(run.control);
+  if (run.experiment.keep_best) best = run.job.model.open_best(run.experiment.folder, run.control);
   while (!run.done()) {
     Meeting meeting{};
     run.job.driver.train([&] { meeting = steps->take(); });
@@ -473,7 +472,7 @@ Outcome run_rank(const experiment::Experiment& experiment, comm::Communicator& w
   const std::unique_ptr<Job> made = make_job(experiment, world, choice, recorder);
   Job& job = *made;
   Training run{experiment, reporter, asked_to_stop, *control, recorder, job};
-  if (output_for(*job.training) == nn::Output::tokens)
+  if (objective_of(*job.training)->output() == nn::Output::tokens)
     recorder.found("tokens_per_sample", fmt::to_string(job.training->shape().width));
   job.batches.on_taken([&](const data::Loader::Batch& batch) { recorder.damage(batch); });
   run.checkpoints.before_commit([&] { job.fault.reach(FaultPlace::checkpoint, run.at.steps); });

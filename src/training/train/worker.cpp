@@ -23,13 +23,6 @@ std::optional<Phases::Part> staged(const methods::Held& held, std::size_t block,
 
 }  // namespace
 
-nn::Replica allocate_replica(comm::Communicator& group, const layout::Layout& layout,
-                             base::Element element) {
-  return {.weights = group.allocate(element, layout.parameter_count()),
-          .gradients = group.allocate(element, layout.parameter_count()),
-          .buffers = group.allocate(element, layout.buffer_count())};
-}
-
 Standing StepLosses::sum() const {
   Standing all;
   for (const auto& [samples, mean, wrong] : parts) {
@@ -41,27 +34,25 @@ Standing StepLosses::sum() const {
 }
 
 ModelWorker::ModelWorker(Parts parts) : parts_(std::move(parts)), blocks_(*this) {
-  if (const methods::Parameters& replica = parts_.held.replica; !replica.weights.empty())
+  if (const methods::Parameters& replica = model_.held.replica; !replica.weights.empty())
     backward_ = std::make_unique<nn::Gradients>(
-        parts_.net, nn::Replica{replica.weights, replica.gradients, parts_.buffers});
+        model_.net, nn::Replica{replica.weights, replica.gradients, model_.replica.buffers});
 }
 
 base::Vector ModelWorker::spare() {
   return parts_.group.allocate(weights().element(), weights().count());
 }
 
-void ModelWorker::begin_step(const data::Loader::Batch& batch, data::Axes axes,
-                             const methods::Progress& progress) {
+void ModelWorker::begin_step(const data::Loader::Batch& batch, const methods::Progress& progress) {
   progress_ = progress;
   step_losses_ = {};
   decided_.reset();
-  axes_ = axes;
   take(batch);
 }
 
-void ModelWorker::trial_pass(const data::Loader::Batch& batch, data::Axes axes) {
+void ModelWorker::trial_pass(const data::Loader::Batch& batch) {
   const methods::Progress before = progress_;
-  begin_step(batch, axes, {.samples = batch.count});
+  begin_step(batch, {.samples = batch.count});
   compute_gradients();
   parts_.device.drain();
   progress_ = before;
@@ -69,8 +60,8 @@ void ModelWorker::trial_pass(const data::Loader::Batch& batch, data::Axes axes) 
 
 void ModelWorker::take(const data::Loader::Batch& batch) {
   const auto waiting = parts_.phases.enter(Phase::data_wait);
-  const BatchTensors made =
-      parts_.device.upload(tensors(batch, axes_, parts_.net.input(), weights().element()));
+  const BatchTensors made = parts_.device.upload(
+      tensors(batch, axes_of(model_.net), model_.net.input(), weights().element()));
   inputs_ = made.inputs;
   targets_ = made.targets;
   indices_.assign(batch.indices.begin(), batch.indices.end());
@@ -114,8 +105,8 @@ void ModelWorker::load(const base::Archive& archive) {
 
 void ModelWorker::compute_gradients(methods::PassHooks& watch) {
   if (progress_.samples == 0) {
-    parts_.held.replica.gradients.fill(0);
-  } else if (parts_.clip_norm && parts_.clips_own_gradient) {
+    model_.held.replica.gradients.fill(0);
+  } else if (clip_norm_ && parts_.clips_own_gradient) {
     methods::PassHooks not_yet;
     backward(forward(watch), not_yet);
     const auto span = parts_.phases.enter(Phase::backward);
@@ -128,21 +119,21 @@ void ModelWorker::compute_gradients(methods::PassHooks& watch) {
 
 void ModelWorker::begin_pass() {
   parts_.fault.reach(FaultPlace::forward, progress_.step);
-  parts_.net.train();
+  model_.net.train();
 }
 
 at::Tensor ModelWorker::forward(methods::PassHooks& watch) {
   const auto span = parts_.phases.enter(Phase::forward);
   begin_pass();
-  const nn::Lowered lowered(parts_.precision);
-  parts_.net.set_noise({progress_.seed, progress_.step, indices_});
+  const nn::Lowered lowered(model_.precision);
+  model_.net.set_noise({progress_.seed, progress_.step, indices_});
   // Who watches is told once of each layer, however often the task asks the net.
   std::function<void(int)> before = [&](int layer) { watch.before_forward(layer); };
   return loss_of(parts_.task.outputs(inputs_,
                                      [&](const at::Tensor& inputs) {
                                        const auto told = std::exchange(before, {});
-                                       return told ? parts_.net.forward(inputs, told)
-                                                   : parts_.net.forward(inputs);
+                                       return told ? model_.net.forward(inputs, told)
+                                                   : model_.net.forward(inputs);
                                      }),
                  targets_);
 }
@@ -164,11 +155,13 @@ at::Tensor ModelWorker::loss_of(const at::Tensor& outputs, const at::Tensor& tar
 void ModelWorker::backward(const at::Tensor& loss, methods::PassHooks& watch) {
   const auto span = parts_.phases.enter(Phase::backward);
   check_gradients(backward_->backward(
-      loss, [&](base::Range range) { watch.ready(range); }, parts_.loss_scale.scale()));
+      loss, [&](base::Range range) { watch.ready(range); }, model_.loss_scale.scale()));
 }
 
 void ModelWorker::check_gradients(const std::vector<std::string>& without_gradient) const {
-  if (without_gradient.empty() || parts_.on_no_gradient != experiment::OnNoGradient::abort) return;
+  if (without_gradient.empty() ||
+      parts_.experiment.on_no_gradient != experiment::OnNoGradient::abort)
+    return;
   throw base::Error(
       base::Fault::input,
       fmt::format("the loss does not depend on the parameter{} {}: take {} out of the "
@@ -180,26 +173,20 @@ void ModelWorker::check_gradients(const std::vector<std::string>& without_gradie
 void ModelWorker::update(base::Vector weights, base::Vector gradients, base::Range range,
                          double learning_rate) {
   // A stage that ends early waits here for the others' norms, so that the wait counts as bubble.
-  if (!parts_.held.stages.empty() &&
-      (parts_.clip_norm || parts_.precision == nn::Precision::float16))
-    parts_.group.barrier();
+  if (clip_norm_ || model_.precision == nn::Precision::float16) model_.await_stages();
   // An update that was still due when an evaluation began is part of it.
   std::optional<Phases::Span> span;
   if (parts_.phases.idle()) span.emplace(parts_.phases.enter(Phase::update));
   // Updates of ranges are parts of one and are decided on together; a whole one stands alone.
   if (range.size() == weights.count()) decided_.reset();
-  if (takes_step(gradients)) parts_.optimizer.step(weights, gradients, range, learning_rate);
-}
-
-double ModelWorker::of_whole_model(double own) {
-  return parts_.held.split() ? parts_.group.all_reduce(own) : own;
+  if (takes_step(gradients)) model_.optimizer->step(weights, gradients, range, learning_rate);
 }
 
 /// The small term is that of PyTorch's clip_grad_norm_. A gradient that is not finite stays so.
 void ModelWorker::clip(base::Vector gradients) {
   if (gradients.place() == base::Place::device) return clip_on_gpu(gradients);
-  const double norm = std::sqrt(of_whole_model(gradients.dot(gradients))) + 1e-6;
-  if (norm > parts_.clip_norm.value()) gradients.scale(*parts_.clip_norm / norm);
+  const double norm = std::sqrt(model_.sum_over_shards(gradients.dot(gradients))) + 1e-6;
+  if (norm > clip_norm_.value()) gradients.scale(*clip_norm_ / norm);
 }
 
 /// The norm stays on the GPU, so the host does not wait for it.
@@ -208,8 +195,8 @@ void ModelWorker::clip_on_gpu(base::Vector gradients) {
   const at::Tensor values = nn::view(gradients, {std::int64_t(gradients.count())});
   const at::Tensor square = nn::view(squared_norm_, {});
   square.copy_(values.norm()).square_();
-  if (parts_.held.split()) parts_.group.all_reduce(squared_norm_);
-  values.mul_((parts_.clip_norm.value() / (square.sqrt() + 1e-6)).clamp_max(1));
+  model_.sum_over_shards(squared_norm_);
+  values.mul_((clip_norm_.value() / (square.sqrt() + 1e-6)).clamp_max(1));
 }
 
 bool ModelWorker::takes_step(base::Vector gradients) {
@@ -218,18 +205,18 @@ bool ModelWorker::takes_step(base::Vector gradients) {
   // alone decides alone.
   if (!decided_) {
     const bool overflow =
-        parts_.precision == nn::Precision::float16 &&
-        of_whole_model(parts_.loss_scale.check(gradients) == nn::Overflow::found) > 0;
-    decided_ = parts_.loss_scale.proceed(overflow ? nn::Overflow::found : nn::Overflow::none);
-    if (parts_.clip_norm && !parts_.clips_own_gradient && !overflow) clip(gradients);
+        model_.precision == nn::Precision::float16 &&
+        model_.sum_over_shards(model_.loss_scale.check(gradients) == nn::Overflow::found) > 0;
+    decided_ = model_.loss_scale.proceed(overflow ? nn::Overflow::found : nn::Overflow::none);
+    if (clip_norm_ && !parts_.clips_own_gradient && !overflow) clip(gradients);
   }
   return *decided_ == nn::LossScale::Step::take;
 }
 
 ModelBlocks::ModelBlocks(ModelWorker& worker)
-    : worker_(worker), chain_(worker.parts_.net, worker.layout()) {}
+    : worker_(worker), chain_(worker.model_.net, worker.layout()) {}
 
-const methods::Held& ModelBlocks::held() const { return worker_.parts_.held; }
+const methods::Held& ModelBlocks::held() const { return worker_.model_.held; }
 methods::Samples ModelBlocks::samples() const { return worker_.indices_; }
 
 void ModelBlocks::bind(int block, methods::Parameters memory) {
@@ -238,7 +225,7 @@ void ModelBlocks::bind(int block, methods::Parameters memory) {
 
 base::Vector ModelBlocks::returned(const at::Tensor& result) {
   const bool channels_last =
-      result.dim() == 4 && worker_.parts_.net.order() == nn::Order::channels_last;
+      result.dim() == 4 && worker_.model_.net.order() == nn::Order::channels_last;
   result_ = result.contiguous(channels_last ? at::MemoryFormat::ChannelsLast
                                             : at::MemoryFormat::Contiguous);
   return nn::memory_of(result_);
@@ -247,13 +234,13 @@ base::Vector ModelBlocks::returned(const at::Tensor& result) {
 at::Tensor ModelBlocks::tensor_of(base::Vector values, std::size_t samples,
                                   std::size_t block) const {
   if (result_.defined() && values.data() == result_.data_ptr()) return result_;
-  const nn::Input& input = worker_.parts_.net.input();
+  const nn::Input& input = worker_.model_.net.input();
   std::vector shape{std::int64_t(values.count() / samples)};
   if (!held().stages.empty())
     shape = block == 0 ? std::vector{input.channels, input.height, input.width}
                        : worker_.layout().blocks[block - 1].shape;
   shape.insert(shape.begin(), std::int64_t(samples));
-  return nn::view(values, shape, worker_.parts_.net.order());
+  return nn::view(values, shape, worker_.model_.net.order());
 }
 
 at::Tensor ModelBlocks::evaluate(methods::Driver& driver, const at::Tensor& inputs) {
@@ -267,7 +254,7 @@ at::Tensor ModelBlocks::evaluate(methods::Driver& driver, const at::Tensor& inpu
 base::Vector ModelBlocks::inputs() {
   if (torch::GradMode::is_enabled()) worker_.begin_pass();
   if (samples().empty()) return {};
-  return returned(worker_.parts_.net.prepared(worker_.inputs_));
+  return returned(worker_.model_.net.prepared(worker_.inputs_));
 }
 
 /// Labels and tokens travel in the type of the weights, as the tokens of the input do.
@@ -278,7 +265,7 @@ base::Vector ModelBlocks::targets() {
 }
 
 void ModelBlocks::begin_gradients(int block) {
-  chain_.begin_gradients(block, worker_.parts_.loss_scale.scale());
+  chain_.begin_gradients(block, worker_.model_.loss_scale.scale());
 }
 void ModelBlocks::end_gradients(int block) { chain_.end_gradients(block); }
 void ModelBlocks::discard(int block, methods::Microbatch part) {
@@ -290,8 +277,8 @@ base::Vector ModelBlocks::forward(int block, methods::Microbatch part, base::Vec
   if (!torch::GradMode::is_enabled()) return returned(chain_.forward(block, x));
   const ModelWorker::Parts& parts = worker_.parts_;
   const auto span = parts.phases.enter(Phase::forward, staged(held(), std::size_t(block), part));
-  const nn::Lowered lowered(parts.precision);
-  parts.net.set_noise({worker_.progress_.seed, worker_.progress_.step, part.samples});
+  const nn::Lowered lowered(parts.model.precision);
+  parts.model.net.set_noise({worker_.progress_.seed, worker_.progress_.step, part.samples});
   return returned(chain_.forward(block, x, part.number));
 }
 
@@ -299,21 +286,22 @@ base::Vector ModelBlocks::loss(methods::Microbatch part, base::Vector output, ba
                                double weight) {
   const ModelWorker::Parts& parts = worker_.parts_;
   const auto span =
-      parts.phases.enter(Phase::forward, staged(held(), parts.layout.blocks.size() - 1, part));
-  const at::Tensor outputs =
-      tensor_of(output, part.samples.size(), parts.layout.blocks.size()).detach().requires_grad_();
+      parts.phases.enter(Phase::forward, staged(held(), worker_.layout().blocks.size() - 1, part));
+  const at::Tensor outputs = tensor_of(output, part.samples.size(), worker_.layout().blocks.size())
+                                 .detach()
+                                 .requires_grad_();
   std::vector<std::int64_t> shape = worker_.targets_.sizes().vec();
   shape.front() = outputs.size(0);
   const at::Tensor wanted = nn::view(targets, shape).to(worker_.targets_.scalar_type());
   const at::Tensor loss = [&] {
-    const nn::Lowered lowered(parts.precision);
+    const nn::Lowered lowered(parts.model.precision);
     // The task may do more with the net's output, such as masking it.
     return worker_.loss_of(
         parts.task.outputs(worker_.inputs_,
                            [&](const at::Tensor&) -> const at::Tensor& { return outputs; }),
         wanted);
   }();
-  loss.backward(at::scalar_tensor(weight * parts.loss_scale.scale(), loss.options()));
+  loss.backward(at::scalar_tensor(weight * parts.model.loss_scale.scale(), loss.options()));
   const base::Vector gradient = returned(outputs.grad());
   loss_gradients_[part.number] = result_;
   return gradient;

@@ -13,20 +13,16 @@
 #include "parallel/methods/blocks.h"
 #include "parallel/methods/driver.h"
 #include "parallel/methods/worker.h"
-#include "parallel/optimize/optimizer.h"
+#include "parallel/optimize/catalog.h"
 #include "runs/experiment/experiment.h"
 #include "training/data/loader.h"
 #include "training/nn/chain.h"
 #include "training/nn/gradients.h"
-#include "training/nn/loss_scale.h"
-#include "training/nn/net.h"
-#include "training/nn/precision.h"
-#include "training/nn/replica.h"
 #include "training/nn/task.h"
 #include "training/train/agreement.h"
 #include "training/train/batches.h"
-#include "training/train/device.h"
 #include "training/train/fault.h"
+#include "training/train/model_state.h"
 #include "training/train/phases.h"
 
 namespace parajoule::train {
@@ -67,11 +63,6 @@ class ModelBlocks final : public methods::Blocks {
   std::map<int, at::Tensor> loss_gradients_;  ///< by microbatch
 };
 
-/// Memory in which `replica.h` of nn/ lays a model, handed out by the communicator: sums then work
-/// in place on it. With `gradients` it can be trained.
-nn::Replica allocate_replica(comm::Communicator& group, const layout::Layout& layout,
-                             base::Element element);
-
 /// The losses of a step, on their way to the host.
 struct StepLosses {
   struct Part {
@@ -87,35 +78,26 @@ struct StepLosses {
 class ModelWorker final : public methods::Worker {
  public:
   struct Parts {
+    const experiment::Experiment& experiment;
     comm::Communicator& group;
     comm::Communicator& host;  ///< the same ranks, with memory on the host
     Device& device;
-    nn::Net& net;  ///< bound to the replica, if the rank holds one
-    const methods::Held& held;
-    base::Vector buffers;
-    const layout::Layout& layout;
+    ModelState& model;
     const nn::Task& task;
-    optimize::Optimizer& optimizer;
-    std::optional<double> momentum;  ///< of the optimizer, see methods::Worker
     Phases& phases;
     InjectedFault& fault;
-    nn::Precision precision = nn::Precision::float32;
-    experiment::OnNoGradient on_no_gradient = experiment::OnNoGradient::abort;
-    nn::LossScale& loss_scale;
     Batches& batches;
     std::int64_t samples = 0;  ///< in the training set
-    std::optional<double> clip_norm = {};
     /// Each rank clips its own gradient after the pass. Otherwise the optimizer's is clipped.
     bool clips_own_gradient = false;
   };
   explicit ModelWorker(Parts parts);
 
   /// Before each step of the method.
-  void begin_step(const data::Loader::Batch& batch, data::Axes axes,
-                  const methods::Progress& progress);
+  void begin_step(const data::Loader::Batch& batch, const methods::Progress& progress);
 
   /// Both passes outside of any step, to time them. They overwrite gradients and buffers.
-  void trial_pass(const data::Loader::Batch& batch, data::Axes axes);
+  void trial_pass(const data::Loader::Batch& batch);
 
   /// What methods that choose samples have asked for and the run must go on with. The names are the
   /// same on all ranks at any time.
@@ -125,17 +107,17 @@ class ModelWorker final : public methods::Worker {
   /// Those that this rank has computed in this step.
   const StepLosses& step_losses() const { return step_losses_; }
 
-  base::Vector weights() override { return parts_.held.own.weights; }
-  base::Vector gradients() override { return parts_.held.own.gradients; }
-  base::Vector buffers() override { return parts_.buffers; }
-  const layout::Layout& layout() const override { return parts_.layout; }
+  base::Vector weights() override { return model_.held.own.weights; }
+  base::Vector gradients() override { return model_.held.own.gradients; }
+  base::Vector buffers() override { return model_.replica.buffers; }
+  const layout::Layout& layout() const override { return model_.layout; }
   base::Vector spare() override;
   void compute_gradients(methods::PassHooks& watch) override;
   ModelBlocks& blocks() override { return blocks_; }
   void update(base::Vector weights, base::Vector gradients, base::Range range,
               double learning_rate) override;
-  std::optional<double> momentum() const override { return parts_.momentum; }
-  base::Vector velocity() override { return parts_.optimizer.velocity(); }
+  std::optional<double> momentum() const override { return momentum_; }
+  base::Vector velocity() override { return model_.optimizer->velocity(); }
   methods::Progress progress() const override { return progress_; }
   /// Single losses come from the pass that trains: what they cost is in its time.
   base::Vector losses() override;
@@ -155,19 +137,20 @@ class ModelWorker final : public methods::Worker {
   at::Tensor forward(methods::PassHooks& watch);
   void backward(const at::Tensor& loss, methods::PassHooks& watch);
   void check_gradients(const std::vector<std::string>& without_gradient) const;
-  double of_whole_model(double own);
   void clip(base::Vector gradients);
   void clip_on_gpu(base::Vector gradients);
   bool takes_step(base::Vector gradients);
 
   Parts parts_;
+  ModelState& model_ = parts_.model;
+  std::optional<double> clip_norm_ = parts_.experiment.clip_norm;
+  std::optional<double> momentum_ = optimize::momentum(parts_.experiment.optimizer.settings);
   std::unique_ptr<nn::Gradients> backward_;  ///< of the replica
   ModelBlocks blocks_;
   methods::Progress progress_;
   at::Tensor inputs_;
   at::Tensor targets_;
-  std::vector<std::int64_t> indices_;  ///< of the batch, in the training set
-  data::Axes axes_ = data::Axes::channels_first;
+  std::vector<std::int64_t> indices_;           ///< of the batch, in the training set
   base::Vector losses_;                         ///< of each sample, once a method has asked
   std::optional<nn::LossScale::Step> decided_;  ///< of this step, once it is known
   StepLosses step_losses_;
