@@ -17,8 +17,7 @@ if(PARAJOULE_TRAIN)
     set(world trainer_with_mpi)
   endif()
   add_executable(parajoule-train as_rank.cpp check.cpp data_sets.cpp examine.cpp forecast_run.cpp
-    identity.cpp machine_rank.cpp parts.cpp rank.cpp trace_rank.cpp trainer.cpp
-    inference_run.cpp models.cpp)
+    inference_run.cpp machine_rank.cpp models.cpp parts.cpp rank.cpp trace_rank.cpp trainer.cpp)
   target_link_libraries(parajoule-train cli data regions nn simulate train trainer trainer_contact
     ${world})
   part_headers(parajoule-train TORCH)

@@ -1,22 +1,44 @@
 #pragma once
 
-// The commands of parajoule-train other than training.
+// The commands of parajoule-train.
 
 #include <cstdint>
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "apps/cli/other_meters.h"
 #include "apps/cli/tracing.h"
-#include "apps/trainer/rank.h"
 #include "runs/experiment/read.h"
 #include "runs/launch/blas.h"
 #include "runs/launch/launch.h"
+#include "runs/launch/run_folder.h"
 #include "runs/study/settings.h"
 #include "training/train/inference.h"
 
 namespace parajoule::trainer {
+
+struct RankOptions {
+  experiment::Request request;
+  launch::Begin begin = launch::Begin::resume_if_possible;
+  /// cli::Chosen by the launcher, which also shows what this rank says. None: this rank was started
+  /// by srun or the like, and speaks for itself.
+  std::optional<std::filesystem::path> folder = {};
+  std::string command = {};  ///< the command line, for the record
+  cli::OtherMeters meters = {};
+  std::optional<std::string> join = {};  ///< HOST:PORT of a run that is under way
+};
+
+/// Trains; gives the exit status. Prints or notes the first cause of a failure, and throws nothing.
+int run_rank(const RankOptions& options);
+
+/// What makes two starts of `experiment` the same run: all settings but those of the machine and of
+/// what is written where.
+launch::RunIdentity identity_of(const experiment::Experiment& experiment);
+
+/// What all ranks of a run must have in common, a line each.
+std::string common_settings(const experiment::Experiment& experiment);
 
 /// Finds out, without MPI, whether an experiment can be started here, and what its start needs.
 /// Makes the run's folder. Throws base::Error with the reason if not.

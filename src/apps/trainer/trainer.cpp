@@ -13,7 +13,6 @@
 
 #include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
-#include "apps/trainer/rank.h"
 #include "base/text.h"
 #include "metering/meter/machine.h"
 #include "runs/experiment/example.h"

@@ -14,13 +14,11 @@ set_source_files_properties(${fused} ${parts} PROPERTIES
 
 # Each translation unit instantiates much of libtorch's templates, so all FILES are one.
 part(nn
-  FILES archived.cpp backend.cpp batch_norm.cpp body.cpp catalog.cpp chain.cpp
-    forecast.cpp fourcastnet.cpp gradients.cpp initialise.cpp landing.cpp layers.cpp
-    linear.cpp loss_scale.cpp mlp.cpp net.cpp ${parts} precision.cpp profile.cpp replica.cpp
-    resnet.cpp snn.cpp spectrum.cpp task.cpp tokens.cpp
-    attention.cpp backward.cpp dropout.cpp gpt2.cpp matrix_product.cpp vgg.cpp
-    cuda_backend.cpp device_operations.cpp
-    block_product.cpp convolution.cpp convolution_choice.cpp winograd_transforms.cpp
+  FILES ${parts} archived.cpp backend.cpp backward.cpp block_product.cpp body.cpp catalog.cpp
+    chain.cpp convolution.cpp convolution_choice.cpp cuda_backend.cpp device_operations.cpp
+    dropout.cpp forecast.cpp fourcastnet.cpp gpt2.cpp gradients.cpp initialise.cpp landing.cpp
+    layers.cpp linear.cpp loss_scale.cpp matrix_product.cpp mlp.cpp net.cpp precision.cpp
+    profile.cpp replica.cpp resnet.cpp snn.cpp task.cpp tokens.cpp vgg.cpp winograd_transforms.cpp
   FAST channel_loops.cpp gelu.cpp gemm_convolution.cpp token_loops.cpp winograd.cpp
   USES base kernels layout optimize
   TORCH

@@ -1,8 +1,7 @@
-#include "training/nn/batch_norm.h"
-
 #include <gtest/gtest.h>
 
 #include "training/nn/backend.h"
+#include "training/nn/layers.h"
 
 namespace parajoule::nn {
 namespace batch_norm_test {

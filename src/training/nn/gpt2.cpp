@@ -2,18 +2,200 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "training/nn/attention.h"
+#include "base/seed.h"
+#include "training/nn/backward.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/linear.h"
+#include "training/nn/precision.h"
+#include "training/nn/slices.h"
 #include "training/nn/tokens.h"
+#include "training/nn/torch_versions.h"
 
 namespace parajoule::nn {
 namespace {
+
+/// The mask of one head's tile whose first query is `begin`.
+token_loops::Mask tile_mask(token_loops::Mask sample, std::size_t head, std::int64_t begin) {
+  return {base::Stream{sample.key, head, std::uint64_t(begin)}(), sample.probability};
+}
+
+class AttentionPass {
+ public:
+  AttentionPass(const at::Tensor& qkv, std::int64_t heads, Masks masks)
+      : qkv_(for_loops(qkv.detach())),
+        heads_(heads),
+        depth_(qkv.size(2) / 3 / heads),
+        masks_(std::move(masks)) {}
+
+  at::Tensor forward() {
+    const std::int64_t tokens = qkv_.size(1), most = token_loops::Tile::most_queries;
+    // libtorch 1.13 keeps a NaN in the result of a small baddbmm even with beta = 0.
+    at::Tensor y = at::zeros({qkv_.size(0), tokens, heads_ * depth_}, qkv_.options());
+    const at::AutoDispatchBelowADInplaceOrView untracked;  // makes the many views cheap
+    for (std::int64_t sample = 0; sample < qkv_.size(0); ++sample)
+      for (std::int64_t begin = 0; begin < tokens; begin += most)
+        forward({sample, begin, std::min(begin + most, tokens)}, y);
+    return y;
+  }
+
+  at::Tensor backward(const at::Tensor& gradient) const {
+    const at::Tensor dy = for_loops(gradient);
+    at::Tensor dqkv = at::zeros_like(qkv_);
+    const at::AutoDispatchBelowADInplaceOrView untracked;
+    for (const auto& [own, p] : probabilities_) {
+      const Span seen{own.sample, 0, own.end};
+      const at::Tensor dy_own = heads_of(dy, own);
+      heads_of(dqkv, seen, values).baddbmm_(dropped(p, own), dy_own);
+      const at::Tensor ds = dropped(heads_of(qkv_, seen, values).bmm(dy_own.transpose(1, 2)), own);
+      for_slices(p, ds, [tile = tile_of(own)](std::size_t, auto* from, auto to) {
+        token_loops::softmax_backward(from, to.data(), tile);
+      });
+      heads_of(dqkv, own, queries).baddbmm_(ds.transpose(1, 2), heads_of(qkv_, seen, keys));
+      heads_of(dqkv, seen, keys).baddbmm_(ds, heads_of(qkv_, own, queries));
+    }
+    return dqkv;
+  }
+
+ private:
+  /// Consecutive tokens of one sample.
+  struct Span {
+    std::int64_t sample, begin, end;
+  };
+  static constexpr std::int64_t queries = 0, keys = 1, values = 2;
+
+  void forward(const Span& own, const at::Tensor& y) {
+    const Span seen{own.sample, 0, own.end};
+    const at::Tensor p =
+        heads_of(qkv_, seen, keys).bmm(heads_of(qkv_, own, queries).transpose(1, 2));
+    for_slices(p, p, [&](std::size_t, auto*, auto scores) {
+      token_loops::causal_softmax(scores.data(), tile_of(own));
+    });
+    heads_of(y, own).baddbmm_(dropped(p, own).transpose(1, 2), heads_of(qkv_, seen, values));
+    if (torch::GradMode::is_enabled()) probabilities_.emplace_back(own, p);
+  }
+
+  /// A view (heads, tokens, depth) of one part of x (B, T, parts D).
+  at::Tensor heads_of(const at::Tensor& x, const Span& span, std::int64_t part = 0) const {
+    const std::int64_t row = x.size(2), first = span.sample * x.size(1) + span.begin;
+    return x.as_strided({heads_, span.end - span.begin, depth_}, {depth_, row, 1},
+                        x.storage_offset() + first * row + part * heads_ * depth_);
+  }
+
+  token_loops::Tile tile_of(const Span& own) const {
+    return {std::size_t(own.end), std::size_t(own.end - own.begin), 1 / std::sqrt(double(depth_))};
+  }
+
+  at::Tensor dropped(const at::Tensor& tiles, const Span& own) const {
+    if (masks_.empty()) return tiles;
+    at::Tensor result = at::empty_like(tiles);
+    for_slices(tiles, result, [&](std::size_t head, auto* from, auto to) {
+      token_loops::drop(from, to, tile_mask(masks_[std::size_t(own.sample)], head, own.begin));
+    });
+    return result;
+  }
+
+  at::Tensor qkv_;
+  std::int64_t heads_, depth_;
+  Masks masks_;
+  std::vector<std::pair<Span, at::Tensor>> probabilities_;  ///< (heads, keys, queries)
+};
+
+/// A pass that takes each tile of all samples and heads at once, and keeps only qkv.
+class BatchedAttentionPass {
+ public:
+  BatchedAttentionPass(const at::Tensor& qkv, std::int64_t heads, const Masks& masks)
+      : samples_(qkv.size(0)),
+        tokens_(qkv.size(1)),
+        heads_(heads),
+        depth_(qkv.size(2) / 3 / heads),
+        qkv_(by_head(qkv.detach())),
+        masks_(of_tiles(masks), qkv.device()),
+        later_(at::ones({most, most}, qkv.options().dtype(at::kBool)).triu_(1)) {}
+
+  at::Tensor forward() const {
+    std::vector<at::Tensor> y;
+    for (std::int64_t begin = 0; begin < tokens_; begin += most) {
+      const Tile t = tile(begin);
+      y.push_back(masks_.dropped(t.p, t.kept).bmm(t.values));
+    }
+    return by_token(at::cat(y, 1));
+  }
+
+  at::Tensor backward(const at::Tensor& gradient) const {
+    const at::Tensor dy = by_head(gradient)[0];
+    const at::ScalarType type = qkv_.scalar_type();
+    const at::Tensor dqkv = at::zeros_like(qkv_, at::promote_types(type, at::kFloat));
+    for (std::int64_t begin = 0; begin < tokens_; begin += most) {
+      const Tile t = tile(begin);
+      const at::Tensor dy_own = dy.slice(1, begin, t.end);
+      const at::Tensor dp = masks_.dropped(dy_own.bmm(t.values.mT()), t.kept);
+      const at::Tensor ds = at::_softmax_backward_data(dp, t.p, 2, type);
+      dqkv[0].slice(1, begin, t.end).add_(ds.bmm(t.keys), scale());
+      dqkv[1].slice(1, 0, t.end).add_(ds.mT().bmm(t.scaled_queries));
+      dqkv[2].slice(1, 0, t.end).add_(masks_.dropped(t.p, t.kept).mT().bmm(dy_own));
+    }
+    return by_token(dqkv.to(type));
+  }
+
+ private:
+  static constexpr std::int64_t most = token_loops::Tile::most_queries;
+
+  struct Tile {
+    std::int64_t end;
+    at::Tensor scaled_queries, keys, values;
+    at::Tensor p, kept;  ///< (B heads, queries, keys)
+  };
+
+  Tile tile(std::int64_t begin) const {
+    const std::int64_t end = std::min(begin + most, tokens_), count = end - begin;
+    const at::Tensor queries = qkv_[0].slice(1, begin, end) * scale();
+    const at::Tensor keys = qkv_[1].slice(1, 0, end), scores = queries.bmm(keys.mT());
+    scores.slice(2, begin).masked_fill_(later_.slice(0, 0, count).slice(1, 0, count),
+                                        -std::numeric_limits<double>::infinity());
+    // A mask counts its elements key by key.
+    const at::Tensor indices =
+        at::arange(end * count, qkv_.options().dtype(at::kInt)).view({end, count}).t().flatten();
+    const at::Tensor kept = masks_.kept(begin / most * qkv_.size(1), qkv_.size(1), indices);
+    return {end, queries, keys, qkv_[2].slice(1, 0, end), scores.softmax(2), kept};
+  }
+
+  Masks of_tiles(const Masks& samples) const {
+    Masks all;
+    for (std::int64_t begin = 0; begin < tokens_; begin += most)
+      for (const token_loops::Mask& sample : samples)
+        for (std::size_t head = 0; head < std::size_t(heads_); ++head)
+          all.push_back(tile_mask(sample, head, begin));
+    return all;
+  }
+
+  /// (B, T, parts D) -> (parts, B heads, T, depth)
+  at::Tensor by_head(const at::Tensor& x) const {
+    return x.reshape({samples_, tokens_, -1, heads_, depth_})
+        .permute({2, 0, 3, 1, 4})
+        .flatten(1, 2);
+  }
+
+  /// The reverse. The result is no view, so it can be given a backward pass.
+  at::Tensor by_token(const at::Tensor& x) const {
+    const at::Tensor parts = x.reshape({-1, samples_, heads_, tokens_, depth_});
+    return at::_unsafe_view(parts.permute({1, 3, 0, 2, 4}).contiguous(), {samples_, tokens_, -1});
+  }
+
+  double scale() const { return 1 / std::sqrt(double(depth_)); }
+
+  std::int64_t samples_, tokens_, heads_, depth_;
+  at::Tensor qkv_;
+  TensorMasks masks_;
+  at::Tensor later_;  ///< whether a key comes after a query of the same tile
+};
 
 class Attention final : public TokenLayer {
  public:
@@ -123,6 +305,28 @@ class Gpt2Body final : public Body {
 };
 
 }  // namespace
+
+at::Tensor tensor_attention(const at::Tensor& qkv, std::int64_t heads, const Masks& masks) {
+  const Unlowered unlowered;
+  if (masks.empty()) {
+    const auto parts = qkv.reshape({qkv.size(0), qkv.size(1), 3, heads, -1}).unbind(2);
+    const at::Tensor y = torch_versions::fused_causal_attention(
+        parts[0].transpose(1, 2), parts[1].transpose(1, 2), parts[2].transpose(1, 2));
+    return y.transpose(1, 2).flatten(2);
+  }
+  const BatchedAttentionPass pass(qkv, heads, masks);
+  return with_backward(qkv, pass.forward(),
+                       [pass](const at::Tensor& dy) { return pass.backward(dy); });
+}
+
+at::Tensor causal_attention(const at::Tensor& qkv, std::int64_t heads, Masks masks) {
+  if (!qkv.is_cpu()) return tensor_attention(qkv, heads, masks);
+  const Unlowered unlowered;
+  AttentionPass pass(qkv, heads, std::move(masks));
+  const at::Tensor y = pass.forward();
+  return with_backward(
+      qkv, y, [pass = std::move(pass)](const at::Tensor& dy) { return pass.backward(dy); });
+}
 
 Net make_gpt2(const Gpt2& options) {
   if (options.width % options.heads != 0)

@@ -4,7 +4,6 @@
 
 #include <gtest/gtest.h>
 
-#include "training/nn/attention.h"
 #include "training/nn/body.h"
 #include "training/nn/chain.h"
 #include "training/nn/gradients.h"

@@ -1,9 +1,9 @@
-#include "training/nn/spectrum.h"
-
 #include <numeric>
 #include <tuple>
 
 #include <gtest/gtest.h>
+
+#include "training/nn/fourcastnet.h"
 
 namespace parajoule::nn {
 namespace spectrum_test {

@@ -11,7 +11,6 @@
 
 #include "base/error.h"
 #include "training/train/checkpoint_file.h"
-#include "training/train/checkpoint_header.h"
 
 namespace {
 

@@ -3,9 +3,9 @@ set_source_files_properties(../testing/failing_disk.cpp PROPERTIES SKIP_UNITY_BU
 # What a run keeps and decides by itself: without torch, so that it is built and tested under the
 # sanitizers too.
 part(train_state
-  FILES agreement.cpp checkpoint.cpp checkpoint_file.cpp checkpoint_header.cpp
-    fault.cpp nan_guard.cpp pace.cpp phases.cpp place.cpp recorder.cpp rows.cpp
-    stop.cpp weights.cpp handover.cpp broadcast.cpp memory_limits.cpp
+  FILES agreement.cpp broadcast.cpp checkpoint.cpp checkpoint_file.cpp fault.cpp handover.cpp
+    memory_limits.cpp nan_guard.cpp pace.cpp phases.cpp place.cpp recorder.cpp rows.cpp stop.cpp
+    weights.cpp
   USES base comm energy experiment launch layout measure meter store LINKS ZLIB::ZLIB
   TESTS agreement_test.cpp bad_samples_test.cpp checkpoint_file_test.cpp checkpoint_test.cpp
     earlier_record_test.cpp ../testing/failing_disk.cpp fault_test.cpp merged_phases_test.cpp pace_test.cpp phases_test.cpp
@@ -15,9 +15,10 @@ part(train_state
 fuzz(checkpoint FILE ../testing/checkpoint_fuzz.cpp USES train_state)
 if(PARAJOULE_TRAIN)
   part(train
-    FILES batches.cpp beginning.cpp epoch_end.cpp evaluation.cpp forecasting.cpp job.cpp model_state.cpp learnt.cpp checkpoint_content.cpp timed.cpp train.cpp worker.cpp
-      batch_tensors.cpp device_choice.cpp gpu.cpp
-      inference.cpp rescue.cpp speeds.cpp memory_need.cpp pass_times.cpp convolutions.cpp
+    FILES batch_tensors.cpp batches.cpp beginning.cpp checkpoint_content.cpp convolutions.cpp
+      device_choice.cpp epoch_end.cpp evaluation.cpp forecasting.cpp gpu.cpp inference.cpp job.cpp
+      learnt.cpp memory_need.cpp model_state.cpp pass_times.cpp rescue.cpp timed.cpp train.cpp
+      worker.cpp
     USES base layout optimize nn data weather comm comm_gpu energy meter store methods experiment train_state TORCH
     TESTS batches_test.cpp methods_test.cpp resume_test.cpp shares_test.cpp speeds_test.cpp split_test.cpp target_test.cpp train_test.cpp weather_test.cpp
       stored_split_test.cpp pass_times_test.cpp convolutions_test.cpp

@@ -1,7 +1,17 @@
+// What a run does before its first step.
+
+#include <algorithm>
+#include <span>
+#include <utility>
+#include <vector>
+
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/error.h"
+#include "parallel/methods/own_pace.h"
 #include "training/data/appearance.h"
+#include "training/nn/archived.h"
 #include "training/nn/backend.h"
 #include "training/train/learnt.h"
 #include "training/train/training.h"
@@ -61,6 +71,73 @@ void warn_of_appearance(const Job& job, Recorder& recorder) {
       recorder.note(store::Severity::warning, line);
 }
 
+constexpr base::Seconds trial_time{0.5};
+constexpr std::int64_t least_trial_batches = 2, most_trial_batches = 500;
+
+/// Batches of the size that a rank trains on. Each rank begins with other samples, so that none
+/// finds those in a cache that another has had to read.
+data::Pass trial_batches(const Job& job) {
+  const data::Shards shards = job.shards(0, 0);
+  const auto order = data::order(shards.samples, job.experiment.seed, 0);
+  const std::int64_t global = std::min(shards.global_batch_size, shards.samples);
+  const auto size = std::size_t((global + shards.ranks - 1) / shards.ranks);
+  auto next = std::size_t(shards.samples * shards.rank / shards.ranks);
+  data::Pass pass;
+  for (std::int64_t number = 0; number <= most_trial_batches; ++number) {
+    const std::size_t begin = pass.samples.size();
+    for (std::size_t i = 0; i < size; ++i) pass.samples.push_back(order[next++ % order.size()]);
+    pass.batches.push_back({.number = number, .range = {begin, begin + size}});
+  }
+  return pass;
+}
+
+/// Collective over the ranks that train. An all-reduce of the gradients stands for an exchange of
+/// the method, which would change the weights.
+base::Seconds communication_per_step(Job& job) {
+  base::Seconds shortest = base::Seconds::max();
+  const auto trainers = job.device->world().group(job.trainers);
+  for (int trial = 0; trial < 2; ++trial) {
+    job.together->barrier();
+    const base::Seconds begin = monotonic_now();
+    trainers->all_reduce(job.worker.gradients());
+    job.device->drain();
+    shortest = std::min(shortest, monotonic_now() - begin);
+  }
+  const base::Settings& settings = job.experiment.strategy.settings;
+  const std::int64_t period = settings.entries().contains("period") ? settings.whole("period") : 1;
+  return base::Seconds(job.together->minimum(shortest.count()) / double(period));
+}
+
+/// Collective over the ranks that train, which are timed together because they may share cores.
+double trial_samples_per_second(Job& job) {
+  data::Loader loader(*job.training, trial_batches(job), job.training_options(0));
+  job.worker.trial_pass(loader.take());  // The first pass allocates, and chooses kernels.
+  const base::Seconds communication = communication_per_step(job);
+  const base::Seconds begin = monotonic_now();
+  std::int64_t samples = 0, done = 0;
+  for (; done < most_trial_batches; ++done) {
+    if (done >= least_trial_batches && monotonic_now() - begin >= trial_time) break;
+    const data::Loader::Batch batch = loader.take();
+    job.worker.trial_pass(batch);
+    samples += batch.planned;
+  }
+  return double(samples) / (monotonic_now() - begin + double(done) * communication).count();
+}
+
+std::vector<double> measure_speeds(Training& run) {
+  Job& job = run.job;
+  std::vector<double> speeds(std::size_t(run.control.size()));
+  if (job.part.trains) {
+    const base::Archive buffers = nn::lend_buffers(job.model.net).owning();
+    speeds[std::size_t(run.control.rank())] = trial_samples_per_second(job);
+    nn::load_buffers(job.model.net, buffers);
+    job.worker.gradients().fill(0);
+    job.phases.take();  // These passes are part of the start-up, not of the first step.
+  }
+  run.control.all_reduce(base::Vector(std::span(speeds)));
+  return speeds;
+}
+
 }  // namespace
 
 void begin(Training& run) {
@@ -94,6 +171,23 @@ bool take_over(Training& run, const Handover& handover) {
                                   handover.change, handover.change.empty() ? "" : "; ",
                                   run.at.steps, ranks, ranks == 1 ? "" : "s"));
   return true;
+}
+
+void share_by_speed(Training& run) {
+  Job& job = run.job;
+  if (!methods::has_auto_speeds(run.experiment.strategy.settings)) return;
+  const bool resumed = !job.speeds.empty();
+  if (!resumed) job.share_by(measure_speeds(run));
+  if (run.control.rank() != 0) return;
+  std::vector<std::int64_t> relative;
+  for (const int rank : job.trainers) {
+    run.recorder.found(fmt::format("speed.{}", rank),
+                       fmt::to_string(job.speeds[std::size_t(rank)]));
+    relative.push_back(job.rounds.steps[std::size_t(rank)]);
+  }
+  run.recorder.note(store::Severity::note,
+                    fmt::format("the ranks share the samples by speeds = [{}], as measured{}",
+                                fmt::join(relative, ", "), resumed ? " when the run began" : ""));
 }
 
 }  // namespace parajoule::train

@@ -1,4 +1,4 @@
-#include "training/train/checkpoint_content.h"
+// From what all ranks hold to a checkpoint and back.
 
 #include <algorithm>
 #include <functional>
@@ -13,6 +13,7 @@
 #include "runs/experiment/method_settings.h"
 #include "training/train/convolutions.h"
 #include "training/train/learnt.h"
+#include "training/train/training.h"
 #include "training/train/weights.h"
 
 namespace parajoule::train {

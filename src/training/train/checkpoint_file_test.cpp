@@ -18,7 +18,6 @@
 #include "base/error.h"
 #include "base/seed.h"
 #include "training/testing/failing_disk.h"
-#include "training/train/checkpoint_header.h"
 
 // This function of the sanitizers' public interface is null in a program without one.
 extern "C" [[gnu::weak]] std::size_t __sanitizer_get_current_allocated_bytes();

@@ -1,8 +1,10 @@
-#include "training/train/rows.h"
+// The rows of the record on their way from every rank to the one that writes it.
 
 #include <utility>
 
 #include <nlohmann/json.hpp>
+
+#include "training/train/recorder.h"
 
 namespace parajoule::train {
 namespace {

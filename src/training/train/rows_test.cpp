@@ -1,5 +1,3 @@
-#include "training/train/rows.h"
-
 #include <atomic>
 #include <cmath>
 #include <limits>
@@ -8,6 +6,7 @@
 
 #include "metering/testing/test_record.h"
 #include "parallel/comm/threads.h"
+#include "training/train/recorder.h"
 
 namespace parajoule::train {
 namespace rows_test {
