@@ -1,22 +1,44 @@
 #pragma once
 
-// The commands of parajoule-train other than training. Each has a source of its own.
+// The commands of parajoule-train.
 
 #include <cstdint>
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "apps/cli/other_meters.h"
 #include "apps/cli/tracing.h"
-#include "apps/trainer/rank.h"
 #include "runs/experiment/read.h"
 #include "runs/launch/blas.h"
 #include "runs/launch/launch.h"
+#include "runs/launch/run_folder.h"
 #include "runs/study/settings.h"
-#include "training/train/generation.h"
+#include "training/train/inference.h"
 
 namespace parajoule::trainer {
+
+struct RankOptions {
+  experiment::Request request;
+  launch::Begin begin = launch::Begin::resume_if_possible;
+  /// cli::Chosen by the launcher, which also shows what this rank says. None: this rank was started
+  /// by srun or the like, and speaks for itself.
+  std::optional<std::filesystem::path> folder = {};
+  std::string command = {};  ///< the command line, for the record
+  cli::OtherMeters meters = {};
+  std::optional<std::string> join = {};  ///< HOST:PORT of a run that is under way
+};
+
+/// Trains; gives the exit status. Prints or notes the first cause of a failure, and throws nothing.
+int run_rank(const RankOptions& options);
+
+/// What makes two starts of `experiment` the same run: all settings but those of the machine and of
+/// what is written where.
+launch::RunIdentity identity_of(const experiment::Experiment& experiment);
+
+/// What all ranks of a run must have in common, a line each.
+std::string common_settings(const experiment::Experiment& experiment);
 
 /// Finds out, without MPI, whether an experiment can be started here, and what its start needs.
 /// Makes the run's folder. Throws base::Error with the reason if not.
@@ -103,5 +125,26 @@ struct MachineWords {
 
 /// Measures the machine: as one of several ranks, or by starting them. Gives the exit status.
 int measure_machine(const MachineWords& words, const cli::OtherMeters& meters);
+
+/// What the command line of `parajoule data` says.
+struct DataWords {
+  std::string name;                   ///< of the data set
+  std::vector<std::string> set = {};  ///< key=value, its options
+  std::string folder = {};            ///< where to write
+  std::optional<long> samples = {};   ///< of each part, at most
+  std::optional<int> quality = {};    ///< of JPEGs
+};
+
+/// The table of data sets, or one with its options.
+std::string shown_data_sets(const std::string& name);
+
+/// Decodes every sample. Prints what is bad; gives the exit status: 2 if something is.
+int check_data(const DataWords& words);
+
+/// Writes training and validation pictures as folders of JPEGs.
+int prepare_data(const DataWords& words);
+
+/// Whether a data set is one for language models.
+bool is_text(const std::string& name);
 
 }  // namespace parajoule::trainer

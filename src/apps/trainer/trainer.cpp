@@ -12,9 +12,7 @@
 #include <CLI/Formatter.hpp>
 
 #include "apps/trainer/commands.h"
-#include "apps/trainer/data_sets.h"
 #include "apps/trainer/parts.h"
-#include "apps/trainer/rank.h"
 #include "base/text.h"
 #include "metering/meter/machine.h"
 #include "runs/experiment/example.h"
