@@ -1,13 +1,11 @@
-#include "analysis/importers/aligned.h"
-
 #include <algorithm>
 #include <set>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "analysis/importers/numbered_text.h"
-#include "analysis/importers/text.h"
+#include "analysis/importers/old_run.h"
+#include "analysis/importers/readers.h"
 #include "base/text.h"
 
 namespace parajoule::importers {

@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "analysis/importers/old_run.h"
 #include "analysis/importers/readers.h"
 #include "analysis/importers/sacct_sharing.h"
 #include "analysis/importers/sensors.h"
-#include "analysis/importers/text.h"
 #include "analysis/report/decimal.h"
 #include "base/error.h"
 #include "base/text.h"

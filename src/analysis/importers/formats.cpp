@@ -9,13 +9,12 @@
 
 #include <fmt/format.h>
 
-#include "analysis/importers/aligned.h"
-#include "analysis/importers/fingerprint.h"
+#include "analysis/importers/old_run.h"
 #include "analysis/importers/perun.h"
 #include "analysis/importers/readers.h"
-#include "analysis/importers/text.h"
 #include "analysis/report/study_csv.h"
 #include "base/error.h"
+#include "base/fnv.h"
 #include "base/plain_file.h"
 #include "base/tables/clean.h"
 #include "base/tables/text.h"
@@ -132,10 +131,9 @@ constexpr Format all[] = {
 constexpr std::size_t head_bytes = 64 << 10;
 constexpr std::size_t most_bytes = std::size_t(4) << 30;
 
+/// FNV-1a over 64 bits: tells contents apart, not forgeries.
 std::string fingerprint_of(std::string_view bytes) {
-  Fingerprint fingerprint;
-  fingerprint.add(bytes);
-  return fingerprint.text();
+  return fmt::format("{:016x}", base::fnv1a(bytes));
 }
 
 std::string known() {

@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstdint>
+#include <string>
+#include <string_view>
 
 #include <fmt/format.h>
 
-#include "analysis/importers/fingerprint.h"
 #include "base/error.h"
+#include "base/fnv.h"
 #include "metering/store/file_name.h"
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
@@ -16,6 +19,19 @@ namespace parajoule::importers {
 namespace {
 
 namespace fs = std::filesystem;
+
+/// FNV-1a over 64 bits: tells contents apart, not forgeries.
+class Fingerprint {
+ public:
+  void add(std::string_view bytes) { sum_ = base::fnv1a(bytes, sum_); }
+  void add(double number) {
+    add(std::string_view(reinterpret_cast<const char*>(&number), sizeof number));
+  }
+  std::string text() const { return fmt::format("{:016x}", sum_); }
+
+ private:
+  std::uint64_t sum_ = base::fnv_offset_basis;
+};
 
 /// The run's name as file names have it, between its start and its id.
 std::string name_in(const std::string& file) {

@@ -12,18 +12,41 @@
 
 #include <fmt/format.h>
 
-#include "analysis/importers/nvidia_smi_columns.h"
 #include "analysis/importers/old_run.h"
 #include "analysis/importers/readers.h"
 #include "analysis/importers/rounds.h"
 #include "analysis/importers/sensors.h"
-#include "analysis/importers/text.h"
 #include "base/error.h"
 #include "base/text.h"
 #include "metering/store/rows.h"
 
 namespace parajoule::importers {
 namespace {
+
+// The columns that `nvidia-smi --query-gpu` writes, as `nvidia-smi --help-query-gpu` lists them.
+
+/// What a column tells, if it is one of those we keep.
+struct Role {
+  std::string_view column;
+  store::Quantity quantity;
+  std::string_view unit;    ///< of ours
+  std::string_view theirs;  ///< behind the numbers
+  double factor;
+};
+constexpr Role roles[] = {
+    {"power.draw", store::Quantity::power, "watts", "W", 1},
+    {"power.draw.average", store::Quantity::power, "watts", "W", 1},
+    {"power.draw.instant", store::Quantity::power, "watts", "W", 1},
+    {"temperature.gpu", store::Quantity::temperature, "celsius", "", 1},
+    {"utilization.gpu", store::Quantity::utilisation, "fraction", "%", 0.01},
+    {"memory.used", store::Quantity::memory, "bytes", "MiB", 1024.0 * 1024},
+    {"clocks.sm", store::Quantity::clock, "hertz", "MHz", 1e6},
+    {"clocks.current.sm", store::Quantity::clock, "hertz", "MHz", 1e6},
+};
+
+bool says_nothing(std::string_view cell) {
+  return cell.starts_with('[') || cell == "N/A" || cell.empty();
+}
 
 // Column names of scripts that call nvidia-smi with `noheader` and write a header of their own.
 

@@ -7,9 +7,8 @@
 
 #include <fmt/format.h>
 
-#include "analysis/importers/numbered_text.h"
+#include "analysis/importers/old_run.h"
 #include "analysis/importers/readers.h"
-#include "analysis/importers/text.h"
 #include "base/text.h"
 
 namespace parajoule::importers {

@@ -3,6 +3,7 @@
 // A run as another tool's file tells it, in the rows of our record; and what that tool says of its
 // energy, which is counted otherwise than ours.
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -10,9 +11,29 @@
 
 #include "base/error.h"
 #include "base/quantity.h"
+#include "base/tables/lines.h"
+#include "base/tables/moment.h"
+#include "base/tables/number.h"
 #include "metering/store/rows.h"
 
 namespace parajoule::importers {
+
+// Lines, cells, numbers and moments for the readers of formats. They get a table as its program
+// writes it, whatever a spreadsheet made of it (tables/clean.h).
+
+using tables::column;
+using tables::Lines;
+using tables::Moment;
+using tables::moment_of;
+using tables::nanoseconds_of;
+using tables::number_of;
+using tables::split;
+using tables::unquoted;
+using tables::wrong_count;
+using tables::zone_of;
+
+/// `2025-11-30T10:11:12.123Z`; empty before 1970.
+std::string utc_of(std::int64_t nanoseconds);
 
 /// An energy as the tool counts it.
 struct Theirs {

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "analysis/importers/old_run.h"
 #include "analysis/importers/sensors.h"
-#include "analysis/importers/text.h"
 #include "base/error.h"
 #include "metering/energy/counter.h"
 #include "metering/store/tables.h"

@@ -3,12 +3,47 @@
 // The readers that `formats.cpp` lists, each in a file named after its format.
 
 #include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
-#include "analysis/importers/aligned.h"
 #include "analysis/importers/old_run.h"
+#include "base/text.h"
 
 namespace parajoule::importers {
+
+// Files that are not one plain table: tools print for the terminal, with blanks between the columns
+// (aligned.cpp), or the way they were called mixes their lines (untangle.cpp).
+
+struct Separated {
+  std::string text;  ///< each line has the number that it has in the file
+  std::vector<BadLine> bad = {};
+};
+
+/// A file written anew, in which each line keeps its number, so that messages name the right one.
+class NumberedText {
+ public:
+  /// `number` counts from 1, and is greater than the one before.
+  void put(std::size_t number, std::string_view line) {
+    text_.append(number - number_, '\n').append(line);
+    number_ = number;
+  }
+  /// Without a line end behind the last line.
+  const std::string& text() const { return text_; }
+
+ private:
+  std::string text_;
+  std::size_t number_ = 1;
+};
+
+/// The output of `sacct` as with `-P`, or that of `nvidia-smi dmon -o DT` as with `--query-gpu`.
+/// None if it is neither, or if sacct cut a job number that cannot be restored.
+std::optional<Separated> separated(std::string_view text);
+
+/// `text` as one table, where `format` names its format. Handles logs with different columns behind
+/// each other, the labels of `srun --label`, and the unquoted lists of `sacct --delimiter=,`. None
+/// if there is nothing to change.
+std::optional<Separated> untangled(std::string_view text, std::string_view format);
 
 /// CSV of `nvidia-smi --query-gpu=timestamp,index,power.draw,... --format=csv -l 1`, with the units
 /// in the cells or (`nounits`) in the head alone. Where the clock went back, the stretch is as long
@@ -18,6 +53,12 @@ OldFile read_nvidia_smi(const Content& content);
 
 /// The same of rows alone, whose columns `head` names.
 OldFile read_nvidia_smi_as(const Content& content, std::string_view head);
+
+/// `power.draw` of `power.draw [W]`.
+inline std::string_view without_unit(std::string_view cell) {
+  const std::size_t unit = cell.find(" [");
+  return base::trimmed(cell.substr(0, unit));
+}
 
 /// The tables of `nvidia-smi -l` or the reports of `nvidia-smi -q -l` as with `--query-gpu`. None
 /// with fewer than ten: jobs print one at their start and end, which says nothing about the time

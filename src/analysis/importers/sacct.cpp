@@ -15,7 +15,6 @@
 #include "analysis/importers/sacct_energy.h"
 #include "analysis/importers/sacct_sharing.h"
 #include "analysis/importers/sensors.h"
-#include "analysis/importers/text.h"
 #include "base/error.h"
 #include "base/quantity.h"
 #include "base/text.h"

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "analysis/importers/text.h"
+#include "analysis/importers/old_run.h"
 
 namespace parajoule::importers {
 namespace {

@@ -5,10 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "analysis/importers/numbered_text.h"
-#include "analysis/importers/nvidia_smi_columns.h"
+#include "analysis/importers/old_run.h"
 #include "analysis/importers/readers.h"
-#include "analysis/importers/text.h"
 
 namespace parajoule::importers {
 namespace untangle {

@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "analysis/importers/old_run.h"
 #include "analysis/importers/readers.h"
 #include "analysis/importers/sensors.h"
-#include "analysis/importers/text.h"
 #include "base/error.h"
 #include "base/text.h"
 #include "metering/store/utf8.h"

@@ -1,6 +1,6 @@
 #pragma once
 
-// What a record says about each of its ranks.
+// What a record says about each of its ranks, and each stage of its pipeline.
 
 #include <cstdint>
 #include <map>
@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "analysis/metrics/run_account.h"
 #include "analysis/report/ranks.h"
-#include "analysis/report/staleness.h"
 #include "metering/store/reader.h"
 
 namespace parajoule::metrics {
@@ -27,5 +27,8 @@ std::map<int, std::int64_t> gpu_peaks_in(const store::Reader& record);
 
 /// The settings `staleness.R.*`, in the order of the ranks.
 std::vector<report::RankStaleness> staleness_in(const store::Reader& record);
+
+/// Empty unless the record is of a training with several stages, and has phases.
+report::RunStages stage_uses_in(const store::Reader& record, const RunWithSeries& read);
 
 }  // namespace parajoule::metrics

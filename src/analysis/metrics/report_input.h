@@ -10,13 +10,11 @@
 
 #include "analysis/metrics/report_command.h"
 #include "analysis/metrics/report_join.h"
-#include "analysis/report/finding.h"
 #include "analysis/report/point.h"
 #include "analysis/report/predicted.h"
 #include "analysis/report/profile.h"
 #include "analysis/report/published.h"
 #include "analysis/report/ranks.h"
-#include "analysis/report/staleness.h"
 #include "analysis/report/uses.h"
 #include "base/tables/notation.h"
 #include "metering/store/reader.h"

@@ -8,7 +8,6 @@
 #include <gtest/gtest.h>
 
 #include "analysis/report/html.h"
-#include "analysis/report/runs_section.h"
 #include "analysis/report/study_page.h"
 #include "base/shell.h"
 #include "metering/testing/test_record.h"

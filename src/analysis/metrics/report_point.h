@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "analysis/metrics/run_series.h"
+#include "analysis/metrics/run_account.h"
 #include "analysis/report/point.h"
 #include "metering/store/reader.h"
 

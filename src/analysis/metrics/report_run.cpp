@@ -4,7 +4,6 @@
 #include <cmath>
 
 #include "analysis/metrics/record_ranks.h"
-#include "analysis/metrics/record_stages.h"
 #include "analysis/metrics/report_point.h"
 #include "analysis/metrics/report_traced.h"
 

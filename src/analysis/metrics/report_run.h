@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "analysis/metrics/run_series.h"
+#include "analysis/metrics/run_account.h"
 #include "analysis/report/point.h"
 #include "analysis/report/ranks.h"
 #include "analysis/report/uses.h"

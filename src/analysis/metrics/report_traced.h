@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "analysis/metrics/run_series.h"
+#include "analysis/metrics/run_account.h"
 #include "analysis/report/profile.h"
 #include "analysis/report/uses.h"
 #include "metering/store/reader.h"

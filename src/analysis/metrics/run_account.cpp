@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "analysis/metrics/record_ranks.h"
-#include "analysis/metrics/run_series.h"
 #include "metering/measure/account.h"
 #include "metering/measure/series.h"
 

@@ -54,4 +54,16 @@ std::optional<base::Joules> joules_setting(const store::Reader& record, const st
 /// What the record's profile counts, if it is an imported one's tool: the energy of the run.
 std::optional<base::Joules> profile_energy(const store::Reader& record);
 
+/// Of each node, in the order of `RunAccount::whole.nodes`.
+using NodeSeries = std::vector<std::vector<energy::Series>>;
+
+/// The account of a run together with the readings it was made of, which are read but once.
+struct RunWithSeries {
+  RunAccount account;
+  NodeSeries series;
+};
+
+/// Throws Error{input} as `store::Reader` does.
+RunWithSeries account_with_series(const store::Reader& record);
+
 }  // namespace parajoule::metrics

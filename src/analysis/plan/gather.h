@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -15,6 +16,12 @@
 #include "base/tables/notation.h"
 
 namespace parajoule::plan {
+
+/// Pilot runs of other programs, from a table that people bring (docs/plan.md lists its columns).
+/// `bytes`: of a file called `name`. A row without a time is of a node that waited. Throws
+/// Error{input} that names the file, the line and the column.
+std::vector<Pilot> pilots_in(std::string_view bytes, const std::string& name,
+                             const tables::Notation& notation = {});
 
 struct Gathered {
   std::vector<Pilot> pilots = {};

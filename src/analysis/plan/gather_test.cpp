@@ -5,7 +5,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "analysis/plan/pilot_table.h"
 #include "analysis/testing/made_up_run.h"
 #include "base/error.h"
 

@@ -17,7 +17,6 @@
 #include "analysis/plan/column_title.h"
 #include "analysis/plan/gather.h"
 #include "analysis/plan/pilot.h"
-#include "analysis/plan/program_run.h"
 #include "base/error.h"
 #include "base/quantity.h"
 #include "runs/experiment/keys.h"

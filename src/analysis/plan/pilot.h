@@ -5,12 +5,14 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <variant>
 #include <vector>
 
 #include "analysis/plan/choices.h"
 #include "metering/energy/reading.h"
+#include "metering/measure/account.h"
 #include "metering/store/reader.h"
 #include "runs/experiment/keys.h"
 
@@ -63,5 +65,20 @@ std::optional<double> number_of(const experiment::Recorded& settings, const std:
 /// What a record tells, or why it tells nothing. Its first steps are left out: `settling_steps`, or
 /// without those the first minute, but no more than a third. Throws Error{input} as `Reader`.
 std::variant<Pilot, std::string> pilot_of(const store::Reader& record);
+
+// A program that trained under `parajoule measure --torch`, as a pilot run.
+
+/// Whether `describe_program` made it.
+bool of_program(const Pilot& pilot);
+
+/// Gives the pilot run its nodes, devices, batch and method, or says why the record is none.
+/// Where the samples of its `steps` are unknown, each gets one.
+std::optional<std::string> describe_program(const measure::Account& account,
+                                            std::span<store::Step> steps, Pilot& pilot);
+
+/// What runs must have in common to count as one method: their `--name`, or without one the script
+/// and its arguments, with N for batch sizes if `batch` is known. The options of its launcher do
+/// not count.
+std::string program_name(const store::Run& run, std::int64_t batch);
 
 }  // namespace parajoule::plan

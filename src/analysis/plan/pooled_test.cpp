@@ -7,7 +7,6 @@
 #include <gtest/gtest.h>
 
 #include "analysis/plan/gather.h"
-#include "analysis/plan/pilot_table.h"
 #include "analysis/plan/request.h"
 #include "analysis/testing/made_up_run.h"
 #include "base/seed.h"

@@ -1,13 +1,146 @@
 #include "analysis/plan/predictions.h"
 
 #include <algorithm>
+#include <cmath>
+#include <optional>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include "analysis/plan/kept.h"
+#include "analysis/plan/pilot.h"
+#include "metering/store/reader.h"
+#include "runs/experiment/keys.h"
 
 namespace parajoule::plan {
 namespace {
+
+// Which training a rehearsal was one of.
+
+using Settings = experiment::Recorded;
+
+/// The oldest first: their names begin with the time.
+std::vector<std::filesystem::path> by_start(const metrics::ReportInput::Records& records) {
+  std::vector<std::filesystem::path> paths;
+  for (const auto& [id, path] : records) paths.push_back(path);
+  std::ranges::sort(paths, {}, [](const auto& path) { return path.filename(); });
+  return paths;
+}
+
+/// A step of a training, and the rehearsals of it.
+struct Rehearsed {
+  std::vector<std::string> rehearsals;  ///< their ids
+  report::RehearsedStep step;
+};
+
+struct Rehearsal {
+  std::string id;
+  Settings settings;
+  std::string device_kind;
+  int cores = 0;  ///< of a node
+
+  std::string word(const std::string& key) const {
+    const auto found = settings.find(key);
+    return found == settings.end() ? "" : found->second;
+  }
+  double number(const std::string& key) const { return number_of(settings, key).value_or(0); }
+};
+
+Rehearsal rehearsal_in(const store::Reader& record) {
+  Rehearsal rehearsal{.id = record.run().id, .settings = settings_in(record), .device_kind = {}};
+  for (const store::Source& source : record.rows<store::Source>())
+    if (source.device == "devices") rehearsal.device_kind = source.device_kind;
+  for (const store::Node& node : record.rows<store::Node>()) rehearsal.cores = node.cpus;
+  return rehearsal;
+}
+
+/// Whether both did the same in a step, as far as their settings say it.
+bool same_step(const Settings& rehearsal, const Settings& run) {
+  const auto compresses = [](const Settings& settings) {
+    return settings.contains("compression") && settings.at("compression") != "none";
+  };
+  if (compresses(rehearsal) != compresses(run)) return false;
+  return std::ranges::none_of(rehearsal, [&](const auto& setting) {
+    using experiment::Key;
+    const Key* const key = experiment::key_of(setting.first, rehearsal);
+    const auto own = run.find(setting.first);
+    return key && key->effect == experiment::Effect::simulated &&
+           (key->roles & (Key::step | Key::method)) != 0 && own != run.end() &&
+           own->second != setting.second;
+  });
+}
+
+/// Without a file of its own, a simulation has the default of each model option that it lacks.
+bool has_model_options(const Rehearsal& simulated, const store::Reader& run) {
+  const std::string options = run.setting("model").value_or("") + ".";
+  return simulated.settings.contains("rehearsal.profile") ||
+         std::ranges::all_of(run.rows<store::Setting>(), [&](const store::Setting& row) {
+           return !row.key.starts_with(options) || row.origin == "default" ||
+                  simulated.settings.contains(row.key);
+         });
+}
+
+/// A machine's file has its cores, and a record the processors, of which a core may have two.
+bool same_machine(const Rehearsal& rehearsal, const store::Reader& run) {
+  const auto nodes = run.rows<store::Node>();
+  return rehearsal.device_kind == "cpu" && !nodes.empty() &&
+         std::ranges::all_of(nodes, [&](const store::Node& node) {
+           return node.cpus == rehearsal.cores || node.cpus == 2 * rehearsal.cores;
+         });
+}
+
+bool same_size(const Rehearsal& rehearsal, const Pilot& run) {
+  const double ranks = rehearsal.number("rehearsal.ranks"),
+               per_node = std::min(ranks, rehearsal.number("rehearsal.ranks_per_node")),
+               samples = double(run.nodes) * run.devices * double(run.batch);
+  return per_node == run.devices && ranks == run.nodes * run.devices &&
+         std::abs(rehearsal.number("rehearsal.samples_per_step") - samples) < 0.5;
+}
+
+/// None if no rehearsal was one of this training, or if they differ.
+std::optional<Rehearsed> rehearsed(const store::Reader& record, const std::vector<Rehearsal>& all) {
+  const Settings settings = settings_in(record);
+  std::vector<const Rehearsal*> alike;
+  for (const Rehearsal& each : all)
+    if (same_step(each.settings, settings) && same_machine(each, record) &&
+        has_model_options(each, record))
+      alike.push_back(&each);
+  if (alike.empty()) return {};
+  const auto answer = pilot_of(record);
+  const auto* run = std::get_if<Pilot>(&answer);
+  if (!run) return {};
+  std::erase_if(alike, [&](const Rehearsal* each) { return !same_size(*each, *run); });
+  if (alike.empty()) return {};
+  const double simulated = alike.front()->number("rehearsal.seconds_per_step");
+  Rehearsed found{.rehearsals = {},
+                  .step = {.run = fmt::format("{} ({})", record.run().name, record.run().id),
+                           .machine = alike.front()->word("machine"),
+                           .simulated = simulated,
+                           .measured = run->step.count(),
+                           .difference_percent = 100 * (simulated / run->step.count() - 1)}};
+  for (const Rehearsal* each : alike) {
+    if (each->number("rehearsal.seconds_per_step") != simulated) return {};
+    found.rehearsals.push_back(each->id);
+  }
+  return found;
+}
+
+/// Trainings whose rehearsals agree on the time of a step. A rehearsal is one of a training if it
+/// had the same settings of model, method and batches, as many ranks and nodes, no slow devices,
+/// and as many cores.
+std::vector<Rehearsed> rehearsed(const metrics::ReportInput::Records& trainings,
+                                 const metrics::ReportInput::Records& rehearsals) {
+  std::vector<Rehearsal> all;
+  for (const auto& path : by_start(rehearsals)) {
+    all.push_back(rehearsal_in(store::Reader(path)));
+    if (all.back().word("rehearsal.slow_devices") == "true") all.pop_back();
+  }
+  std::vector<Rehearsed> found;
+  if (all.empty()) return found;
+  for (const auto& path : by_start(trainings))
+    if (auto one = rehearsed(store::Reader(path), all)) found.push_back(std::move(*one));
+  return found;
+}
 
 report::Predicted beside(const Value& predicted, double measured, double unit) {
   return {.value = predicted.value / unit,
@@ -31,13 +164,6 @@ void forget(const std::string& id, metrics::ReportInput::Causes& causes) {
 }
 
 }  // namespace
-
-std::vector<std::filesystem::path> by_start(const metrics::ReportInput::Records& records) {
-  std::vector<std::filesystem::path> paths;
-  for (const auto& [id, path] : records) paths.push_back(path);
-  std::ranges::sort(paths, {}, [](const auto& path) { return path.filename(); });
-  return paths;
-}
 
 void add_predictions(metrics::ReportInput& input) {
   constexpr double minute = 60, kilowatt_hour = 3.6e6;

@@ -1,10 +1,9 @@
-#include "analysis/plan/program_run.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "analysis/plan/answer.h"
 #include "analysis/plan/gather.h"
+#include "analysis/plan/pilot.h"
 #include "analysis/testing/made_up_run.h"
 
 namespace {

@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 
 #include "analysis/metrics/run_account.h"
-#include "analysis/plan/interval.h"
 #include "analysis/plan/kept.h"
 #include "analysis/plan/pilot.h"
+#include "analysis/plan/value.h"
 #include "analysis/summary/whole_training.h"
 #include "base/error.h"
 #include "base/json.h"

@@ -1,6 +1,10 @@
 #pragma once
 
 #include <algorithm>
+#include <string>
+
+#include "runs/terminal/energy_unit.h"
+#include "runs/terminal/numbers.h"
 
 namespace parajoule::plan {
 
@@ -21,5 +25,22 @@ struct Value {
     return {value, std::min(low, least), std::max(high, most)};
   }
 };
+
+// Predictions as a person reads them.
+
+using terminal::three_digits;
+
+inline std::string time_text(const Value& seconds) {
+  using base::Seconds;
+  return terminal::approximate_time(Seconds(seconds.value), Seconds(seconds.low),
+                                    Seconds(seconds.high));
+}
+
+/// One for all rows of a table, so that they can be compared.
+inline terminal::EnergyUnit unit_of(base::Joules most) { return terminal::unit_for(most, {3600}); }
+
+inline std::string energy_text(const Value& joules, const terminal::EnergyUnit& unit) {
+  return unit.approximate({joules.value}, {joules.low}, {joules.high});
+}
 
 }  // namespace parajoule::plan

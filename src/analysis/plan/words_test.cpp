@@ -1,9 +1,8 @@
-#include "analysis/plan/words.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "analysis/plan/interval.h"
+#include "analysis/plan/request.h"
+#include "analysis/plan/value.h"
 #include "base/error.h"
 
 namespace {

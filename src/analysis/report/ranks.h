@@ -1,7 +1,8 @@
 #pragma once
 
-// Where each rank ran and how fast it worked. A rank is judged by its own time per sample, because
-// how long it waits depends on the method and the network.
+// Where each rank ran, how fast it worked, in which stage, and how stale its gradients were. A rank
+// is judged by its own time per sample, because how long it waits depends on the method and the
+// network.
 
 #include <map>
 #include <optional>
@@ -9,10 +10,27 @@
 #include <string>
 #include <vector>
 
-#include "analysis/report/stages.h"
+#include "base/quantity.h"
 #include "metering/store/rows.h"
 
 namespace parajoule::report {
+
+/// A stage of a pipeline. Times are means over its replicas, and energies are sums.
+struct StageUse {
+  std::string blocks, ranks;  ///< "3-5"
+  base::Seconds forward{0}, backward{0}, bubble{0};
+  std::optional<double> peak_bytes = {};  ///< of its largest rank
+  bool metered = true;                    ///< The energy of all its ranks is known.
+  base::Joules energy = {};               ///< of the whole run, with the bubble
+  base::Joules bubble_energy = {};
+};
+
+struct RunStages {
+  std::vector<StageUse> stages = {};
+  std::string label = {};               ///< of the energies; empty without any
+  std::vector<std::string> notes = {};  ///< how the numbers are attributed
+  std::string bubble = {};              ///< a sentence on its energy, if that is known
+};
 
 struct RankWork {
   int rank = 0;
@@ -57,5 +75,19 @@ struct SlowRank {
 /// for all ranks of so many `configurations` together (Bonferroni). In a pipeline, the median is
 /// that of the rank's stage.
 std::vector<SlowRank> slow_ranks(std::span<const RunRanks* const> repeats, int configurations);
+
+/// In changes of the weights by other ranks, between a gradient's snapshot and its update.
+struct RankStaleness {
+  int rank = 0;
+  std::optional<double> mean = {};  ///< none if all its gradients were dropped
+  std::optional<double> most = {};
+  std::optional<double> lead = {};     ///< with a server: steps ahead of the slowest rank, at most
+  std::optional<double> dropped = {};  ///< its gradients that a server did not use
+};
+
+struct RunStaleness {
+  std::string run;                   ///< "resnet50 (abcdefgh)"
+  std::vector<RankStaleness> ranks;  ///< in their order; at least one
+};
 
 }  // namespace parajoule::report

@@ -1,8 +1,6 @@
 // All runs in one table, a row a configuration: what each took, and what came of it. Where methods
 // are compared, a row a method.
 
-#include "analysis/report/runs_section.h"
-
 #include <algorithm>
 #include <functional>
 #include <set>
@@ -10,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "analysis/report/sections.h"
+#include "analysis/report/study_page.h"
 
 namespace parajoule::report {
 namespace {

@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "analysis/report/finding.h"
 #include "analysis/report/page.h"
 #include "analysis/report/point.h"
 #include "analysis/report/predicted.h"
@@ -15,7 +14,6 @@
 #include "analysis/report/published.h"
 #include "analysis/report/ranks.h"
 #include "analysis/report/relation.h"
-#include "analysis/report/staleness.h"
 #include "analysis/report/units.h"
 #include "analysis/report/uses.h"
 
@@ -58,5 +56,10 @@ struct Request {
 
 /// In the request's units, and in those that fit its points.
 Pages study_pages(Request request);
+
+/// Adds the memory of GPUs below the table of all runs, for the `points` that have a peak.
+/// `peak_bytes` has that of each run's fullest GPU, by the run's name in `Point::behind`.
+void add_gpu_memory(const std::vector<Point>& points,
+                    const std::map<std::string, double>& peak_bytes, Pages& pages);
 
 }  // namespace parajoule::report

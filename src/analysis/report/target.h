@@ -36,10 +36,10 @@ struct CostToTarget {
 /// all reached. None if no run has evaluations of it.
 std::optional<CostToTarget> cost_to_target(const Request& request);
 
-/// Who reached the target, how often, at what cost, and how sure the order is (target_answer.cpp).
+/// Who reached the target, how often, at what cost, and how sure the order is.
 std::vector<std::string> target_answer(const CostToTarget& cost, const Request& request);
 
-/// The table, and the error or loss against time and against energy (target_section.cpp).
+/// The table, and the error or loss against time and against energy.
 void add_target(const CostToTarget& cost, const Request& request, Section& section);
 
 }  // namespace parajoule::report

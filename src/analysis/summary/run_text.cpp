@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "analysis/metrics/record_ranks.h"
-#include "analysis/metrics/record_stages.h"
 #include "analysis/metrics/run_account.h"
 #include "analysis/report/moments.h"
 #include "analysis/summary/beside.h"

@@ -1,16 +1,16 @@
 # What `parajoule` shares with parajoule-train and parajoule-hosts.
 part(cli
-  COLD listing.cpp other_meters.cpp sweep_ask.cpp sweep_here.cpp sweep_jobs.cpp sweep_placement.cpp
-    sweep_record.cpp sweep_rest.cpp sweep_run.cpp sweep_study.cpp tracing.cpp
+  COLD listing.cpp other_meters.cpp sweep_ask.cpp sweep_here.cpp sweep_jobs.cpp
+    sweep_rest.cpp sweep_run.cpp sweep_study.cpp tracing.cpp
   USES base comm energy experiment launch measure meter methods metrics optimize store study summary
     terminal trace)
 
 # The commands of `parajoule`. Every translation unit that uses CLI11 compiles all of it, so they are one.
 part(commands
-  COLD command_line.cpp data.cpp doctor.cpp doctor_cluster.cpp doctor_machine.cpp doctor_meters.cpp
-    doctor_programs.cpp doctor_text.cpp forecast.cpp import.cpp inference.cpp machine.cpp measure.cpp
+  COLD command_line.cpp data.cpp doctor.cpp doctor_machine.cpp doctor_meters.cpp
+    doctor_programs.cpp forecast.cpp import.cpp inference.cpp machine.cpp measure.cpp
     measure_options.cpp measure_output.cpp models.cpp notation.cpp patient.cpp pipelines.cpp plan.cpp
-    plan_options.cpp rehearse.cpp report.cpp runs.cpp sensed.cpp sensors.cpp sensors_json.cpp
+    plan_options.cpp rehearse.cpp report.cpp runs.cpp sensed.cpp sensors.cpp
     sensors_text.cpp serve.cpp sweep.cpp trace.cpp train.cpp
   USES best cli importers plan report schedule serve simulate tables
   TESTS doctor_test.cpp measure_test.cpp other_meters_test.cpp runs_test.cpp sensors_test.cpp

@@ -65,7 +65,7 @@ struct Patient {
 /// This machine.
 Patient this_machine(const WhenSlow& when_slow = {});
 
-// Each in a file of its own.
+// In doctor_machine.cpp, doctor_programs.cpp and doctor_meters.cpp.
 Findings machine_findings(const Patient& patient);  ///< processor, cores, limits, memory, clock
 Findings program_findings(const Patient& patient);  ///< parajoule-train, BLAS, MPI
 Findings meter_findings(const Patient& patient);    ///< counters, permissions, NVIDIA's driver

@@ -9,7 +9,7 @@
 
 #include "analysis/importers/formats.h"
 #include "analysis/importers/keep.h"
-#include "analysis/importers/text.h"
+#include "analysis/importers/old_run.h"
 #include "analysis/summary/beside.h"
 #include "analysis/summary/energy_text.h"
 #include "apps/cli/commands.h"

@@ -13,7 +13,6 @@
 
 #include "analysis/metrics/report_input.h"
 #include "analysis/plan/predictions.h"
-#include "analysis/report/runs_section.h"
 #include "analysis/report/study_page.h"
 #include "analysis/report/write_page.h"
 #include "apps/cli/commands.h"

@@ -2,6 +2,7 @@
 
 // What meters this machine has, as plain values: the content of `parajoule sensors`.
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -9,6 +10,7 @@
 #include "base/quantity.h"
 #include "metering/meter/observe.h"
 #include "metering/meter/open.h"
+#include "runs/terminal/table.h"
 
 namespace parajoule::cli {
 
@@ -52,5 +54,19 @@ std::string_view name_of(SensedSource::State state);
 
 /// `unreadable`, `dead`, `absent`, `left out`; `spare` for what another source has.
 std::string_view state_of(const meter::Unavailable& unavailable);
+
+// What `parajoule sensors` prints (sensors_text.cpp).
+
+/// For a person, in lines of at most `columns`. Numbers that are not of energy or power are named
+/// in a line for each device, or with `all` shown like the others.
+std::string sensors_text(const Sensed& sensed, std::size_t columns, terminal::Look look,
+                         bool all = false);
+
+/// For programs: {"format": "parajoule sensors", "version": 1, ...}; docs/measuring.md names the
+/// members.
+std::string sensors_json(const Sensed& sensed);
+
+/// `61 µJ`, `1.2 ms`, `250 W`: two or three digits with the prefix that fits.
+std::string scaled(double value, std::string_view unit);
 
 }  // namespace parajoule::cli

@@ -10,7 +10,7 @@
 #include "analysis/summary/energy_text.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
-#include "apps/cli/sensors_text.h"
+#include "apps/cli/sensed.h"
 #include "base/error.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/live.h"

@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
-#include "apps/cli/sensors_text.h"
+#include "apps/cli/sensed.h"
 #include "metering/meter/families.h"
 #include "metering/testing/made_up_tree.h"
 

@@ -10,7 +10,6 @@
 
 #include "apps/cli/commands.h"
 #include "apps/cli/sweep_ask.h"
-#include "apps/cli/sweep_placement.h"
 #include "apps/cli/sweep_study.h"
 #include "base/error.h"
 #include "runs/launch/exit_status.h"
@@ -37,6 +36,9 @@ struct SweepArguments : SweepRequest {
   words.insert(words.begin(), libexec_program("parajoule-hosts"));
   launch::become({.words = words});
 }
+
+/// The name of a host that a launcher has started, which is known only by its number.
+std::string launched_host(int rank) { return fmt::format("RANK={}", rank); }
 
 /// The place of this process, if a launcher has started one sweep on each host.
 std::optional<launch::Place> place_among_hosts(const SweepArguments& arguments) {

@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "apps/cli/sweep_record.h"
 #include "apps/cli/sweep_rest.h"
 #include "apps/cli/sweep_run.h"
 #include "base/error.h"

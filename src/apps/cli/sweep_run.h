@@ -1,14 +1,18 @@
 #pragma once
 
-// The commands of one run of a study: a `parajoule train` of its own, and what comes before it.
+// One run of a study: its commands, with a `parajoule train` of its own, and its record.
 
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "base/quantity.h"
 #include "runs/launch/process.h"
 #include "runs/launch/signals.h"
+#include "runs/study/remaining.h"
 #include "runs/study/runs.h"
 #include "runs/study/study.h"
 #include "runs/terminal/live.h"
@@ -53,5 +57,29 @@ Ran run_for(const study::Run& run, const launch::Command& command, launch::Signa
 
 /// The checkpoints of a run.
 std::filesystem::path checkpoints_of(const study::Run& run);
+
+/// Of a run that is done: writes into its record which study, regime, point and repeat it is of,
+/// and what the machine drew before it, unless that stands there; removes what only an unfinished
+/// run needs. Repeats are runs that are equal to the seed: what differs is the machine's doing.
+void tidy(const study::Study& study, const study::Run& run);
+
+struct RunCost {
+  base::Seconds time{0};
+  std::map<std::string, base::Joules> energy = {};  ///< by label
+};
+RunCost cost_of(const std::filesystem::path& record);
+
+/// What all runs that are still to come will take, and the label of its energy: the best one that
+/// every run so far has; empty if there is none.
+struct Left {
+  study::Cost cost;
+  std::string label;
+};
+struct Known {
+  std::size_t configuration;
+  std::optional<RunCost> cost;
+  std::optional<base::Seconds> beside = {};  ///< what its command took longer
+};
+std::optional<Left> left(const std::vector<Known>& runs);
 
 }  // namespace parajoule::cli

@@ -2,7 +2,7 @@
 if(NOT PARAJOULE_TRAIN)
   return()
 endif()
-add_executable(parajoule-hosts addresses.cpp agent.cpp host_set.cpp main.cpp
+add_executable(parajoule-hosts agent.cpp host_set.cpp main.cpp
   processes.cpp)
 target_link_libraries(parajoule-hosts cli trainer_contact)
 usual_headers(parajoule-hosts cold)

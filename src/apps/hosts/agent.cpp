@@ -9,7 +9,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "apps/hosts/addresses.h"
 #include "apps/hosts/processes.h"
 #include "base/error.h"
 #include "base/plain_file.h"

@@ -1,21 +1,67 @@
 #include "apps/hosts/host_set.h"
 
 #include <algorithm>
+#include <array>
 #include <csignal>
 #include <filesystem>
+#include <memory>
 #include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <netdb.h>
+#include <sys/socket.h>
 
 #include "apps/cli/sweep_ask.h"
-#include "apps/hosts/addresses.h"
+#include "base/error.h"
 #include "base/shell.h"
 #include "base/text.h"
 #include "runs/launch/exit_status.h"
 
 namespace parajoule::hosts {
 namespace {
+
+using AddressList = std::unique_ptr<addrinfo, void (*)(addrinfo*)>;
+
+AddressList resolve(const std::string& host) {
+  addrinfo wanted = {};
+  wanted.ai_socktype = SOCK_DGRAM;
+  addrinfo* found = nullptr;
+  const int failure = getaddrinfo(host.c_str(), nullptr, &wanted, &found);
+  return {failure == 0 ? found : nullptr, freeaddrinfo};
+}
+
+/// Whether a socket can be bound to an address of `host`.
+bool is_this_machine(const std::string& host) {
+  const AddressList list = resolve(host);
+  for (const addrinfo* one = list.get(); one; one = one->ai_next) {
+    const comm::Socket probe(socket(one->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    if (bind(probe.descriptor(), one->ai_addr, one->ai_addrlen) == 0) return true;
+  }
+  return false;
+}
+
+/// The numeric addresses of `host`; none if it does not resolve.
+std::vector<std::string> addresses_of(const std::string& host) {
+  std::vector<std::string> all;
+  const AddressList list = resolve(host);
+  std::array<char, NI_MAXHOST> text = {};
+  for (const addrinfo* one = list.get(); one; one = one->ai_next)
+    if (getnameinfo(one->ai_addr, one->ai_addrlen, text.data(), text.size(), nullptr, 0,
+                    NI_NUMERICHOST) == 0)
+      all.emplace_back(text.data());
+  return all;
+}
+
+/// Listens at one address of the first host. Throws Error{environment}.
+comm::Socket listen_for_hosts(const comm::Contact& contact) {
+  const std::string& address = contact.listen.empty() ? contact.host : contact.listen;
+  if (is_this_machine(address)) return comm::listen_at(address, contact.port);
+  throw base::Error(base::Fault::environment,
+                    fmt::format("{} is not an address of this machine; start the study on its "
+                                "first host, and `parajoule sweep --join {}` on the others",
+                                address, contact.host));
+}
 
 /// ssh hands its command to a shell. That looks for `parajoule` where this host has it, then in its
 /// PATH.
@@ -32,6 +78,22 @@ launch::Command ssh_command(const std::string& host, const comm::Contact& first)
 std::string without_domain(const std::string& name) { return name.substr(0, name.find('.')); }
 
 }  // namespace
+
+std::string reachable_address(const std::string& own, const std::string& other) {
+  if (comm::is_loopback(own) || std::ranges::none_of(addresses_of(own), comm::is_loopback))
+    return own;
+  const AddressList list = resolve(other);
+  for (const addrinfo* one = list.get(); one; one = one->ai_next) {
+    // Connecting a UDP socket chooses a route and sends nothing.
+    const comm::Socket probe(socket(one->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    if (connect(probe.descriptor(), one->ai_addr, one->ai_addrlen) == 0)
+      return probe.local_address();
+  }
+  throw base::Error(base::Fault::environment,
+                    fmt::format("{} is a loopback address here, and {} does not resolve or has no "
+                                "route; list the hosts by their addresses",
+                                own, other));
+}
 
 HostSet::HostSet(std::vector<std::string> names, Start start, comm::Contact contact,
                  launch::Signals& signals)

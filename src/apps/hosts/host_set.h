@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "apps/hosts/processes.h"
+#include "parallel/comm/rendezvous/contact.h"
 #include "parallel/comm/rendezvous/listener.h"
+#include "parallel/comm/rendezvous/sockets.h"
 #include "runs/launch/signals.h"
 
 namespace parajoule::hosts {
@@ -71,5 +73,9 @@ class HostSet {
   bool asked_ = false;
   bool insisted_ = false;
 };
+
+/// Debian resolves a machine's own name to 127.0.1.1, which other machines cannot reach. If `own`
+/// is such a name, this returns the address by which this machine reaches `other`; else `own`.
+std::string reachable_address(const std::string& own, const std::string& other);
 
 }  // namespace parajoule::hosts

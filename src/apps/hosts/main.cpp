@@ -14,7 +14,6 @@
 
 #include "apps/cli/sweep_run.h"
 #include "apps/cli/sweep_study.h"
-#include "apps/hosts/addresses.h"
 #include "apps/hosts/agent.h"
 #include "apps/hosts/host_set.h"
 #include "apps/trainer/contact.h"

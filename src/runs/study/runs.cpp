@@ -4,13 +4,14 @@
 #include <cstring>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "base/error.h"
 #include "base/json.h"
 #include "base/plain_file.h"
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
-#include "runs/study/settings_json.h"
+#include "runs/study/settings.h"
 
 namespace parajoule::study {
 namespace {

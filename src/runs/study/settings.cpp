@@ -1,11 +1,11 @@
 #include "runs/study/settings.h"
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "base/error.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "runs/study/settings_json.h"
 
 namespace parajoule::study {
 

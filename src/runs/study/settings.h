@@ -9,6 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include <nlohmann/json_fwd.hpp>
+
 namespace parajoule::study {
 
 /// `usual`: nobody asked for it.
@@ -44,5 +46,10 @@ struct Examined {
 /// As text for the other program, and back. Throws Error{bug} for anything else.
 std::string written(const std::vector<Examined>& all);
 std::vector<Examined> examined_in(std::string_view text);
+
+nlohmann::json json_of(const Settings& settings);
+
+/// Throws json::exception for anything else.
+Settings settings_in(const nlohmann::json& all);
 
 }  // namespace parajoule::study
