@@ -2,7 +2,6 @@
 #include <set>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "analysis/importers/old_run.h"
 #include "analysis/importers/readers.h"

@@ -11,7 +11,6 @@
 #include "analysis/importers/sacct_sharing.h"
 #include "analysis/importers/sensors.h"
 #include "analysis/report/decimal.h"
-#include "base/error.h"
 #include "base/text.h"
 #include "metering/store/utf8.h"
 
@@ -287,13 +286,12 @@ class CodeCarbonReader {
     tell_difference(last, run);
     if (!tasks) doubt_duration(last, run);
     if (restarted)
-      run.notes.push_back(
-          {.seconds = last.duration,
-           .severity = store::Severity::warning,
-           .text = fmt::format(
-               "the file's duration is only that since the last start() or start_task(); "
-               "its energy is that of {:.1f} s, which is used",
-               last.duration.count())});
+      add_warning(
+          run,
+          fmt::format("the file's duration is only that since the last start() or start_task(); "
+                      "its energy is that of {:.1f} s, which is used",
+                      last.duration.count()),
+          last.duration);
     file_.runs.push_back(std::move(run));
   }
 
@@ -314,18 +312,17 @@ class CodeCarbonReader {
 
   static void tell_difference(const Line& last, OldRun& run) {
     const double pue = pue_of_parts(last), sum = last.sum();
-    std::string text;
     if (pue > 1)
-      text = fmt::format("the file's energies include a PUE of {}; ours are without it", pue);
+      add_warning(run,
+                  fmt::format("the file's energies include a PUE of {}; ours are without it", pue),
+                  last.duration);
     else if (last.consumed && sum > 0 && std::abs(*last.consumed / sum - 1) > 1e-4)
-      text = fmt::format(
-          "energy_consumed is {:.4f} times the sum of its parts; the file states a "
-          "PUE of '{}'",
-          *last.consumed / sum, last.pue);
-    if (!text.empty())
-      run.notes.push_back({.seconds = last.duration,
-                           .severity = store::Severity::warning,
-                           .text = std::move(text)});
+      add_warning(
+          run,
+          fmt::format(
+              "energy_consumed is {:.4f} times the sum of its parts; the file states a PUE of '{}'",
+              *last.consumed / sum, last.pue),
+          last.duration);
   }
 
   /// A file without parts: nobody can say what of the sum was measured.
@@ -392,11 +389,7 @@ class CodeCarbonReader {
 }  // namespace
 
 bool is_code_carbon(std::string_view head) {
-  Lines lines(head);
-  std::string_view line;
-  std::vector<std::string_view> cells;
-  if (!lines.next(line)) return false;
-  split(line, ',', cells);
+  const auto cells = head_cells(head, ',');
   return column(cells, "emissions") && column(cells, "energy_consumed") &&
          column(cells, "duration");
 }

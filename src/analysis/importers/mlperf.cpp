@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <array>
 #include <cmath>
 #include <map>
 
@@ -8,7 +7,6 @@
 #include "analysis/importers/old_run.h"
 #include "analysis/importers/readers.h"
 #include "analysis/importers/sensors.h"
-#include "base/error.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "metering/store/utf8.h"
@@ -45,12 +43,11 @@ void sort(std::vector<Power>& powers) { std::ranges::stable_sort(powers, {}, &Po
 
 void add_readings(OldRun& run, const std::vector<Power>& powers, std::int64_t start) {
   for (const Power& power : powers) {
-    store::Reading reading{.source = 0,
-                           .seconds = Seconds(double(power.at - start) * 1e-9),
-                           .value = power.watts,
-                           .gap = {}};
-    if (!power.watts) reading.gap = fmt::format("failed: line {} has no power", power.line);
-    run.readings.push_back(std::move(reading));
+    const Seconds at(double(power.at - start) * 1e-9);
+    if (power.watts)
+      add_value(run, 0, at, *power.watts);
+    else
+      add_gap(run, 0, at, fmt::format("failed: line {} has no power", power.line));
   }
 }
 
@@ -91,20 +88,17 @@ class Training {
       run.why = "MLPerf has " + store::valid_utf8(base::shown(status_));
     }
     if (efficiency_) set(run, "mlperf.conversion_eff", fmt::format("{}", *efficiency_));
-    const auto note = [&](store::Severity severity, std::string text) {
-      run.notes.push_back({.seconds = Seconds(0), .severity = severity, .text = std::move(text)});
-    };
+
     if (begin_) {
       const Joules energy = theirs(*begin_);
       run.theirs = {{.source = 0, .energy = energy}, {.energy = energy}};
     } else {
-      note(store::Severity::warning,
-           "the log has no power_measurement_start: MLPerf would count nothing");
+      add_warning(run, "the log has no power_measurement_start: MLPerf would count nothing");
     }
     if (all > powers_.size())
-      note(store::Severity::note, fmt::format("{} readings before power_measurement_start or after "
-                                              "power_measurement_stop are ignored",
-                                              all - powers_.size()));
+      add_note(run, fmt::format("{} readings before power_measurement_start or after "
+                                "power_measurement_stop are ignored",
+                                all - powers_.size()));
     file_.runs.push_back(std::move(run));
     return std::move(file_);
   }

@@ -269,8 +269,7 @@ class NvidiaSmiReader {
     if (cells_.size() != head_.size()) return bad(wrong_count(cells_.size(), head_.size()));
     const auto moment = moment_of(cells_[time_]);
     if (!moment) return bad(fmt::format("'{}' is not a time", base::shown(cells_[time_])));
-    const std::int64_t read =
-        moment->nanoseconds - (moment->zoned ? 0 : std::int64_t(content_.assumed_zone() * 1e9));
+    const std::int64_t read = content_.in_utc(*moment);
     const std::string_view host = host_ ? cells_[*host_] : "";
     if (nodes_.line(read, host) && start_)
       note(store::Severity::warning, std::max(read, *start_),

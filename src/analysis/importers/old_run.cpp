@@ -11,6 +11,12 @@
 
 namespace parajoule::importers {
 
+std::vector<std::string_view> head_cells(std::string_view text, char separator) {
+  std::vector<std::string_view> cells;
+  if (std::string_view line; Lines(text).next(line)) split(line, separator, cells);
+  return cells;
+}
+
 std::string utc_of(std::int64_t nanoseconds) {
   if (nanoseconds < 0) return {};
   using std::chrono::system_clock;
@@ -56,9 +62,17 @@ void add_total(OldRun& run, store::Source source, base::Seconds length, base::Jo
   add_value(run, number, length, energy.value);
 }
 
-void add_doubt(OldRun& run, const std::string& text) {
+void add_note(OldRun& run, std::string text, base::Seconds at) {
+  run.notes.push_back({.seconds = at, .severity = store::Severity::note, .text = std::move(text)});
+}
+
+void add_warning(OldRun& run, std::string text, base::Seconds at) {
   run.notes.push_back(
-      {.seconds = base::Seconds(0), .severity = store::Severity::warning, .text = text});
+      {.seconds = at, .severity = store::Severity::warning, .text = std::move(text)});
+}
+
+void add_doubt(OldRun& run, const std::string& text) {
+  add_warning(run, text);
   const auto other = std::ranges::find(run.settings, "import.doubt", &store::Setting::key);
   if (other == run.settings.end())
     set(run, "import.doubt", text);

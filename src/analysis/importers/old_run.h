@@ -32,8 +32,13 @@ using tables::unquoted;
 using tables::wrong_count;
 using tables::zone_of;
 
+/// The cells of the first line; none if there is no line.
+std::vector<std::string_view> head_cells(std::string_view text, char separator);
+
 /// `2025-11-30T10:11:12.123Z`; empty before 1970.
 std::string utc_of(std::int64_t nanoseconds);
+
+// What the readers make of a file.
 
 /// An energy as the tool counts it.
 struct Theirs {
@@ -91,6 +96,11 @@ struct Content {
     return zone;
   }
 
+  /// Nanoseconds since 1970 of a time in the file.
+  std::int64_t in_utc(const Moment& moment) const {
+    return moment.nanoseconds - (moment.zoned ? 0 : std::int64_t(assumed_zone() * 1e9));
+  }
+
   /// The file's own name without its ending: what a run is called that has no name.
   std::string stem() const;
 };
@@ -113,6 +123,9 @@ void add_gap(OldRun& run, int source, base::Seconds at, std::string why);
 /// A counter that shows nothing at the start and this at the end.
 void add_total(OldRun& run, store::Source source, base::Seconds length, base::Joules energy);
 
+/// A note or a warning in the record of the run.
+void add_note(OldRun& run, std::string text, base::Seconds at = base::Seconds(0));
+void add_warning(OldRun& run, std::string text, base::Seconds at = base::Seconds(0));
 /// Why the run's energy may be far off: a warning, which reports repeat.
 void add_doubt(OldRun& run, const std::string& text);
 

@@ -122,13 +122,9 @@ class PerunReader {
   /// Nanoseconds since 1970.
   std::optional<std::int64_t> begin_of(const Hdf5Item& runs, const std::string& started) {
     for (const std::string& when : {runs.text("execution_dt").value_or(""), started})
-      if (const auto moment = moment_of(when)) return in_utc(*moment);
+      if (const auto moment = moment_of(when)) return content_.in_utc(*moment);
     bad(fmt::format("runs '{}' have no time in execution_dt", started));
     return {};
-  }
-
-  std::int64_t in_utc(const Moment& moment) const {
-    return moment.nanoseconds - (moment.zoned ? 0 : std::int64_t(content_.assumed_zone() * 1e9));
   }
 
   /// How long the runs took that perun started before this one, in nanoseconds.
@@ -155,7 +151,7 @@ class PerunReader {
     if (begin) run.started_utc = utc_of(*begin);
     for (const char* own : {"execution_dt", "started_utc"})  // of perun 0.8, and of ours
       if (const auto moment = moment_of(place.text(own).value_or("")))
-        run.started_utc = utc_of(in_utc(*moment));
+        run.started_utc = utc_of(content_.in_utc(*moment));
     Theirs whole{.energy = Joules{0}, .told = {}};
     each(place, 4, [&](const Hdf5Item& node, const std::string& host) {
       const int number_of_node = int(run.nodes.size());
@@ -186,12 +182,10 @@ class PerunReader {
 
   static void tell_extras(const Extras& extras, OldRun& run) {
     if (extras.overhead == 0 && extras.pue == 1) return;
-    run.notes.push_back(
-        {.seconds = Seconds(0),
-         .severity = store::Severity::warning,
-         .text = fmt::format("perun's total includes an overhead of {} W for each node and a PUE "
-                             "of {}; ours has neither",
-                             extras.overhead, extras.pue)});
+    add_warning(run,
+                fmt::format("perun's total includes an overhead of {} W for each node and a PUE "
+                            "of {}; ours has neither",
+                            extras.overhead, extras.pue));
   }
 
   void add_regions(const Hdf5Item& place, OldRun& run) {
@@ -336,25 +330,24 @@ class PerunReader {
     for (std::size_t i = 0; i < times.values.size(); ++i) {
       const Seconds at(times.values[i] * times.factor);
       const double value = shown.values[i] * factor;
-      store::Reading reading{.source = source, .seconds = at, .value = {}, .gap = {}};
+
       const bool energetic = counts || measure.quantity == store::Quantity::power;
       if (!std::isfinite(value) || !std::isfinite(at.count())) {
         bad(fmt::format("{}: reading {} is not a number", run.sources.back().device, i + 1));
-        if (!std::isfinite(at.count())) continue;
-        reading.gap = "failed: not a number";
+        if (std::isfinite(at.count())) add_gap(run, source, at, "failed: not a number");
       } else if (energetic && !shown.all_read && !(value > 0)) {
-        reading.gap =
-            fmt::format("failed: perun has {} here, as it writes for a read that failed", value);
+        add_gap(
+            run, source, at,
+            fmt::format("failed: perun has {} here, as it writes for a read that failed", value));
       } else if (counts) {
         const energy::Reading read = counter.update(Joules{value}, at);
         if (const auto* gap = std::get_if<energy::Gap>(&read))
-          reading.gap = energy::written(*gap);
+          add_gap(run, source, at, energy::written(*gap));
         else
-          reading.value = std::get<double>(read);
+          add_value(run, source, at, std::get<double>(read));
       } else {
-        reading.value = value;
+        add_value(run, source, at, value);
       }
-      run.readings.push_back(std::move(reading));
     }
   }
 

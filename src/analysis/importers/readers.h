@@ -45,6 +45,8 @@ std::optional<Separated> separated(std::string_view text);
 /// if there is nothing to change.
 std::optional<Separated> untangled(std::string_view text, std::string_view format);
 
+// The formats.
+
 /// CSV of `nvidia-smi --query-gpu=timestamp,index,power.draw,... --format=csv -l 1`, with the units
 /// in the cells or (`nounits`) in the head alone. Where the clock went back, the stretch is as long
 /// as the one before; where it leapt, or nothing was read, there is a gap.

@@ -15,7 +15,6 @@
 #include "analysis/importers/sacct_energy.h"
 #include "analysis/importers/sacct_sharing.h"
 #include "analysis/importers/sensors.h"
-#include "base/error.h"
 #include "base/quantity.h"
 #include "base/text.h"
 #include "metering/store/utf8.h"
@@ -408,8 +407,7 @@ class SacctReader {
     OldRun run{.name = job.name.empty() ? "job " + job.id : job.name, .state = state_of(state)};
     if (run.state != store::State::done) run.why = "Slurm says " + state;
     if (const auto moment = moment_of(tries.front()->start))
-      run.started_utc = utc_of(moment->nanoseconds -
-                               (moment->zoned ? 0 : std::int64_t(content_.assumed_zone() * 1e9)));
+      run.started_utc = utc_of(content_.in_utc(*moment));
     describe(job, tries.size(), run);
     add_energy(job, tries, run);
     for (const Try* each : tries) add_allocation(job, *each);
@@ -441,14 +439,10 @@ class SacctReader {
     if (tries > 1) set(run, "slurm.tries", std::to_string(tries));
     const double restarts = number_of(job.restarts).value_or(0);
     if (restarts >= double(job.tries.size()))
-      warn(run, fmt::format("the job was requeued {} time(s), and this file has the last try "
-                            "alone; `sacct -D` lists all",
-                            restarts));
-  }
-
-  static void warn(OldRun& run, std::string text) {
-    run.notes.push_back(
-        {.seconds = Seconds(0), .severity = store::Severity::warning, .text = std::move(text)});
+      add_warning(run,
+                  fmt::format("the job was requeued {} time(s), and this file has the last try "
+                              "alone; `sacct -D` lists all",
+                              restarts));
   }
 
   /// Tries follow each other in the record without the time in between, which the job spent in the
@@ -475,7 +469,7 @@ class SacctReader {
     Seconds unmetered{0};
     for (const Try* each : tries) {
       const JobEnergy found = energy_of(each->energy);
-      if (!found.remark.empty()) warn(run, found.remark);
+      if (!found.remark.empty()) add_warning(run, found.remark);
       if (!found.energy) {
         unmetered += *each->elapsed;
         const char* cause = tries.size() > 1 ? "reset" : "failed";
@@ -496,11 +490,9 @@ class SacctReader {
       add_doubt(run, fmt::format("Slurm has no energy for tries that took {:.0f} s of its {:.0f} s",
                                  unmetered.count(), at.count()));
     if (tries.size() > 1)
-      run.notes.push_back({.seconds = Seconds(0),
-                           .severity = store::Severity::note,
-                           .text = fmt::format("{} tries of a requeued job, one after the other; "
-                                               "the time in the queue between them is left out",
-                                               tries.size())});
+      add_note(run, fmt::format("{} tries of a requeued job, one after the other; "
+                                "the time in the queue between them is left out",
+                                tries.size()));
   }
 
   const Content& content_;
@@ -519,11 +511,7 @@ class SacctReader {
 }  // namespace
 
 bool is_sacct(std::string_view head) {
-  Lines lines(head);
-  std::string_view line;
-  std::vector<std::string_view> cells;
-  if (!lines.next(line)) return false;
-  split(line, '|', cells);
+  const auto cells = head_cells(head, '|');
   return (column(cells, "JobID") || column(cells, "JobIDRaw")) &&
          (column(cells, "ConsumedEnergyRaw") || column(cells, "ConsumedEnergy"));
 }

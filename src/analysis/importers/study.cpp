@@ -105,9 +105,7 @@ void add_row(const Point& point, std::map<std::string, int>& said, OldFile& file
                           .numerator = point.error->mean / 100,
                           .denominator = 1});
   if (point.repeats > 1)
-    run.notes.push_back({.seconds = Seconds(0),
-                         .severity = store::Severity::note,
-                         .text = fmt::format("the mean of {} runs, of {}", point.repeats, where)});
+    add_note(run, fmt::format("the mean of {} runs, of {}", point.repeats, where));
   file.runs.push_back(std::move(run));
 }
 

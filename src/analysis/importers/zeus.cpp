@@ -152,7 +152,7 @@ class ZeusReader {
     if (const auto seconds = nanoseconds_of(text)) return seconds;
     const auto moment = moment_of(text);
     if (!moment) return {};
-    return moment->nanoseconds - (moment->zoned ? 0 : std::int64_t(content_.assumed_zone() * 1e9));
+    return content_.in_utc(*moment);
   }
 
   void row() {
@@ -255,18 +255,14 @@ class ZeusReader {
     }
     run.theirs.push_back({.energy = sum});
     if (within > 0)
-      run.notes.push_back({.seconds = Seconds(0),
-                           .severity = store::Severity::note,
-                           .text = fmt::format("{} of {} windows begin within another one, which "
-                                               "includes their energy; it is not added again",
-                                               within, windows.size())});
+      add_note(run, fmt::format("{} of {} windows begin within another one, which "
+                                "includes their energy; it is not added again",
+                                within, windows.size()));
     doubt_pauses(windows, run);
     if (one_of_several)
-      run.notes.push_back(
-          {.seconds = Seconds(0),
-           .severity = store::Severity::warning,
-           .text = "windows of this log overlap, and what they took together is not known: those "
-                   "that overlap are runs of their own; do not add them"});
+      add_warning(run,
+                  "windows of this log overlap, and what they took together is not known: those "
+                  "that overlap are runs of their own; do not add them");
     file_.runs.push_back(std::move(run));
   }
 
@@ -304,8 +300,7 @@ class ZeusReader {
                     window.line, window.depth);
     for (std::size_t gpu = 0; gpu < gpus_.size(); ++gpu)
       text += fmt::format(" GPU {} {} J", gpus_[gpu], window.joules[gpu]);
-    run.notes.push_back(
-        {.seconds = window.begin, .severity = store::Severity::note, .text = std::move(text)});
+    add_note(run, std::move(text), window.begin);
   }
 
   const Content& content_;
@@ -320,13 +315,7 @@ class ZeusReader {
 
 }  // namespace
 
-bool is_zeus(std::string_view head) {
-  Lines lines(head);
-  std::string_view line;
-  std::vector<std::string_view> cells;
-  if (lines.next(line)) split(line, ',', cells);
-  return zeus_columns(cells).has_value();
-}
+bool is_zeus(std::string_view head) { return zeus_columns(head_cells(head, ',')).has_value(); }
 
 OldFile read_zeus(const Content& content) { return ZeusReader(content).read(); }
 

@@ -1,7 +1,6 @@
 #include "analysis/metrics/record_ranks.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <map>
 #include <set>
@@ -9,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "analysis/metrics/report_traced.h"
+#include "base/parse.h"
 #include "metering/store/stages.h"
 #include "runs/terminal/numbers.h"
 
@@ -185,14 +185,19 @@ std::string bubble_sentence(const report::RunStages& run) {
 }  // namespace
 
 std::optional<double> number_setting(const store::Reader& record, std::string_view key) {
-  const std::string text = record.setting(key).value_or("");
-  double number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size() || !std::isfinite(number)) return {};
-  return number;
+  const auto number = base::parse_number<double>(record.setting(key).value_or(""));
+  return number && std::isfinite(*number) ? number : std::nullopt;
 }
 
 bool is_elastic(const store::Reader& record) { return record.setting("elastic") == "true"; }
+
+std::string gpu_model(const store::Source& source) {
+  // "GPU 0 NVIDIA H200 (GPU-...), ...": what stands between the number and the identity.
+  const std::size_t from = source.covers.find(' ', source.covers.find(' ') + 1);
+  const std::size_t to = source.covers.find(" (");
+  const bool named = from != std::string::npos && to != std::string::npos && from + 1 < to;
+  return named ? source.covers.substr(from + 1, to - from - 1) : "GPU";
+}
 
 report::RunRanks ranks_in(const store::Reader& record) {
   report::RunRanks run{.run = fmt::format("{} ({})", record.run().name, record.run().id),
@@ -240,11 +245,9 @@ std::vector<report::RankStaleness> staleness_in(const store::Reader& record) {
   constexpr std::string_view prefix = "staleness.";
   std::set<int> numbers;
   for (const auto& [key, value, origin] : record.rows<store::Setting>())
-    if (int rank = 0;
-        key.starts_with(prefix) &&
-        std::from_chars(key.data() + prefix.size(), key.data() + key.size(), rank).ec ==
-            std::errc())
-      numbers.insert(rank);
+    if (key.starts_with(prefix))
+      if (const auto rank = base::leading_number<int>(key.substr(prefix.size())))
+        numbers.insert(*rank);
   std::vector<report::RankStaleness> ranks;
   for (const int rank : numbers) {
     const auto number = [&](std::string_view name) {

@@ -19,6 +19,9 @@ std::optional<double> number_setting(const store::Reader& record, std::string_vi
 
 bool is_elastic(const store::Reader& record);
 
+/// The model of the GPU that a source meters; "GPU" if the source does not name it.
+std::string gpu_model(const store::Source& source);
+
 /// The ranks of a training or a measured program, with its servers. It has none without steps.
 report::RunRanks ranks_in(const store::Reader& record);
 

@@ -5,7 +5,6 @@
 #include <cstring>
 #include <fstream>
 #include <map>
-#include <optional>
 #include <span>
 #include <sstream>
 #include <string_view>
@@ -103,16 +102,6 @@ void add_folder(const fs::path& folder, ReportInput& input) {
     for (const fs::path& file : store::records_in(each)) files.push_back(file);
   std::ranges::sort(files);
   for (const fs::path& file : files) add_file(file, input);
-}
-
-/// By the first bytes of every SQLite file (sqlite.org/fileformat2.html, 1.3).
-bool is_record(const fs::path& path) {
-  constexpr std::string_view magic("SQLite format 3\0", 16);
-  std::string begin(magic.size(), ' ');
-  std::error_code failed;
-  return fs::is_regular_file(path, failed) &&
-         std::ifstream(path, std::ios::binary).read(begin.data(), std::streamsize(begin.size())) &&
-         begin == magic;
 }
 
 /// By its ending, or by the entry that every study has.
@@ -379,6 +368,15 @@ void keep_gpu_peak(const store::Reader& record, ReportInput& input) {
 }
 
 }  // namespace
+
+bool is_record(const fs::path& path) {
+  constexpr std::string_view magic("SQLite format 3\0", 16);
+  std::string begin(magic.size(), ' ');
+  std::error_code failed;
+  return fs::is_regular_file(path, failed) &&
+         std::ifstream(path, std::ios::binary).read(begin.data(), std::streamsize(begin.size())) &&
+         begin == magic;
+}
 
 void add_record(const store::Reader& record, ReportInput& input) {
   keep_for_predictions(record, input);

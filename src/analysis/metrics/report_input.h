@@ -61,6 +61,9 @@ struct ReportInput {
 /// record of an elastic run brings the earlier ones with it.
 void add_record(const store::Reader& record, ReportInput& input);
 
+/// By the first bytes of every SQLite file (sqlite.org/fileformat2.html, 1.3).
+bool is_record(const std::filesystem::path& path);
+
 /// A record, a table of runs, a study, whatever they are called; or a folder: its records, and
 /// those of its folders. Records that cannot be read are left out. Throws Error{input} for a path
 /// that is not there or is none of these.

@@ -1,6 +1,5 @@
 #include "analysis/metrics/report_join.h"
 
-#include <algorithm>
 #include <cctype>
 #include <set>
 

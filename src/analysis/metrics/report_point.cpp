@@ -29,14 +29,8 @@ std::string hardware_of(const store::Reader& record) {
        {"hardware", "machine", "rank.0.gpu_name"})  // a rehearsal has "machine"
     if (const auto told = record.setting(key)) return *told;
   for (const store::Source& source : record.rows<store::Source>())
-    if (source.device_kind == "gpu" && record.setting("device_used") != "cpu") {
-      // "GPU 0 NVIDIA H200 (GPU-...), ...": what stands between the number and the identity.
-      const std::size_t from = source.covers.find(' ', source.covers.find(' ') + 1);
-      const std::size_t to = source.covers.find(" (");
-      if (from != std::string::npos && to != std::string::npos && from + 1 < to)
-        return source.covers.substr(from + 1, to - from - 1);
-      return "GPU";
-    }
+    if (source.device_kind == "gpu" && record.setting("device_used") != "cpu")
+      return gpu_model(source);
   const auto nodes = record.rows<store::Node>();
   const bool told = !nodes.empty() && nodes.front().cpus > 0;  // not of an imported run
   return !told ? "" : fmt::format("{} processors", nodes.front().cpus);
@@ -154,9 +148,7 @@ void add_energy(const store::Reader& record, const RunAccount& account, const Po
   const double joules = total->energy().value;
   if (!(joules > 0)) return;
   Point point = run;
-  point.label = label == energy::Label::measured   ? "measured"
-                : label == energy::Label::modelled ? "modelled"
-                                                   : "simulated";
+  point.label = energy::name_of(label);
   point.energy_kwh = Measured{.mean = base::kilowatt_hours(total->energy())};
   point.partial = total->partial();
   if (const double bias = total->uncertainty().bias.value; bias > 0) point.bias = bias / joules;

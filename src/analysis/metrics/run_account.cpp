@@ -1,12 +1,11 @@
 #include "analysis/metrics/run_account.h"
 
 #include <algorithm>
-#include <charconv>
-#include <map>
 #include <string_view>
 #include <utility>
 
 #include "analysis/metrics/record_ranks.h"
+#include "base/parse.h"
 #include "metering/measure/account.h"
 #include "metering/measure/series.h"
 
@@ -53,18 +52,11 @@ std::optional<energy::StudyAccount> study_account_of(const store::Reader& record
                                                      const store::Stretch& work) {
   if (record.setting("meter_profile") != "study" || work.devices == 0) return {};
   const std::string batch = record.setting("local_batch_size").value_or("");
-  std::int64_t local_batch_size = 0;
-  std::from_chars(batch.data(), batch.data() + batch.size(), local_batch_size);
+  const std::int64_t local_batch_size = base::leading_number<std::int64_t>(batch).value_or(0);
   if (local_batch_size <= 0) return {};
   return energy::study_account(nodes, {.devices = work.devices,
                                        .updates = work.passes / work.devices,
                                        .local_batch_size = local_batch_size});
-}
-
-std::int64_t number_in(std::string_view text) {
-  std::int64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
 }
 
 bool count(BadSamples& bad, const store::Note& note) {
@@ -74,7 +66,8 @@ bool count(BadSamples& bad, const store::Note& note) {
   else if (text.starts_with(store::replaced_sample))
     ++bad.replaced;
   else if (text.starts_with(store::mended_damage))
-    bad.mended += number_in(text.substr(store::mended_damage.size()));
+    bad.mended +=
+        base::leading_number<std::int64_t>(text.substr(store::mended_damage.size())).value_or(0);
   else
     return false;
   bad.notes.push_back(note);

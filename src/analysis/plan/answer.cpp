@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -158,10 +157,6 @@ void add_lines(std::string& text, const std::string& heading,
 
 using nlohmann::json;
 
-json json_of(const Value& value) {
-  return {{"value", value.value}, {"low", value.low}, {"high", value.high}};
-}
-
 json json_of(const Limits& limits) {
   const bool any_batch = limits.global_batch == Limits().global_batch;
   return {{"deadline_seconds", limits.deadline},
@@ -184,8 +179,8 @@ json json_of(const Choice& choice, const Answer& answer) {
           {"global_batch_size", answer.known.counted ? choice.global_batch() : 0},
           {"power_cap_watts", choice.setup.cap},
           {"steps", choice.steps},
-          {"seconds", json_of(choice.seconds)},
-          {"joules", json_of(choice.joules)},
+          {"seconds", choice.seconds},
+          {"joules", choice.joules},
           {"sure", choice.sure}};
 }
 

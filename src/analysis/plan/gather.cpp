@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <cmath>
-#include <fstream>
 #include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "analysis/metrics/report_input.h"
 #include "analysis/plan/cells.h"
 #include "analysis/plan/column_title.h"
 #include "base/error.h"
@@ -175,13 +175,6 @@ Pilot pilot_in(const Cells& row) {
 
 namespace fs = std::filesystem;
 
-bool is_record(const fs::path& file) {
-  constexpr std::string_view magic("SQLite format 3\0", 16);
-  std::string begin(magic.size(), '\0');
-  std::ifstream(file, std::ios::binary).read(begin.data(), std::streamsize(begin.size()));
-  return begin == magic;
-}
-
 void add_record(const fs::path& file, Gathered& gathered) {
   const store::Reader record(file);
   auto answer = pilot_of(record);
@@ -239,7 +232,7 @@ void gather(const fs::path& path, Gathered& gathered, const tables::Notation& no
                       fmt::format("'{}' does not exist: --pilots takes records (.db), folders of "
                                   "records and tables of pilot runs",
                                   path.string()));
-  if (is_record(path)) return add_record(path, gathered);
+  if (metrics::is_record(path)) return add_record(path, gathered);
   const fs::path real = fs::canonical(path, failed);
   if (!failed && !gathered.seen.insert(real.string()).second) return;
   constexpr std::size_t most_bytes = 1 << 26;

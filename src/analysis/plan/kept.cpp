@@ -1,12 +1,12 @@
 #include "analysis/plan/kept.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <sstream>
 
 #include <fmt/format.h>
 
+#include "base/parse.h"
 #include "base/plain_file.h"
 #include "base/public_names.h"
 #include "base/text.h"
@@ -25,14 +25,19 @@ std::string_view next_word(std::string_view& text) {
   return word;
 }
 
-bool take_value(std::string_view name, std::string_view& text, Value& value) {
-  if (next_word(text) != name) return false;
-  for (double* number : {&value.value, &value.low, &value.high}) {
-    const std::string_view word = next_word(text);
-    const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), *number);
-    if (error != std::errc() || end != word.data() + word.size()) return false;
+/// Takes a word from the front for each of `numbers`; false if one is no number.
+template <class Number>
+bool take_numbers(std::string_view& text, std::initializer_list<Number*> numbers) {
+  for (Number* number : numbers) {
+    const auto read = base::parse_number<Number>(next_word(text));
+    if (!read) return false;
+    *number = *read;
   }
   return true;
+}
+
+bool take_value(std::string_view name, std::string_view& text, Value& value) {
+  return next_word(text) == name && take_numbers(text, {&value.value, &value.low, &value.high});
 }
 
 /// An edited file may have any numbers.
@@ -123,11 +128,7 @@ std::optional<PlannedWork> work_in(std::string_view text) {
   text.remove_prefix(std::min(text.find(" work "), text.size()));
   if (next_word(text) != "work") return {};
   PlannedWork work;
-  for (std::int64_t* number : {&work.steps, &work.ranks, &work.batch}) {
-    const std::string_view word = next_word(text);
-    const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), *number);
-    if (error != std::errc() || end != word.data() + word.size()) return {};
-  }
+  if (!take_numbers(text, {&work.steps, &work.ranks, &work.batch})) return {};
   return work;
 }
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cmath>
 #include <filesystem>
 #include <map>
@@ -12,6 +11,8 @@
 
 #include <fmt/format.h>
 
+#include "analysis/metrics/record_ranks.h"
+#include "base/parse.h"
 #include "base/shell.h"
 #include "metering/energy/account.h"
 #include "metering/measure/account.h"
@@ -161,17 +162,12 @@ std::string machine_of(const store::Reader& record) {
   if (nodes.empty() || nodes.front().cpus <= 0) return {};
   std::string text = fmt::format("{} processors, {} GiB", nodes.front().cpus,
                                  gibibytes_built_in(nodes.front().memory_bytes));
-  std::map<std::string, int> gpus;
-  for (const store::Source& source : record.rows<store::Source>()) {
-    if (source.device_kind != "gpu" || source.node != nodes.front().node) continue;
-    if (!energy::energetic(source)) continue;
-    // "GPU 0 NVIDIA H200 (GPU-...), ...": what stands between the number and the identity.
-    const std::size_t from = source.covers.find(' ', source.covers.find(' ') + 1);
-    const std::size_t to = source.covers.find(" (");
-    const bool named = from != std::string::npos && to != std::string::npos && from + 1 < to;
-    gpus[named ? source.covers.substr(from + 1, to - from - 1) : "GPU"] = 1;
-  }
-  for (const auto& [name, one] : gpus) text += ", " + name;
+  std::set<std::string> gpus;
+  for (const store::Source& source : record.rows<store::Source>())
+    if (source.device_kind == "gpu" && source.node == nodes.front().node &&
+        energy::energetic(source))
+      gpus.insert(metrics::gpu_model(source));
+  for (const std::string& name : gpus) text += ", " + name;
   return text;
 }
 
@@ -360,6 +356,63 @@ std::variant<Pilot, std::string> command_pilot(const store::Reader& record, Pilo
   return pilot;
 }
 
+// The command and the ranks of a measured program.
+
+/// As the setting `model`, it keeps programs apart from the runs of experiment files.
+constexpr std::string_view program_model = "a PyTorch program";
+
+bool is_count(std::string_view word) {
+  return !word.empty() && word.find_first_not_of("0123456789") == word.npos;
+}
+
+/// `--batch-size`, `data.batch_size`, `-b`; not `--batch-norm` or `--eval-batch-size`.
+bool is_batch_option(std::string option) {
+  std::erase_if(option, [](char sign) { return sign == '-' || sign == '_'; });
+  for (const char* other : {"val", "test"})
+    if (option.find(other) != option.npos) return false;
+  return option.ends_with("batchsize") || option.ends_with("batch") || option == "b" ||
+         option == "bs";
+}
+
+/// From the script or module on; all if there is none.
+std::vector<std::string> without_launcher(std::vector<std::string> words) {
+  for (std::size_t at = 0; at < words.size(); ++at) {
+    const bool module =
+        at > 0 && words[at - 1] == "-m" && !words[at].starts_with("torch.distributed.");
+    if (module || words[at].ends_with(".py")) return {words.begin() + long(at), words.end()};
+  }
+  return words;
+}
+
+/// A short run is often ended by `timeout`, Ctrl-C or `kill`.
+bool ended_on_purpose(int status) {
+  constexpr std::array on_purpose = {0, 124, 130, 143};
+  return std::ranges::find(on_purpose, status) != on_purpose.end();
+}
+
+std::optional<std::string> place_program(const std::vector<measure::TrainingRank>& ranks,
+                                         Pilot& pilot) {
+  if (auto why = measure::doubt_about(ranks)) return why;
+  if (measure::is_pipeline(ranks)) return "is of a pipeline, which small runs do not predict";
+  std::map<int, int> on_node;
+  for (const measure::TrainingRank& rank : ranks) ++on_node[rank.node];
+  pilot.nodes = int(on_node.size());
+  pilot.devices = int(ranks.size()) / pilot.nodes;
+  for (const auto& [node, count] : on_node)
+    if (count != pilot.devices) return "its nodes have different numbers of ranks";
+  return {};
+}
+
+/// The last batch of an epoch may be smaller.
+std::int64_t median_samples(std::span<const store::Step> steps) {
+  std::vector<std::int64_t> samples;
+  for (const store::Step& step : steps)
+    if (step.samples > 0) samples.push_back(step.samples);
+  const auto middle = samples.begin() + long(samples.size() / 2);
+  std::ranges::nth_element(samples, middle);
+  return *middle;
+}
+
 }  // namespace
 
 experiment::Recorded settings_in(const store::Reader& record) {
@@ -370,12 +423,7 @@ experiment::Recorded settings_in(const store::Reader& record) {
 
 std::optional<double> number_of(const experiment::Recorded& settings, const std::string& key) {
   const auto found = settings.find(key);
-  if (found == settings.end()) return {};
-  const std::string& text = found->second;
-  double number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const bool whole = error == std::errc() && end == text.data() + text.size();
-  return whole ? std::optional(number) : std::nullopt;
+  return found == settings.end() ? std::nullopt : base::parse_number<double>(found->second);
 }
 
 std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
@@ -409,75 +457,15 @@ std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
   return pilot;
 }
 
-namespace program_run {
-
-/// As the setting `model`, it keeps programs apart from the runs of experiment files.
-constexpr std::string_view model = "a PyTorch program";
-
-bool is_count(std::string_view word) {
-  return !word.empty() && word.find_first_not_of("0123456789") == word.npos;
-}
-
-/// `--batch-size`, `data.batch_size`, `-b`; not `--batch-norm` or `--eval-batch-size`.
-bool is_batch_option(std::string option) {
-  std::erase_if(option, [](char sign) { return sign == '-' || sign == '_'; });
-  for (const char* other : {"val", "test"})
-    if (option.find(other) != option.npos) return false;
-  return option.ends_with("batchsize") || option.ends_with("batch") || option == "b" ||
-         option == "bs";
-}
-
-/// From the script or module on; all if there is none.
-std::vector<std::string> without_launcher(std::vector<std::string> words) {
-  for (std::size_t at = 0; at < words.size(); ++at) {
-    const bool module =
-        at > 0 && words[at - 1] == "-m" && !words[at].starts_with("torch.distributed.");
-    if (module || words[at].ends_with(".py")) return {words.begin() + long(at), words.end()};
-  }
-  return words;
-}
-
-/// A short run is often ended by `timeout`, Ctrl-C or `kill`.
-bool ended_on_purpose(int status) {
-  constexpr std::array on_purpose = {0, 124, 130, 143};
-  return std::ranges::find(on_purpose, status) != on_purpose.end();
-}
-
-std::optional<std::string> place(const std::vector<measure::TrainingRank>& ranks, Pilot& pilot) {
-  if (auto why = measure::doubt_about(ranks)) return why;
-  if (measure::is_pipeline(ranks)) return "is of a pipeline, which small runs do not predict";
-  std::map<int, int> on_node;
-  for (const measure::TrainingRank& rank : ranks) ++on_node[rank.node];
-  pilot.nodes = int(on_node.size());
-  pilot.devices = int(ranks.size()) / pilot.nodes;
-  for (const auto& [node, count] : on_node)
-    if (count != pilot.devices) return "its nodes have different numbers of ranks";
-  return {};
-}
-
-/// The last batch of an epoch may be smaller.
-std::int64_t median_samples(std::span<const store::Step> steps) {
-  std::vector<std::int64_t> samples;
-  for (const store::Step& step : steps)
-    if (step.samples > 0) samples.push_back(step.samples);
-  const auto middle = samples.begin() + long(samples.size() / 2);
-  std::ranges::nth_element(samples, middle);
-  return *middle;
-}
-
-}  // namespace program_run
-
 bool of_program(const Pilot& pilot) {
   const auto model = pilot.settings.find("model");
-  return model != pilot.settings.end() && model->second == program_run::model;
+  return model != pilot.settings.end() && model->second == program_model;
 }
 
 std::string program_name(const store::Run& run, std::int64_t batch) {
-  using program_run::is_batch_option;
-  using program_run::is_count;
   std::vector<std::string> words = base::shell_words(run.command);
   if (words.empty() || run.name != std::filesystem::path(words.front()).filename()) return run.name;
-  words = program_run::without_launcher(std::move(words));
+  words = without_launcher(std::move(words));
   for (std::size_t at = 1; batch > 0 && at < words.size(); ++at) {
     std::string& word = words[at];
     const std::string& before = words[at - 1];
@@ -497,20 +485,20 @@ std::string program_name(const store::Run& run, std::int64_t batch) {
 std::optional<std::string> describe_program(const measure::Account& account,
                                             std::span<store::Step> steps, Pilot& pilot) {
   if (!account.training) return "has no steps";
-  if (account.status && !program_run::ended_on_purpose(*account.status))
+  if (account.status && !ended_on_purpose(*account.status))
     return fmt::format("its command failed with status {}", *account.status);
   for (const store::Note& note : account.notes)
     if (note.text.find(measure::cap_lost) != note.text.npos) return note.text;
   const auto& ranks = account.training->ranks;
-  if (auto why = program_run::place(ranks, pilot)) return why;
+  if (auto why = place_program(ranks, pilot)) return why;
   // Ranks that share their samples have no local batch.
   const auto given = measure::number_in<std::size_t>(account.settings, "samples_per_step");
   pilot.counted = account.training->samples() > 0 && given.value_or(0) % ranks.size() == 0;
   if (!pilot.counted)
     for (store::Step& step : steps) step.samples = 1;
-  pilot.batch = program_run::median_samples(steps);
+  pilot.batch = median_samples(steps);
   pilot.method = program_name(account.run, pilot.counted ? pilot.batch : 0);
-  pilot.settings["model"] = program_run::model;
+  pilot.settings["model"] = program_model;
   return {};
 }
 

@@ -142,6 +142,8 @@ std::vector<Rehearsed> rehearsed(const metrics::ReportInput::Records& trainings,
   return found;
 }
 
+// Predictions beside what was measured.
+
 report::Predicted beside(const Value& predicted, double measured, double unit) {
   return {.value = predicted.value / unit,
           .low = predicted.low / unit,

@@ -204,9 +204,7 @@ std::string validation_text(const Validation& validation, terminal::Look look) {
 
 std::string validation_json(const Validation& validation) {
   using nlohmann::json;
-  const auto json_of = [](const Value& value) {
-    return json{{"value", value.value}, {"low", value.low}, {"high", value.high}};
-  };
+
   const Held all = held(validation);
   json text = {{"format", "parajoule validate"},
                {"version", 1},
@@ -218,9 +216,9 @@ std::string validation_json(const Validation& validation) {
   for (const Validated& run : validation.runs)
     text["runs"].push_back({{"name", run.name},
                             {"id", run.id},
-                            {"predicted_seconds", json_of(run.predicted.seconds)},
+                            {"predicted_seconds", run.predicted.seconds},
                             {"seconds", run.time.count()},
-                            {"predicted_joules", json_of(run.predicted.joules)},
+                            {"predicted_joules", run.predicted.joules},
                             {"joules", run.energy ? json(run.energy->value) : json(nullptr)},
                             {"label", energy::name_of(run.predicted.label)}});
   return base::json_text(text, 2) + "\n";

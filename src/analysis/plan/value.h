@@ -26,6 +26,11 @@ struct Value {
   }
 };
 
+/// For nlohmann::json.
+void to_json(auto& json, const Value& value) {
+  json = {{"value", value.value}, {"low", value.low}, {"high", value.high}};
+}
+
 // Predictions as a person reads them.
 
 using terminal::three_digits;

@@ -2,19 +2,18 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cmath>
 #include <map>
 #include <tuple>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "analysis/report/derived.h"
 #include "analysis/report/difference.h"
 #include "analysis/report/words.h"
 #include "base/error.h"
 #include "base/nearest.h"
+#include "base/parse.h"
 
 namespace parajoule::report {
 namespace {
@@ -179,12 +178,10 @@ Limit limit_of(std::string_view text) {
     refuse(text, fmt::format("no quantity '{}'{}", name, base::hint(name, compared_quantities())));
   std::string_view number = text.substr(at + 1);
   if (number.starts_with('+')) number.remove_prefix(1);
-  double percent = 0;
-  const auto [end, failed] = std::from_chars(number.data(), number.data() + number.size(), percent);
-  if (failed != std::errc() || std::string_view(end, number.data() + number.size()) != "%" ||
-      !(percent > -100) || !std::isfinite(percent))
+  const auto percent = base::take_number<double>(number);
+  if (!percent || number != "%" || !(*percent > -100) || !std::isfinite(*percent))
     refuse(text, "the limit must be a percentage above -100 %");
-  return {std::string(name), text[at] == '>', percent};
+  return {std::string(name), text[at] == '>', *percent};
 }
 
 Comparison compared(const std::vector<Point>& first, const std::vector<Point>& second,

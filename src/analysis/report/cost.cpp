@@ -100,25 +100,23 @@ void add_cost(const Request& request, Page& page) {
   const auto once = distinct(request.points);
   Table table{.id = "cost",
               .title = "Energy per sample, pass and epoch",
-              .columns = {{"series", "series"}}};
-  for (const Column& column : configuration_columns()) table.columns.push_back(column);
-  for (const Column& column : std::vector<Column>{
-           {"Wh per 1000 samples", "wh_per_1000_samples", true},
-           {"J per pass", "joules_per_pass", true},
-           {"Wh per epoch", "wh_per_epoch", true},
-           {fmt::format("energy-delay product, {} h", energy.name), "kwh_hours", true},
-           {"among runs with the same work", "standing"}})
-    table.columns.push_back(column);
+              .columns = configuration_columns(
+                  {{"Wh per 1000 samples", "wh_per_1000_samples", true},
+                   {"J per pass", "joules_per_pass", true},
+                   {"Wh per epoch", "wh_per_epoch", true},
+                   {fmt::format("energy-delay product, {} h", energy.name), "kwh_hours", true},
+                   {"among runs with the same work", "standing"}})};
+  table.columns.insert(table.columns.begin(), {"series", "series"});
   for (const Point& point : once) {
-    std::vector<Cell> cells = {{point.series}};
-    for (Cell& cell : configuration_cells(point)) cells.push_back(std::move(cell));
-    cells.push_back(cell_of(wh_per_1000_samples(point)));
-    cells.push_back(cell_of(point.passes ? derived(point, 3.6e6 / *point.passes, {1, 0})
-                                         : std::optional<Derived>()));
-    cells.push_back(cell_of(point.epochs ? derived(point, 1000 / *point.epochs, {1, 0})
-                                         : std::optional<Derived>()));
-    cells.push_back(cell_of(in(energy, energy_delay(point))));
-    cells.push_back({standing(point, once)});
+    const auto energy_per = [&](const std::optional<double>& count, double factor) {
+      return cell_of(count ? derived(point, factor / *count, {1, 0}) : std::nullopt);
+    };
+    auto cells = configuration_cells(point, {cell_of(wh_per_1000_samples(point)),
+                                             energy_per(point.passes, 3.6e6),
+                                             energy_per(point.epochs, 1000),
+                                             cell_of(in(energy, energy_delay(point))),
+                                             {standing(point, once)}});
+    cells.insert(cells.begin(), {point.series});
     table.rows.push_back(std::move(cells));
   }
   table.notes = {

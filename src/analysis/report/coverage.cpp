@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "analysis/report/decimal.h"
 #include "analysis/report/sections.h"
@@ -33,31 +34,28 @@ std::vector<Cell> row_of(const Point& point, const Assumptions& assumed, const U
   const double metered = point.energy_kwh->mean;
   const auto [low, high] = totals_of(point, assumed);
   const double open = metered * 0.005;  // an assumption has no more than three digits
-  auto cells = configuration_cells(point);
   std::optional<Derived> bias;
   if (point.bias) bias = Derived{metered * *point.bias, open / 5};
-  cells.insert(cells.end(), {cell_of(in(energy, energy_kwh(point))),
-                             cell_of(in(energy, bias)),
-                             cell_of(in(energy, Derived{low, open})),
-                             cell_of(in(energy, Derived{high, open})),
-                             {fmt::format("{:.2f} to {:.2f}", low / metered, high / metered)}});
-  return cells;
+  return configuration_cells(point,
+                             {cell_of(in(energy, energy_kwh(point))),
+                              cell_of(in(energy, bias)),
+                              cell_of(in(energy, Derived{low, open})),
+                              cell_of(in(energy, Derived{high, open})),
+                              {fmt::format("{:.2f} to {:.2f}", low / metered, high / metered)}});
 }
 
 /// The rest of each configuration: what its own meter has, or what the runs with one let expect.
 Table whole_nodes(const std::vector<Point>& once, const Unmetered& unmetered, const Unit& energy) {
   Table table{
-      .id = "whole-nodes", .title = "Energy of whole nodes", .columns = configuration_columns()};
-  for (const Column& column :
-       std::vector<Column>{{"metered parts, " + energy.name, "metered_kwh", true},
-                           {"not metered, " + energy.name, "rest_kwh", true},
-                           {"whole nodes, " + energy.name, "whole_kwh"},
-                           {"from", "from"}})
-    table.columns.push_back(column);
+      .id = "whole-nodes",
+      .title = "Energy of whole nodes",
+      .columns = configuration_columns({{"metered parts, " + energy.name, "metered_kwh", true},
+                                        {"not metered, " + energy.name, "rest_kwh", true},
+                                        {"whole nodes, " + energy.name, "whole_kwh"},
+                                        {"from", "from"}})};
   for (const Point& point : once) {
     if (!point.energy_kwh || !point.wall_hours() || !point.nodes()) continue;
-    auto cells = configuration_cells(point);
-    cells.push_back(cell_of(in(energy, energy_kwh(point))));
+    auto cells = configuration_cells(point, {cell_of(in(energy, energy_kwh(point)))});
     const double parts = point.energy_kwh->mean, open = parts * 0.0005;
     if (point.whole_kwh) {
       cells.insert(cells.end(), {cell_of(in(energy, Derived{point.whole_kwh->mean - parts, open})),
@@ -115,13 +113,11 @@ void add_whole_nodes(const Request& request, Section& section, Page& page) {
 void add_partial(const Request& request, Page& page) {
   for (const Point& point : distinct(request.points)) {
     if (point.partial.empty() || !point.energy_kwh) continue;
-    std::string devices;
-    for (const std::string& device : point.partial)
-      devices += (devices.empty() ? "" : "; ") + device;
+
     page.not_supported.push_back(
         fmt::format("{} took more energy than it says here: some devices were metered for a part "
                     "of the time only ({}).",
-                    point.series, devices));
+                    point.series, fmt::join(point.partial, "; ")));
   }
 }
 
@@ -161,17 +157,15 @@ void add_coverage(const Request& request, Page& page) {
   Section section{.id = "coverage", .title = "What is not in these numbers?"};
   const Assumptions& assumed = request.assumed;
   const Unit& energy = request.units.energy;
-  Table table{.id = "coverage",
-              .title = "Metered energy, and an estimate of the total",
-              .columns = configuration_columns(),
-              .aside = true};
-  for (const Column& column :
-       std::vector<Column>{{"metered, " + energy.name, "metered_kwh", true},
-                           {"sensor bias, ± " + energy.name, "bias_kwh"},
-                           {"total, low estimate, " + energy.name, "low_kwh"},
-                           {"total, high estimate, " + energy.name, "high_kwh"},
-                           {"factor", "factor"}})
-    table.columns.push_back(column);
+  Table table{
+      .id = "coverage",
+      .title = "Metered energy, and an estimate of the total",
+      .columns = configuration_columns({{"metered, " + energy.name, "metered_kwh", true},
+                                        {"sensor bias, ± " + energy.name, "bias_kwh"},
+                                        {"total, low estimate, " + energy.name, "low_kwh"},
+                                        {"total, high estimate, " + energy.name, "high_kwh"},
+                                        {"factor", "factor"}}),
+      .aside = true};
   double least = INFINITY, most = 0;
   for (const Point& point : distinct(request.points)) {
     if (!point.energy_kwh || !point.wall_hours() || !point.nodes()) continue;

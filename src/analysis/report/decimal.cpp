@@ -1,10 +1,11 @@
 #include "analysis/report/decimal.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 
 #include <fmt/format.h>
+
+#include "base/parse.h"
 
 namespace parajoule::report {
 namespace {
@@ -35,19 +36,18 @@ std::string to_place(double value, int place) {
 }  // namespace
 
 std::optional<Decimal> decimal_of(std::string_view text) {
-  double value = 0;
-  const auto [end, failed] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (failed != std::errc() || end != text.data() + text.size() || !std::isfinite(value)) return {};
+  const auto value = base::parse_number<double>(text);
+  if (!value || !std::isfinite(*value)) return {};
   const std::size_t exponent_at = std::min(text.find_first_of("eE"), text.size());
   int exponent = 0;
   if (exponent_at < text.size()) {
     std::string_view tail = text.substr(exponent_at + 1);
     if (tail.starts_with('+')) tail.remove_prefix(1);
-    std::from_chars(tail.data(), tail.data() + tail.size(), exponent);
+    exponent = base::leading_number<int>(tail).value_or(0);
   }
   const std::size_t point = text.substr(0, exponent_at).find('.');
   const int behind = point == std::string_view::npos ? 0 : int(exponent_at - point - 1);
-  return Decimal{value, 0.5 * std::pow(10.0, exponent - behind)};
+  return Decimal{*value, 0.5 * std::pow(10.0, exponent - behind)};
 }
 
 std::string supported(double value, double half_width) {

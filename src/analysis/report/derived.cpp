@@ -102,6 +102,12 @@ std::optional<Derived> joules_per_token(const Point& point) {
   return point.tokens ? derived(point, 3.6e6 / *point.tokens, {1, 0}) : std::nullopt;
 }
 
+std::optional<Derived> final_error(const Point& point) {
+  if (!point.error) return {};
+  const Sample sample{point.error->mean, point.error->deviation, point.repeats};
+  return Derived{sample.mean, point.error->half_unit, half_width(sample), sample.deviation};
+}
+
 std::optional<Derived> perplexity(const Point& point) {
   if (!point.tokens || !point.error || point.error_name != "loss") return {};
   Sample sample{std::exp(point.error->mean), point.error->deviation, point.repeats};

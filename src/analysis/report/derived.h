@@ -3,6 +3,7 @@
 // What follows from energy and device hours by multiplying and dividing: each with what the
 // rounding of the input leaves open, and the interval that the repeats give.
 
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -26,6 +27,8 @@ struct Powers {
 };
 std::optional<Derived> derived(const Point& point, double factor, Powers powers);
 
+using PointNumber = std::function<std::optional<Derived>(const Point&)>;
+
 std::optional<Derived> energy_kwh(const Point& point);
 std::optional<Derived> device_hours(const Point& point);
 std::optional<Derived> wall_minutes(const Point& point);
@@ -36,6 +39,7 @@ std::optional<Derived> samples_per_second_and_device(const Point& point);
 std::optional<Derived> passes_per_device_hour(const Point& point);
 std::optional<Derived> wh_per_1000_samples(const Point& point);
 std::optional<Derived> joules_per_token(const Point& point);
+std::optional<Derived> final_error(const Point& point);
 /// The exponential of a language model's mean validation loss.
 std::optional<Derived> perplexity(const Point& point);
 std::optional<Derived> energy_per_node(const Point& point);

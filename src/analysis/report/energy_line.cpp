@@ -43,10 +43,6 @@ Lines lines_of(const std::vector<Point>& points) {
   return lines;
 }
 
-Cell coefficient_cell(const Unit& unit, const Coefficient& coefficient) {
-  return cell_of(in(unit, Derived{coefficient.estimate, 0, coefficient.half_width}));
-}
-
 /// Slope, constant, residuals and R² of a line.
 std::vector<Cell> fit_cells(const Lines& lines, bool weighted, const Units& units) {
   const auto found = weighted ? fit(line_design(lines.hours), lines.energies, lines.weights)
@@ -171,11 +167,11 @@ Table spread_of(const std::vector<Series>& all, const std::vector<Point>& once, 
 Table derived_of(const Series& series, std::size_t number, const Request& request) {
   const Unit &energy = request.units.energy, &power = request.units.power;
   const bool population = request.population;
-  Table table{.id = fmt::format("figures-{}", number + 1),
-              .title = fmt::format("{}: energy and samples per device hour", series.name),
-              .columns = configuration_columns()};
-  for (const Column& column : std::vector<Column>{
-           {"energy, " + energy.name, "energy_kwh", true},
+  Table table{
+      .id = fmt::format("figures-{}", number + 1),
+      .title = fmt::format("{}: energy and samples per device hour", series.name),
+      .columns = configuration_columns(
+          {{"energy, " + energy.name, "energy_kwh", true},
            {"device hours", "device_hours", true},
            {"wall time, min", "wall_minutes", true},
            {per_device_hour(request.units), "kwh_per_device_hour", true},
@@ -186,8 +182,7 @@ Table derived_of(const Series& series, std::size_t number, const Request& reques
            {"Wh per 1000 samples", "wh_per_1000_samples", true},
            {population ? "population standard deviation of energy, %"
                        : "standard deviation of energy, %",
-            population ? "energy_population_deviation_percent" : "energy_deviation_percent"}})
-    table.columns.push_back(column);
+            population ? "energy_population_deviation_percent" : "energy_deviation_percent"}})};
   for (const Point& point : series.points) {
     auto cells = configuration_cells(point);
     const auto mean = energy_per_device_hour(point);
@@ -223,15 +218,8 @@ Figure figure_of(const std::vector<Series>& all, const Lines& pooled,
                 .x = "device hours",
                 .y = unit.name,
                 .log_x = true,
-                .log_y = true};
-  for (const Series& series : all) {
-    Curve curve{.name = series.name, .marks = {}};
-    for (const Point& point : series.points)
-      if (const auto energy = in(unit, energy_kwh(point)); energy && point.device_hours)
-        curve.marks.push_back(
-            {point.device_hours->mean, energy->value, energy->half_width.value_or(0)});
-    figure.curves.push_back(std::move(curve));
-  }
+                .log_y = true,
+                .curves = series_curves(all, device_hours, energy_kwh, unit)};
   if (found) {
     const auto [least, most] = std::ranges::minmax(pooled.hours);
     Curve line{.name = "one line for all", .marks = {}, .line = true};
@@ -248,21 +236,13 @@ Figure figure_of(const std::vector<Series>& all, const Lines& pooled,
 }
 
 Figure power_figure(const std::vector<Series>& all, const Unit& unit) {
-  Figure figure{.id = "power",
-                .title = "Energy per device hour",
-                .x = "device hours",
-                .y = unit.name + "h per device hour",
-                .log_x = true};
-  for (const Series& series : all) {
-    Curve curve{.name = series.name, .marks = {}};
-    for (const Point& point : series.points)
-      if (const auto power = in(unit, energy_per_device_hour(point)))
-        curve.marks.push_back(
-            {point.device_hours->mean, power->value, power->half_width.value_or(0)});
-    figure.curves.push_back(std::move(curve));
-  }
-  figure.note = "Means; bars are 95 % intervals over the repeats, where there are any.";
-  return figure;
+  return {.id = "power",
+          .title = "Energy per device hour",
+          .x = "device hours",
+          .y = unit.name + "h per device hour",
+          .log_x = true,
+          .curves = series_curves(all, device_hours, energy_per_device_hour, unit),
+          .note = "Means; bars are 95 % intervals over the repeats, where there are any."};
 }
 
 /// Whether a line describes the means within what their repeats scatter: only then a person sees

@@ -10,7 +10,6 @@
 
 #include <fmt/format.h>
 
-#include "analysis/report/decimal.h"
 #include "analysis/report/difference.h"
 #include "analysis/report/sections.h"
 #include "analysis/report/words.h"

@@ -3,33 +3,28 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "analysis/report/sections.h"
 
 namespace parajoule::report {
 namespace {
 
-std::string joined(const std::vector<std::string>& words) {
-  std::string text;
-  for (const std::string& word : words) text += (text.empty() ? "" : ", ") + word;
-  return text;
-}
-
 Table behind(const Request& request) {
   Table table{
-      .id = "behind", .title = "The records behind each row", .columns = {{"series", "series"}}};
-  for (const Column& column : configuration_columns()) table.columns.push_back(column);
-  for (const Column& column : std::vector<Column>{
-           {"hardware", "hardware"}, {"label", "label"}, {"seeds", "seeds"}, {"from", "records"}})
-    table.columns.push_back(column);
+      .id = "behind",
+      .title = "The records behind each row",
+      .columns = configuration_columns(
+          {{"hardware", "hardware"}, {"label", "label"}, {"seeds", "seeds"}, {"from", "records"}})};
+  table.columns.insert(table.columns.begin(), {"series", "series"});
   for (const Point& point : request.points) {
-    std::vector<Cell> cells = {{.text = point.series, .anchor = anchor_of(point)}};
-    for (Cell& cell : configuration_cells(point)) cells.push_back(std::move(cell));
+    auto cells = configuration_cells(
+        point, {word_cell(point.hardware),
+                {point.label},
+                {point.seeds.empty() ? "-" : fmt::to_string(fmt::join(point.seeds, ", "))},
+                {fmt::to_string(fmt::join(point.behind, ", "))}});
     for (Cell& cell : cells) cell.link.clear();
-    cells.push_back({point.hardware.empty() ? "-" : point.hardware});
-    cells.push_back({point.label});
-    cells.push_back({point.seeds.empty() ? "-" : joined(point.seeds)});
-    cells.push_back({joined(point.behind)});
+    cells.insert(cells.begin(), {.text = point.series, .anchor = anchor_of(point)});
     table.rows.push_back(std::move(cells));
   }
   // A column that is the same in all rows is not shown, nor are its daggers.

@@ -123,7 +123,7 @@ Found add_model(const std::vector<Point>& points, const Model& model, const Unit
     std::vector<Cell> cells = {{i == 0 ? "constant" : model.terms[i - 1].name}, {"-"}, {"-"}};
     if (found) {
       const Coefficient& c = found->coefficients[i];
-      cells[1] = cell_of(in(unit, Derived{c.estimate, 0, c.half_width}));
+      cells[1] = coefficient_cell(unit, c);
       std::string p = p_cell(c.p);
       std::erase(p, ' ');  // scripts that read this table's CSV know it as "<0.0001"
       cells[2] = {p};
@@ -152,21 +152,12 @@ struct Rate {
 };
 
 Figure figure_of(const std::vector<Series>& all, const Rate& rate, const Unit& unit) {
-  Figure figure{.id = rate.id,
-                .title = fmt::format("Mean power against {}", rate.name),
-                .x = rate.name,
-                .y = unit.name,
-                .log_x = rate.log};
-  for (const Series& series : all) {
-    Curve curve{.name = series.name, .marks = {}};
-    for (const Point& point : series.points) {
-      const auto at = rate.of(point), power = in(unit, energy_per_device_hour(point));
-      if (at && power)
-        curve.marks.push_back({at->value, power->value, power->half_width.value_or(0)});
-    }
-    figure.curves.push_back(std::move(curve));
-  }
-  return figure;
+  return {.id = rate.id,
+          .title = fmt::format("Mean power against {}", rate.name),
+          .x = rate.name,
+          .y = unit.name,
+          .log_x = rate.log,
+          .curves = series_curves(all, rate.of, energy_per_device_hour, unit)};
 }
 
 /// What each kind of device draws, and how that goes with both rates.
@@ -204,9 +195,7 @@ void add_kinds(const std::vector<Point>& points, const Model& rates, Section& se
     const auto found = fit(design_of(with, rates.terms), watts);
     std::vector<Cell> cells = {{kind}, {std::to_string(with.size())}};
     for (std::size_t i = 0; i < rates.terms.size(); ++i)
-      cells.push_back(found ? cell_of(std::optional(Derived{found->coefficients[i + 1].estimate, 0,
-                                                            found->coefficients[i + 1].half_width}))
-                            : Cell{"-"});
+      cells.push_back(found ? coefficient_cell({"W"}, found->coefficients[i + 1]) : Cell{"-"});
     table.rows.push_back(std::move(cells));
   }
   if (!rates.terms.empty()) section.parts.emplace_back(std::move(table));

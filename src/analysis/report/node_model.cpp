@@ -18,13 +18,17 @@ struct Shares {
   std::vector<double> powers;
 };
 
+std::optional<Derived> nodes_per_device(const Point& point) {
+  const auto nodes = point.nodes();
+  return nodes ? std::optional(Derived{*nodes / point.devices, 0}) : std::nullopt;
+}
+
 Shares shares_of(const std::vector<Point>& points) {
   Shares shares;
   for (const Point& point : points) {
-    const auto power = energy_per_device_hour(point);
-    const auto nodes = point.nodes();
-    if (!power || !nodes || point.devices < 1) continue;
-    shares.nodes_per_device.push_back(*nodes / point.devices);
+    const auto power = energy_per_device_hour(point), share = nodes_per_device(point);
+    if (!power || !share) continue;
+    shares.nodes_per_device.push_back(share->value);
     shares.powers.push_back(power->value);
   }
   return shares;
@@ -37,8 +41,7 @@ std::optional<Fit> add_row(Table& table, const std::string& name, const Shares& 
   std::vector<Cell> cells = {
       {name}, {std::to_string(shares.powers.size())}, {std::to_string(different.size())}};
   if (found)
-    for (const Coefficient& c : found->coefficients)
-      cells.push_back(cell_of(in(unit, Derived{c.estimate, 0, c.half_width})));
+    for (const Coefficient& c : found->coefficients) cells.push_back(coefficient_cell(unit, c));
   else
     cells.insert(cells.end(), {{"-"}, {"-"}});
   cells.push_back(found ? cell_of(in(unit, found->residual_deviation)) : Cell{"-"});
@@ -52,17 +55,8 @@ Figure figure_of(const std::vector<Series>& all, const std::optional<Fit>& found
   Figure figure{.id = "node-model",
                 .title = "Mean power against nodes per device",
                 .x = "nodes per device",
-                .y = unit.name};
-  for (const Series& series : all) {
-    Curve curve{.name = series.name, .marks = {}};
-    for (const Point& point : series.points) {
-      const auto power = in(unit, energy_per_device_hour(point));
-      if (const auto nodes = point.nodes(); nodes && power && point.devices > 0)
-        curve.marks.push_back(
-            {*nodes / point.devices, power->value, power->half_width.value_or(0)});
-    }
-    figure.curves.push_back(std::move(curve));
-  }
+                .y = unit.name,
+                .curves = series_curves(all, nodes_per_device, energy_per_device_hour, unit)};
   if (found) {
     Curve line{.name = "device + host × nodes per device", .marks = {}, .line = true};
     for (const double x : {0.0, 1.0})

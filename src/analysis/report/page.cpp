@@ -44,6 +44,8 @@ Cell cell_of(const std::optional<double>& count) {
   return {count ? fmt::format("{:.0f}", *count) : "-"};
 }
 
+Cell word_cell(const std::string& text) { return {text.empty() ? "-" : text}; }
+
 Cell repeats_cell(const Point& point) {
   return {fmt::format("{}{}", point.repeats, point.preliminary() ? " †" : ""), "",
           anchor_of(point)};

@@ -125,6 +125,7 @@ Cell cell_of(const std::optional<Derived>& number);
 Cell fine_cell_of(const std::optional<Derived>& number);
 Cell cell_of(double value, double half_unit = 0);
 Cell cell_of(const std::optional<double>& count);
+Cell word_cell(const std::string& text);
 
 /// The number of repeats, with a dagger if it is one.
 Cell repeats_cell(const Point& point);

@@ -62,7 +62,7 @@ std::vector<Cell> row_of(const Profiled& run, const std::vector<double>& watts,
   const double mean = sample_of(watts)->mean, open = mean / 2000;
   const double middle = quantile(ordered, 0.5);
   return {{run.run},
-          {run.hardware.empty() ? "-" : run.hardware},
+          word_cell(run.hardware),
           {reading_text(run)},
           {deviation_text(known_of(watts_over(run, std::max(run.spacing, run.window))))},
           {deviation_text(watts)},

@@ -1,6 +1,5 @@
 // Did the runs take what was predicted for them? Planned runs, and steps that were rehearsed.
 
-#include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>

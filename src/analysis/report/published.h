@@ -1,6 +1,6 @@
 #pragma once
 
-// Results of others, which a page shows beside its own runs and keeps out of all fits.
+// Results and claims of others, which a page shows beside its own runs and keeps out of all fits.
 
 #include <string>
 #include <vector>

@@ -76,7 +76,8 @@ struct SlowRank {
 /// that of the rank's stage.
 std::vector<SlowRank> slow_ranks(std::span<const RunRanks* const> repeats, int configurations);
 
-/// In changes of the weights by other ranks, between a gradient's snapshot and its update.
+/// Staleness is counted in changes of the weights by other ranks, between a gradient's snapshot and
+/// its update.
 struct RankStaleness {
   int rank = 0;
   std::optional<double> mean = {};  ///< none if all its gradients were dropped

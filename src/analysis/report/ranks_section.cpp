@@ -35,8 +35,6 @@ RanksByName ranks_by_name(const Request& request) {
   return all;
 }
 
-Cell word_cell(const std::string& text) { return {text.empty() ? "-" : text}; }
-
 std::vector<Cell> rank_row(const std::string& name, const RepeatedRanks& repeats,
                            const std::vector<const RankWork*>& runs) {
   const RankWork& first = *runs.front();

@@ -2,7 +2,6 @@
 // are compared, a row a method.
 
 #include <algorithm>
-#include <functional>
 #include <set>
 
 #include <fmt/format.h>
@@ -17,14 +16,8 @@ constexpr std::size_t before_configuration = 2;  // energy and time: what a phon
 
 struct Shown {
   Column column;
-  std::function<std::optional<Derived>(const Point&)> of;
+  PointNumber of;
 };
-
-std::optional<Derived> final_error(const Point& point) {
-  if (!point.error) return {};
-  const Sample sample{point.error->mean, point.error->deviation, point.repeats};
-  return Derived{sample.mean, point.error->half_unit, half_width(sample), sample.deviation};
-}
 
 /// Beside measured ones, with which it is never compared.
 std::optional<Derived> modelled_energy(const Point& point) {
@@ -39,16 +32,9 @@ std::optional<Derived> energy_of_gpus(const Point& point) {
   return Derived{gpus->second, gpus->second * 0.0005};
 }
 
-std::string name_of_error(const std::vector<Point>& points) {
-  for (const Point& point : points)
-    if (point.error && !point.error_name.empty()) return point.error_name;
-  return "error";
-}
-
 /// Of points of series in which the number of devices varies: samples a second and device, against
 /// the fewest devices.
-std::function<std::optional<Derived>(const Point&)> efficiency_in(
-    const std::vector<Point>& points) {
+PointNumber efficiency_in(const std::vector<Point>& points) {
   std::map<std::string, Point> first;  // of the series in which it varies
   for (const Series& series : series_of(points))
     if (series.points.front().devices != series.points.back().devices)
@@ -259,8 +245,7 @@ void add_runs(const Request& request, Page& page) {
           }
         cells.push_back(cell_of(numbers[k].of(point)));
       }
-      const std::string covered = coverage_of(point);
-      cells.push_back({covered.empty() ? "-" : covered});
+      cells.push_back(word_cell(coverage_of(point)));
       table.rows.push_back(std::move(cells));
     }
   const bool repeated =

@@ -14,10 +14,10 @@ namespace parajoule::report {
 namespace {
 
 template <class Number>
-bool constant(const std::vector<Point>& points, Number number, double tolerance) {
+bool constant(const std::vector<Point>& points, Number number, double tolerance = 0) {
   std::vector<double> values;
   for (const Point& point : points) {
-    const std::optional<double> value = number(point);
+    const std::optional<double> value = std::invoke(number, point);
     if (!value) return false;
     values.push_back(*value);
   }
@@ -26,27 +26,18 @@ bool constant(const std::vector<Point>& points, Number number, double tolerance)
   return *most - *least <= tolerance * *most;
 }
 
-/// "top-1 error, %", as the first run that has one calls it.
-std::string name_of_error(const Series& series) {
-  for (const Point& point : series.points)
-    if (point.error && !point.error_name.empty()) return point.error_name;
-  return "error";
-}
-
 Table table_of(const Series& series, std::size_t number, const Unit& energy) {
   Table table{.id = fmt::format("scaling-{}", number + 1),
               .title = fmt::format("{}: {}", series.name, regime_of(series.points)),
-              .columns = configuration_columns()};
-  for (const Column& column :
-       std::vector<Column>{{"wall time, min", "wall_minutes", true},
-                           {"device hours", "device_hours", true},
-                           {"speed-up", "speed_up", true},
-                           {"efficiency", "efficiency", true},
-                           {"energy, " + energy.name, "energy_kwh", true},
-                           {"energy per node, " + energy.name, "energy_per_node_kwh", true}})
-    table.columns.push_back(column);
+              .columns = configuration_columns(
+                  {{"wall time, min", "wall_minutes", true},
+                   {"device hours", "device_hours", true},
+                   {"speed-up", "speed_up", true},
+                   {"efficiency", "efficiency", true},
+                   {"energy, " + energy.name, "energy_kwh", true},
+                   {"energy per node, " + energy.name, "energy_per_node_kwh", true}})};
   const bool quality = std::ranges::any_of(series.points, [](auto& p) { return bool(p.error); });
-  if (quality) table.columns.push_back({name_of_error(series), "error", true});
+  if (quality) table.columns.push_back({name_of_error(series.points), "error", true});
   for (const Point& point : series.points) {
     auto cells = configuration_cells(point);
     const Point& first = series.points.front();
@@ -56,13 +47,7 @@ Table table_of(const Series& series, std::size_t number, const Unit& energy) {
           speed_up(first, point, 1), in(energy, energy_kwh(point)),
           in(energy, energy_per_node(point))})
       cells.push_back(cell_of(number_of));
-    if (quality && point.error) {
-      Derived error{.value = point.error->mean, .half_unit = point.error->half_unit};
-      error.half_width = half_width({point.error->mean, point.error->deviation, point.repeats});
-      cells.push_back(cell_of(std::optional(error)));
-    } else if (quality) {
-      cells.push_back({"-"});
-    }
+    if (quality) cells.push_back(cell_of(final_error(point)));
     table.rows.push_back(std::move(cells));
   }
   table.notes = {
@@ -83,20 +68,15 @@ bool any_scales(const std::vector<Series>& all, Number Point::*number) {
 }
 
 Figure figure_of(const std::vector<Series>& all, std::string id, std::string title,
-                 const std::function<std::optional<Derived>(const Point&)>& number, std::string y) {
+                 const PointNumber& number, const Unit& unit) {
+  const auto devices = [](const Point& point) { return Derived{double(point.devices), 0}; };
   Figure figure{.id = std::move(id),
                 .title = std::move(title),
                 .x = "devices",
-                .y = std::move(y),
+                .y = unit.name,
                 .log_x = true,
-                .log_y = true};
-  for (const Series& series : all) {
-    Curve curve{.name = series.name, .marks = {}};
-    for (const Point& point : series.points)
-      if (const auto value = number(point))
-        curve.marks.push_back({double(point.devices), value->value, value->half_width.value_or(0)});
-    figure.curves.push_back(std::move(curve));
-  }
+                .log_y = true,
+                .curves = series_curves(all, devices, number, unit)};
   figure.note = "Means; bars are 95 % intervals over the repeats, where there are any.";
   figure.aside = !any_scales(all, &Point::devices);
   return figure;
@@ -140,44 +120,66 @@ void add_quality(const std::vector<Series>& all, Section& section) {
 
 }  // namespace
 
-std::vector<Column> configuration_columns() {
-  return {{"devices", "devices", false, true},
-          {"local batch", "local_batch_size", false, true},
-          {"global batch", "global_batch_size", false, true},
-          {"data set", "dataset_samples", false, true},
-          {"repeats", "repeats", false, true}};
+std::vector<Column> configuration_columns(const std::vector<Column>& more) {
+  std::vector<Column> columns = {{"devices", "devices", false, true},
+                                 {"local batch", "local_batch_size", false, true},
+                                 {"global batch", "global_batch_size", false, true},
+                                 {"data set", "dataset_samples", false, true},
+                                 {"repeats", "repeats", false, true}};
+  columns.insert(columns.end(), more.begin(), more.end());
+  return columns;
 }
 
-std::vector<Cell> configuration_cells(const Point& point) {
-  return {{point.devices > 0 ? std::to_string(point.devices) : "-", "", anchor_of(point)},
-          cell_of(point.local_batch),
-          cell_of(point.global_batch),
-          cell_of(point.data_set),
-          repeats_cell(point)};
+std::vector<Cell> configuration_cells(const Point& point, const std::vector<Cell>& more) {
+  std::vector<Cell> cells = {
+      {point.devices > 0 ? std::to_string(point.devices) : "-", "", anchor_of(point)},
+      cell_of(point.local_batch),
+      cell_of(point.global_batch),
+      cell_of(point.data_set),
+      repeats_cell(point)};
+  cells.insert(cells.end(), more.begin(), more.end());
+  return cells;
+}
+
+std::vector<Curve> series_curves(const std::vector<Series>& all, const PointNumber& x,
+                                 const PointNumber& y, const Unit& unit) {
+  std::vector<Curve> curves;
+  for (const Series& series : all) {
+    Curve& curve = curves.emplace_back(Curve{.name = series.name, .marks = {}});
+    for (const Point& point : series.points)
+      if (const auto at = x(point), value = in(unit, y(point)); at && value)
+        curve.marks.push_back({at->value, value->value, value->half_width.value_or(0)});
+  }
+  return curves;
+}
+
+Cell coefficient_cell(const Unit& unit, const Coefficient& coefficient) {
+  return cell_of(in(unit, Derived{coefficient.estimate, 0, coefficient.half_width}));
+}
+
+std::string name_of_error(const std::vector<Point>& points) {
+  for (const Point& point : points)
+    if (point.error && !point.error_name.empty()) return point.error_name;
+  return "error";
 }
 
 std::string regime_of(const std::vector<Point>& points) {
   if (points.size() < 2) return "one configuration";
+  const auto per_device = [](auto& p) {
+    return p.data_set ? std::optional(*p.data_set / p.devices) : std::nullopt;
+  };
   std::string words;
-  if (constant(
-          points, [](auto& p) { return p.data_set; }, 0))
+  if (constant(points, &Point::data_set))
     words = "constant data set";
-  else if (constant(
-               points,
-               [](auto& p) {
-                 return p.data_set ? std::optional(*p.data_set / p.devices) : std::nullopt;
-               },
-               0.001))
+  else if (constant(points, per_device, 0.001))
     words = "data set scaled with the devices";
   else if (std::ranges::any_of(points, [](auto& p) { return p.data_set.has_value(); }))
     words = "data sets of several sizes";
   else
     words = "data set unknown";
-  if (constant(
-          points, [](auto& p) { return p.local_batch; }, 0))
+  if (constant(points, &Point::local_batch))
     words += fmt::format(", local batch {:.0f}", *points.front().local_batch);
-  if (constant(
-          points, [](auto& p) { return p.global_batch; }, 0))
+  if (constant(points, &Point::global_batch))
     words += fmt::format(", global batch {:.0f}", *points.front().global_batch);
   return words;
 }
@@ -185,11 +187,9 @@ std::string regime_of(const std::vector<Point>& points) {
 void add_scaling(const Request& request, Page& page) {
   Section section{.id = "scaling", .title = "How do time and energy scale?"};
   const auto all = series_of(request.points);
-  section.parts.emplace_back(figure_of(all, "wall-time", "Wall time", wall_minutes, "minutes"));
+  section.parts.emplace_back(figure_of(all, "wall-time", "Wall time", wall_minutes, {"minutes"}));
   const Unit& energy = request.units.energy;
-  section.parts.emplace_back(figure_of(
-      all, "energy", "Energy", [&](const Point& point) { return in(energy, energy_kwh(point)); },
-      energy.name));
+  section.parts.emplace_back(figure_of(all, "energy", "Energy", energy_kwh, energy));
   for (std::size_t i = 0; i < all.size(); ++i)
     section.parts.emplace_back(table_of(all[i], i, energy));
   add_quality(all, section);

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "analysis/report/page.h"
+#include "analysis/report/regression.h"
 #include "analysis/report/study_page.h"
 
 namespace parajoule::report {
@@ -44,9 +45,14 @@ inline constexpr void (*sections[])(const Request&, Page&) = {
     add_scaling, add_energy_line, add_intensity, add_node_model, add_hardware,
     add_cost,    add_profiles,    add_coverage,  add_inputs};
 
-/// The columns that say which configuration a row is of.
-std::vector<Column> configuration_columns();
-std::vector<Cell> configuration_cells(const Point& point);
+/// The columns that say which configuration a row is of, with `more` behind them.
+std::vector<Column> configuration_columns(const std::vector<Column>& more = {});
+std::vector<Cell> configuration_cells(const Point& point, const std::vector<Cell>& more = {});
+
+/// A curve for each series, with a mark for each of its points that has both numbers. `y` is shown
+/// in `unit`.
+std::vector<Curve> series_curves(const std::vector<Series>& all, const PointNumber& x,
+                                 const PointNumber& y, const Unit& unit);
 
 /// What a table or a legend calls a configuration: by its series, and with devices and local batch,
 /// as in `a, 4 × 256`, where the series has several.
@@ -61,6 +67,12 @@ std::map<std::string, std::string> names_by_run(const Request& request,
                                                 std::string NamedPoint::*name = &NamedPoint::name);
 /// That of "resnet50 (abcdefgh)", which is its name beside its id; unchanged if nobody knows it.
 std::string name_in(const std::map<std::string, std::string>& names, const std::string& run);
+
+/// An estimate of a fit with its interval.
+Cell coefficient_cell(const Unit& unit, const Coefficient& coefficient);
+
+/// "top-1 error, %", as the first run that has one calls it.
+std::string name_of_error(const std::vector<Point>& points);
 
 /// How a set of points was laid out, in words: constant data set or constant samples a device;
 /// constant local or global batch.

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include <fmt/format.h>
-
 #include "analysis/report/sections.h"
 
 namespace parajoule::report {

@@ -147,6 +147,8 @@ std::vector<std::string> who_reached(const CostToTarget& cost, const Unit& unit)
   return said;
 }
 
+// The table and the learning curves.
+
 Cell mean_cell(std::optional<Sample> sample, double factor) {
   if (!sample) return {"-"};
   return cell_of(

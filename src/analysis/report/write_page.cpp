@@ -99,6 +99,8 @@ void write_json(const Page& page, std::ostream& out) {
   out << base::json_text(all, 1) << '\n';
 }
 
+// The files.
+
 /// Whole or not at all: a browser or a program may read the former one meanwhile.
 template <class Write>
 void write_file(const std::filesystem::path& file, Write write) {

@@ -92,11 +92,9 @@ void add_listings(CLI::App& app, Chosen& chosen) {
     auto* command = app.add_subcommand(word, fmt::format("list {}, or one with its options", what));
     auto name = std::make_shared<std::string>();
     command->add_option("name", *name, "explain this one")->type_name("NAME");
-    command->callback([word, key, name, &chosen] {
-      chosen = [word, key, name] {
-        std::cout << listed(word, key, *name);
-        return int(launch::done);
-      };
+    choose(*command, chosen, [word, key, name] {
+      std::cout << listed(word, key, *name);
+      return int(launch::done);
     });
   };
   add("methods", "strategy", "the methods of parallel training");

@@ -13,6 +13,18 @@ namespace parajoule::cli {
 /// What the command line asks for; gives the exit status, or throws base::Error.
 using Chosen = std::function<int()>;
 
+/// Adds an option or an argument; `type` is what the help calls its value.
+template <class To>
+CLI::Option* add_typed(CLI::App& command, const std::string& option, To& to, const char* type,
+                       const std::string& help) {
+  return command.add_option(option, to, help)->type_name(type);
+}
+
+/// Puts `action` into `chosen` if the command line names `command`.
+inline void choose(CLI::App& command, Chosen& chosen, const Chosen& action) {
+  command.callback([&chosen, action] { chosen = action; });
+}
+
 // Each adds a command to `app`, which puts what it does into `chosen` when it is called.
 void add_train(CLI::App& app, Chosen& chosen);
 void add_models(CLI::App& app, Chosen& chosen);

@@ -157,7 +157,7 @@ void add_doctor(CLI::App& app, Chosen& chosen) {
       "--admin", arguments->admin,
       "print the commands with which an administrator opens the energy meters to users");
   command->add_flag("--json", arguments->json, "print JSON, for programs");
-  command->callback([&chosen, arguments] { chosen = [arguments] { return examine(*arguments); }; });
+  choose(*command, chosen, [arguments] { return examine(*arguments); });
 }
 
 }  // namespace parajoule::cli

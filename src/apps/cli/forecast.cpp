@@ -38,29 +38,21 @@ struct ForecastArguments {
 void add_forecast(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand("forecast", "forecast the weather with a trained model");
   auto arguments = std::make_shared<ForecastArguments>();
-  command
-      ->add_option("experiment", arguments->file, "experiment file that the model was trained with")
-      ->required()
-      ->type_name("FILE");
-  command->add_option("--steps", arguments->steps, "number of steps to forecast (default: 4)")
-      ->type_name("N")
+  add_typed(*command, "experiment", arguments->file, "FILE",
+            "experiment file that the model was trained with")
+      ->required();
+  add_typed(*command, "--steps", arguments->steps, "N", "number of steps to forecast (default: 4)")
       ->check(CLI::Range(std::int64_t(1), std::int64_t(10000)).description(""));
-  command
-      ->add_option("--from", arguments->from,
-                   "take the weights from this checkpoint, run folder or experiment name (default: "
-                   "the last run of this experiment)")
-      ->type_name("RUN");
-  command
-      ->add_option("-o,--to", arguments->to, "folder for the page of results (default: forecast)")
-      ->type_name("DIR")
+  add_typed(*command, "--from", arguments->from, "RUN",
+            "take the weights from this checkpoint, run folder or experiment name (default: "
+            "the last run of this experiment)");
+  add_typed(*command, "-o,--to", arguments->to, "DIR",
+            "folder for the page of results (default: forecast)")
       ->check(terminal::wrong_folder);
-  command
-      ->add_option("--set", arguments->set,
-                   "a setting that was used in training: fourcastnet.width=96")
-      ->type_name("KEY=VALUE")
+  add_typed(*command, "--set", arguments->set, "KEY=VALUE",
+            "a setting that was used in training: fourcastnet.width=96")
       ->allow_extra_args(false);
-  command->callback(
-      [arguments, &chosen] { chosen = [arguments]() -> int { forecast(*arguments); }; });
+  choose(*command, chosen, [arguments]() -> int { forecast(*arguments); });
 }
 
 }  // namespace parajoule::cli

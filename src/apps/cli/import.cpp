@@ -199,26 +199,17 @@ void add_import(CLI::App& app, Chosen& chosen) {
   const auto arguments = std::make_shared<ImportArguments>();
   CLI::App* command = app.add_subcommand(
       "import", "import runs that other tools logged, and compare both tools' energy");
-  command
-      ->add_option("files", arguments->files,
-                   "logs of perun, nvidia-smi, Zeus, CodeCarbon, sacct or MLPerf; CSV of runs")
-      ->required()
-      ->type_name("FILE...");
-  command
-      ->add_option("--records", arguments->records,
-                   "folder of the records (default: PARAJOULE_RECORDS, else records)")
-      ->type_name("DIR");
-  command
-      ->add_option("--profile", arguments->profile,
-                   "take each run's energy as this tool computes it: perun, nvidia-smi, zeus ...")
-      ->type_name("TOOL");
-  command
-      ->add_option("--zone", arguments->zone,
-                   "time zone of files that do not name one, such as +01:00 (default: UTC)")
-      ->type_name("ZONE");
+  add_typed(*command, "files", arguments->files, "FILE...",
+            "logs of perun, nvidia-smi, Zeus, CodeCarbon, sacct or MLPerf; CSV of runs")
+      ->required();
+  add_typed(*command, "--records", arguments->records, "DIR",
+            "folder of the records (default: PARAJOULE_RECORDS, else records)");
+  add_typed(*command, "--profile", arguments->profile, "TOOL",
+            "take each run's energy as this tool computes it: perun, nvidia-smi, zeus ...");
+  add_typed(*command, "--zone", arguments->zone, "ZONE",
+            "time zone of files that do not name one, such as +01:00 (default: UTC)");
   add_notation(*command, arguments->notation);
-  command->callback(
-      [&chosen, arguments] { chosen = [arguments] { return import_files(*arguments); }; });
+  choose(*command, chosen, [arguments] { return import_files(*arguments); });
 }
 
 }  // namespace parajoule::cli

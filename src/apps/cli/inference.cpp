@@ -47,18 +47,14 @@ struct InferenceArguments {
 /// Adds what all three commands have.
 std::shared_ptr<InferenceArguments> add_inference(CLI::App& command, Chosen& chosen) {
   auto arguments = std::make_shared<InferenceArguments>();
-  command
-      .add_option("experiment", arguments->file, "experiment file that the model was trained with")
-      ->required()
-      ->type_name("FILE");
-  command
-      .add_option("--from", arguments->from,
-                  "take the weights from this checkpoint, run folder or experiment name (default: "
-                  "the last run of this experiment)")
-      ->type_name("RUN");
-  command
-      .add_option("--set", arguments->set, "change a setting of the experiment: resnet18.width=16")
-      ->type_name("KEY=VALUE")
+  add_typed(command, "experiment", arguments->file, "FILE",
+            "experiment file that the model was trained with")
+      ->required();
+  add_typed(command, "--from", arguments->from, "RUN",
+            "take the weights from this checkpoint, run folder or experiment name (default: "
+            "the last run of this experiment)");
+  add_typed(command, "--set", arguments->set, "KEY=VALUE",
+            "change a setting of the experiment: resnet18.width=16")
       ->allow_extra_args(false);
   command.add_flag("--json", arguments->json, "print JSON instead of a table");
   command.callback([arguments, name = command.get_name(), &chosen] {
@@ -78,33 +74,25 @@ void add_evaluate(CLI::App& app, Chosen& chosen) {
 void add_predict(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand("predict", "classify images with a trained model");
   const auto arguments = add_inference(*command, chosen);
-  command->add_option("images", arguments->images, "JPEG or PNG files, or folders of them")
-      ->required()
-      ->type_name("IMAGE|FOLDER");
-  command
-      ->add_option("--top", arguments->top,
-                   "number of classes to print for each image (default: 3)")
-      ->type_name("N")
+  add_typed(*command, "images", arguments->images, "IMAGE|FOLDER",
+            "JPEG or PNG files, or folders of them")
+      ->required();
+  add_typed(*command, "--top", arguments->top, "N",
+            "number of classes to print for each image (default: 3)")
       ->check(CLI::Range(1, 1'000'000).description(""));
 }
 
 void add_generate(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand("generate", "continue a text with a trained language model");
   const auto arguments = add_inference(*command, chosen);
-  command
-      ->add_option("--prompt", arguments->prompt,
-                   "the text to continue (default: a line end); for data = tokens, their numbers")
-      ->type_name("TEXT");
-  command->add_option("--tokens", arguments->tokens, "number of new tokens (default: 400)")
-      ->type_name("N")
+  add_typed(*command, "--prompt", arguments->prompt, "TEXT",
+            "the text to continue (default: a line end); for data = tokens, their numbers");
+  add_typed(*command, "--tokens", arguments->tokens, "N", "number of new tokens (default: 400)")
       ->check(CLI::Range(1, 1'000'000).description(""));
-  command
-      ->add_option("--temperature", arguments->temperature,
-                   "divides the logits; 0 takes the most probable token (default: 0.8)")
-      ->type_name("T")
+  add_typed(*command, "--temperature", arguments->temperature, "T",
+            "divides the logits; 0 takes the most probable token (default: 0.8)")
       ->check(CLI::Range(0.0, 100.0).description(""));
-  command->add_option("--seed", arguments->seed, "seed of the random numbers (default: 0)")
-      ->type_name("N");
+  add_typed(*command, "--seed", arguments->seed, "N", "seed of the random numbers (default: 0)");
   command->add_flag("--logits", arguments->logits, "also print the logits of each new token")
       ->needs(command->get_option("--json")->description("print JSON instead of text"));
 }

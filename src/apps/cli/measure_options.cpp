@@ -1,8 +1,5 @@
 #include "apps/cli/measure_options.h"
 
-#include <algorithm>
-#include <cctype>
-#include <charconv>
 #include <filesystem>
 #include <utility>
 
@@ -10,8 +7,10 @@
 
 #include "analysis/plan/kept.h"
 #include "analysis/summary/measure_parts.h"
+#include "apps/cli/commands.h"
 #include "apps/cli/plan_options.h"
 #include "base/error.h"
+#include "base/parse.h"
 #include "base/shell.h"
 #include "metering/store/folder.h"
 #include "runs/terminal/output_file.h"
@@ -27,12 +26,10 @@ struct Amount {
 };
 
 std::optional<Amount> amount_in(std::string_view text) {
-  Amount amount{};
-  const char* end = text.data() + text.size();
-  const auto [rest, error] = std::from_chars(text.data(), end, amount.number);
-  if (error != std::errc()) return {};
-  for (const char* sign = rest; sign != end; ++sign)
-    if (*sign != ' ') amount.unit += char(std::tolower(static_cast<unsigned char>(*sign)));
+  const auto number = base::take_number<double>(text);
+  if (!number) return {};
+  Amount amount{*number, base::lower_case(text)};
+  std::erase(amount.unit, ' ');
   return amount;
 }
 
@@ -64,24 +61,17 @@ base::Watts power_cap_in(std::string_view text) {
   return {amount->number};
 }
 
-void set(store::Setting& setting, std::string key, std::string value, bool given) {
-  setting = {std::move(key), std::move(value), given ? "command line" : "default"};
-}
-
 void add_torch_options(CLI::App& app, MeasureArguments& arguments) {
   CLI::Option* torch =
       app.add_flag("--torch", arguments.torch,
                    "also report the time and energy of each phase of training in PyTorch programs");
-  app.add_option("--samples-per-step", arguments.samples_per_step,
-                 "samples of all ranks in a step, if --torch cannot count them")
-      ->type_name("N")
+  add_typed(app, "--samples-per-step", arguments.samples_per_step, "N",
+            "samples of all ranks in a step, if --torch cannot count them")
       ->needs(torch);
-  app.add_option("--tokens-per-step", arguments.tokens_per_step, "the same for tokens")
-      ->type_name("N")
+  add_typed(app, "--tokens-per-step", arguments.tokens_per_step, "N", "the same for tokens")
       ->needs(torch);
-  app.add_option("--prediction", arguments.prediction,
-                 "keep this prediction of `plan --write` in the record, for `validate`")
-      ->type_name("FILE")
+  add_typed(app, "--prediction", arguments.prediction, "FILE",
+            "keep this prediction of `plan --write` in the record, for `validate`")
       ->needs(torch);
 }
 
@@ -102,29 +92,24 @@ void add_torch_settings(const MeasureArguments& arguments, std::vector<store::Se
 }  // namespace
 
 void add_other_meters(CLI::App& app, OtherMeters& meters, WallFiles wall) {
-  app.add_option("--meters", meters.file,
-                 "file that lists meters outside this machine (default: PARAJOULE_METERS)")
-      ->type_name("FILE");
-  app.add_option("--redfish", meters.redfish,
-                 "address of this node's management controller, which may meter the node")
-      ->type_name("ADDRESS");
-  app.add_option("--credentials", meters.credentials,
-                 "file with its user and password, of mode 0600")
-      ->type_name("FILE");
+  add_typed(app, "--meters", meters.file, "FILE",
+            "file that lists meters outside this machine (default: PARAJOULE_METERS)");
+  add_typed(app, "--redfish", meters.redfish, "ADDRESS",
+            "address of this node's management controller, which may meter the node");
+  add_typed(app, "--credentials", meters.credentials, "FILE",
+            "file with its user and password, of mode 0600");
   if (wall == WallFiles::taken)
-    app.add_option("--wall", meters.wall,
-                   "log of a wall meter, added to the record by time when the run ends")
-        ->type_name("FILE")
+    add_typed(app, "--wall", meters.wall, "FILE",
+              "log of a wall meter, added to the record by time when the run ends")
         ->expected(1)
         ->take_all();
 }
 
 void add_options(CLI::App& app, MeasureArguments& arguments) {
-  const auto add = [&](const char* option, std::string& to, const char* type, const char* help) {
-    app.add_option(option, to, help)->type_name(type);
-  };
-  add("--rate", arguments.rate, "RATE", "readings per second, up to 1000hz (default: 10hz)");
-  add("--idle", arguments.idle, "TIME",
+  add_typed(app, "--rate", arguments.rate, "RATE",
+            "readings per second, up to 1000hz (default: 10hz)");
+  add_typed(
+      app, "--idle", arguments.idle, "TIME",
       "measure idle power for this time before the command starts, such as 10s, and also report "
       "the energy above idle");
   app.add_option_function<std::string>(
@@ -141,17 +126,16 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
   }
   app.add_flag("--quiet", arguments.quiet, "do not print the summary");
   add_torch_options(app, arguments);
-  add("--name", arguments.name, "NAME", "name of the record (default: the program's)");
-  add("--records", arguments.records, "DIR",
-      "folder of the records (default: PARAJOULE_RECORDS, else records)");
-  app.add_option(
-         "--pue", arguments.pue,
-         "also report the energy times this PUE: energy of the building / energy of its machines")
-      ->type_name("RATIO");
-  add("--carbon", arguments.tariffs.carbon, "G|FILE",
-      "also report CO2, at this many grams per kWh, or by a table of them by the hour");
-  add("--price", arguments.tariffs.price, "MONEY|FILE",
-      "also report the cost, at this price per kWh, or by a table of prices by the hour");
+  add_typed(app, "--name", arguments.name, "NAME", "name of the record (default: the program's)");
+  add_typed(app, "--records", arguments.records, "DIR",
+            "folder of the records (default: PARAJOULE_RECORDS, else records)");
+  add_typed(
+      app, "--pue", arguments.pue, "RATIO",
+      "also report the energy times this PUE: energy of the building / energy of its machines");
+  add_typed(app, "--carbon", arguments.tariffs.carbon, "G|FILE",
+            "also report CO2, at this many grams per kWh, or by a table of them by the hour");
+  add_typed(app, "--price", arguments.tariffs.price, "MONEY|FILE",
+            "also report the cost, at this price per kWh, or by a table of prices by the hour");
   add_table_options(app, arguments.tariffs);
   add_notation(app, arguments.notation);
   add_other_meters(app, arguments.meters, WallFiles::taken);
@@ -203,11 +187,11 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
                               .kind = store::Kind::measure,
                               .version = PARAJOULE_VERSION,
                               .command = base::shell_command(arguments.command)};
-  measurement.meter.settings.resize(2);
-  set(measurement.meter.settings[0], "sampling_hertz", fmt::format("{}", measurement.meter.hertz),
-      arguments.rate != MeasureArguments().rate);
-  set(measurement.meter.settings[1], "idle_seconds", fmt::format("{}", measurement.idle.count()),
-      measurement.idle > base::Seconds(0));
+  const auto origin = [](bool given) { return given ? "command line" : "default"; };
+  measurement.meter.settings = {{"sampling_hertz", fmt::format("{}", measurement.meter.hertz),
+                                 origin(arguments.rate != MeasureArguments().rate)},
+                                {"idle_seconds", fmt::format("{}", measurement.idle.count()),
+                                 origin(measurement.idle > base::Seconds(0))}};
   add_torch_settings(arguments, measurement.meter.settings);
   if (const auto cap = measurement.power_cap)
     measurement.meter.settings.push_back(

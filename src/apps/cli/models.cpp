@@ -59,9 +59,7 @@ void add_timing_options(CLI::App& command, ModelsArguments& arguments) {
                                    "like --profile, with the times of the layers on this machine");
   const auto add_count = [&](const char* name, std::optional<int>& count, int most,
                              const char* help) {
-    return command.add_option(name, count, help)
-        ->type_name("N")
-        ->check(CLI::Range(1, most).description(""));
+    return add_typed(command, name, count, "N", help)->check(CLI::Range(1, most).description(""));
   };
   add_count("--batch-size", arguments.batch_size, 1'000'000,
             "a rank's batch; --measure times 1, 2, 4, ... and N samples (default: 32)");
@@ -71,8 +69,8 @@ void add_timing_options(CLI::App& command, ModelsArguments& arguments) {
   add_count("--threads", arguments.threads, 4096,
             "compute threads of each rank (default: the cores divided by the ranks)")
       ->needs(measure);
-  command.add_option("--precision", arguments.precision, "as in the experiment (default: float32)")
-      ->type_name("NAME")
+  add_typed(command, "--precision", arguments.precision, "NAME",
+            "as in the experiment (default: float32)")
       ->needs(measure);
 }
 
@@ -81,23 +79,18 @@ void add_timing_options(CLI::App& command, ModelsArguments& arguments) {
 void add_models(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand("models", "list the models with their parameters and FLOPs");
   auto arguments = std::make_shared<ModelsArguments>();
-  command
-      ->add_option("name", arguments->name,
-                   "show its options, and the algorithms of its convolutions")
-      ->type_name("NAME");
+  add_typed(*command, "name", arguments->name, "NAME",
+            "show its options, and the algorithms of its convolutions");
   command->add_flag("--profile", arguments->profile,
                     "print what each layer costs, as a profile for `simulate`: models/NAME.toml");
-  command
-      ->add_option("--set", arguments->set,
-                   "an option of the model, as in the experiment: width=24")
-      ->type_name("KEY=VALUE")
+  add_typed(*command, "--set", arguments->set, "KEY=VALUE",
+            "an option of the model, as in the experiment: width=24")
       ->allow_extra_args(false);
-  command
-      ->add_option("--input", arguments->input, "channels, height and width of a sample: 1x28x28")
-      ->type_name("CxHxW");
-  command->add_option("--classes", arguments->classes, "number of classes")->type_name("N");
+  add_typed(*command, "--input", arguments->input, "CxHxW",
+            "channels, height and width of a sample: 1x28x28");
+  add_typed(*command, "--classes", arguments->classes, "N", "number of classes");
   add_timing_options(*command, *arguments);
-  command->callback([arguments, &chosen] { chosen = [arguments] { return ask(*arguments); }; });
+  choose(*command, chosen, [arguments] { return ask(*arguments); });
 }
 
 }  // namespace parajoule::cli

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "apps/cli/commands.h"
 #include "base/error.h"
 
 namespace parajoule::cli {
@@ -24,16 +25,12 @@ Choice chosen(const char* option, const std::string& word,
 }  // namespace
 
 void add_notation(CLI::App& command, NotationArguments& arguments) {
-  command
-      .add_option("--dates", arguments.dates,
-                  "order of dates such as 05/11/2025, where the file leaves it open: day-first, "
-                  "month-first")
-      ->type_name("ORDER");
-  command
-      .add_option("--decimal", arguments.decimal,
-                  "decimal mark of numbers such as 1.012, where the file leaves it open: comma, "
-                  "point")
-      ->type_name("MARK");
+  add_typed(command, "--dates", arguments.dates, "ORDER",
+            "order of dates such as 05/11/2025, where the file leaves it open: day-first, "
+            "month-first");
+  add_typed(command, "--decimal", arguments.decimal, "MARK",
+            "decimal mark of numbers such as 1.012, where the file leaves it open: comma, "
+            "point");
 }
 
 tables::Notation notation_of(const NotationArguments& arguments) {

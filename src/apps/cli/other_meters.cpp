@@ -8,9 +8,7 @@
 
 #include "base/environment.h"
 #include "base/error.h"
-#include "base/nearest.h"
 #include "base/plain_file.h"
-#include "base/text.h"
 #include "base/toml_table.h"
 #include "metering/store/process.h"
 

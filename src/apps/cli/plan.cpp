@@ -53,20 +53,24 @@ struct PilotRuns {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t most_of_experiment = 1 << 20;
-
 std::int64_t whole_in(const study::Settings& settings, const std::string& key,
                       std::int64_t otherwise) {
   const auto found = settings.find(key);
   return found == settings.end() ? otherwise : std::stoll(found->second.value);
 }
 
+/// The experiment as it is. Throws Error{usage} if it cannot be trained.
+study::Examined examined_alone(const study::Study& study) {
+  study::Examined one = examined(study, {{.set = {}, .series = {}}}).at(0);
+  if (!one.refused.empty()) throw base::Error(base::Fault::usage, one.refused);
+  return one;
+}
+
 /// One study after the other: a few steps tell how many fill the time of a pilot run.
 class Pilots {
  public:
   Pilots(const study::Study& study, const PilotRuns& wanted) : study_(study), wanted_(wanted) {
-    const study::Examined one = examined(study, {{.set = {}, .series = {}}}).at(0);
-    if (!one.refused.empty()) throw base::Error(base::Fault::usage, one.refused);
+    const study::Examined one = examined_alone(study);
     samples_ = double(std::max<std::int64_t>(one.samples, 1));
     devices_ = whole_in(one.settings, "ranks", 1);
     const std::int64_t on_node = whole_in(one.settings, "ranks_per_node", 0);
@@ -191,7 +195,7 @@ class Pilots {
     fs::create_directories(own.folder, failed);
     const launch::SweepLock lock(own.folder, signals);
     if (!own.slurm || own.slurm->mpi.empty() || !base::environment("SLURM_JOB_ID"))
-      return run_here(own, experiment_of(own), program, signals);
+      return run_in_turn(own, experiment_of(own), program, {signals});
     // The pilot runs communicate as the planned run will.
     const auto as_step = [&](const study::Run& run) {
       launch::Command command = train_command(own, run);
@@ -230,10 +234,7 @@ class Pilots {
       all.time += cost.time;
       for (const auto& [label, energy] : cost.energy) all.energy[label] += energy;
     }
-    std::string text = fmt::format("the pilot runs took {}", terminal::spoken(all.time));
-    for (const auto& [label, energy] : all.energy)
-      text += fmt::format(", {} Wh {}", terminal::watt_hours(energy), label);
-    std::cout << text << "\n\n" << std::flush;
+    std::cout << "the pilot runs took " << cost_text(all) << "\n\n" << std::flush;
   }
 
   const study::Study& study_;
@@ -272,12 +273,6 @@ study::Study study_around(const std::string& file) {
   return {.name = name, .folder = fs::path("studies") / name, .experiment = file};
 }
 
-/// What its runs vary.
-std::string experiment_of(const study::Study& study) {
-  return study.experiment_text.empty() ? base::plain_text(study.experiment, most_of_experiment)
-                                       : study.experiment_text;
-}
-
 /// Where the pilot runs of a study are kept.
 fs::path pilots_folder(const study::Study& study) {
   return fs::path("plans") / study.folder.filename() / "pilots";
@@ -298,8 +293,7 @@ std::optional<int> run_pilots(const study::Study& study, const PilotRuns& wanted
 }
 
 plan::Planned planned(const study::Study& study) {
-  const study::Examined one = examined(study, {{.set = {}, .series = {}}}).at(0);
-  if (!one.refused.empty()) throw base::Error(base::Fault::usage, one.refused);
+  const study::Examined one = examined_alone(study);
   plan::Planned planned{.name = study.name, .training_set = one.samples};
   for (const auto& [key, held] : one.settings) planned.settings[key] = held.value;
   return planned;
@@ -436,11 +430,9 @@ void add_plan(CLI::App& app, Chosen& chosen) {
   add_options(*command, *options);
   const auto notation = std::make_shared<NotationArguments>();
   add_notation(*command, *notation);
-  command->callback([options, notation, &chosen] {
-    chosen = [options, notation] {
-      options->notation = notation_of(*notation);
-      return plan_runs(*options);
-    };
+  choose(*command, chosen, [options, notation] {
+    options->notation = notation_of(*notation);
+    return plan_runs(*options);
   });
 }
 
@@ -452,21 +444,19 @@ void add_validate(CLI::App& app, Chosen& chosen) {
   const auto arguments = std::make_shared<Arguments>();
   CLI::App* command =
       app.add_subcommand("validate", "compare runs with what `parajoule plan` predicted for them");
-  command->add_option("records", arguments->paths, "records and folders (default: records)")
-      ->type_name("PATH");
+  add_typed(*command, "records", arguments->paths, "PATH",
+            "records and folders (default: records)");
   command->add_flag("--json", arguments->json, "print JSON");
-  command->callback([arguments, &chosen] {
-    chosen = [arguments] {
-      std::vector<fs::path> paths(arguments->paths.begin(), arguments->paths.end());
-      if (paths.empty()) paths = {store::records_folder("")};
-      const plan::Validation validation = plan::validate(paths);
-      std::cout << (arguments->json
-                        ? plan::validation_json(validation)
-                        : plan::validation_text(validation, terminal::look_of(STDOUT_FILENO)));
-      if (!validation.runs.empty()) return int(launch::done);
-      return say_why("no run there has a prediction: parajoule plan --write makes runs that do",
-                     launch::cannot_tell);
-    };
+  choose(*command, chosen, [arguments] {
+    std::vector<fs::path> paths(arguments->paths.begin(), arguments->paths.end());
+    if (paths.empty()) paths = {store::records_folder("")};
+    const plan::Validation validation = plan::validate(paths);
+    std::cout << (arguments->json
+                      ? plan::validation_json(validation)
+                      : plan::validation_text(validation, terminal::look_of(STDOUT_FILENO)));
+    if (!validation.runs.empty()) return int(launch::done);
+    return say_why("no run there has a prediction: parajoule plan --write makes runs that do",
+                   launch::cannot_tell);
   });
 }
 

@@ -2,14 +2,10 @@
 
 #include <chrono>
 
+#include "apps/cli/commands.h"
+
 namespace parajoule::cli {
 namespace {
-
-template <class To>
-CLI::Option* add_typed(CLI::App& command, const char* option, To& to, const char* type,
-                       const char* help) {
-  return command.add_option(option, to, help)->type_name(type);
-}
 
 void add_limits(CLI::App& command, plan::Request& request) {
   add_typed(command, "--nodes", request.nodes, "N..M",

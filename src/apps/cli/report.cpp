@@ -193,7 +193,7 @@ void add_band(CLI::App& app, const std::string& name, report::Band& band, const 
 
 void add_target_options(CLI::App& command, ReportArguments& arguments) {
   const auto add = [&](const std::string& name, double& value, const std::string& help) {
-    command.add_option(name, value, help)->check(terminal::within(1e-9, 1e9))->type_name("X");
+    add_typed(command, name, value, "X", help)->check(terminal::within(1e-9, 1e9));
   };
   add("--target-error", arguments.target_error,
       "compare the time and energy to this top-1 error in percent (default: the runs' own target, "
@@ -207,24 +207,17 @@ void add_report(CLI::App& app, Chosen& chosen) {
   const auto arguments = std::make_shared<ReportArguments>();
   CLI::App* command =
       app.add_subcommand("report", "make one page of tables and figures from recorded runs");
-  command
-      ->add_option("inputs", arguments->inputs,
-                   "records, folders of records, CSV of runs (docs/report.md)")
-      ->required()
-      ->type_name("PATH...");
-  command->add_option("-o,--to", arguments->to, "folder for the page (default: report)")
-      ->type_name("DIR")
+  add_typed(*command, "inputs", arguments->inputs, "PATH...",
+            "records, folders of records, CSV of runs (docs/report.md)")
+      ->required();
+  add_typed(*command, "-o,--to", arguments->to, "DIR", "folder for the page (default: report)")
       ->check(terminal::wrong_folder);
-  command
-      ->add_option("--devices-per-node", arguments->assumed.devices_per_node,
-                   "devices per node, where the input does not say (default: 4)")
-      ->check(CLI::Range(1, 1000).description(""))
-      ->type_name("N");
-  command
-      ->add_option("--bias", arguments->bias,
-                   "bias of the sensors, where the input does not say: 0.057 is 5.7 %")
-      ->check(terminal::within(0, 1))
-      ->type_name("X");
+  add_typed(*command, "--devices-per-node", arguments->assumed.devices_per_node, "N",
+            "devices per node, where the input does not say (default: 4)")
+      ->check(CLI::Range(1, 1000).description(""));
+  add_typed(*command, "--bias", arguments->bias, "X",
+            "bias of the sensors, where the input does not say: 0.057 is 5.7 %")
+      ->check(terminal::within(0, 1));
   command->add_flag("--population-deviation", arguments->population,
                     "divide by n in standard deviations, as Huber et al. do, not by n - 1");
   add_target_options(*command, *arguments);
@@ -239,12 +232,10 @@ void add_report(CLI::App& app, Chosen& chosen) {
   add_band(*command, "--cooling", arguments->assumed.cooling,
            "PUE, energy of the building / energy of its machines (default: 1.05:1.5)",
            {{1, 100}, "a PUE is at least 1, because the building takes what its machines take"});
-  command->callback([&chosen, arguments] {
-    chosen = [arguments] {
-      if (arguments->watch) return watch(*arguments);
-      std::cout << make(*arguments, 0);
-      return 0;
-    };
+  choose(*command, chosen, [arguments] {
+    if (arguments->watch) return watch(*arguments);
+    std::cout << make(*arguments, 0);
+    return 0;
   });
 }
 

@@ -4,7 +4,6 @@
 #include <filesystem>
 #include <iostream>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,24 +12,18 @@
 
 #include "analysis/metrics/report_input.h"
 #include "analysis/report/comparison.h"
-#include "analysis/summary/beside.h"
 #include "analysis/summary/energy_text.h"
-#include "analysis/summary/measure_parts.h"
-#include "analysis/summary/measure_text.h"
 #include "analysis/summary/perun.h"
 #include "analysis/summary/run_text.h"
 #include "analysis/summary/runs_list.h"
-#include "analysis/summary/summary.h"
 #include "analysis/summary/timeline.h"
 #include "analysis/summary/told.h"
-#include "analysis/summary/whole_training.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
 #include "base/error.h"
 #include "base/nearest.h"
 #include "base/shell.h"
 #include "base/text.h"
-#include "metering/measure/account.h"
 #include "metering/measure/join.h"
 #include "metering/measure/merge.h"
 #include "metering/store/export.h"
@@ -49,6 +42,25 @@ using report::Judgement;
 using report::Point;
 using std::filesystem::path;
 
+struct Arguments {
+  std::string records;
+  std::string run = "last";
+  std::size_t newest = 20;
+  bool all = false;
+  bool csv = false;
+  bool json = false;
+  std::string table;
+  std::string to;
+  std::vector<std::string> files;
+  std::string wall;
+  NotationArguments notation;
+  int node = 0;
+  std::string perun;
+  std::string timeline;
+  std::vector<std::string> sides;
+  std::vector<std::string> limits;
+};
+
 /// The record that a person names, of the given or the usual folder. Prints which ones are passed
 /// over because they cannot be read.
 std::filesystem::path named_record(const std::string& records, const std::string& word) {
@@ -58,8 +70,6 @@ std::filesystem::path named_record(const std::string& records, const std::string
 }
 
 // parajoule runs compare: is the second set of runs worse than the first?
-
-enum class For { people, programs };
 
 std::vector<Point> side_of(const std::string& records, const std::string& side) {
   metrics::ReportInput input;
@@ -173,11 +183,12 @@ void tell_people(const std::vector<Comparison>& all, const std::vector<Condition
 /// a folder of records or a CSV of runs. Gives 0 if no limit is passed, 1 if one surely is, 7 if it
 /// cannot be told; where no limit is set, of more energy. Throws Error{usage, input} for what is
 /// none of those.
-int compare_runs(const std::string& records, const std::vector<std::string>& sides,
-                 const std::vector<std::string>& limits, For reader) {
+int compare(const Arguments& arguments) {
+  const std::vector<std::string>& limits = arguments.limits;
   std::vector<report::Limit> asked;
   for (const std::string& text : limits) asked.push_back(report::limit_of(text));
-  const auto first = side_of(records, sides.at(0)), second = side_of(records, sides.at(1));
+  const auto first = side_of(arguments.records, arguments.sides.at(0));
+  const auto second = side_of(arguments.records, arguments.sides.at(1));
   std::vector<Comparison> all;
   for (const std::string_view name : report::compared_quantities())
     all.push_back(report::compared(first, second, name));
@@ -187,7 +198,7 @@ int compare_runs(const std::string& records, const std::vector<std::string>& sid
     answers.push_back({limits[i], found, report::judged(found, asked[i])});
   }
   if (asked.empty()) answers.push_back({all[0].quantity, all[0], report::judged(all[0])});
-  if (reader == For::programs)
+  if (arguments.json)
     tell_programs(all, answers);
   else
     tell_people(all, answers, !limits.empty());
@@ -195,25 +206,6 @@ int compare_runs(const std::string& records, const std::vector<std::string>& sid
 }
 
 // The subcommands.
-
-struct Arguments {
-  std::string records;
-  std::string run = "last";
-  std::size_t newest = 20;
-  bool all = false;
-  bool csv = false;
-  bool json = false;
-  std::string table;
-  std::string to;
-  std::vector<std::string> files;
-  std::string wall;
-  NotationArguments notation;
-  int node = 0;
-  std::string perun;
-  std::string timeline;
-  std::vector<std::string> sides;
-  std::vector<std::string> limits;
-};
 
 /// Of the terminal that is written to.
 std::size_t own_columns() {
@@ -259,10 +251,21 @@ int list(const Arguments& arguments) {
   return 0;
 }
 
-int show(const Arguments& arguments) {
-  const path file = named_record(arguments.records, arguments.run);
+int print_run(const path& file) {
   std::cout << summary::run_text(file, terminal::look_of(STDOUT_FILENO), own_columns());
-  return 0;
+  return launch::done;
+}
+
+/// Also keeps in the record what was printed of its energy.
+int print_changed_run(const path& file) {
+  print_run(file);
+  if (const std::string why = summary::keep_told(file); !why.empty())
+    throw base::Error(base::Fault::environment, why);
+  return launch::done;
+}
+
+int show(const Arguments& arguments) {
+  return print_run(named_record(arguments.records, arguments.run));
 }
 
 void export_tables(const store::Reader& record, const path& folder) {
@@ -295,9 +298,9 @@ int export_one_file(const Arguments& arguments) {
 
 int export_record(const Arguments& arguments) {
   const bool one_file = !arguments.perun.empty() || !arguments.timeline.empty();
-  if (int(arguments.csv) + int(arguments.json) + int(!arguments.perun.empty()) +
-          int(!arguments.timeline.empty()) !=
-      1)
+  const int forms = int(arguments.csv) + int(arguments.json) + int(!arguments.perun.empty()) +
+                    int(!arguments.timeline.empty());
+  if (forms != 1)
     throw base::Error(base::Fault::usage,
                       "runs export needs one of --csv, --json, --perun FILE and --timeline FILE");
   if (one_file) return export_one_file(arguments);
@@ -340,26 +343,19 @@ int merge_records(const Arguments& arguments) {
     throw base::Error(
         base::Fault::usage,
         "these records have been merged before, and the folder of records has the result");
-  std::cout << summary::run_text(*file, terminal::look_of(STDOUT_FILENO), own_columns());
-  if (const std::string why = summary::keep_told(*file); !why.empty())
-    throw base::Error(base::Fault::environment, why);
-  return 0;
+  return print_changed_run(*file);
 }
 
 int join_later(const Arguments& arguments) {
   const path file = named_record(arguments.records, arguments.run);
   if (arguments.wall.empty()) {
     measure::join_slurm(file);
-    std::cout << summary::run_text(file, terminal::look_of(STDOUT_FILENO), own_columns());
-    return launch::done;
+    return print_run(file);
   }
   for (const std::string& remark :
        measure::join(file, arguments.wall, arguments.node, notation_of(arguments.notation)))
     std::cerr << fmt::format("parajoule: {}\n", base::one_line(remark));
-  std::cout << summary::run_text(file, terminal::look_of(STDOUT_FILENO), own_columns());
-  if (const std::string why = summary::keep_told(file); !why.empty())
-    throw base::Error(base::Fault::environment, why);
-  return launch::done;
+  return print_changed_run(file);
 }
 
 int recompute(const Arguments& arguments) {
@@ -377,11 +373,6 @@ int recompute(const Arguments& arguments) {
   return launch::done;
 }
 
-int compare(const Arguments& arguments) {
-  return compare_runs(arguments.records, arguments.sides, arguments.limits,
-                      arguments.json ? For::programs : For::people);
-}
-
 using Action = int (*)(const Arguments&);
 
 void refuse_unknown(const std::vector<std::string>& words) {
@@ -393,55 +384,43 @@ void refuse_unknown(const std::vector<std::string>& words) {
 }
 
 void add_export_options(CLI::App& exporting, Arguments& arguments, const std::string& which) {
-  exporting.add_option("run", arguments.run, which)->type_name("RUN");
+  add_typed(exporting, "run", arguments.run, "RUN", which);
   exporting.add_flag("--csv", arguments.csv,
                      "write one table to standard output, or all tables to files, as CSV");
   exporting.add_flag("--json", arguments.json, "write all tables as one JSON text");
-  exporting.add_option("--perun", arguments.perun, "write an HDF5 file in perun's format")
-      ->type_name("FILE")
+  add_typed(exporting, "--perun", arguments.perun, "FILE", "write an HDF5 file in perun's format")
       ->check(terminal::wrong_name);
-  exporting
-      .add_option("--timeline", arguments.timeline,
-                  "write a timeline of what each rank did and each node's power, for Perfetto or "
-                  "chrome://tracing")
-      ->type_name("FILE")
+  add_typed(exporting, "--timeline", arguments.timeline, "FILE",
+            "write a timeline of what each rank did and each node's power, for Perfetto or "
+            "chrome://tracing")
       ->check(terminal::wrong_name);
-  exporting.add_option("--table", arguments.table, "the table that --csv writes")
-      ->type_name("NAME");
-  exporting
-      .add_option("--to", arguments.to,
-                  "folder for --csv, file for --json, instead of standard output")
-      ->type_name("PATH")
+  add_typed(exporting, "--table", arguments.table, "NAME", "the table that --csv writes");
+  add_typed(exporting, "--to", arguments.to, "PATH",
+            "folder for --csv, file for --json, instead of standard output")
       ->check(terminal::wrong_name);
 }
 
 void add_compare_options(CLI::App& comparing, Arguments& arguments) {
-  comparing.add_option("sides", arguments.sides, "records, ids, folders of records, CSV of runs")
+  add_typed(comparing, "sides", arguments.sides, "FIRST SECOND",
+            "records, ids, folders of records, CSV of runs")
       ->required()
-      ->expected(2)
-      ->type_name("FIRST SECOND");
-  comparing
-      .add_option("--fail-if", arguments.limits,
-                  "a limit, \"energy_joules>+3%\": exit status 1 if it is exceeded, 7 if the runs "
-                  "cannot tell; may be repeated")
+      ->expected(2);
+  add_typed(comparing, "--fail-if", arguments.limits, "LIMIT",
+            "a limit, \"energy_joules>+3%\": exit status 1 if it is exceeded, 7 if the runs "
+            "cannot tell; may be repeated")
       ->expected(1)
-      ->take_all()
-      ->type_name("LIMIT");
+      ->take_all();
   comparing.add_flag("--json", arguments.json,
                      "print JSON, for programs: docs/compare.schema.json");
 }
 
 void add_join_options(CLI::App& joining, Arguments& arguments, const std::string& which) {
-  joining.add_option("run", arguments.run, which)->type_name("RUN");
-  joining
-      .add_option("--wall", arguments.wall,
-                  "file that the wall meter wrote (default: ask Slurm's accounting)")
-      ->type_name("FILE");
-  joining
-      .add_option("--node", arguments.node,
-                  "number of the node that the meter measures (default: 0)")
-      ->check(CLI::Range(0, 1'000'000).description(""))
-      ->type_name("N");
+  add_typed(joining, "run", arguments.run, "RUN", which);
+  add_typed(joining, "--wall", arguments.wall, "FILE",
+            "file that the wall meter wrote (default: ask Slurm's accounting)");
+  add_typed(joining, "--node", arguments.node, "N",
+            "number of the node that the meter measures (default: 0)")
+      ->check(CLI::Range(0, 1'000'000).description(""));
   add_notation(joining, arguments.notation);
 }
 
@@ -460,27 +439,21 @@ void add_runs(CLI::App& app, Chosen& chosen) {
   });
   const auto add = [&](const std::string& name, const std::string& help, Action action) {
     CLI::App* command = runs->add_subcommand(name, help)->allow_extras(false);
-    command
-        ->add_option("--records", arguments->records,
-                     "folder of the records (default: PARAJOULE_RECORDS, else records)")
-        ->type_name("DIR");
-    command->callback([&chosen, arguments, action] {
-      chosen = [arguments, action] { return action(*arguments); };
-    });
+    add_typed(*command, "--records", arguments->records, "DIR",
+              "folder of the records (default: PARAJOULE_RECORDS, else records)");
+    choose(*command, chosen, [arguments, action] { return action(*arguments); });
     return command;
   };
   CLI::App* listing = add("list", "list runs, one per line, newest first", list);
-  listing
-      ->add_option("--newest", arguments->newest,
-                   "number of runs to list, the newest first (default: 20)")
-      ->check(CLI::Range(std::size_t(1), std::size_t(1'000'000)).description(""))
-      ->type_name("N");
+  add_typed(*listing, "--newest", arguments->newest, "N",
+            "number of runs to list, the newest first (default: 20)")
+      ->check(CLI::Range(std::size_t(1), std::size_t(1'000'000)).description(""));
   listing->add_flag("--all", arguments->all, "list all runs");
 
   const std::string which =
       "a record's path, a run's id or its beginning, a name (its last run), or last (the default)";
   CLI::App* showing = add("show", "show the error, work, energy and time of one run", show);
-  showing->add_option("run", arguments->run, which)->type_name("RUN");
+  add_typed(*showing, "run", arguments->run, "RUN", which);
 
   add_export_options(
       *add("export", "export the record of one run for other programs", export_record), *arguments,
@@ -490,7 +463,7 @@ void add_runs(CLI::App& app, Chosen& chosen) {
       add("recompute",
           "compute the energy again from the readings, and compare it with what was reported",
           recompute);
-  recomputing->add_option("run", arguments->run, which)->type_name("RUN");
+  add_typed(*recomputing, "run", arguments->run, "RUN", which);
 
   add_join_options(
       *add("join", "add to a record what a wall meter or Slurm counted meanwhile", join_later),
@@ -501,10 +474,9 @@ void add_runs(CLI::App& app, Chosen& chosen) {
       *arguments);
 
   CLI::App* merging = add("merge", "merge the records of a job's nodes into one", merge_records);
-  merging
-      ->add_option("files", arguments->files, "records of `parajoule measure`, one for each node")
-      ->required()
-      ->type_name("FILE...");
+  add_typed(*merging, "files", arguments->files, "FILE...",
+            "records of `parajoule measure`, one for each node")
+      ->required();
 }
 
 }  // namespace parajoule::cli

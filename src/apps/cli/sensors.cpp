@@ -60,15 +60,13 @@ void add_sensors(CLI::App& app, Chosen& chosen) {
   CLI::App* command =
       app.add_subcommand("sensors", "list this machine's energy meters, and whether they work");
   const auto arguments = std::make_shared<SensorsArguments>();
-  command
-      ->add_option("--seconds", arguments->seconds,
-                   "watch the meters for this many seconds; slow ones need more (default: 1)")
-      ->check(terminal::within(0, 3600))
-      ->type_name("N");
+  add_typed(*command, "--seconds", arguments->seconds, "N",
+            "watch the meters for this many seconds; slow ones need more (default: 1)")
+      ->check(terminal::within(0, 3600));
   command->add_flag("--all", arguments->all, "also list temperatures, clocks and the like in full");
   command->add_flag("--json", arguments->json, "print JSON, for programs");
   add_other_meters(*command, arguments->meters, WallFiles::none);
-  command->callback([&chosen, arguments] { chosen = [arguments] { return show(*arguments); }; });
+  choose(*command, chosen, [arguments] { return show(*arguments); });
 }
 
 }  // namespace parajoule::cli

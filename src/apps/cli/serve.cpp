@@ -1,6 +1,5 @@
 // parajoule serve: the meters of this machine for Prometheus.
 
-#include <array>
 #include <iostream>
 #include <memory>
 
@@ -10,7 +9,6 @@
 
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
-#include "base/error.h"
 #include "metering/meter/open.h"
 #include "metering/meter/sampler.h"
 #include "metering/serve/http_server.h"
@@ -70,19 +68,15 @@ void add_serve(CLI::App& app, Chosen& chosen) {
   CLI::App* command =
       app.add_subcommand("serve", "serve this machine's energy meters to Prometheus");
   const auto arguments = std::make_shared<ServeArguments>();
-  command
-      ->add_option(
-          "--listen", arguments->listen,
-          "address to listen on (default: 127.0.0.1:9109, which other machines cannot reach)")
-      ->type_name("ADDRESS:PORT");
-  command->add_option("--rate", arguments->rate, "readings per second (default: 10hz)")
-      ->type_name("RATE");
+  add_typed(*command, "--listen", arguments->listen, "ADDRESS:PORT",
+            "address to listen on (default: 127.0.0.1:9109, which other machines cannot reach)");
+  add_typed(*command, "--rate", arguments->rate, "RATE", "readings per second (default: 10hz)");
   add_other_meters(*command, arguments->meters, WallFiles::none);
   command->footer(
       "Prometheus finds counters in joules at http://ADDRESS:PORT/metrics, one for each device "
       "and\n"
       "label. INT, TERM and HUP end it.");
-  command->callback([&chosen, arguments] { chosen = [arguments] { return serve(*arguments); }; });
+  choose(*command, chosen, [arguments] { return serve(*arguments); });
 }
 
 }  // namespace parajoule::cli

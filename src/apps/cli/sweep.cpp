@@ -110,32 +110,26 @@ void add_sweep(CLI::App& app, Chosen& chosen) {
   const auto arguments = std::make_shared<SweepArguments>();
   CLI::App* command =
       app.add_subcommand("sweep", "run a study: many trainings from one file, resumable");
-  command->add_option("study", arguments->file, "study file: docs/study.md")->type_name("FILE");
+  add_typed(*command, "study", arguments->file, "FILE", "study file: docs/study.md");
   command->add_flag(
       "--dry-run", arguments->dry_run,
       "show the runs, those that cannot be run, and the scripts for Slurm; start nothing");
   command->add_flag("--here", arguments->here,
                     "run on this machine, even if the study has hosts or a table [slurm]");
-  command
-      ->add_option("--hosts", arguments->hosts,
-                   "share each run among these machines; this one comes first")
-      ->type_name("A,B,...")
+  add_typed(*command, "--hosts", arguments->hosts, "A,B,...",
+            "share each run among these machines; this one comes first")
       ->delimiter(',')
       ->allow_extra_args(false);
   command->add_flag("--ssh", arguments->ssh,
                     "start `parajoule sweep --join` on the other hosts with ssh");
-  command
-      ->add_option("--join", arguments->join,
-                   "be one of the other hosts of the study that runs on HOST")
-      ->type_name("HOST[:PORT]");
-  command
-      ->add_option("--as", arguments->as,
-                   "this machine in the list of hosts; default: by its address or name")
-      ->type_name("HOST");
+  add_typed(*command, "--join", arguments->join, "HOST[:PORT]",
+            "be one of the other hosts of the study that runs on HOST");
+  add_typed(*command, "--as", arguments->as, "HOST",
+            "this machine in the list of hosts; default: by its address or name");
   command->footer(
       "Finished runs are never repeated: after an interrupt or a crash start the same command "
       "again to\ncontinue. If the study has changed, it runs only what is new.");
-  command->callback([arguments, &chosen] { chosen = [arguments] { return sweep(*arguments); }; });
+  choose(*command, chosen, [arguments] { return sweep(*arguments); });
 }
 
 }  // namespace parajoule::cli

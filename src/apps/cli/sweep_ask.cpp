@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/plain_file.h"
 #include "runs/launch/process.h"
 #include "runs/study/questions.h"
 
@@ -70,6 +71,11 @@ std::vector<study::Examined> examined(const study::Study& study,
     std::ranges::move(ask(question, part, study), std::back_inserter(answers));
   }
   return questions.all(answers);
+}
+
+std::string experiment_of(const study::Study& study) {
+  if (!study.experiment_text.empty()) return study.experiment_text;
+  return base::plain_text(study.experiment, most_of_experiment);
 }
 
 }  // namespace parajoule::cli

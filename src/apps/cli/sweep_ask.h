@@ -23,4 +23,9 @@ std::string libexec_program(const std::string& name);
 /// `key=value`.
 std::string assignment(const study::Assignment& said);
 
+inline constexpr std::size_t most_of_experiment = 1 << 20;  ///< bytes
+
+/// The text that the runs of a study vary.
+std::string experiment_of(const study::Study& study);
+
 }  // namespace parajoule::cli

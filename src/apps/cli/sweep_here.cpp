@@ -1,7 +1,6 @@
 #include "apps/cli/sweep_here.h"
 
 #include <algorithm>
-#include <functional>
 #include <iostream>
 #include <optional>
 #include <vector>
@@ -98,7 +97,7 @@ class Sweep {
     const char* remark = !part             ? ""
                          : is_elastic(run) ? " since its ranks last changed"
                                            : " since it resumed; reports leave it out";
-    say(i, took(*known_[i].cost) + remark + still_to_come());
+    say(i, cost_text(*known_[i].cost) + remark + still_to_come());
   }
 
   void tell(std::size_t i, const Ran& ran) {
@@ -111,13 +110,6 @@ class Sweep {
     std::cout << fmt::format("{}/{}  {}, repeat {}: {}\n", i + 1, runs_.size(),
                              study::spoken(runs_[i].point.set), runs_[i].repeat, what)
               << std::flush;
-  }
-
-  static std::string took(const RunCost& cost) {
-    std::string text = terminal::spoken(cost.time);
-    for (const auto& [label, energy] : cost.energy)
-      text += fmt::format(", {} Wh {}", terminal::watt_hours(energy), label);
-    return text;
   }
 
   std::string still_to_come() const {
@@ -144,11 +136,6 @@ class Sweep {
 };
 
 }  // namespace
-
-int run_here(const study::Study& study, const std::string& experiment, study::Program& program,
-             launch::Signals& signals) {
-  return run_in_turn(study, experiment, program, {signals});
-}
 
 int run_in_turn(const study::Study& study, const std::string& experiment, study::Program& program,
                 const RunStarter& starter) {

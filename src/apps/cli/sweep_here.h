@@ -12,11 +12,6 @@
 
 namespace parajoule::cli {
 
-/// Runs what is not done. A run that fails is told, and the others go on; the status is that of the
-/// first that failed. `experiment`: the text they vary.
-int run_here(const study::Study& study, const std::string& experiment, study::Program& program,
-             launch::Signals& signals);
-
 /// Trains one run, which has its folder, to its end.
 using TrainRun = std::function<Ran(const study::Run&)>;
 
@@ -25,7 +20,8 @@ struct RunStarter {
   TrainRun train = {};  ///< empty: `parajoule train` on this machine
 };
 
-/// Like `run_here`, with another way to start a run.
+/// Runs what is not done. A run that fails is told, and the others go on; the status is that of the
+/// first that failed. `experiment`: the text they vary.
 int run_in_turn(const study::Study& study, const std::string& experiment, study::Program& program,
                 const RunStarter& starter);
 

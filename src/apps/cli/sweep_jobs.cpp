@@ -1,6 +1,5 @@
 #include "apps/cli/sweep_jobs.h"
 
-#include <algorithm>
 #include <cstring>
 #include <filesystem>
 #include <iostream>

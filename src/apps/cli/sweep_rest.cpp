@@ -12,7 +12,6 @@
 #include "metering/meter/open.h"
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
-#include "runs/terminal/numbers.h"
 
 namespace parajoule::cli {
 namespace {

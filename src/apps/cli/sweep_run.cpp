@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <fstream>
 #include <vector>
 
 #include <fmt/format.h>
@@ -35,11 +34,6 @@ void write(const std::filesystem::path& file, const std::map<std::string, std::s
         amendment.settings.push_back({.key = key, .value = value, .origin = std::string(origin)});
   }
   if (!amendment.settings.empty()) store::amend(file, amendment);
-}
-
-template <energy::Label label>
-void add(RunCost& cost, const char* name, const std::optional<energy::Total<label>>& total) {
-  if (total) cost.energy[name] = total->energy();
 }
 
 }  // namespace
@@ -131,10 +125,17 @@ RunCost cost_of(const std::filesystem::path& file) {
   const metrics::RunAccount account = metrics::account_of(store::Reader(file));
   RunCost cost{.time = account.summary.whole.length()};
   const energy::Totals& totals = account.whole.totals;
-  add(cost, "measured", totals.measured);
-  add(cost, "modelled", totals.modelled);
-  add(cost, "simulated", totals.simulated);
+  if (totals.measured) cost.energy["measured"] = totals.measured->energy();
+  if (totals.modelled) cost.energy["modelled"] = totals.modelled->energy();
+  if (totals.simulated) cost.energy["simulated"] = totals.simulated->energy();
   return cost;
+}
+
+std::string cost_text(const RunCost& cost) {
+  std::string text = terminal::spoken(cost.time);
+  for (const auto& [label, energy] : cost.energy)
+    text += fmt::format(", {} Wh {}", terminal::watt_hours(energy), label);
+  return text;
 }
 
 std::optional<Left> left(const std::vector<Known>& runs) {

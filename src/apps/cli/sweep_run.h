@@ -68,6 +68,8 @@ struct RunCost {
   std::map<std::string, base::Joules> energy = {};  ///< by label
 };
 RunCost cost_of(const std::filesystem::path& record);
+/// Its time, and its energy of each label.
+std::string cost_text(const RunCost& cost);
 
 /// What all runs that are still to come will take, and the label of its energy: the best one that
 /// every run so far has; empty if there is none.

@@ -199,22 +199,12 @@ std::string study_text(const study::Study& study, const study::Program& program,
 
 namespace fs = std::filesystem;
 
-struct Planned {
-  std::string experiment;  ///< the text that the runs vary
-  study::Program program;
-};
-
-/// Writes nothing.
-Planned plan(const study::Study& study) {
-  constexpr std::size_t most_of_experiment = 1 << 20;
-  const std::string experiment = study.experiment_text.empty()
-                                     ? base::plain_text(study.experiment, most_of_experiment)
-                                     : study.experiment_text;
+/// Writes nothing. `experiment`: the text that the runs vary.
+study::Program program_of(const study::Study& study, const std::string& experiment) {
   auto points = study::points_of(study);
   if (!study.hosts.empty()) fill_hosts(study, experiment, points);
   const auto answers = examined(study, points);
-  return {.experiment = experiment,
-          .program = study::program(study, points, answers, study::runs_in(study.folder))};
+  return study::program(study, points, answers, study::runs_in(study.folder));
 }
 
 /// Runs may have ended without us, and a changed study has others in its regimes.
@@ -283,8 +273,8 @@ int sweep_study(study::Study study, const SweepRequest& request, const RunStarte
   constexpr std::int64_t quickly_checked = 50;
   if (runs > quickly_checked)
     std::cerr << "parajoule: checking which runs are possible\n" << std::flush;
-  Planned planned = plan(study);
-  study::Program& program = planned.program;
+  const std::string experiment = experiment_of(study);
+  study::Program program = program_of(study, experiment);
   std::cout << study_text(study, program, terminal::look_of(STDOUT_FILENO)) << '\n' << std::flush;
   if (program.runs.empty())
     throw base::Error(base::Fault::usage, request.file + ": none of its runs can be started");
@@ -295,8 +285,8 @@ int sweep_study(study::Study study, const SweepRequest& request, const RunStarte
     return launch::done;
   }
   bring_up_to_date(study, program);
-  const int status = study.slurm ? submit(study, planned.experiment, program)
-                                 : run_in_turn(study, planned.experiment, program, starter);
+  const int status = study.slurm ? submit(study, experiment, program)
+                                 : run_in_turn(study, experiment, program, starter);
   if (status == launch::done && !study.slurm)
     std::cout << fmt::format("all runs are done; to see the results: parajoule report {} -o page\n",
                              request.file);

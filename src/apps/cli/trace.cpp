@@ -15,7 +15,6 @@
 #include "runs/launch/exit_status.h"
 #include "runs/launch/launch.h"
 #include "runs/launch/process.h"
-#include "runs/launch/spawn.h"
 #include "runs/launch/surroundings.h"
 
 namespace parajoule::cli {
@@ -106,32 +105,24 @@ void add_trace(CLI::App& app, Chosen& chosen) {
       "trace", "run a method on a tiny exact problem, and print the weights after each step");
   auto arguments = std::make_shared<TraceArguments>();
   TraceWords& words = arguments->words;
-  command->add_option("problem", words.file, "problem file; see --example")->type_name("FILE");
-  command->add_option("--method", words.strategy, "method; see `parajoule methods`")
-      ->type_name("NAME");
-  command
-      ->add_option("--set", words.set,
-                   "an option of the method, or allreduce=ring, ranks_per_node=2; may be repeated")
-      ->type_name("KEY=VALUE")
+  add_typed(*command, "problem", words.file, "FILE", "problem file; see --example");
+  add_typed(*command, "--method", words.strategy, "NAME", "method; see `parajoule methods`");
+  add_typed(*command, "--set", words.set, "KEY=VALUE",
+            "an option of the method, or allreduce=ring, ranks_per_node=2; may be repeated")
       ->allow_extra_args(false);
-  command->add_option("--steps", words.steps, "steps of each rank (default: 10)")
-      ->type_name("N")
+  add_typed(*command, "--steps", words.steps, "N", "steps of each rank (default: 10)")
       ->check(CLI::Range(std::int64_t(0), most_steps).description(""));
-  command
-      ->add_option("--ranks", words.ranks,
-                   "number of ranks, including those that only serve others (default: those of the "
-                   "problem, and the method's parameter servers)")
-      ->type_name("N")
+  add_typed(*command, "--ranks", words.ranks, "N",
+            "number of ranks, including those that only serve others (default: those of the "
+            "problem, and the method's parameter servers)")
       ->check(CLI::Range(1, most_ranks).description(""));
-  command
-      ->add_option("--world", arguments->world,
-                   "how the ranks run: as threads, in virtual time, or as processes (also: mpi), "
-                   "which mpirun, srun or torchrun may have started (default: threads)")
-      ->type_name("WORLD")
+  add_typed(*command, "--world", arguments->world, "WORLD",
+            "how the ranks run: as threads, in virtual time, or as processes (also: mpi), "
+            "which mpirun, srun or torchrun may have started (default: threads)")
       ->check(CLI::IsMember({"threads", "virtual", "mpi", "processes"}).description(""));
   command->add_flag("--example", arguments->example,
                     "print a problem file with every key explained");
-  command->callback([arguments, &chosen] { chosen = [arguments] { return trace(*arguments); }; });
+  choose(*command, chosen, [arguments] { return trace(*arguments); });
 }
 
 }  // namespace parajoule::cli

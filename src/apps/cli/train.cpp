@@ -224,24 +224,17 @@ void add_train(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand(
       "train", "train a model in parallel, measure its energy and record the run");
   auto arguments = std::make_shared<TrainArguments>();
-  command->add_option("experiment", arguments->file, "experiment file; see --example")
-      ->type_name("FILE");
-  command
-      ->add_option("--ranks", arguments->ranks,
-                   "number of ranks (processes), instead of the file's")
-      ->type_name("N");
-  command
-      ->add_option("--set", arguments->set,
-                   "override a key of the file: epochs=3, sgd.momentum=0.8; may be repeated")
-      ->type_name("KEY=VALUE")
+  add_typed(*command, "experiment", arguments->file, "FILE", "experiment file; see --example");
+  add_typed(*command, "--ranks", arguments->ranks, "N",
+            "number of ranks (processes), instead of the file's");
+  add_typed(*command, "--set", arguments->set, "KEY=VALUE",
+            "override a key of the file: epochs=3, sgd.momentum=0.8; may be repeated")
       ->allow_extra_args(false);
   command->add_flag_callback(
       "--check-collectives", [arguments] { arguments->set.push_back("check_collectives=true"); },
       "check before each collective that all ranks make the same call; slow, for debugging");
-  command
-      ->add_option("--join", arguments->join,
-                   "become one more rank of a run that is under way and has elastic = true")
-      ->type_name("HOST:PORT");
+  add_typed(*command, "--join", arguments->join, "HOST:PORT",
+            "become one more rank of a run that is under way and has elastic = true");
   command->add_flag("--fresh", arguments->fresh,
                     "start from scratch, even if an unfinished run could be resumed");
   add_other_meters(*command, arguments->meters, WallFiles::taken);
@@ -254,7 +247,7 @@ void add_train(CLI::App& app, Chosen& chosen) {
       "TERM, USR1, HUP and the first interrupt stop the run after its current step with a "
       "checkpoint\n(status 75); start the same command again to resume it. Under srun, mpirun or "
       "torchrun the run\nuses the ranks that they have started.");
-  command->callback([arguments, &chosen] { chosen = [arguments] { return train(*arguments); }; });
+  choose(*command, chosen, [arguments] { return train(*arguments); });
 }
 
 }  // namespace parajoule::cli

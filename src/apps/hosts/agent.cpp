@@ -1,6 +1,5 @@
 #include "apps/hosts/agent.h"
 
-#include <algorithm>
 #include <csignal>
 #include <filesystem>
 #include <optional>

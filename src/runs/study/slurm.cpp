@@ -1,7 +1,6 @@
 #include "runs/study/slurm.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <sstream>
 
@@ -9,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "base/error.h"
+#include "base/parse.h"
 #include "base/shell.h"
 
 namespace parajoule::study {
@@ -104,13 +104,6 @@ std::string body(const Slurm& slurm, const Job& job) {
 
 int number_of(const Job& job) { return std::stoi(job.folder.filename().string()); }
 
-std::optional<int> whole_in(std::string_view text) {
-  int number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const bool whole = error == std::errc() && end == text.data() + text.size();
-  return whole ? std::optional(number) : std::nullopt;
-}
-
 /// Between the folder of the runs and the first of an array that does not begin with run 0.
 constexpr char from = '+';
 
@@ -148,8 +141,7 @@ int max_array_size_in(std::string_view config) {
   const std::string_view rest = config.substr(at + key.size());
   const std::size_t begin = rest.find_first_of("0123456789\n");
   if (begin == rest.npos) return usual;
-  const std::string_view digits = rest.substr(begin);
-  const int size = whole_in(digits.substr(0, digits.find_first_not_of("0123456789"))).value_or(0);
+  const int size = base::leading_number<int>(rest.substr(begin)).value_or(0);
   return size > 0 ? size : usual;
 }
 
@@ -203,13 +195,13 @@ std::set<fs::path> queued_in(std::string_view squeue) {
     const std::size_t bar = line.find('|');
     if (bar == line.npos) continue;
     std::string comment = line.substr(bar + 1);
-    auto number = whole_in(std::string_view(line).substr(0, bar));
+    auto number = base::parse_number<int>(std::string_view(line).substr(0, bar));
     if (!number) {
       folders.insert(comment);
       continue;
     }
     if (const std::size_t plus = comment.rfind(from); plus != comment.npos)
-      if (const auto offset = whole_in(std::string_view(comment).substr(plus + 1))) {
+      if (const auto offset = base::parse_number<int>(std::string_view(comment).substr(plus + 1))) {
         *number += *offset;
         comment.resize(plus);
       }
