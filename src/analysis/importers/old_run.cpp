@@ -1,12 +1,29 @@
 #include "analysis/importers/old_run.h"
 
 #include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "metering/store/file_name.h"
+
 namespace parajoule::importers {
+
+std::vector<std::string_view> head_cells(std::string_view text, char separator) {
+  std::vector<std::string_view> cells;
+  if (std::string_view line; Lines(text).next(line)) split(line, separator, cells);
+  return cells;
+}
+
+std::string utc_of(std::int64_t nanoseconds) {
+  if (nanoseconds < 0) return {};
+  using std::chrono::system_clock;
+  const std::chrono::nanoseconds since(nanoseconds);
+  return store::written_utc(
+      system_clock::time_point(std::chrono::duration_cast<system_clock::duration>(since)));
+}
 
 std::string Content::stem() const { return std::filesystem::path(path).stem().string(); }
 
@@ -45,9 +62,17 @@ void add_total(OldRun& run, store::Source source, base::Seconds length, base::Jo
   add_value(run, number, length, energy.value);
 }
 
-void add_doubt(OldRun& run, const std::string& text) {
+void add_note(OldRun& run, std::string text, base::Seconds at) {
+  run.notes.push_back({.seconds = at, .severity = store::Severity::note, .text = std::move(text)});
+}
+
+void add_warning(OldRun& run, std::string text, base::Seconds at) {
   run.notes.push_back(
-      {.seconds = base::Seconds(0), .severity = store::Severity::warning, .text = text});
+      {.seconds = at, .severity = store::Severity::warning, .text = std::move(text)});
+}
+
+void add_doubt(OldRun& run, const std::string& text) {
+  add_warning(run, text);
   const auto other = std::ranges::find(run.settings, "import.doubt", &store::Setting::key);
   if (other == run.settings.end())
     set(run, "import.doubt", text);

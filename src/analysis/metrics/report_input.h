@@ -10,13 +10,11 @@
 
 #include "analysis/metrics/report_command.h"
 #include "analysis/metrics/report_join.h"
-#include "analysis/report/finding.h"
 #include "analysis/report/point.h"
 #include "analysis/report/predicted.h"
 #include "analysis/report/profile.h"
 #include "analysis/report/published.h"
 #include "analysis/report/ranks.h"
-#include "analysis/report/staleness.h"
 #include "analysis/report/uses.h"
 #include "base/tables/notation.h"
 #include "metering/store/reader.h"
@@ -62,6 +60,9 @@ struct ReportInput {
 /// Leaves out a run that did not end as done, that was resumed, or that is there already. The last
 /// record of an elastic run brings the earlier ones with it.
 void add_record(const store::Reader& record, ReportInput& input);
+
+/// By the first bytes of every SQLite file (sqlite.org/fileformat2.html, 1.3).
+bool is_record(const std::filesystem::path& path);
 
 /// A record, a table of runs, a study, whatever they are called; or a folder: its records, and
 /// those of its folders. Records that cannot be read are left out. Throws Error{input} for a path

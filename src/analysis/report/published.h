@@ -1,6 +1,6 @@
 #pragma once
 
-// Results of others, which a page shows beside its own runs and keeps out of all fits.
+// Results and claims of others, which a page shows beside its own runs and keeps out of all fits.
 
 #include <string>
 #include <vector>
@@ -13,6 +13,14 @@ struct Published {
   std::string source;
   std::string note = {};
   std::vector<Point> points = {};  ///< grouped
+};
+
+/// A published claim: `method` has less of `quantity` than the method `than`.
+struct Finding {
+  std::string method;
+  std::string quantity;  ///< time, memory or error
+  std::string than;
+  std::string published;  ///< the paper's figure
 };
 
 }  // namespace parajoule::report

@@ -1,6 +1,5 @@
 #include "apps/hosts/agent.h"
 
-#include <algorithm>
 #include <csignal>
 #include <filesystem>
 #include <optional>
@@ -9,7 +8,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "apps/hosts/addresses.h"
 #include "apps/hosts/processes.h"
 #include "base/error.h"
 #include "base/plain_file.h"
