@@ -154,6 +154,11 @@ TEST_F(Simulations, UseEveryKeyOrItIsDeclaredToHaveNoEffect) {
   }
 }
 
+TEST_F(Simulations, AcceptWhatOnlyTrainingRefuses) {
+  for (const char* setting : {"name=", "clip_norm=0", "elastic=true"})
+    EXPECT_NO_THROW(outcome({setting})) << setting;
+}
+
 TEST_F(Simulations, TakeTheRateOfTf32OnGpus) {
   EXPECT_NEAR(outcome({}).pass.count(), 64 * 3e9 / 1e12, 1e-9);
   EXPECT_NEAR(outcome({"tf32=true"}).pass.count(), 64 * 3e9 / 4e12, 1e-9);

@@ -44,10 +44,6 @@ void fill_keys(Experiment& e, const Collected& collected) {
   e.top = base::Settings("", options, given);
   for (const auto& [name, entry] : e.top.entries())
     if (const Key& key = *key_of(name); key.fill) key.fill(e, entry.value);
-  if (e.name.empty())
-    throw wrong("name: must not be empty, because the run's record and folder are named after it");
-  if (e.clip_norm == 0.0)
-    throw wrong("clip_norm = 0: must be above 0; leave it out for no clipping");
 }
 
 constexpr std::string_view from_cores = "cores and ranks";
@@ -237,6 +233,10 @@ Experiment resolve(Collected collected, const Request& request) {
 Experiment resolve(const std::vector<Wish>& file, const Request& request,
                    const Vocabulary& vocabulary) {
   Experiment e = resolve(collect(for_training(file), for_training(request), vocabulary), request);
+  if (e.name.empty())
+    throw wrong("name: must not be empty, because the run's record and folder are named after it");
+  if (e.clip_norm == 0.0)
+    throw wrong("clip_norm = 0: must be above 0; leave it out for no clipping");
   check_trainable(e);
   return e;
 }

@@ -33,7 +33,7 @@ Experiment resolve(const std::vector<Wish>& file, const Request& request,
                    const Vocabulary& vocabulary);
 
 /// The two halves of that, for a simulation, which edits the settings in between. They leave out
-/// `check_trainable`.
+/// the checks that only training needs.
 Collected collect(const std::vector<Wish>& file, const Request& request,
                   const Vocabulary& vocabulary);
 Experiment resolve(Collected collected, const Request& request);
