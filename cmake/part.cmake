@@ -1,8 +1,8 @@
 # part(comm FILES threads.cpp USES base TESTS threads_test.cpp): one folder, one library, one test
 # program. Files are listed, so a half-added one does not build silently. Tests find files they read
 # in the folder PARAJOULE_SOURCE of where/PARAJOULE_SOURCE.h.
-#   FAST          the files that compute, for -O3. FILES get -O1, and tests -O0. Under a sanitizer these
-#                 get -O1, and all others -O0
+#   FAST          the files that compute, for -O3. FILES get -O1. Tests get -Og in a folder that has such
+#                 files, and else -O0. Under a sanitizer these get -O1, and all other sources -O0
 #   COLD          the files that only read options, start programs or print, for -Og
 #   TORCH         gives libtorch and its precompiled header
 #   LINKS         what is not ours
@@ -115,7 +115,7 @@ endfunction()
 # Headers that take long to compile are compiled once: torch's for what uses torch, Google Test's for
 # other test programs, the usual ones of the standard library, fmt and JSON for the rest. All that uses
 # torch, with its tests, is built by the target `with_torch`. Further arguments mark a test that
-# computes, which is optimised a little under a sanitizer.
+# computes, which is optimised a little.
 function(part_headers target torch)
   get_target_property(type ${target} TYPE)
   if(torch)
@@ -127,9 +127,9 @@ function(part_headers target torch)
   elseif(type MATCHES "EXECUTABLE|OBJECT_LIBRARY")
     set(header test_header)
     set(optimisation -O0)
-    if(ARGN AND PARAJOULE_SANITIZE)
+    if(ARGN)
       set(header computing_test_header)
-      set(optimisation -O1)
+      set(optimisation -Og)
     endif()
     precompiled(${target} ${header} GTest::gmock <gmock/gmock.h> <gtest/gtest.h> ${usual_includes})
     foreach(user ${header} ${target})

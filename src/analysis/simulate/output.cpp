@@ -248,7 +248,7 @@ terminal::Ending ending_of(const Simulation& simulation, const Outcome& outcome,
   return ending;
 }
 
-std::string details_text(const std::vector<store::Setting>& settings) {
+std::string details_text(const std::vector<store::Setting>& settings, std::string_view version) {
   Details table(settings);
   const double step = table["seconds_per_step"], hosts = table["host_joules_per_step"];
   const double trainers = table["training_ranks"];
@@ -272,7 +272,9 @@ std::string details_text(const std::vector<store::Setting>& settings) {
   if (table["bytes_at_end"] > 0)
     table.add("traffic at the end", table["bytes_at_end"], "B",
               "simulated: sent per rank once, after the last step");
-  table.add("memory per device", table["device_memory_bytes"], "B", "simulated");
+  // Releases up to 0.3.0, which all called themselves 0.1.0, recorded a lower bound.
+  table.add("memory per device", table["device_memory_bytes"], "B",
+            version == "0.1.0" ? "simulated: at least, without buffers" : "simulated");
   table.add("energy per device and step", table["device_joules_per_step"], "J", "simulated");
   table.add("energy per device hour", table["device_joules_per_step"] / step, "Wh", "simulated");
   table.add("energy of the hosts", hosts, "J",
@@ -284,7 +286,7 @@ std::string details_text(const std::vector<store::Setting>& settings) {
 }
 
 std::string details_text(const Simulation& simulation, const Outcome& outcome) {
-  std::string text = details_text(settings_of(simulation, outcome)) + '\n';
+  std::string text = details_text(settings_of(simulation, outcome), PARAJOULE_VERSION) + '\n';
   for (const store::Note& note : notes_of(simulation.rehearsal, outcome)) text += note.text + '\n';
   return text;
 }

@@ -38,7 +38,8 @@ std::string rehearsal_summary(const store::Reader& record, std::string_view show
   std::istringstream lines(record.setting("rehearsal.why").value_or(""));
   for (std::string line; std::getline(lines, line);) why += indented(line);
   return head_text(run, "simulated: nothing was trained or measured", show_again, look) +
-         section("simulated", simulate::details_text(record.rows<store::Setting>()), look) +
+         section("simulated", simulate::details_text(record.rows<store::Setting>(), run.version),
+                 look) +
          section("what bounds a step", why, look) +
          section("energy, simulated", energies(account.whole).text(look), look) +
          section("how far to trust it", lines_text(notes), look);

@@ -1,8 +1,9 @@
 # Arithmetic on readings: energy between two moments, its uncertainty, totals, figures of a study.
 part(energy SEQUENTIAL
   FILES account.cpp counter.cpp
-    figures.cpp integrate.cpp integrate_counter.cpp integrate_power.cpp pieces.cpp points.cpp
+    figures.cpp
     reading.cpp study.cpp timing.cpp total.cpp wall.cpp
+  FAST integrate.cpp integrate_counter.cpp integrate_power.cpp pieces.cpp points.cpp
   USES base tables
   TESTS account_test.cpp contradictions_test.cpp counter_test.cpp cross_check_test.cpp figures_test.cpp
     properties_test.cpp reading_test.cpp regions_test.cpp study_test.cpp timing_test.cpp totals_test.cpp

@@ -7,10 +7,6 @@ else()
   set(announce announce_nothing.cpp)
 endif()
 
-set(bodies bodies collective_bodies group_bodies message_bodies sum_bodies)
-list(TRANSFORM bodies PREPEND ${PROJECT_SOURCE_DIR}/src/parallel/comm/)
-list(TRANSFORM bodies APPEND _test.cpp)
-
 set(fiber fiber.cpp)
 if(NOT TARGET boost_context)
   set(fiber fiber_ucontext.cpp)
@@ -21,4 +17,5 @@ part(virtual_time SEQUENTIAL
     world.cpp
   USES base layout kernels comm
   LINKS $<TARGET_NAME_IF_EXISTS:boost_context>
-  TESTS bodies_world_test.cpp cost_test.cpp message_cost_test.cpp overlap_test.cpp world_test.cpp ${bodies})
+  TESTS bodies_world_test.cpp cost_test.cpp message_cost_test.cpp overlap_test.cpp world_test.cpp
+    $<TARGET_OBJECTS:comm_bodies>)
