@@ -155,7 +155,7 @@ std::vector<store::Setting> settings_of(const Simulation& simulation, const Outc
   if (const auto hosts = power_of_hosts(r))
     say("rehearsal.host_joules_per_step", fmt::format("{}", (*hosts * outcome.per_step).value));
   say("rehearsal.bytes_at_end", fmt::format("{}", outcome.bytes_at_end));
-  say("rehearsal.device_memory_bytes", fmt::format("{}", outcome.peak_bytes));
+  say("rehearsal.device_memory_bytes", fmt::format("{:.0f}", outcome.peak_bytes));
   say("rehearsal.pass_seconds", fmt::format("{}", outcome.pass.count()));
   say("rehearsal.local_batch_size", fmt::format("{}", r.plan.local_batch_size));
   say("rehearsal.training_ranks", fmt::format("{}", outcome.ranks_that_train));

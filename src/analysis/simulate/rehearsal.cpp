@@ -174,14 +174,17 @@ class Run {
          .elastic = more.elastic,
          .bytes_per_weight = double(base::bytes_of(plan.element)),
          .bytes_per_activation = more.bytes_per_activation,
-         .optimizer_elements =
-             (plan.state_vectors + more.temporary_vectors) * double(held.shard.count()),
+         .optimizer_elements = plan.state_vectors * double(held.shard.count()),
          .sample = more.sample,
          .local_batch_size = plan.local_batch_size,
          .evaluation_batch_size = more.evaluation_batch_size,
          .spare_bytes = worker.spare_bytes()},
         plan.layout, method_.traits(rehearsal_.options), held, at);
-    const double peak = more.program_bytes + frozen_bytes(plan, held, at.rank) + need.total();
+    // Temporary vectors are no state of the optimizer, so a rescue copy does not have them.
+    const double temporary =
+        more.temporary_vectors * double(held.shard.count() * base::bytes_of(plan.element));
+    const double peak =
+        more.program_bytes + frozen_bytes(plan, held, at.rank) + temporary + need.total();
     outcome_.peak_bytes = std::max(outcome_.peak_bytes, peak);
     // This is what the device has left for all that grows with a batch.
     const double room = rehearsal_.machine.memory_bytes - peak + need.gathered +
