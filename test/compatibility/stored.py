@@ -108,7 +108,11 @@ def records(bench: Bench) -> None:
             lost = [row for row, other in zip(rows, read) if not held(row, other)]
             assert not lost, f"{name}: {table} has lost {lost[0]}"
             filled |= {table} if rows else set()
-        assert stored["run"][0]["id"] in bench.run("runs", "show", file)
+        shown = bench.run("runs", "show", file)
+        assert stored["run"][0]["id"] in shown
+        if any(row["key"] == "rehearsal.device_memory_bytes" for row in stored["setting"]):
+            is_bound = stored["run"][0]["version"] == "0.1.0"
+            assert ("at least" in shown) == is_bound, f"{name}: its memory is shown as\n{shown}"
     tables = {"run", "setting", "node", "source", "reading", "phase", "step", "epoch", "note"}
     assert tables <= filled, f"nothing is stored of {tables - filled}"
 
