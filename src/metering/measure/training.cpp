@@ -11,10 +11,10 @@
 namespace parajoule::measure {
 namespace {
 
+using energy::Span;
 using Spans = std::map<std::string, std::vector<Span>>;
 using base::Joules;
 using base::Seconds;
-using energy::Span;
 
 // Why the ranks of a training waited for each other, and whether one of them is slow.
 
