@@ -163,7 +163,7 @@ double Division::variance_between(const Stretch& before, const Stretch& after) c
 /// A number that its own uncertainty nearly swallows is said to be one.
 void judge_shortness(Integral& integral) {
   if (integral.energy && integral.resolution * 2 > *integral.energy)
-    integral.remarks.push_back("too short to be measured well");
+    integral.remarks.emplace_back("too short to be measured well");
 }
 
 /// What several spans have beside the errors of one.
