@@ -413,7 +413,7 @@ void Cluster::Parts::run(const Options& options, const std::function<void(Commun
   const auto all_gather = [&](const std::string& own) { return member.all_gather(own); };
   const auto make_wire = [&](const std::vector<int>& others) {
     std::unique_ptr<ClusterTransport> made =
-        member.welcome().ucx ? ucx_transport(member) : tls_transport(member, others);
+        member.welcome().ucx ? ucx_transport(member, others) : tls_transport(member, others);
     wire = made.get();
     return made;
   };

@@ -52,7 +52,7 @@ std::unique_ptr<ClusterTransport> tls_transport(Member& member, const std::vecto
 
 /// Notes and values as tagged messages of UCX, neither encrypted nor authenticated. All ranks of
 /// the generation call it. Listens on the network interface by which `member` reaches the
-/// coordinator, unless UCX_NET_DEVICES names another. Throws Error{environment}.
-std::unique_ptr<ClusterTransport> ucx_transport(Member& member);
+/// coordinator, unless UCX_NET_DEVICES names another. Throws as `tls_transport` does.
+std::unique_ptr<ClusterTransport> ucx_transport(Member& member, const std::vector<int>& others);
 
 }  // namespace parajoule::comm

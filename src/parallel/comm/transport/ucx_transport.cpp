@@ -2,11 +2,13 @@
 
 #include <cstdlib>
 #include <deque>
+#include <list>
 #include <memory>
 #include <mutex>
 #include <set>
 #include <sstream>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -130,7 +132,7 @@ const Ucx& ucx() {
 
 class UcxTransport final : public ClusterTransport {
  public:
-  explicit UcxTransport(Member& member);
+  UcxTransport(Member& member, const std::vector<int>& others);
   /// Abandons what is under way.
   ~UcxTransport() override;
 
@@ -154,6 +156,7 @@ class UcxTransport final : public ClusterTransport {
     ucp_ep_h endpoint = nullptr;  ///< from the first message on
   };
 
+  void connect(const std::vector<int>& others);
   ucp_ep_h endpoint(int rank);
   ucs_status_ptr_t start_send(int to, ucp_tag_t tag, std::span<const std::byte> bytes);
   ucs_status_ptr_t start_receive(ucp_tag_t tag, std::span<std::byte> bytes);
@@ -177,6 +180,9 @@ constexpr ucp_tag_t notes_tag = 0;
 /// Of values: the sender's rank plus one, then the low bits of the message's number.
 constexpr int number_bits = 40;
 constexpr int most_turns = 256;
+constexpr std::chrono::microseconds between_polls{200};
+
+ucp_tag_t greeting_tag(int from) { return ucp_tag_t(from) + 1; }
 
 ucp_tag_t values_tag(int from, std::uint64_t number) {
   return ucp_tag_t(from + 1) << number_bits | (number & ((ucp_tag_t(1) << number_bits) - 1));
@@ -291,6 +297,7 @@ class UcxTransport::Operation {
     if (UCS_STATUS_IS_ERR(status_)) wire_.broke(other_, status_);
     return status_ == UCS_OK;
   }
+  int other() const { return other_; }
 
  private:
   UcxTransport& wire_;
@@ -321,7 +328,7 @@ struct UcxTransport::Outgoing {
   Operation request;
 };
 
-UcxTransport::UcxTransport(Member& member)
+UcxTransport::UcxTransport(Member& member, const std::vector<int>& others)
     : ClusterTransport(member),
       rank_(member.generation().rank),
       context_(new_context(member), ucx().cleanup),
@@ -329,10 +336,31 @@ UcxTransport::UcxTransport(Member& member)
   need_thread_mode(worker_.get());
   for (std::string& address : member.all_gather(address_of(worker_.get())))
     remotes_.push_back({this, int(remotes_.size()), std::move(address)});
+  connect(others);
   await_note();
 }
 
 UcxTransport::~UcxTransport() = default;
+
+/// UCX connects at the first message, and its TCP transport aborts the process if the other rank
+/// dies just then. So an empty message travels each way before the ranks begin to work.
+void UcxTransport::connect(const std::vector<int>& others) {
+  std::list<Operation> greetings;
+  for (const int other : others) {
+    greetings.emplace_back(*this, other, start_receive(greeting_tag(other), {}));
+    greetings.emplace_back(*this, other, start_send(other, greeting_tag(rank_), {}));
+  }
+  const auto deadline = Clock::now() + member().contact().outage;
+  while (!greetings.empty()) {
+    std::this_thread::sleep_for(between_polls);
+    progress();
+    greetings.remove_if([](Operation& greeting) { return greeting.done(); });
+    if (!greetings.empty() && Clock::now() > deadline)
+      broke(greetings.front().other(), UCS_ERR_TIMED_OUT);
+    hear_coordinator();
+    member().throw_if_failed();
+  }
+}
 
 ucp_ep_h UcxTransport::endpoint(int rank) {
   Remote& remote = remotes_[std::size_t(rank)];
@@ -418,8 +446,8 @@ void UcxTransport::abandon(int rank) {
 
 }  // namespace
 
-std::unique_ptr<ClusterTransport> ucx_transport(Member& member) {
-  return std::make_unique<UcxTransport>(member);
+std::unique_ptr<ClusterTransport> ucx_transport(Member& member, const std::vector<int>& others) {
+  return std::make_unique<UcxTransport>(member, others);
 }
 
 }  // namespace parajoule::comm
