@@ -52,6 +52,7 @@ pack_train() {
   cp "$top"/bench/{ddp,gpu_train*}.py "$1/bench"
   cp "$top"/examples/{read_checkpoint,torch_models}.py "$1/examples"
   strip --strip-debug "$trainer" -o "$1/libexec/parajoule/parajoule-train"
+  cp "${trainer%-train}-spawn" "$1/libexec/parajoule"
   libtorch_version >"$1/libtorch-version"
   LD_PRELOAD='' ldd "$trainer" | sed -n 's/.* => \(.*\) (0x.*/\1/p' |
     grep -Ev '/torch/lib/|/nvidia/|/ld-linux|/lib(c|m|mvec|dl|rt|pthread|resolv|util|cuda)\.so' |

@@ -16,7 +16,6 @@
 #include "runs/launch/launch.h"
 #include "runs/launch/notes.h"
 #include "runs/launch/run_folder.h"
-#include "runs/launch/spawn.h"
 #include "runs/terminal/standing.h"
 
 namespace {
@@ -127,8 +126,6 @@ int main(int count, char** words) {
   std::string folder;
   for (int i = 1; i < count; ++i) {
     const std::string_view word = words[i];
-    if (word.starts_with("--spawn="))
-      return launch::spawn_ranks(std::stoi(words[i] + 8), {words + i + 1, words + count});
     if (word == "--check") return check(act, cli::fake_settings(count, words));
     if (word.starts_with("--point=")) {
       std::cout << cli::fake_examination(count, words);

@@ -111,8 +111,9 @@ class Hosts(Bench):
     def install(self, name):
         """Continues with a copy of the programs."""
         old, new = pathlib.Path(self.program).parents[1], self.folder / name
-        for file in ("bin/parajoule", "libexec/parajoule/parajoule-hosts"):
-            (new / file).parent.mkdir(parents=True)
+        for file in ("bin/parajoule", "libexec/parajoule/parajoule-hosts",
+                     "libexec/parajoule/parajoule-spawn"):
+            (new / file).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(old / file, new / file)
         trainer = "libexec/parajoule/parajoule-train"
         (new / trainer).symlink_to(old / trainer)

@@ -36,9 +36,10 @@ if(PARAJOULE_TESTS)
   usual_headers(fake_train cold)
   # Copied: two programs of one name would be one target to ninja.
   add_custom_command(OUTPUT ${fake}/bin/parajoule ${fake}/libexec/parajoule/parajoule-train
-    DEPENDS parajoule fake_train
+    DEPENDS parajoule parajoule-spawn fake_train
     COMMAND ${CMAKE_COMMAND} -E make_directory ${fake}/bin ${fake}/libexec/parajoule
     COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_FILE:parajoule> ${fake}/bin/parajoule
+    COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_FILE:parajoule-spawn> ${fake}/libexec/parajoule
     COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_FILE:fake_train>
       ${fake}/libexec/parajoule/parajoule-train)
   add_custom_target(launcher_with_fake DEPENDS ${fake}/bin/parajoule

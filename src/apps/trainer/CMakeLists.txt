@@ -21,6 +21,7 @@ if(PARAJOULE_TRAIN)
   target_link_libraries(parajoule-train cli data regions nn simulate train trainer trainer_contact
     ${world})
   part_headers(parajoule-train TORCH)
+  add_dependencies(parajoule-train parajoule-spawn)
   add_dependencies(with_torch parajoule)  # which starts it
   set_target_properties(parajoule-train PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/libexec/parajoule)

@@ -19,7 +19,6 @@
 #include "runs/launch/cause.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/process.h"
-#include "runs/launch/spawn.h"
 #include "runs/launch/standard_streams.h"
 #include "runs/launch/surroundings.h"
 
@@ -233,10 +232,6 @@ int act(Words& words) {
 int main(int count, char** arguments) {
   launch::open_missing_streams();
   try {
-    constexpr std::string_view spawn = "--spawn=";  // the program of the ranks follows
-    if (count > 2 && std::string_view(arguments[1]).starts_with(spawn))
-      return launch::spawn_ranks(std::stoi(arguments[1] + spawn.size()),
-                                 {arguments + 2, arguments + count});
     CLI::App app("The part of parajoule that trains; start it with `parajoule train`.");
     Words words;
     words.run.request.records = base::environment("PARAJOULE_RECORDS");

@@ -228,7 +228,7 @@ Command starter(const LaunchFacts& facts, const std::vector<std::string>& progra
   if (needs_mpirun(facts)) return mpirun_starter(facts, program);
   Command command{.words = {}, .environment = facts.environment};
   if (facts.ranks > 1) {
-    command.words = {train_program(), fmt::format("--spawn={}", facts.ranks)};
+    command.words = {libexec_program("parajoule-spawn"), std::to_string(facts.ranks)};
     if (facts.ranks <= facts.node_cores && !facts.shared_cores && !std::getenv(binding_policy))
       command.words.push_back("--bind");
     if (facts.elastic) command.words.push_back("--elastic");

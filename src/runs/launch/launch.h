@@ -39,7 +39,7 @@ bool needs_mpirun(const LaunchFacts& facts);
 /// Whether mpirun is on PATH, or in the conda environment of this build.
 bool has_mpirun();
 
-/// The command that starts the ranks: the program itself for one rank, `parajoule-train --spawn`
+/// The command that starts the ranks: the program itself for one rank, `parajoule-spawn`
 /// for those of one machine, and mpirun if a job or a hostfile gives them several.
 Command starter(const LaunchFacts& facts, const std::vector<std::string>& program);
 Command mpirun_starter(const LaunchFacts& facts, const std::vector<std::string>& program);

@@ -153,10 +153,10 @@ std::string own_program() {
   return program.string();
 }
 
-std::string train_program() {
+std::string libexec_program(std::string_view name) {
   auto folder = std::filesystem::path(own_program()).parent_path().parent_path();
   if (folder.filename() == "libexec") folder = folder.parent_path();  // it starts ranks itself
-  return (folder / "libexec" / "parajoule" / "parajoule-train").string();
+  return (folder / "libexec" / "parajoule" / name).string();
 }
 
 }  // namespace parajoule::launch

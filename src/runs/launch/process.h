@@ -71,8 +71,9 @@ Result run(const Command& command);
 /// Becomes the program. Returns only by throwing NotStarted.
 [[noreturn]] void become(const Command& command);
 
-/// The path of this executable, and that of `libexec/parajoule/parajoule-train` beside its `bin/`.
+/// The path of this executable, and that of a program in `libexec/parajoule/` beside its `bin/`.
 std::string own_program();
-std::string train_program();
+std::string libexec_program(std::string_view name);
+inline std::string train_program() { return libexec_program("parajoule-train"); }
 
 }  // namespace parajoule::launch

@@ -22,6 +22,8 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::Not;
 
+const std::string spawn = libexec_program("parajoule-spawn");
+
 TEST(Starter, BindsEvenSharesOfTheCoresUnlessOpenMpiWasTold) {
   const char* const policy = "OMPI_MCA_hwloc_base_binding_policy";
   const char* const told = getenv(policy);
@@ -47,11 +49,11 @@ TEST(Starter, BindsEvenSharesOfTheCoresUnlessOpenMpiWasTold) {
           .words,
       testing::IsSupersetOf({"--bind-to", "none"}));
   const LaunchFacts two{.ranks = 2, .ranks_on_node = 2, .node_cores = 2};
-  EXPECT_THAT(starter(two, {"p"}).words, ElementsAre(train_program(), "--spawn=2", "--bind", "p"));
+  EXPECT_THAT(starter(two, {"p"}).words, ElementsAre(spawn, "2", "--bind", "p"));
   setenv(policy, "numa", 1);
   EXPECT_EQ(starter(two, {"p"}).words[0], "mpirun");
   setenv(policy, "none", 1);
-  EXPECT_THAT(starter(two, {"p"}).words, ElementsAre(train_program(), "--spawn=2", "p"));
+  EXPECT_THAT(starter(two, {"p"}).words, ElementsAre(spawn, "2", "p"));
   EXPECT_THAT(words(2, 2, 2), Not(HasSubstr("bind")));
   if (told)
     setenv(policy, before.c_str(), 1);
@@ -66,7 +68,7 @@ TEST(Starter, IsMpirunInAJobOfSeveralHosts) {
     return starter({.ranks = 2, .ranks_on_node = 2}, {"p"}).words[0];
   };
   setenv("PBS_NODEFILE", file.c_str(), 1);
-  EXPECT_EQ(program("a\na\n"), train_program());
+  EXPECT_EQ(program("a\na\n"), spawn);
   EXPECT_EQ(program("a\nb\n"), "mpirun");
   unsetenv("PBS_NODEFILE");
   std::filesystem::remove(file);
