@@ -4,6 +4,7 @@
 #   FAST          the files that compute, for -O3. FILES get -O1. Tests get -Og in a folder that has such
 #                 files, and else -O0. Under a sanitizer these get -O1, and all other sources -O0
 #   COLD          the files that only read options, start programs or print, for -Og
+#   BUSY          tests spend minutes in FILES under a sanitizer, so these get -O1 there too
 #   TORCH         gives libtorch and its precompiled header
 #   LINKS         what is not ours
 #   SEQUENTIAL    nothing in the folder starts a thread, so the thread sanitizer could find nothing
@@ -12,7 +13,7 @@
 #   RELEASE_TESTS tests that the sanitizers leave out, such as Monte Carlo trials, which would take twenty
 #                 times as long
 function(part name)
-  cmake_parse_arguments(PARSE_ARGV 1 part "TORCH;SEQUENTIAL" "LONG"
+  cmake_parse_arguments(PARSE_ARGV 1 part "BUSY;TORCH;SEQUENTIAL" "LONG"
     "FILES;FAST;COLD;USES;LINKS;TESTS;NO_THREADS;RELEASE_TESTS")
   set(links ours ${part_USES} ${part_LINKS})
   if(part_TORCH)
@@ -26,7 +27,9 @@ function(part name)
     part_objects(cold ${part_COLD})
   endif()
   target_link_libraries(${name} PUBLIC ${links})
-  if(part_FILES)
+  if(part_BUSY AND PARAJOULE_SANITIZE)
+    usual_headers(${name} fast)
+  elseif(part_FILES)
     part_headers(${name} "${part_TORCH}")
   endif()
   if(PARAJOULE_SANITIZE STREQUAL "thread")

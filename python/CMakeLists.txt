@@ -4,7 +4,6 @@ install(DIRECTORY parajoule DESTINATION share/parajoule/python FILES_MATCHING PA
 install(FILES parajoule.py DESTINATION share/parajoule/python)
 
 if(PARAJOULE_TESTS AND NOT PARAJOULE_SANITIZE)
-  find_program(PARAJOULE_PYTHON python3 REQUIRED)
   add_test(NAME python.parajoule
     COMMAND ${PARAJOULE_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/parajoule_test.py)
   set_tests_properties(python.parajoule PROPERTIES LABELS regions TIMEOUT 120 ENVIRONMENT

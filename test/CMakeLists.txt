@@ -55,7 +55,6 @@ stress(record store_test "Record.*:*Killed.*:Reader.*")
 add_test(NAME stress.sweep COMMAND commands_test --gtest_filter=SweepStress.*)
 set_tests_properties(stress.sweep PROPERTIES LABELS stress PROCESSORS 2 TIMEOUT 240 ENVIRONMENT KILLS=10)
 
-find_program(PARAJOULE_PYTHON python3 REQUIRED)
 # The whole file takes minutes under a sanitizer.
 set(rankings Rankings Times)
 if(PARAJOULE_SANITIZE)

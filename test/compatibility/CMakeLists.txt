@@ -1,5 +1,4 @@
 # What releases promised, held to by the programs of today: docs/compatibility.md.
-find_program(PARAJOULE_PYTHON python3 REQUIRED)
 set(stored ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/stored.py)
 set(surface ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/surface.py)
 set(torch_python PARAJOULE_TORCH_PYTHON=${PARAJOULE_TORCH_PYTHON})

@@ -3,7 +3,6 @@
 if(NOT PARAJOULE_TRAIN)
   return()
 endif()
-find_program(PARAJOULE_PYTHON python3 REQUIRED)
 
 add_library(full_disk SHARED full_disk.c)
 target_link_libraries(full_disk ${CMAKE_DL_LIBS})

@@ -1,6 +1,5 @@
 # `parajoule measure` with real commands, signals and terminals. One case a test, so that each has
 # its own time limit: a hang is a failure, not a hung check.
-find_program(PARAJOULE_PYTHON python3 REQUIRED)
 
 set(cases
   status missing not_executable without_first_line killed signals_to_us signals_to_the_group

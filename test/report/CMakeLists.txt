@@ -1,5 +1,4 @@
 # `parajoule report` on records of made-up runs, one case a test.
-find_program(PARAJOULE_PYTHON python3 REQUIRED)
 
 # report_cases(SCRIPT CASE...)
 function(report_cases script)

@@ -2,7 +2,6 @@
 if(NOT PARAJOULE_TRAIN)
   return()
 endif()
-find_program(PARAJOULE_PYTHON python3 REQUIRED)
 
 set(cases measure train train_without_pmi study array time_is_over plan)
 set(slurm ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/slurm.py)

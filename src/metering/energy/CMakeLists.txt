@@ -1,5 +1,5 @@
 # Arithmetic on readings: energy between two moments, its uncertainty, totals, figures of a study.
-part(energy SEQUENTIAL
+part(energy BUSY SEQUENTIAL
   FILES account.cpp counter.cpp
     figures.cpp
     reading.cpp study.cpp timing.cpp total.cpp wall.cpp

@@ -22,8 +22,10 @@ std::vector<std::size_t> counts(Element element) {
   return {5003};
 }
 
+constexpr std::size_t period = 11;
+
 /// Whole numbers that every element type holds exactly, also their sums over 8 ranks.
-double input(int rank, std::size_t i) { return double((7 * i + 5 * std::size_t(rank)) % 11); }
+double input(int rank, std::size_t i) { return double((7 * i + 5 * std::size_t(rank)) % period); }
 
 /// What `kind` makes of element `i`, by its definition; none where nothing is promised.
 std::optional<double> expected(const Collective& call, const std::vector<base::Range>& parts,
@@ -93,8 +95,12 @@ void one_call(Communicator& group, const Collective& call) {
   const auto parts =
       parts_of(call.lengths.empty() ? even(numbers.size(), group.size()) : call.lengths);
   const auto result = loaded(call.values);
+  auto part = parts.begin();
+  std::optional<double> known[period];  // within a part, the results repeat as the inputs do
   for (std::size_t i = 0; i < result.size(); ++i) {
-    const auto right = expected(call, parts, group.rank(), i);
+    while (i >= part->end) ++part;
+    std::optional<double>& right = known[i % period];
+    if (i < part->begin + period) right = expected(call, parts, group.rank(), i);
     if (!right || *right == result[i]) continue;
     ADD_FAILURE() << name_of(call.kind) << " of " << result.size() << " "
                   << name_of(call.values.element()) << " root " << call.root << ": rank "

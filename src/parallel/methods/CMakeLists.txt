@@ -3,7 +3,7 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}
 set(tests ${sources})
 list(FILTER sources EXCLUDE REGEX "_test\\.cpp$")
 list(FILTER tests INCLUDE REGEX "_test\\.cpp$")
-part(methods
+part(methods BUSY
   FILES ${sources}
   USES base layout schedule kernels comm
   TESTS ${tests})
