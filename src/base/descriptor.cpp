@@ -7,9 +7,7 @@
 
 namespace parajoule::base {
 
-Descriptor::~Descriptor() {
-  if (number_ >= 0) close(number_);
-}
+bool Descriptor::close() { return number_ < 0 || ::close(std::exchange(number_, -1)) == 0; }
 
 bool write_all(int file, std::string_view text) {
   while (!text.empty()) {

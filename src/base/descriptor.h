@@ -17,8 +17,10 @@ class Descriptor {
     std::swap(number_, other.number_);
     return *this;
   }
-  ~Descriptor();
+  ~Descriptor() { close(); }
 
+  /// Returns false, with `errno` set, if what was written may be lost.
+  bool close();
   operator int() const { return number_; }
 
  private:

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "apps/cli/doctor.h"
+#include "base/descriptor.h"
 #include "metering/meter/kernel_file.h"
 #include "metering/meter/nvml_library.h"
 #include "metering/meter/rapl_zones.h"
@@ -26,10 +27,8 @@ enum class Access { absent = 1, open, closed };
 /// Whether a file can be opened for reading, for whoever asks: permission bits alone do not say.
 Access access_to(const fs::path& file, int mode = O_RDONLY) {
   if (std::error_code error; !fs::exists(file, error)) return Access::absent;
-  const int descriptor = ::open(file.c_str(), mode | O_CLOEXEC | O_NONBLOCK);
-  if (descriptor < 0) return Access::closed;
-  ::close(descriptor);
-  return Access::open;
+  const base::Descriptor opened(::open(file.c_str(), mode | O_CLOEXEC | O_NONBLOCK));
+  return opened < 0 ? Access::closed : Access::open;
 }
 
 /// Of all counters of the powercap tree: closed if one of them is.

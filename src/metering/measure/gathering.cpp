@@ -95,11 +95,8 @@ bool held(const path& name) {
 }
 
 void wait_until_free(const path& name) {
-  const int file = open(name.c_str(), O_RDONLY | O_CLOEXEC);
-  if (file < 0) return;
-  while (flock(file, LOCK_SH) != 0 && errno == EINTR) {
-  }
-  close(file);
+  const base::Descriptor file(open(name.c_str(), O_RDONLY | O_CLOEXEC));
+  while (file >= 0 && flock(file, LOCK_SH) != 0 && errno == EINTR) continue;
 }
 
 Gathering::Gathering(const std::string& job, const std::string& boot_id, const path& memory)

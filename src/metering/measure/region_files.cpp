@@ -10,12 +10,12 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "base/error.h"
 #include "base/plain_file.h"
 #include "metering/store/file_name.h"
+#include "metering/store/file_system.h"
 
 namespace parajoule::measure {
 namespace {
@@ -172,28 +172,6 @@ constexpr std::size_t most_of_a_process = 256 << 20;  // bytes: millions of regi
 
 const std::string folder_name = "parajoule-regions-";
 
-/// The folder, open and locked; -1 if another process has it locked.
-int locked(const path& folder) {
-  const int file = open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-  if (file >= 0 && flock(file, LOCK_EX | LOCK_NB) == 0) return file;
-  if (file >= 0) close(file);
-  return -1;
-}
-
-/// Folders of owners that were killed. Those of other users cannot be removed.
-void remove_orphans(const path& place) {
-  std::error_code failed;
-  for (auto entry = std::filesystem::directory_iterator(place, failed);
-       !failed && entry != std::filesystem::directory_iterator(); entry.increment(failed)) {
-    if (!entry->path().filename().string().starts_with(folder_name)) continue;
-    const int file = locked(entry->path());
-    if (file < 0) continue;
-    std::error_code nothing;
-    std::filesystem::remove_all(entry->path(), nothing);
-    close(file);
-  }
-}
-
 }  // namespace
 
 ToldRegions regions_in(std::string_view text, int rank, Seconds last) {
@@ -211,9 +189,9 @@ RegionFiles RegionFiles::make(const path& memory) {
   for (const path& place : places) {
     std::string draft = place / "parajoule-draft-XXXXXX";
     if (place.empty() || !mkdtemp(draft.data())) continue;
-    files.lock_ = locked(draft);
+    files.lock_ = store::lock_folder(draft);
     files.folder_ = place / (folder_name + draft.substr(draft.size() - 6));
-    remove_orphans(place);
+    store::remove_unlocked_folders(place, folder_name);
     std::filesystem::rename(draft, files.folder_, failed);
     if (failed) files.folder_ = draft;
     break;
@@ -234,12 +212,11 @@ RegionFiles RegionFiles::in(const path& folder) {
 RegionFiles::~RegionFiles() {
   std::error_code nothing;
   if (!folder_.empty()) std::filesystem::remove_all(folder_, nothing);
-  if (lock_ >= 0) close(lock_);
 }
 
 RegionFiles::RegionFiles(RegionFiles&& other) noexcept
     : folder_(std::exchange(other.folder_, {})),
-      lock_(std::exchange(other.lock_, -1)),
+      lock_(std::move(other.lock_)),
       steps_(std::move(other.steps_)),
       settings_(std::move(other.settings_)),
       troubles_(std::move(other.troubles_)) {}

@@ -27,6 +27,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/descriptor.h"
 #include "base/quantity.h"
 #include "metering/store/rows.h"
 
@@ -87,7 +88,7 @@ class RegionFiles {
   void add_rank(const ToldRegions& told, std::size_t process);
 
   std::filesystem::path folder_;
-  int lock_ = -1;  ///< of the folder
+  base::Descriptor lock_;  ///< of the folder
   std::vector<store::Step> steps_;
   std::vector<store::Setting> settings_;
   std::vector<std::string> troubles_;

@@ -44,10 +44,8 @@ Signals::Signals() {
   for (const int fault : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT})
     sigdelset(&all, fault);
   pthread_sigmask(SIG_BLOCK, &all, nullptr);
-  file_ = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+  file_ = base::Descriptor(signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK));
 }
-
-Signals::~Signals() { close(file_); }
 
 std::optional<Signal> Signals::next() {
   if (!kept_.empty()) {

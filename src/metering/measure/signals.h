@@ -5,6 +5,8 @@
 
 #include <signal.h>
 
+#include "base/descriptor.h"
+
 namespace parajoule::measure {
 
 /// A signal that has come.
@@ -29,9 +31,6 @@ bool superseded(int signal);
 class Signals {
  public:
   Signals();
-  ~Signals();
-  Signals(const Signals&) = delete;
-  Signals& operator=(const Signals&) = delete;
 
   /// To wait for with poll().
   int file() const { return file_; }
@@ -48,7 +47,7 @@ class Signals {
  private:
   std::optional<Signal> arrived();
 
-  int file_;
+  base::Descriptor file_;
   std::deque<Signal> kept_;
 };
 

@@ -30,20 +30,6 @@ KernelFile::KernelFile(const std::filesystem::path& path)
     : descriptor_(::open(path.c_str(), O_RDONLY | O_CLOEXEC)),
       error_(descriptor_ < 0 ? errno : 0) {}
 
-KernelFile::KernelFile(KernelFile&& other) noexcept
-    : descriptor_(std::exchange(other.descriptor_, -1)),
-      error_(std::exchange(other.error_, EBADF)) {}
-
-KernelFile& KernelFile::operator=(KernelFile&& other) noexcept {
-  std::swap(descriptor_, other.descriptor_);
-  std::swap(error_, other.error_);
-  return *this;
-}
-
-KernelFile::~KernelFile() {
-  if (descriptor_ >= 0) ::close(descriptor_);
-}
-
 std::variant<std::string, Failure> KernelFile::text() const {
   if (descriptor_ < 0) return failure(error_);
   std::string text;

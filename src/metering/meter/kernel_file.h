@@ -10,6 +10,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/descriptor.h"
+
 namespace parajoule::meter {
 
 /// Why a file could not be read, in the system's words: `Permission denied`.
@@ -22,9 +24,6 @@ struct Failure {
 class KernelFile {
  public:
   explicit KernelFile(const std::filesystem::path& path);
-  ~KernelFile();
-  KernelFile(KernelFile&& other) noexcept;
-  KernelFile& operator=(KernelFile&& other) noexcept;
 
   /// The whole text.
   std::variant<std::string, Failure> text() const;
@@ -33,7 +32,7 @@ class KernelFile {
   std::variant<std::uint64_t, Failure> number() const;
 
  private:
-  int descriptor_;
+  base::Descriptor descriptor_;
   int error_ = 0;  ///< of opening
 };
 

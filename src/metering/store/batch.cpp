@@ -9,7 +9,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sqlite3.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -26,28 +25,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::string_view unfinished = ".part";  // so that nobody who looks for records finds one
-
-/// The folder held by nobody else, and not removed while we waited for it; -1: it is not.
-int held(const fs::path& folder) {
-  const int file = open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  struct stat found {};
-  if (file >= 0 && flock(file, LOCK_EX | LOCK_NB) == 0 && stat(folder.c_str(), &found) == 0)
-    return file;
-  if (file >= 0) close(file);
-  return -1;
-}
-
-void remove_left_ones(const fs::path& folder) {
-  std::error_code failed;
-  for (fs::directory_iterator at(folder, failed), end; !failed && at != end; at.increment(failed)) {
-    if (!at->path().filename().string().starts_with(hidden_name)) continue;
-    const int lock = held(at->path());
-    if (lock < 0) continue;
-    std::error_code nothing;
-    fs::remove_all(at->path(), nothing);
-    close(lock);
-  }
-}
 
 /// The record as the bytes of its file. The tables of `database` are empty before and after.
 std::string image_of(const Database& database, const WholeRun& run) {
@@ -103,14 +80,14 @@ Batch::Batch(const fs::path& folder) {
   std::error_code nothing;
   made_folder_ = !fs::exists(folder, nothing);
   folder_ = folder_of_records(folder);
-  remove_left_ones(folder_);
+  remove_unlocked_folders(folder_, hidden_name);
   std::string name = folder_ / (std::string(hidden_name) + "XXXXXX");
   if (!mkdtemp(name.data()))
     throw base::Error(base::Fault::environment,
                       fmt::format("cannot write to the folder of records '{}': {}",
                                   folder_.string(), std::strerror(errno)));
   hidden_ = name;
-  lock_ = held(hidden_);  // where folders cannot be locked, nobody removes what others left
+  lock_ = lock_folder(hidden_);  // without locks, nobody removes what others left
   tables_ =
       std::make_unique<Database>(hidden_, Database::Options{.access = Database::Access::memory});
   tables_->run(schema);
@@ -120,7 +97,6 @@ Batch::~Batch() {
   std::error_code nothing;
   fs::remove_all(hidden_, nothing);
   if (made_folder_) fs::remove(folder_, nothing);  // unless something is in it
-  if (lock_ >= 0) close(lock_);
 }
 
 fs::path Batch::add(const WholeRun& run) {

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/descriptor.h"
 #include "metering/store/rows.h"
 
 namespace parajoule::store {
@@ -53,7 +54,7 @@ class Batch {
   std::filesystem::path folder_;
   bool made_folder_ = false;
   std::filesystem::path hidden_;
-  int lock_ = -1;                     ///< the hidden folder, held as long as its owner lives
+  base::Descriptor lock_;             ///< the hidden folder, held as long as its owner lives
   std::unique_ptr<Database> tables_;  ///< in memory and empty: what a record looks like
   std::vector<std::string> waiting_;
 };

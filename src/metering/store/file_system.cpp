@@ -6,6 +6,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/file.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
@@ -35,25 +36,20 @@ constexpr Known known[] = {
 
 bool locks_work(const std::filesystem::path& folder) {
   std::string name = folder / ".parajoule-lock-XXXXXX";
-  const int file = mkstemp(name.data());
+  const base::Descriptor file(mkstemp(name.data()));
   if (file < 0) return true;  // creating the record will say why
   unlink(name.c_str());
   struct flock lock {};
   lock.l_type = F_WRLCK;
   lock.l_whence = SEEK_SET;
-  const bool work = fcntl(file, F_SETLK, &lock) == 0;
-  close(file);
-  return work;
+  return fcntl(file, F_SETLK, &lock) == 0;
 }
 
 void on_file(const std::filesystem::path& path, int (*act)(int)) {
-  const int file = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  const bool done = file >= 0 && act(file) == 0;
-  const int failure = errno;
-  if (file >= 0) close(file);
-  if (!done)
-    throw std::filesystem::filesystem_error("fsync", path,
-                                            std::error_code(failure, std::generic_category()));
+  const base::Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (file >= 0 && act(file) == 0) return;
+  const std::error_code cause(errno, std::generic_category());
+  throw std::filesystem::filesystem_error("fsync", path, cause);
 }
 
 // Where the file system does not know it, `fsync` does it all.
@@ -103,6 +99,24 @@ void move_file(const std::filesystem::path& from, const std::filesystem::path& t
                                   from.string(), to.string(), error.code().message()));
   }
   std::filesystem::remove(from);
+}
+
+base::Descriptor lock_folder(const std::filesystem::path& folder) {
+  base::Descriptor file(open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  // Its last owner may have removed it since it was opened.
+  if (file < 0 || flock(file, LOCK_EX | LOCK_NB) != 0 || access(folder.c_str(), F_OK) != 0)
+    file.close();
+  return file;
+}
+
+void remove_unlocked_folders(const std::filesystem::path& place, std::string_view prefix) {
+  std::error_code failed, ignored;
+  for (std::filesystem::directory_iterator at(place, failed), end; !failed && at != end;
+       at.increment(failed)) {
+    if (!at->path().filename().string().starts_with(prefix)) continue;
+    if (const base::Descriptor lock = lock_folder(at->path()); lock >= 0)
+      std::filesystem::remove_all(at->path(), ignored);
+  }
 }
 
 }  // namespace parajoule::store

@@ -7,6 +7,8 @@
 #include <span>
 #include <string>
 
+#include "base/descriptor.h"
+
 namespace parajoule::store {
 
 struct FileSystem {
@@ -30,5 +32,11 @@ void synchronise(std::span<const std::filesystem::path> paths);
 /// Moves a file, also to another file system: it stands under `to` whole or not at all, and on
 /// disk. Throws Error{environment} that names both; the file then still lies at `from`.
 void move_file(const std::filesystem::path& from, const std::filesystem::path& to);
+
+/// The folder, open and locked; none if another process has its lock, or if locks do not work.
+base::Descriptor lock_folder(const std::filesystem::path& folder);
+
+/// Removes the folders that killed processes have left in `place`, as far as this user may.
+void remove_unlocked_folders(const std::filesystem::path& place, std::string_view prefix);
 
 }  // namespace parajoule::store

@@ -113,17 +113,13 @@ std::string_view name_of(base::Fault fault) { return faults[std::size_t(fault)].
 
 OwnNote::OwnNote(const std::filesystem::path& folder, int rank) {
   const auto path = file_of(folder, rank);
-  file_ = open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+  file_ = base::Descriptor(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
   if (file_ < 0 || !write({.state = Note::State::started})) {
     throw base::Error(base::Fault::environment,
                       fmt::format("cannot write the rank's status file {}: {}; name another folder "
                                   "with the key `checkpoints`",
                                   path.string(), std::strerror(errno)));
   }
-}
-
-OwnNote::~OwnNote() {
-  if (file_ >= 0) close(file_);
 }
 
 bool OwnNote::failed(base::Fault fault, std::string_view cause) {

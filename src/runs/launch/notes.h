@@ -11,6 +11,7 @@
 
 #include <sys/types.h>
 
+#include "base/descriptor.h"
 #include "base/error.h"
 
 namespace parajoule::launch {
@@ -34,9 +35,6 @@ class OwnNote {
  public:
   /// Says that `rank` has started. Throws Error{environment} that names the file.
   OwnNote(const std::filesystem::path& folder, int rank);
-  OwnNote(const OwnNote&) = delete;
-  OwnNote& operator=(const OwnNote&) = delete;
-  ~OwnNote();
 
   /// The last word. Only the first one counts: what comes after it follows from it. False if it
   /// could not be written.
@@ -52,7 +50,7 @@ class OwnNote {
  private:
   bool write(Note note);
 
-  int file_ = -1;
+  base::Descriptor file_;
   bool last_word_ = false;
 };
 

@@ -240,11 +240,4 @@ std::optional<RunLock> RunLock::take(const fs::path& run_folder) {
   return lock;
 }
 
-RunLock::RunLock(RunLock&& other) noexcept
-    : file_(std::exchange(other.file_, -1)), remark_(std::move(other.remark_)) {}
-
-RunLock::~RunLock() {
-  if (file_ >= 0) close(file_);
-}
-
 }  // namespace parajoule::launch

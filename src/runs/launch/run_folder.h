@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/descriptor.h"
 #include "runs/launch/difference.h"
 
 namespace parajoule::launch {
@@ -69,16 +70,13 @@ class RunLock {
   /// None if another process holds it. Where the file system has no locks this always succeeds, and
   /// `remark` says so.
   static std::optional<RunLock> take(const std::filesystem::path& run_folder);
-  RunLock(RunLock&& other) noexcept;
-  RunLock& operator=(RunLock&&) = delete;
-  ~RunLock();
 
   const std::string& remark() const { return remark_; }
 
  private:
   explicit RunLock(int file) : file_(file) {}
 
-  int file_;
+  base::Descriptor file_;
   std::string remark_;
 };
 

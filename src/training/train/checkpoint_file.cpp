@@ -21,6 +21,7 @@
 #include <unistd.h>
 #include <zlib.h>
 
+#include "base/descriptor.h"
 #include "base/error.h"
 
 namespace parajoule::train {
@@ -181,11 +182,6 @@ class File {
       : descriptor_(::open(path.c_str(), flags | O_CLOEXEC, 0666)) {
     require(descriptor_ >= 0);
   }
-  ~File() {
-    if (descriptor_ >= 0) ::close(descriptor_);
-  }
-  File(const File&) = delete;
-  File& operator=(const File&) = delete;
 
   std::uint64_t size() const {
     struct stat status {};
@@ -220,14 +216,14 @@ class File {
   void forget() { ::posix_fadvise(descriptor_, 0, 0, POSIX_FADV_DONTNEED); }
 
   /// Some file systems report a failed write only here.
-  void close() { require(::close(std::exchange(descriptor_, -1)) == 0); }
+  void close() { require(descriptor_.close()); }
 
  private:
   static void require(bool holds) {
     if (!holds) throw std::system_error(errno, std::generic_category());
   }
 
-  int descriptor_;
+  base::Descriptor descriptor_;
 };
 
 /// A file that is gone at the end of its scope unless it was renamed.

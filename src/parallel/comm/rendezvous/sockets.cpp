@@ -95,10 +95,6 @@ int connect_within(const Socket& socket, Address& address, base::Seconds at_most
 
 }  // namespace
 
-Socket::~Socket() {
-  if (descriptor_ >= 0) close(descriptor_);
-}
-
 std::string Socket::local_address() const {
   Address own;
   return getsockname(descriptor_, own.raw(), &own.length) == 0 ? numeric(own.raw()) : "";

@@ -4,8 +4,8 @@
 
 #include <optional>
 #include <string>
-#include <utility>
 
+#include "base/descriptor.h"
 #include "base/quantity.h"
 
 namespace parajoule::comm {
@@ -13,8 +13,6 @@ namespace parajoule::comm {
 class Socket {
  public:
   explicit Socket(int descriptor) : descriptor_(descriptor) {}
-  Socket(Socket&& other) noexcept : descriptor_(std::exchange(other.descriptor_, -1)) {}
-  ~Socket();
 
   int descriptor() const { return descriptor_; }
   /// Numeric, without the port; empty if the connection is gone.
@@ -31,7 +29,7 @@ class Socket {
   base::Seconds silence() const;
 
  private:
-  int descriptor_;
+  base::Descriptor descriptor_;
 };
 
 /// "node7:29500", "[::1]:29500".

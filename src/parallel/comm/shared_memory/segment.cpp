@@ -81,7 +81,6 @@ Segment::Segment(std::filesystem::path file, int descriptor, std::size_t bytes)
   void* memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, flags | MAP_NORESERVE, descriptor, 0);
   if (memory == MAP_FAILED) {
     const int cause = errno;
-    if (descriptor >= 0) close(descriptor);
     throw base::Error(base::Fault::environment,
                       fmt::format("cannot reserve {} of address space for the memory of a rank: "
                                   "{}; raise the limit: ulimit -v unlimited",
@@ -90,10 +89,7 @@ Segment::Segment(std::filesystem::path file, int descriptor, std::size_t bytes)
   begin_ = static_cast<std::byte*>(memory);
 }
 
-Segment::~Segment() {
-  munmap(begin_, bytes_);
-  if (descriptor_ >= 0) close(descriptor_);
-}
+Segment::~Segment() { munmap(begin_, bytes_); }
 
 std::shared_ptr<Segment> Segment::in_process(std::size_t bytes) {
   return std::shared_ptr<Segment>(new Segment({}, -1, bytes));
@@ -163,11 +159,9 @@ void remove_abandoned(const std::filesystem::path& folder) {
   std::error_code unread;
   for (const auto& entry : std::filesystem::directory_iterator(folder, unread)) {
     if (!is_of_a_rank(entry.path().filename().string())) continue;
-    const int descriptor =
-        ::open(entry.path().c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-    if (descriptor < 0) continue;
-    if (is_abandoned(descriptor)) unlink(entry.path().c_str());
-    close(descriptor);
+    const base::Descriptor file(
+        ::open(entry.path().c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
+    if (file >= 0 && is_abandoned(file)) unlink(entry.path().c_str());
   }
 }
 

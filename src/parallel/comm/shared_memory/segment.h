@@ -6,6 +6,8 @@
 #include <filesystem>
 #include <memory>
 
+#include "base/descriptor.h"
+
 namespace parajoule::comm {
 
 /// A mapping, much larger than what will be used of it: pages come when they are backed. Zero at
@@ -36,8 +38,8 @@ class Segment {
  private:
   Segment(std::filesystem::path file, int descriptor, std::size_t bytes);
 
-  std::filesystem::path file_;  ///< empty: in process
-  int descriptor_;              ///< -1 in process
+  std::filesystem::path file_;   ///< empty: in process
+  base::Descriptor descriptor_;  ///< none in process
   std::byte* begin_ = nullptr;
   std::size_t bytes_;
   bool own_ = false;  ///< this process has created the file, and does not see its own lock
