@@ -3,7 +3,6 @@
 #include <cmath>
 
 #include <boost/math/distributions/students_t.hpp>
-#include <boost/math/special_functions/gamma.hpp>
 
 #include "base/error.h"
 
@@ -34,14 +33,6 @@ double sample_from_population(double deviation, int count) {
 double population_from_sample(double deviation, int count) {
   base::ensure(count >= 2, "a deviation has at least two values");
   return deviation * std::sqrt(double(count - 1) / count);
-}
-
-double relative_error_of_deviation(int count) {
-  base::ensure(count >= 2, "a deviation has at least two values");
-  const double n = count;
-  const double inverse = boost::math::tgamma_delta_ratio((n - 1) / 2, 0.5);  // G(a) / G(a + 1/2)
-  const double c = std::sqrt(2 / (n - 1)) / inverse;
-  return std::sqrt(1 - c * c) / c;
 }
 
 double student(double degrees, double confidence) {

@@ -25,10 +25,6 @@ double sample_from_population(double deviation, int count);
 /// And back: the deviation under its other name.
 double population_from_sample(double deviation, int count);
 
-/// The standard error of a deviation of `count` normal values, relative to it: sqrt(1 - c^2) / c
-/// with c = sqrt(2 / (n - 1)) Gamma(n / 2) / Gamma((n - 1) / 2).
-double relative_error_of_deviation(int count);
-
 /// How far Student's distribution reaches to either side with this probability between.
 double student(double degrees, double confidence = usual_confidence);
 

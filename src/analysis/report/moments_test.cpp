@@ -47,10 +47,5 @@ TEST(Moments, StudentsIntervalIsThatOfTheTables) {  // scipy 1.17
               2.7764451051977934 * 0.3 / std::sqrt(5.0), 1e-12);
 }
 
-TEST(Moments, ADeviationOfFewRepeatsIsUnsure) {
-  EXPECT_NEAR(relative_error_of_deviation(2), 0.7555106397628666, 1e-12);
-  EXPECT_NEAR(relative_error_of_deviation(5), 0.3629992895434279, 1e-12);
-}
-
 }  // namespace moments_test
 }  // namespace parajoule::report

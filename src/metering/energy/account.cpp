@@ -489,18 +489,6 @@ bool is_whole(std::string_view device_kind) {
   return device_kind == "node" || device_kind == "outlet" || device_kind == "module";
 }
 
-std::vector<Series> by_source(std::span<const Description> descriptions,
-                              std::span<const Row> rows) {
-  std::vector<Series> series;
-  for (const Description& description : descriptions) series.push_back({description, {}});
-  for (const Row& row : rows) {
-    base::ensure(row.source < series.size(), "a row's source is in the list");
-    series[row.source].rows.push_back(row);
-  }
-  for (Series& one : series) std::ranges::stable_sort(one.rows, {}, &Row::at);
-  return series;
-}
-
 SourceAccount account(const Series& series, Span span) { return account(series, {&span, 1}); }
 
 SourceAccount account(const Series& series, std::span<const Span> spans) {

@@ -29,10 +29,6 @@ struct Series {
   std::vector<Row> rows;
 };
 
-/// Sorts rows of many sources, as the sampler's sink or a record gives them. `Row::source` is the
-/// place in `descriptions`.
-std::vector<Series> by_source(std::span<const Description> descriptions, std::span<const Row> rows);
-
 /// What one source says about a span.
 struct SourceAccount {
   Description description;

@@ -11,6 +11,7 @@
 #include "metering/meter/amd_library.h"
 #include "metering/meter/sweep.h"
 #include "metering/testing/amd_stub.h"
+#include "metering/testing/made_up_series.h"
 #include "metering/testing/made_up_tree.h"
 #include "where/AMD_STUB.h"
 

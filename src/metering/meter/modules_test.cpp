@@ -9,6 +9,7 @@
 #include "metering/meter/open.h"
 #include "metering/meter/redescribed.h"
 #include "metering/meter/sweep.h"
+#include "metering/testing/made_up_series.h"
 #include "metering/testing/made_up_source.h"
 #include "metering/testing/made_up_tree.h"
 #include "metering/testing/nvml_stub.h"

@@ -10,6 +10,7 @@
 #include "metering/energy/account.h"
 #include "metering/meter/sweep.h"
 #include "metering/testing/made_up_nvml.h"
+#include "metering/testing/made_up_series.h"
 
 namespace parajoule::meter {
 namespace nvml_run_test {

@@ -9,6 +9,7 @@
 #include "metering/meter/gpu.h"
 #include "metering/meter/sweep.h"
 #include "metering/testing/made_up_nvml.h"
+#include "metering/testing/made_up_series.h"
 
 namespace parajoule::meter {
 namespace nvml_scope_test {
