@@ -1,7 +1,7 @@
 part(report SEQUENTIAL
   FILES bootstrap.cpp chance.cpp comparison.cpp coverage.cpp decimal.cpp derived.cpp difference.cpp
     energy_curve.cpp energy_line.cpp gnuplot.cpp intensity.cpp maps.cpp moments.cpp node_model.cpp
-    onset.cpp point.cpp profile.cpp ranks.cpp regression.cpp relation.cpp scaling.cpp study_csv.cpp
+    onset.cpp point.cpp profile.cpp ranks.cpp regression.cpp scaling.cpp study_csv.cpp
     target.cpp tidy.cpp whole_node.cpp
   COLD advice.cpp answer.cpp caveats.cpp cost.cpp findings.cpp hardware.cpp html.cpp inputs.cpp
     page.cpp power_section.cpp predictions.cpp published_section.cpp ranks_section.cpp runs_section.cpp

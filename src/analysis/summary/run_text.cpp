@@ -2,26 +2,64 @@
 
 #include <algorithm>
 #include <array>
+#include <sstream>
+#include <string>
+#include <string_view>
 
 #include <fmt/format.h>
 
 #include "analysis/metrics/record_ranks.h"
 #include "analysis/metrics/run_account.h"
 #include "analysis/report/moments.h"
+#include "analysis/simulate/output.h"
 #include "analysis/summary/beside.h"
+#include "analysis/summary/energy_text.h"
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/measure_text.h"
-#include "analysis/summary/rehearsal_summary.h"
 #include "analysis/summary/summary.h"
 #include "analysis/summary/told.h"
 #include "analysis/summary/whole_training.h"
+#include "base/public_names.h"
 #include "metering/measure/account.h"
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
 #include "runs/terminal/numbers.h"
+#include "runs/terminal/table.h"
 
 namespace parajoule::summary {
 namespace {
+
+terminal::Table simulated_energies(const metrics::StretchAccount& whole) {
+  terminal::Table table({{}, {.align = terminal::Table::Align::right}, {}});
+  for (const energy::NodeAccount& node : whole.nodes)
+    for (const energy::SourceAccount& source : node.sources)
+      if (source.energy)
+        table.add({source.description.device, terminal::watt_hours(*source.energy) + " Wh",
+                   source.description.formula.value_or("")});
+  return table;
+}
+
+/// What `parajoule runs show` says of a simulation: nothing in it was measured or trained, and its
+/// numbers have no uncertainty that is known.
+std::string simulation_summary(const store::Reader& record, std::string_view show_again,
+                               terminal::Look look) {
+  const metrics::RunAccount account = metrics::account_of(record);
+  std::vector<std::string> notes;
+  for (const store::Note& note : account.notes)
+    if (note.text != store::word_for(account.summary.standing)) notes.push_back(note.text);
+  store::Run run = record.run();
+  const std::size_t words = run.command.find(' ', run.command.find(' ') + 1);
+  run.command.replace(0, words, base::public_name(run.command.substr(0, words)));
+  std::string why;
+  std::istringstream lines(record.setting("rehearsal.why").value_or(""));
+  for (std::string line; std::getline(lines, line);) why += indented(line);
+  return head_text(run, "simulated: nothing was trained or measured", show_again, look) +
+         section("simulated", simulate::details_text(record.rows<store::Setting>(), run.version),
+                 look) +
+         section("what bounds a step", why, look) +
+         section("energy, simulated", simulated_energies(account.whole).text(look), look) +
+         section("how far to trust it", lines_text(notes), look);
+}
 
 /// Where each rank ran and how fast. Ranks that are alike and share a host need no table.
 std::string rank_paces_text(const store::Reader& record, terminal::Look look) {
@@ -110,7 +148,7 @@ std::string run_text(const std::filesystem::path& file, terminal::Look look, std
     return measure_text(account,
                         {conversions_in(account), again, look, std::min(columns, most_columns)});
   }
-  if (record.run().kind == store::Kind::rehearsal) return rehearsal_summary(record, again, look);
+  if (record.run().kind == store::Kind::rehearsal) return simulation_summary(record, again, look);
   const metrics::RunWithSeries read = metrics::account_with_series(record);
   const metrics::RunAccount& account = read.account;
   return summary_text(account, again, look, gpu_use_in(record)) +

@@ -4,6 +4,7 @@
 // here.
 
 #include <cstdint>
+#include <filesystem>
 #include <functional>
 #include <map>
 #include <memory>
@@ -13,11 +14,36 @@
 #include <string>
 #include <string_view>
 
+#include "base/descriptor.h"
+#include "base/quantity.h"
 #include "metering/meter/open.h"
 #include "metering/regions/metering.h"
-#include "metering/regions/region_file.h"
 
 namespace parajoule::regions {
+
+// The file in which this process tells `parajoule measure` of its regions: one in the folder that
+// PARAJOULE_REGIONS names. Its lines are
+//
+//   B <id> <seconds> <name>     a region begins
+//   E <id> <seconds>            and ends
+//
+// with seconds of CLOCK_MONOTONIC and in the name every byte that is not plain as %XX.
+
+class RegionFile {
+ public:
+  /// None if no file can be made there: whoever measured may be gone.
+  static std::optional<RegionFile> make(const std::filesystem::path& folder);
+
+  /// Each is one write, so that lines of threads do not mix. False if it did not go well.
+  bool begin(std::uint64_t id, base::Seconds at, std::string_view name) const;
+  bool end(std::uint64_t id, base::Seconds at) const;
+
+ private:
+  explicit RegionFile(int descriptor) : descriptor_(descriptor) {}
+  bool write(const std::string& line) const;
+
+  base::Descriptor descriptor_;
+};
 
 /// Functions throw base::Error{usage} for what may not be asked.
 class Program {

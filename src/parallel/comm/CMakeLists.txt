@@ -4,7 +4,7 @@ shared_tests(comm_bodies bodies_test.cpp collective_bodies_test.cpp group_bodies
 set(bodies $<TARGET_OBJECTS:comm_bodies>)
 
 part(comm BUSY
-  FILES collectives/call.cpp communicator.cpp shared_memory/desk.cpp ../testing/failing.cpp group.cpp shared_memory/memory.cpp messages.cpp
+  FILES collectives/call.cpp communicator.cpp ../testing/failing.cpp group.cpp shared_memory/memory.cpp messages.cpp
     shared_memory/node.cpp note.cpp options.cpp collectives/script.cpp shared_memory/segment.cpp solo.cpp collectives/sum_binary_blocks.cpp collectives/sum_halving_doubling.cpp
     collectives/sum_hierarchical.cpp collectives/sum_ring.cpp collectives/sum_tree.cpp collectives/summands.cpp collectives/summing.cpp collectives/sums.cpp switchboard.cpp threads.cpp
     collectives/topology.cpp hosts.cpp wait_graph.cpp

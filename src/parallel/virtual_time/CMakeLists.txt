@@ -12,7 +12,7 @@ if(NOT TARGET boost_context)
   set(fiber fiber_ucontext.cpp)
 endif()
 part(virtual_time SEQUENTIAL
-  FAST ${announce} circle.cpp combining.cpp costs.cpp ${fiber}
+  FAST ${announce} circle.cpp costs.cpp ${fiber}
     kernel.cpp links.cpp messages.cpp operations.cpp overlap.cpp rounds.cpp seal.cpp stacks.cpp
     world.cpp
   USES base layout kernels comm

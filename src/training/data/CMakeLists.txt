@@ -5,7 +5,6 @@ part(data
     read_file.cpp subset.cpp tar.cpp weather_sets.cpp
     file_names.cpp image_files.cpp text.cpp text_sets.cpp
   FAST appearance.cpp jpeg.cpp normalise.cpp orientation.cpp png.cpp resize.cpp small_pictures.cpp
-    token_files.cpp
   USES base tables weather
   LINKS JPEG::JPEG PNG::PNG ZLIB::ZLIB
   TESTS ../testing/made_files.cpp ../testing/made_pictures.cpp cifar_test.cpp crop_test.cpp following_test.cpp idx_test.cpp image_folder_test.cpp
