@@ -238,6 +238,14 @@ class Training(Simulations):
         self.write("p.toml", self.program("models", "resnet50", "--profile", "--set=width=24", "--input=1x28x28", "--classes=10"))
         self.assertEqual(json.loads(self.program("simulate", "e.toml", "--machine=m.toml", "--best", "--json")), self.best())
 
+    def test_options_that_training_refuses_are_refused(self):
+        for option in ("hiden = [8]", "hidden = [0]"):
+            self.write("e.toml", f"model = 'mlp'\nmlp.{option}")
+            said = subprocess.run([PROGRAM, "simulate", "e.toml", "--machine=m.toml", "--best"],
+                                  cwd=self.folder, capture_output=True, text=True, check=False)
+            self.assertEqual((said.returncode, said.stdout), (2, ""))
+            self.assertIn(f"mlp.{option}", said.stderr)
+
     def test_training_announces_the_memory_that_is_simulated(self):
         self.write("e.toml", """model = "mlp"
             method = "local_sgd"

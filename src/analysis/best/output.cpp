@@ -70,8 +70,8 @@ std::string comparison(const Answer& answer) {
   else if (ranking.ranked.size() > 1)
     text = " No other exact method gains 2 %.";
   if (first.run)
-    text += fmt::format(" With row 1, the run's {} steps take {} and {}.", first.run->steps,
-                        terminal::run_time(first.run->time),
+    text += fmt::format(" With row 1, the run of {} step{} takes {} and {}.", first.run->steps,
+                        first.run->steps == 1 ? "" : "s", terminal::run_time(first.run->time),
                         amount(energy_of(*first.run).value / 3600, "Wh"));
   return text;
 }

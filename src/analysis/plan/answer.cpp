@@ -255,17 +255,18 @@ std::vector<std::string> assumptions(const Answer& answer) {
         "{:.0f} samples are enough, and training still learns with {} samples in an update "
         "(--max-global-batch sets another limit)",
         answer.question.samples, most));
-  if (answer.known.machine.empty())
-    lines.emplace_back("all nodes are like those of the pilot runs, and nobody else uses them");
-  else
-    lines.push_back(
-        fmt::format("all nodes are like those of the pilot runs ({}), and nobody else "
-                    "uses them",
-                    answer.known.machine));
+  const std::string& machine = answer.known.machine;
+  lines.push_back(
+      fmt::format("all nodes are like those of the pilot runs{}, and nobody else uses them",
+                  machine.empty() ? "" : " (" + machine + ")"));
   if (!answer.known.unread_columns.empty())
     lines.push_back(
         fmt::format("the unknown columns of the pilot runs do not matter; they are ignored: {}",
                     fmt::join(answer.known.unread_columns, ", ")));
+  if (!answer.known.differing_keys.empty())
+    lines.push_back(
+        fmt::format("these keys have the values of the pilot runs, not of the experiment: {}",
+                    fmt::join(answer.known.differing_keys, ", ")));
   if (answer.known.limit)
     lines.push_back(fmt::format("without a cap, devices may draw {} W each, as in the pilot runs",
                                 *answer.known.limit));

@@ -63,6 +63,7 @@ struct Known {
   std::vector<std::string> sources = {};  ///< pilot runs that were used
   std::vector<std::string> left_out = {};     ///< with the reason
   std::set<std::string> unread_columns = {};  ///< of tables of pilot runs
+  std::set<std::string> differing_keys = {};  ///< from the experiment, at an unknown cost
   bool counted = true;                        ///< as of its pilot runs
 };
 

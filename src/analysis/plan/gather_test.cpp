@@ -39,6 +39,23 @@ Unknown unknown(const Gathered& gathered, const Wanted& wanted = {}) {
   return std::get<Unknown>(plan::known_by(gathered, wanted));
 }
 
+TEST(Gathered, SomeRunMustHaveTheExperimentsCompression) {
+  const MadeUpRun plain{.settings = {{"strategy", "a"}}};
+  const MadeUpRun compressed{.settings = {{"strategy", "a"}, {"compression", "half"}}};
+  EXPECT_THAT(unknown(of({plain}), {.settings = compressed.settings}).why, HasSubstr("= half"));
+  EXPECT_THAT(unknown(of({compressed}), {.settings = plain.settings}).why, HasSubstr("= none"));
+  EXPECT_EQ(known(of({plain, compressed}), {.settings = plain.settings}).methods.size(), 2);
+}
+
+TEST(Gathered, OtherKeysThatChangeTheWorkAreNamed) {
+  const MadeUpRun pilot{
+      .settings = {{"strategy", "a"}, {"sum", "auto"}, {"seed", "1"}, {"epochs", "1"}}};
+  const Wanted wanted{
+      .settings = {
+          {"strategy", "a"}, {"sum", "ring"}, {"seed", "2"}, {"epochs", "9"}, {"clip_norm", "1"}}};
+  EXPECT_THAT(known(of({pilot}), wanted).differing_keys, ElementsAre("allreduce", "clip_norm"));
+}
+
 TEST(Gathered, RunsOfAMethodBecomeOneModel) {
   const Known all = known(of({{.batch = 32, .step = 2},
                               {.batch = 32, .step = 4},

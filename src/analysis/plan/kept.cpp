@@ -72,10 +72,11 @@ void set(toml::table& table, const std::string& key, const std::string& value) {
 std::string heading(const Answer& answer, std::size_t row) {
   const Choice& choice = answer.table.at(row);
   std::string text = fmt::format(
-      "# Written by `parajoule plan`: {} node{} with {} ranks in all. Its learning rate is that "
+      "# Written by `parajoule plan`: {} node{} with {} rank{} in all. Its learning rate is that "
       "of\n"
       "# the experiment it was made from: see `reference_batch_size`.\n",
-      choice.setup.nodes, choice.setup.nodes == 1 ? "" : "s", choice.devices);
+      choice.setup.nodes, choice.setup.nodes == 1 ? "" : "s", choice.devices,
+      choice.devices == 1 ? "" : "s");
   for (const std::string& line : left_to_do(answer, row))
     text += fmt::format("# The prediction is for {}\n", line);
   return text;

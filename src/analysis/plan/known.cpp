@@ -18,6 +18,7 @@
 #include "analysis/plan/gather.h"
 #include "analysis/plan/pilot.h"
 #include "base/error.h"
+#include "base/public_names.h"
 #include "base/quantity.h"
 #include "runs/experiment/keys.h"
 
@@ -224,6 +225,27 @@ std::optional<std::string> unlike(const Pilot& pilot,
   return {};
 }
 
+/// The keys that change the work, in which a pilot run differs from the experiment, and whose cost
+/// a plan cannot derive.
+void add_differing_keys(const Pilot& pilot, const experiment::Recorded& settings,
+                        std::set<std::string>& keys) {
+  using enum experiment::Key::Role;
+  const std::set<std::string_view> derived = {"strategy", "compression", "ranks_per_node",
+                                              "evaluate_every_steps"};
+  for (const auto& [name, value] : settings) {
+    const experiment::Key* const key = experiment::key_of(name);
+    if (!key || key->effect == experiment::Effect::none || derived.contains(name)) continue;
+    if ((key->roles & (step | length | column | describes_file)) != 0) continue;
+    const auto own = pilot.settings.find(name);
+    if (own == pilot.settings.end() ? left_out(key->option) : own->second != value)
+      keys.insert(base::public_name(name));
+  }
+}
+
+std::string compression_in(const experiment::Recorded& settings) {
+  return settings.contains("compression") ? settings.at("compression") : "none";
+}
+
 /// Tables call methods with servers `BSP-PS`, `BytePS` or `async server`.
 bool is_named_after_servers(const Pilot& pilot) {
   constexpr std::string_view names[] = {"ps",     "byteps",  "pserver",
@@ -329,6 +351,14 @@ class Assembly {
         return Unknown{.why = "no pilot run used the method " + method,
                        .pilot = "one full node with this method"};
     }
+    const std::string compression = compression_in(wanted_.settings);
+    const auto compresses_alike = [&](const Pilot* run) {
+      return run->settings.empty() || compression_in(run->settings) == compression;
+    };
+    if (!named && !methods.empty() && !runs_.empty() &&
+        std::ranges::none_of(runs_, compresses_alike))
+      return Unknown{.why = "no pilot run had the experiment's compression = " + compression,
+                     .pilot = "one full node with this compression"};
     return {};
   }
 
@@ -442,6 +472,8 @@ class Assembly {
       known_.sources.push_back(run->source);
       traffic = std::max(traffic, run->traffic);
       known_.programs = known_.programs || of_program(*run);
+      if (run->settings.contains("strategy"))
+        add_differing_keys(*run, wanted_.settings, known_.differing_keys);
       known_.pretended = known_.pretended || run->settings.contains("ranks_per_node");
     }
     Pooled all = pooled(runs, {known_.label, base_nodes, no_cap_, idle_power_, wanted_.evaluations,

@@ -1,19 +1,19 @@
 #include "analysis/simulate/installed_files.h"
 
-#include <array>
 #include <cctype>
 #include <filesystem>
 #include <set>
 #include <sstream>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "analysis/simulate/profile_file.h"
 #include "base/error.h"
+#include "base/nearest.h"
 #include "base/shell.h"
 #include "base/text.h"
 #include "base/toml_table.h"
+#include "runs/launch/exit_status.h"
 #include "runs/launch/process.h"
 
 namespace parajoule::simulate {
@@ -21,22 +21,23 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// A file may lie here, beside an installed program, or in the tree that the program was built in.
-std::array<fs::path, 3> places_of(const fs::path& file) {
+/// The file FOLDER/NAME.toml may lie here, beside an installed program, or in the tree that the
+/// program was built in. If there is none, the message is `missing` and a hint at those that exist.
+std::string installed_file(const fs::path& folder, const std::string& name,
+                           const std::string& missing) {
   const fs::path bin = fs::path(launch::own_program()).parent_path();
-  return {file, bin / "../share/parajoule" / file, bin / "../../.." / file};
-}
-
-std::string profile_of_model(const std::string& model) {
-  const fs::path file = fs::path("models") / (model + ".toml");
-  for (std::error_code error; const fs::path& place : places_of(file))
-    if (fs::exists(place, error)) return place.lexically_normal().string();
-  throw base::Error(
-      base::Fault::input,
-      fmt::format(
-          "model = {0}: {1}, the file with the cost of its layers, is missing; write one with "
-          "`parajoule models {0} --profile > {0}.toml` and name it with --profile FILE",
-          base::shown(model), base::shown(file.string())));
+  const fs::path file = name + ".toml";
+  std::set<std::string> names;
+  std::error_code error;
+  for (const fs::path& place :
+       {folder, bin / "../share/parajoule" / folder, bin / "../../.." / folder}) {
+    if (fs::exists(place / file, error)) return (place / file).lexically_normal().string();
+    for (const auto& entry : fs::directory_iterator(place, error))
+      if (entry.path().extension() == ".toml")
+        names.insert(base::shown(entry.path().stem().string()));
+  }
+  const std::vector<std::string_view> known(names.begin(), names.end());
+  throw base::Error(base::Fault::input, missing + base::hint(name, known));
 }
 
 /// What a model is given, and what it gives.
@@ -96,12 +97,15 @@ std::string caveat(const std::string& what, const std::vector<std::string>& comm
                   what, base::shell_command(command)));
 }
 
-/// False if the command fails; it has then said why.
+/// False if the trainer cannot count here, and Error{usage} if it refuses the model. It says why.
 bool count_layers(ModelCosts& costs, const experiment::Choice& model,
                   std::vector<std::string> command) {
   const std::string typed = base::without_controls(base::shell_command(command));
   command.front() = launch::own_program();
   const launch::Result result = launch::run({command});
+  if (!result.exit.signal && result.exit.code == launch::wrong_usage)
+    throw base::Error(base::Fault::usage,
+                      fmt::format("the experiment's model was refused by `{}`", typed));
   if (result.exit.signal || result.exit.code != 0) return false;
   costs.profile = profile_in(result.output, typed);
   costs.remarks.push_back(fmt::format("the layers were counted by `{}`", typed));
@@ -126,7 +130,10 @@ experiment::KnownData known_data(const experiment::Choice& data) {
 }
 
 ModelCosts costs_of(const experiment::Choice& model, const experiment::Choice& data) {
-  const std::string file = profile_of_model(model.name);
+  const std::string file =
+      installed_file("models", model.name,
+                     fmt::format("model = {}: has no installed profile, and --profile names none",
+                                 base::shown(model.name)));
   ModelCosts costs{read_profile(file)};
   const std::optional<Samples> usual = counted_for(file);
   const bool options = !model.settings.entries().empty();
@@ -139,7 +146,8 @@ ModelCosts costs_of(const experiment::Choice& model, const experiment::Choice& d
   const Samples own = samples_of(data, *usual);
   const std::string shape = own.shape == usual->shape ? "" : own.shape;
   if (const experiment::KnownData known = known_data(data); known.outputs == 0)
-    costs.caveat = caveat(fmt::format("{} on {}, because a simulation does not read data = {}",
+    costs.caveat = caveat(fmt::format("{0} on {1}, because a simulation does not read data = {2} "
+                                      "(`parajoule data check {2}` shows its sizes)",
                                       model.name, own.text(), data.name),
                           counting_command(model, known.size > 0 ? shape : "CxHxW", "N"));
   else if (known.output != usual->output)
@@ -149,9 +157,8 @@ ModelCosts costs_of(const experiment::Choice& model, const experiment::Choice& d
       model, shape, own.outputs == usual->outputs ? "" : fmt::to_string(own.outputs));
   if ((options || own != *usual) && !count_layers(costs, model, command))
     costs.caveat = caveat(
-        fmt::format(
-            "{} with its default options on {}, because the experiment's could not be counted here",
-            model.name, usual->text()),
+        fmt::format("{} with its default options on {}, because the trainer failed on this machine",
+                    model.name, usual->text()),
         command);
   return costs;
 }
@@ -159,15 +166,9 @@ ModelCosts costs_of(const experiment::Choice& model, const experiment::Choice& d
 std::string file_of_machine(const std::string& name) {
   std::error_code error;
   if (name.find_first_of("./") != std::string::npos || fs::exists(name, error)) return name;
-  std::set<std::string> known;
-  for (const fs::path& folder : places_of("machines"))
-    for (const auto& entry : fs::directory_iterator(folder, error)) {
-      const fs::path& file = entry.path();
-      if (file.filename() == name + ".toml") return file.lexically_normal().string();
-      if (file.extension() == ".toml") known.insert(base::shown(file.stem().string()));
-    }
-  throw base::Error(base::Fault::input, fmt::format("--machine {}: is neither a file nor one of {}",
-                                                    base::shown(name), fmt::join(known, ", ")));
+  return installed_file(
+      "machines", name,
+      fmt::format("--machine {}: is neither a file nor an installed machine", base::shown(name)));
 }
 
 }  // namespace parajoule::simulate

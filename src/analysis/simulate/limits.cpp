@@ -16,7 +16,8 @@ Limits limits_of(const Rehearsal& rehearsal, const Outcome& outcome, double want
                 .wanted_efficiency = wanted_efficiency};
   if (rehearsal.ranks == 1 || outcome.pass == base::Seconds(0)) return limits;
   const auto workers = double(outcome.ranks_that_train);
-  const double overhead = std::max(1e-9, outcome.per_step / outcome.pass - 1) / workers;
+  const base::Seconds alone = std::max(outcome.pass, plan.load);  // one device waits for data too
+  const double overhead = std::max(1e-9, outcome.per_step / alone - 1) / workers;
   limits.computing = outcome.pass / outcome.per_step;
   limits.efficiency = zou::efficiency(workers, overhead);
   limits.devices = zou::most_devices(overhead, wanted_efficiency);

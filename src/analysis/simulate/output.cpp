@@ -222,6 +222,8 @@ terminal::Ending ending_of(const Simulation& simulation, const Outcome& outcome,
       fmt::format("{} {:.0f} %", cuts.empty() ? "exposed communication" : "pipeline bubble",
                   100 * (outcome.exposed / outcome.per_step))};
   if (outcome.exposed > outcome.pass) std::swap(uses[0], uses[1]);
+  if (const double waiting = 100 * (outcome.starved / outcome.per_step); waiting >= 1)
+    uses[1] += fmt::format(", waiting for data {:.0f} %", waiting);
   terminal::Ending ending{
       .title = "parajoule simulate",
       .answer =

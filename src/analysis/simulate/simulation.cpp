@@ -186,13 +186,24 @@ std::set<std::string> ignored(const Simulation& s, const Collected& collected) {
       names.insert(base::public_name(name));
   for (const auto& [table, keys] : collected.tables())
     for (const auto& [key, given] : keys) {
-      const bool used = table.empty() || table == e.model.name || vocabulary().alternative(table) ||
-                        (table == e.data.name && key == "size");
+      const bool used =
+          table.empty() || table == e.model.name || vocabulary().alternative(table) ||
+          (table == e.data.name && (key == "size" || (table == "images" && key == "folder")));
       if (!used && given.origin != experiment::Origin::recipe)
         names.insert(fmt::format("{}.{}", base::shown(table), base::shown(key)));
     }
-  if (experiment::known_data(e.data.name).samples == 0 && s.length.samples == 0)
-    names.insert("data");
+  const experiment::KnownData known = experiment::known_data(e.data.name);
+  if (known.samples == 0 && known.outputs == 0 && s.length.samples == 0) names.insert("data");
+  return names;
+}
+
+/// The options that would shape the layers, if no profile were given.
+std::vector<std::string> shaping_options(const Experiment& e, const Collected& collected) {
+  std::vector<std::string> names;
+  for (const std::string& table : {e.model.name, e.data.name})
+    for (const auto& [key, given] : collected.table(table))
+      if (given.origin != experiment::Origin::recipe && (table == e.model.name || key == "size"))
+        names.push_back(fmt::format("{}.{}", base::shown(table), base::shown(key)));
   return names;
 }
 
@@ -331,6 +342,15 @@ Simulation Inputs::simulation(const Given& given, std::optional<std::int64_t> ti
   s.remarks = costs_.remarks;
   if (const auto names = ignored(s, collected); !names.empty())
     s.remarks.push_back(fmt::format("a simulation ignores {}", fmt::join(names, ", ")));
+  if (const auto names = shaping_options(e, collected); request_.profile && !names.empty())
+    s.remarks.push_back(
+        fmt::format("the layers are those of {}, which must have been written for {}",
+                    base::shown(*request_.profile), fmt::join(names, ", ")));
+  if (!request_.load_seconds && machine_.loading_per_thread.contains(e.data.name) &&
+      r.plan.load > r.plan.pass())
+    s.remarks.push_back(
+        fmt::format("loading a batch with loader_threads = {} takes longer than computing with it",
+                    e.loader_threads));
   if (asks_for_tf32(e, machine_) && s.format != "tf32")
     s.remarks.emplace_back("the machine has no flops_per_second for tf32, so float32's is used");
   return s;

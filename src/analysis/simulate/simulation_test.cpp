@@ -9,6 +9,7 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include "analysis/simulate/limits.h"
 #include "analysis/simulate/profile_file.h"
 #include "base/error.h"
 #include "base/public_names.h"
@@ -113,7 +114,8 @@ class Simulations : public testing::Test {
           const Simulation s = of(more, kind);
           found.changed = work(s) != before;
           found.accepted = true;
-          found.named &= s.remarks == Words{"a simulation ignores " + base::public_name(key.name)};
+          found.named &= std::ranges::count(
+                             s.remarks, "a simulation ignores " + base::public_name(key.name)) == 1;
           if (found.changed) return found;
         } catch (const base::Error& error) {
           EXPECT_NE(error.fault, base::Fault::bug) << error.what();
@@ -187,6 +189,22 @@ TEST_F(Simulations, LoadAtTheRateOfEachThreadThatHasACore) {
   EXPECT_NEAR(step(4, "gpu"), 1.6, 1e-6);
   EXPECT_NEAR(step(100, "gpu"), 0.8, 1e-6) << "a rank has 8 cores";
   EXPECT_NEAR(step(4, "capped"), 2, 1e-6);
+}
+
+TEST_F(Simulations, BlameSlowLoadingOnTheThreadsAndNotOnScaling) {
+  const Simulation s = of({"data=cifar10"});
+  EXPECT_THAT(s.remarks, Contains(HasSubstr("loader_threads = 1 takes longer")));
+  EXPECT_NEAR(limits_of(s.rehearsal, run(s.rehearsal, s.course), 0.8).efficiency, 1, 1e-6);
+  EXPECT_THAT(of({}).remarks, testing::IsEmpty());
+}
+
+TEST_F(Simulations, NameTheOptionsThatAGivenProfileReplaces) {
+  const Request request{.experiment = {.path = "e.toml", .set = {"one.width=3"}},
+                        .machine = "gpu.toml",
+                        .profile = "models/other.toml"};
+  const Inputs inputs(request);
+  EXPECT_THAT(inputs.simulation(inputs.given()).remarks,
+              Contains(HasSubstr("models/other.toml, which must have been written for one.width")));
 }
 
 TEST_F(Simulations, KeepTheRescueCopyOfAGpuOnItsHost) {

@@ -396,7 +396,7 @@ void add_simulate(CLI::App& app, Chosen& chosen) {
       "simulate each message of an all-reduce instead of using its formula; for few ranks");
   command
       ->add_option("--profile", request.profile,
-                   "file with the cost of the model's layers (default: models/MODEL.toml)")
+                   "file with the cost of the model's layers (default: by the experiment's model)")
       ->type_name("FILE");
   add_times(*command, request);
   command

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "base/seed.h"
+#include "metering/energy/account.h"
 #include "metering/energy/reading.h"
 #include "metering/testing/made_up_reading.h"
 

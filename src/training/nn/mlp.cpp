@@ -14,6 +14,7 @@ class Mlp final : public Body {
     }
     add({.in = in, .out = classes});
   }
+  bool shaped_without_values() const override { return true; }
 
  private:
   void add(const Linear::Options& options) {
