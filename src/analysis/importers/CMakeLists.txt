@@ -1,5 +1,5 @@
 part(importers SEQUENTIAL
-  FILES code_carbon.cpp formats.cpp hdf5.cpp hdf5_library.cpp keep.cpp known.cpp mlperf.cpp nvidia_smi.cpp old_run.cpp perun.cpp
+  FILES code_carbon.cpp formats.cpp hdf5.cpp hdf5_library.cpp keep.cpp mlperf.cpp nvidia_smi.cpp old_run.cpp perun.cpp
         rounds.cpp sacct.cpp sacct_energy.cpp sacct_sharing.cpp sensors.cpp study.cpp zeus.cpp
         aligned.cpp nvidia_smi_forms.cpp untangle.cpp
   USES base energy meter report store tables

@@ -1,17 +1,76 @@
 #include "analysis/importers/keep.h"
 
 #include <algorithm>
+#include <cmath>
+#include <cstdint>
+#include <string>
+#include <string_view>
 
 #include <fmt/format.h>
 
+#include "base/error.h"
+#include "base/fnv.h"
 #include "base/shell.h"
 #include "metering/store/file_name.h"
+#include "metering/store/folder.h"
 #include "metering/store/process.h"
+#include "metering/store/reader.h"
 #include "metering/store/tables.h"
 #include "metering/store/utf8.h"
 
 namespace parajoule::importers {
 namespace {
+
+namespace fs = std::filesystem;
+
+/// FNV-1a over 64 bits: tells contents apart, not forgeries.
+class Fingerprint {
+ public:
+  void add(std::string_view bytes) { sum_ = base::fnv1a(bytes, sum_); }
+  void add(double number) {
+    add(std::string_view(reinterpret_cast<const char*>(&number), sizeof number));
+  }
+  std::string text() const { return fmt::format("{:016x}", sum_); }
+
+ private:
+  std::uint64_t sum_ = base::fnv_offset_basis;
+};
+
+/// The run's name as file names have it, between its start and its id.
+std::string name_in(const std::string& file) {
+  const std::size_t begin = std::min(file.find("Z-"), file.size());
+  return file.substr(begin, std::max(file.rfind('-'), begin) - begin);
+}
+
+/// By what a run is known: its tool's own name for it; else its file and the place in it.
+std::string by_id(std::string_view format, std::string_view id) {
+  return fmt::format("{} run {}", format, id);
+}
+std::string by_start(std::string_view format, std::string_view started_utc) {
+  return fmt::format("{} started {}", format, started_utc);
+}
+
+std::string_view fingerprint_in(std::string_view identity) {
+  return identity.substr(0, identity.find(' '));
+}
+
+/// A log that grows keeps its beginning; gaps at its end are of what was not there yet.
+bool begins_so(const KnownRun& known, const OldRun& run) {
+  auto readings = store::Reader(known.file).rows<store::Reading>();
+  while (!readings.empty() && readings.back().gap) readings.pop_back();
+  return !readings.empty() && readings.size() <= run.readings.size() &&
+         std::equal(readings.begin(), readings.end(), run.readings.begin());
+}
+
+/// Whether two runs with one id are the same: two clusters may number their jobs alike. Tools that
+/// write the time of a run's end in whole seconds give it another start each time. Without a start
+/// the readings tell.
+bool is_same(const KnownRun& known, const OldRun& run) {
+  if (run.started_utc.empty() && known.started_utc == store::unknown_start)
+    return known.content == content_of(run) || begins_so(known, run);
+  return std::abs(store::seconds_of_utc(known.started_utc) -
+                  store::seconds_of_utc(start_of(run))) <= 2;
+}
 
 namespace fs = std::filesystem;
 
@@ -54,6 +113,95 @@ std::vector<store::Note> notes_of(const Imported& imported, const OldRun& run) {
 }
 
 }  // namespace
+
+std::string start_of(const OldRun& run) {
+  return run.started_utc.empty() ? std::string(store::unknown_start) : run.started_utc;
+}
+
+Known::Known(const fs::path& folder) {
+  for (const fs::path& file : store::records_in(folder))
+    unread_[name_in(file.filename())].push_back(file);
+}
+
+void Known::read(const std::string& name) {
+  const auto files = unread_.extract(name_in(store::file_name("", name, "id")));
+  if (files.empty()) return;
+  for (const fs::path& file : files.mapped()) try {
+      const store::Reader record(file);
+      const std::string format = record.setting("import.format").value_or("");
+      if (format.empty()) continue;
+      KnownRun known{.file = file,
+                     .id = record.run().id,
+                     .started_utc = record.run().started_utc,
+                     .identity = record.setting("import.identity").value_or(""),
+                     .own = {},
+                     .content = record.setting("import.content").value_or(""),
+                     .profile = record.setting("meter_profile").value_or("")};
+      for (const char* key : {"codecarbon.run_id", "perun.run", "slurm.job_id", "published.row"})
+        if (const auto own = record.setting(key)) known.own = *own;
+      add(format, std::move(known));
+    } catch (const base::Error&) {
+      // Another one's record, which `runs list` tells of.
+    }
+}
+
+const KnownRun* Known::find(const OldRun& run, std::string_view format,
+                            const std::string& identity) {
+  read(run.name);
+  const auto among = [&](const std::string& key, const auto& fits) -> const KnownRun* {
+    const auto [begin, end] = runs_.equal_range(key);
+    const auto found =
+        std::find_if(begin, end, [&](const auto& entry) { return fits(entry.second); });
+    return found == end ? nullptr : &found->second;
+  };
+  if (!run.id_key.empty())
+    if (const KnownRun* same =
+            among(by_id(format, setting_of(run, run.id_key)), [&](const KnownRun& known) {
+              return fingerprint_in(known.identity) == fingerprint_in(identity) ||
+                     is_same(known, run);
+            }))
+      return same;
+  if (const KnownRun* same =
+          among(identity, [](const KnownRun& known) { return known.own.empty(); }))
+    return same;
+  if (!run.id_key.empty() || run.started_utc.empty()) return nullptr;
+  return among(by_start(format, run.started_utc),
+               [&](const KnownRun& known) { return begins_so(known, run); });
+}
+
+void Known::add(std::string_view format, KnownRun known) {
+  if (!known.own.empty()) runs_.emplace(by_id(format, known.own), known);
+  runs_.emplace(by_start(format, known.started_utc), known);
+  runs_.emplace(known.identity, std::move(known));
+}
+
+void Known::forget(const fs::path& file) {
+  std::erase_if(runs_, [&](const auto& entry) { return entry.second.file == file; });
+}
+
+std::string content_of(const OldRun& run) {
+  Fingerprint content;
+  content.add(store::text_of(run.state));
+  content.add(start_of(run));
+  if (const std::string doubt = setting_of(run, "import.doubt"); !doubt.empty()) content.add(doubt);
+  if (run.nodes.size() > 1) content.add(double(run.nodes.size()));
+  for (const store::Source& source : run.sources)
+    content.add(fmt::format("{} {} {} {} {} {}", source.device, source.device_kind, source.covers,
+                            store::text_of(source.label), source.bias_relative.value_or(0),
+                            source.resolution.value_or(0)));
+  for (const store::Reading& reading : run.readings) {
+    content.add(double(reading.source));
+    content.add(reading.seconds.count());
+    content.add(reading.value.value_or(0));
+    content.add(reading.gap.value_or(""));
+  }
+  return content.text();
+}
+
+bool has_more(const KnownRun& known) {
+  const auto sources = store::Reader(known.file).rows<store::Source>();
+  return std::ranges::find(sources, "outlet", &store::Source::device_kind) != sources.end();
+}
 
 fs::path Keeper::write(const Imported& imported, const OldRun& run, const std::string& file,
                        const KnownRun& own) {

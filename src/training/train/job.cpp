@@ -14,6 +14,27 @@
 namespace parajoule::train {
 namespace {
 
+class TimedTransfer final : public comm::Request::Transfer {
+ public:
+  TimedTransfer(comm::Request pending, Phases& phases)
+      : pending_(std::move(pending)), phases_(phases) {}
+  bool done() override { return pending_.done(); }
+  void wait() override {
+    if (!phases_.idle()) return pending_.wait();
+    const auto span = phases_.enter(Phase::exposed_communication);
+    pending_.wait();
+  }
+  void wait_or(const std::function<bool()>& enough) override {
+    if (!phases_.idle()) return pending_.wait_or(enough);
+    const auto span = phases_.enter(Phase::exposed_communication);
+    pending_.wait_or(enough);
+  }
+
+ private:
+  comm::Request pending_;
+  Phases& phases_;
+};
+
 methods::Role part_of(const experiment::Experiment& experiment, const comm::Communicator& group,
                       int rank) {
   return methods::method(experiment.strategy.name)
@@ -39,6 +60,33 @@ std::vector<int> trainers_of(const experiment::Experiment& experiment,
 }
 
 }  // namespace
+
+comm::Request Timed::timed(comm::Request pending) {
+  return comm::Request(std::make_unique<TimedTransfer>(std::move(pending), phases_));
+}
+
+comm::Request Timed::start(const comm::Collective& call) {
+  fault_.reach(FaultPlace::communication, step_);
+  return timed(inner_->start(call));
+}
+
+comm::Request Timed::start_send(base::Vector values, int to, int tag) {
+  return timed(inner_->start_send(values, to, tag));
+}
+
+comm::Request Timed::start_receive(base::Vector values, int from, int tag) {
+  return timed(inner_->start_receive(values, from, tag));
+}
+
+comm::Communicator::Arrived Timed::await(int from, int tag) {
+  if (!phases_.idle()) return inner_->await(from, tag);
+  const auto span = phases_.enter(Phase::exposed_communication);
+  return inner_->await(from, tag);
+}
+
+std::unique_ptr<comm::Communicator> Timed::group(std::span<const int> ranks) {
+  return std::unique_ptr<comm::Communicator>(new Timed(inner_->group(ranks), phases_, fault_));
+}
 
 std::unique_ptr<data::Dataset> open_data(const experiment::Experiment& experiment,
                                          data::Split split) {
