@@ -237,7 +237,7 @@ void add_differing_keys(const Pilot& pilot, const experiment::Recorded& settings
     if (!key || key->effect == experiment::Effect::none || derived.contains(name)) continue;
     if ((key->roles & (step | length | column | describes_file)) != 0) continue;
     const auto own = pilot.settings.find(name);
-    if (own == pilot.settings.end() ? left_out(key->option) : own->second != value)
+    if (own == pilot.settings.end() ? experiment::left_out(key->option) : own->second != value)
       keys.insert(base::public_name(name));
   }
 }

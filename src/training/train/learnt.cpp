@@ -130,7 +130,7 @@ void cut_for_model(const experiment::Experiment& experiment, data::Dataset& data
   if (!text || nn::model(model.name).usual.output != nn::Output::tokens) return;
   text->cut(model.settings.whole("context"), model.settings.whole("vocabulary"));
   constexpr std::int64_t quickly_read = 4'000'000;
-  if (experiment.on_bad_sample == data::OnBadSample::abort) text->scan(quickly_read);
+  if (experiment.on_bad_sample == experiment::OnBadSample::abort) text->scan(quickly_read);
 }
 
 nn::Fields fields_of(const weather::Grid& grid) {
