@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 #include <unistd.h>
 
+#include "apps/cli/commands.h"
 #include "apps/cli/listing.h"
 #include "base/error.h"
 #include "base/json.h"

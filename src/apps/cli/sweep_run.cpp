@@ -18,6 +18,7 @@
 #include "runs/launch/exit_status.h"
 #include "runs/launch/launch.h"
 #include "runs/terminal/live.h"
+#include "runs/terminal/numbers.h"
 #include "runs/terminal/table.h"
 
 namespace parajoule::cli {
