@@ -172,7 +172,7 @@ endfunction()
 # precompiled(TARGET NAME LINKS HEADER...): TARGET takes the headers from the target NAME.
 function(precompiled target name links)
   if(NOT TARGET ${name})
-    file(WRITE ${PROJECT_BINARY_DIR}/${name}.cpp "")
+    file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/${name}.cpp CONTENT "")
     add_library(${name} STATIC ${PROJECT_BINARY_DIR}/${name}.cpp)
     target_link_libraries(${name} PRIVATE ours ${links})
     target_precompile_headers(${name} PRIVATE ${ARGN})
