@@ -129,9 +129,10 @@ def dead_task(bench):
 
 def killed_group(bench):
     """The group of the task that started the meter is killed: the meter goes on for the others."""
-    fifo = bench.folder / "fifo"
-    os.mkfifo(fifo)
-    wait = ["/bin/sh", "-c", f"touch begun.$SLURM_PROCID; read x < {fifo}"]
+    # Each task has its own FIFO: a killed reader of a shared one may still take what is written.
+    for rank in range(2):
+        os.mkfifo(bench.folder / f"fifo.{rank}")
+    wait = ["/bin/sh", "-c", "touch begun.$SLURM_PROCID; read x < fifo.$SLURM_PROCID"]
     first = started(bench, 0, 2, wait, preexec_fn=own_group)
     children = pathlib.Path(f"/proc/{first.pid}/task/{first.pid}/children")
     wait_for("the meter", lambda: len(children.read_text().split()) >= 2)
@@ -140,7 +141,7 @@ def killed_group(bench):
         wait_for("the tasks", (bench.folder / f"begun.{rank}").exists)
     os.killpg(first.pid, signal.SIGKILL)
     first.wait()
-    fifo.write_text("go\n")
+    (bench.folder / "fifo.1").write_text("go\n")
     errors = second.communicate(timeout=60)[1]
     assert second.returncode == 0 and tables(errors) == 1, errors
     assert Record(bench.records()[0]).state == b"done"
