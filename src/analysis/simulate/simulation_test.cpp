@@ -107,15 +107,17 @@ class Simulations : public testing::Test {
     std::erase(values, std::string(key.fallback));
     Varied found{.accepted = values.empty() || (key.least && key.least == key.most)};
     for (const auto& [set, kind] : experiments) {
-      const std::vector<double> before = work(of(set, kind));
+      const Simulation plain = of(set, kind);
+      const std::vector<double> before = work(plain);
+      Words told = plain.remarks;
+      told.insert(told.begin(), "a simulation ignores " + base::public_name(key.name));
       for (const std::string& value : values) try {
           Words more = set;
           more.push_back(fmt::format("{}={}", key.name, value));
           const Simulation s = of(more, kind);
           found.changed = work(s) != before;
           found.accepted = true;
-          found.named &= std::ranges::count(
-                             s.remarks, "a simulation ignores " + base::public_name(key.name)) == 1;
+          found.named &= s.remarks == told;
           if (found.changed) return found;
         } catch (const base::Error& error) {
           EXPECT_NE(error.fault, base::Fault::bug) << error.what();
