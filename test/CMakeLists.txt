@@ -122,6 +122,6 @@ if(PARAJOULE_TRAIN AND NOT PARAJOULE_SANITIZE)
     $<TARGET_FILE:parajoule> ${PROJECT_SOURCE_DIR}/examples/text.toml)
   set_tests_properties(quickstart.text PROPERTIES LABELS epoch RUN_SERIAL ON TIMEOUT 900
     ENVIRONMENT SHARE=${PARAJOULE_PACKAGES}/share)
-  set_tests_properties(inference text PROPERTIES LABELS torch TIMEOUT 600
+  set_tests_properties(inference text PROPERTIES LABELS torch TIMEOUT 300
     ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/examples:${PROJECT_SOURCE_DIR}/bench;OMP_NUM_THREADS=1")
 endif()

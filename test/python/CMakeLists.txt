@@ -8,7 +8,7 @@ set(PARAJOULE_TORCH_PYTHON ${PARAJOULE_PACKAGES}/bin/python3 CACHE FILEPATH "a P
 function(torch_test name)
   add_test(NAME python.torch_${name}
     COMMAND ${PARAJOULE_TORCH_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py ${ARGN})
-  set_tests_properties(python.torch_${name} PROPERTIES LABELS python TIMEOUT 600
+  set_tests_properties(python.torch_${name} PROPERTIES LABELS python TIMEOUT 300
     ENVIRONMENT "PARAJOULE_LIBRARY=$<TARGET_FILE:parajoule_meter>;PARAJOULE_METHOD_LIBRARY=$<TARGET_FILE:parajoule_method>;PYTHONPATH=${PROJECT_SOURCE_DIR}/python;PYTHONDONTWRITEBYTECODE=1;OMP_NUM_THREADS=1")
 endfunction()
 torch_test(compression)
