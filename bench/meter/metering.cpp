@@ -140,9 +140,7 @@ int run(std::string_view kind, int count, double hertz, double seconds) {
   const long late = resident();
   sampler.stop();
   const meter::SamplingCost cost = sampler.cost();
-  // The last round counts as two: one over the quick sources, and one over the slow ones.
-  base::ensure(values == (cost.rounds - 1) * std::size_t(count),
-               "every source gave a value each round");
+  base::ensure(values == cost.rounds * std::size_t(count), "every source gave a value each round");
   tell(kind, count, hertz, cost, early, late);
   return 0;
 }

@@ -76,6 +76,7 @@ void Sweep::round(std::vector<energy::Row>& rows) {
   tell_lateness(rows);
   const Seconds now = clock_.now();
   sweep(rows, [&](const Tracked& tracked) { return due(tracked, now); });
+  ++rounds_;
   choose_next(next_);
 }
 
@@ -87,6 +88,7 @@ std::vector<energy::Row> Sweep::whole_round(End end) {
   const auto since = std::chrono::steady_clock::now();
   for (Tracked& tracked : sources_) tracked.source->refresh(since);
   sweep(rows, [&](const Tracked& tracked) { return end == End::first || tracked.waits; });
+  ++rounds_;
   choose_next(clock_.now());
   return rows;
 }
@@ -123,7 +125,6 @@ void Sweep::sweep(std::vector<energy::Row>& rows, const Wanted& wanted) {
     rows.push_back({i, tracked.at, std::move(reading)});
   }
   longest_ = std::max(longest_, now - begin);
-  ++rounds_;
 }
 
 /// When a number was taken: in the middle of its read. Of a read that took long, because the device

@@ -130,6 +130,7 @@ TEST(Sweep, WhatTakesLongIsAskedLastAsARunEnds) {
   ASSERT_THAT(rows, SizeIs(2));
   EXPECT_EQ(rows[0].source, 1u);
   EXPECT_EQ(rows[0].at, Seconds(10));
+  EXPECT_EQ(sweep.rounds(), 2u);
 }
 
 TEST(Sweep, AFailedReadIsAGapWithACauseAndNeverZero) {
