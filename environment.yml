@@ -8,7 +8,7 @@ dependencies:
   - gxx=12
   - conda-gcc-specs  # the compiler and what it builds find these libraries without activation
   - binutils
-  - sysroot_linux-64=2.28
+  - sysroot_linux-64=2.28  # .ci/conda names the machine's own processor
   - cmake=3
   - ninja
   - ccache

@@ -6,6 +6,8 @@
 
 #ifdef __x86_64__
 #include <immintrin.h>
+#elif defined(__aarch64__)
+#include <arm_neon.h>
 #endif
 
 #include "base/narrow.h"
@@ -73,6 +75,20 @@ template <class Bits, class T>
 /// Every processor with AVX2 has F16C, for which clang 16 cannot ask.
 std::size_t by_processor(auto to, auto from) {
   return __builtin_cpu_supports("avx2") ? by_f16c(to, from.data()) : 0;
+}
+#elif defined(__aarch64__)
+std::size_t by_processor(std::span<float> to, std::span<const std::uint16_t> from) {
+  std::size_t i = 0;
+  for (; i + 4 <= to.size(); i += 4)
+    vst1q_f32(&to[i], vcvt_f32_f16(vreinterpret_f16_u16(vld1_u16(&from[i]))));
+  return i;
+}
+
+std::size_t by_processor(std::span<std::uint16_t> to, std::span<const float> from) {
+  std::size_t i = 0;
+  for (; i + 4 <= to.size(); i += 4)
+    vst1_u16(&to[i], vreinterpret_u16_f16(vcvt_f16_f32(vld1q_f32(&from[i]))));
+  return i;
 }
 #else
 std::size_t by_processor(auto, auto) { return 0; }

@@ -9,7 +9,7 @@ set(cases
   window typed statuses dead_task killed_group consumed_energy full_memory nodes apart
   where_the_record_is recomputed wall few_files tmpdir full_disks many_left python_exits
   conversions stopped_while_idle scontrol killed_keeper
-  unreadable_meter one_machine mpiexec
+  unreadable_meter grace one_machine mpiexec
   power_cap lost_cap refused_cap killed_with_cap killed_guard tasks_with_cap)
 if(PARAJOULE_TRAIN)
   list(APPEND cases mpirun aborted)

@@ -340,6 +340,29 @@ def unreadable_meter(bench):
     assert not any(one["device"].startswith("package") for one in numbers["devices"]), numbers
 
 
+def grace(bench):
+    """The meters of a Grace: its parts count once, and the module is a total of its own."""
+    for number, (words, watts) in enumerate((("Module", 640), ("Grace", 180), ("CPU", 110),
+                                             ("SysIO", 25))):
+        chip = bench.folder / f"class/hwmon/hwmon{number}"
+        device = bench.folder / f"class/ACPI000D:0{number}"
+        for folder in (chip, device):
+            folder.mkdir(parents=True)
+        (chip / "device").symlink_to(f"../../{device.name}")
+        (chip / "name").write_text("power_meter\n")
+        for name, text in (("average", watts * 10**6), ("average_interval", 50),
+                           ("oem_info", f"{words} Power Socket 0")):
+            (device / f"power1_{name}").write_text(f"{text}\n")
+    words = narrow.unshared("mount --bind class /sys/class",
+                            bench.words(["sleep", "1"], ["--json", "out.json"]))
+    status, _, errors = bench.run([], words=words)
+    assert status == 0, errors
+    numbers = json.loads((bench.folder / "out.json").read_text())
+    watts = numbers["totals"]["measured"]["energy_joules"] / numbers["wall_seconds"]
+    assert abs(watts - 180) < 1 and numbers["totals"]["modelled"] is None, numbers["totals"]
+    assert {"superchip 0", "grace 0 dram"} <= {one["device"] for one in numbers["devices"]}, numbers
+
+
 def two_at_once(bench):
     """Two meters at once, and one within the other: each has its record and its status."""
     both = [bench.start([SHELL, "-c", f"sleep 0.2; exit {status}"]) for status in (1, 2)]
@@ -587,6 +610,7 @@ CASES = {
     "odd_regions": odd_regions,
     "without_proc": without_proc,
     "unreadable_meter": unreadable_meter,
+    "grace": grace,
     "two_at_once": two_at_once,
     "daemon_within": daemon_within,
     "daemon_beyond": daemon_beyond,

@@ -32,14 +32,6 @@ std::optional<std::uint64_t> size_of(const std::filesystem::path& path) {
   return std::uint64_t(status.f_blocks) * status.f_frsize;
 }
 
-bool has_avx2() {
-#if defined(__x86_64__) || defined(__i386__)
-  return __builtin_cpu_supports("avx2") != 0;
-#else
-  return false;
-#endif
-}
-
 }  // namespace
 
 Answer asked(const launch::Command& command, base::Seconds limit, const WhenSlow& when_slow) {
@@ -73,7 +65,7 @@ Answer asked(const launch::Command& command, base::Seconds limit, const WhenSlow
 
 Patient this_machine(const WhenSlow& when_slow) {
   return {.processors = meter::own_cores(),
-          .avx2 = has_avx2(),
+          .avx2 = launch::has_avx2(),
           .train_program = launch::train_program(),
           .environment = base::environment,
           .ask =

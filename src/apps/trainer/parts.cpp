@@ -131,9 +131,8 @@ launch::BackendFacts backend_here() {
 }
 
 std::optional<launch::BetterKernel> better_kernel_here() {
-  return launch::better_kernel(
-      {.kernel = nn::backend().kernel, .avx2 = __builtin_cpu_supports("avx2") != 0},
-      base::environment);
+  return launch::better_kernel({.kernel = nn::backend().kernel, .avx2 = launch::has_avx2()},
+                               base::environment);
 }
 
 }  // namespace parajoule::trainer

@@ -38,6 +38,17 @@ std::optional<std::string> value_in(const fs::path& file, std::string_view key) 
   return text ? value_of(*text, key) : std::nullopt;
 }
 
+/// Arm's /proc/cpuinfo has no name, only the numbers of Linux's arch/arm64/include/asm/cputype.h.
+std::optional<std::string> processor_name(const fs::path& cpuinfo) {
+  if (auto name = value_in(cpuinfo, "model name")) return name;
+  const auto maker = value_in(cpuinfo, "CPU implementer"), part = value_in(cpuinfo, "CPU part");
+  if (!maker || !part) return {};
+  const std::map<std::string, std::string> neoverse = {
+      {"0xd0c", "N1"}, {"0xd40", "V1"}, {"0xd49", "N2"}, {"0xd4f", "V2"}, {"0xd84", "V3"}};
+  if (*maker == "0x41" && neoverse.contains(*part)) return "Arm Neoverse " + neoverse.at(*part);
+  return fmt::format("Arm part {} of implementer {}", *part, *maker);
+}
+
 int physical_cores(const fs::path& sys, const std::vector<int>& processors) {
   return int(grouped_by_core(processors, sys).size());
 }
@@ -74,7 +85,7 @@ Machine machine(const Options& options) {
   found.cores = physical_cores(options.sys, found.processors);
   const double all = double(found.processors.size());
   found.processor_time = std::min(processor_limit(options).value_or(all), all);
-  if (const auto name = value_in(options.proc / "cpuinfo", "model name")) found.processor = *name;
+  if (const auto name = processor_name(options.proc / "cpuinfo")) found.processor = *name;
   const int first = found.processors.front();
   const fs::path clock = fmt::format("devices/system/cpu/cpu{}/cpufreq/cpuinfo_max_freq", first);
   if (const auto kilohertz = number_in(options.sys / clock))

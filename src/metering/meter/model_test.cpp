@@ -51,6 +51,15 @@ double value(Source& source, double now) {
   return std::get<double>(reading);
 }
 
+TEST(Machine, NamesAnArmProcessorByItsPartNumber) {
+  const MadeUpTree tree;
+  make_machine(tree);
+  tree.write("proc/cpuinfo", "processor\t: 0\nCPU implementer\t: 0x41\nCPU part\t: 0xd4f\n");
+  EXPECT_EQ(machine(two_processors(tree)).processor, "Arm Neoverse V2");
+  tree.write("proc/cpuinfo", "processor\t: 0\nCPU implementer\t: 0x46\nCPU part\t: 0x001\n");
+  EXPECT_EQ(machine(two_processors(tree)).processor, "Arm part 0x001 of implementer 0x46");
+}
+
 TEST(Ticks, AreThoseOfTheProcessorsAskedFor) {
   const auto ticks = std::get<Ticks>(ticks_in(stat(100, 200, 1000, 2000), {0, 1}));
   EXPECT_EQ(ticks.busy, 100 + 1 + 2 + 3 + 4 + 1000);

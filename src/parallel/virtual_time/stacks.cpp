@@ -6,13 +6,16 @@
 
 #include <fmt/format.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/error.h"
 
 namespace parajoule::virtual_time {
 namespace {
 
-constexpr std::size_t page = 4096;
+/// Pages have 4 KiB on x86-64, and often 64 KiB on Arm servers such as Grace.
+std::size_t page() { return std::size_t(sysconf(_SC_PAGESIZE)); }
+
 /// The canary is what nobody has touched: zero. Other bytes would take a page of each stack.
 constexpr std::size_t canary_words = 8;
 
@@ -31,9 +34,9 @@ std::byte* reserve(std::size_t count, std::size_t bytes) {
 
 Stacks::Stacks(std::size_t count, std::size_t bytes)
     : count_(count),
-      bytes_(bytes),
-      guard_(count <= most_guarded ? page : 0),
-      begin_(reserve(count, bytes)) {
+      guard_(count <= most_guarded ? page() : 0),
+      bytes_(guard_ + (bytes + page() - 1) / page() * page()),
+      begin_(reserve(count, bytes_)) {
   madvise(begin_, count_ * bytes_, MADV_NOHUGEPAGE);
   if (guard_ == 0) return;
   for (std::size_t stack = 0; stack < count_; ++stack)

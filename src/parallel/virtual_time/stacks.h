@@ -26,8 +26,8 @@ class Stacks {
 
  private:
   std::size_t count_;
-  std::size_t bytes_;
   std::size_t guard_;
+  std::size_t bytes_;  ///< one stack with its guard
   std::byte* begin_;
 };
 

@@ -78,6 +78,14 @@ std::optional<std::string> runtime_to_preload(const std::vector<std::string>& op
   return knows_all == openmp.end() ? openmp.front() : *knows_all;
 }
 
+bool has_avx2() {
+#ifdef __x86_64__
+  return __builtin_cpu_supports("avx2") != 0;
+#else
+  return false;
+#endif
+}
+
 std::optional<BetterKernel> better_kernel(const Blas& blas, const Environment& environment) {
   constexpr std::string_view variable = "OPENBLAS_CORETYPE";
   if (!blas.avx2 || environment(variable)) return {};

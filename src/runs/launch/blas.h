@@ -17,6 +17,8 @@ struct Blas {
   bool avx2 = false;   ///< this processor has it
 };
 
+bool has_avx2();
+
 struct BetterKernel {
   std::string variable;
   std::string value;

@@ -4,6 +4,7 @@
 #include <string>
 
 #include <fmt/format.h>
+#include <sys/auxv.h>
 
 #include "base/error.h"
 #include "base/nearest.h"
@@ -24,10 +25,19 @@ Precision named(std::string_view name) {
 }
 
 /// Without these instructions libtorch computes each product in bfloat16 one by one.
+#ifdef __x86_64__
+constexpr std::string_view bfloat16_instructions = "AVX-512 (bw, vl, dq)";
 bool multiplies_bfloat16() {
   return __builtin_cpu_supports("avx512bw") && __builtin_cpu_supports("avx512vl") &&
          __builtin_cpu_supports("avx512dq");
 }
+#else
+constexpr std::string_view bfloat16_instructions = "Arm BF16 extension";
+bool multiplies_bfloat16() {
+  constexpr unsigned long bf16 = 1UL << 14;  // HWCAP2_BF16, which glibc 2.28 does not define
+  return (getauxval(AT_HWCAP2) & bf16) != 0;
+}
+#endif
 
 [[noreturn]] void refuse(std::string_view name, std::string_view why) {
   throw base::Error(base::Fault::usage, fmt::format("precision = {}: {}", name, why));
@@ -50,8 +60,9 @@ Precision precision(std::string_view name, base::Place place) {
   }
   if (wanted == Precision::bfloat16 && !multiplies_bfloat16()) {
     refuse(name,
-           "this processor has no AVX-512 (bw, vl, dq), without which libtorch computes "
-           "bfloat16 much slower than float32; use float32");
+           fmt::format("this processor has no {}, without which libtorch computes bfloat16 much "
+                       "slower than float32; use float32",
+                       bfloat16_instructions));
   }
   return wanted;
 }

@@ -18,7 +18,7 @@ class Memory {
   /// The first `reserved` bytes of the segment, backed already, are someone else's.
   Memory(std::shared_ptr<Segment> segment, std::size_t reserved);
 
-  /// The offset of `bytes` bytes, page-aligned, not cleared. Throws Error{environment}.
+  /// The offset of `bytes` bytes, aligned to 4 KiB, not cleared. Throws Error{environment}.
   std::uint64_t take(std::size_t bytes);
   /// The same, zero.
   std::uint64_t take_cleared(std::size_t bytes);

@@ -38,6 +38,8 @@ bool core_for_each(int members, const std::vector<std::shared_ptr<Segment>>& seg
 void breathe() {
 #if defined(__x86_64__)
   __builtin_ia32_pause();
+#elif defined(__aarch64__)
+  asm volatile("isb");  // `yield` does nothing on cores with one thread
 #endif
 }
 
@@ -149,7 +151,7 @@ void Node::alarm() noexcept {
 }
 
 std::optional<Failure> Node::failure() const {
-  if (desk(own_).alarm.load(std::memory_order_relaxed) == 0) return std::nullopt;
+  if (desk(own_).alarm.load(std::memory_order_acquire) == 0) return std::nullopt;
   for (int member = 0; member < size(); ++member) {
     const Desk& other = desk(member);
     if (other.state.load() == Desk::State::failed)
