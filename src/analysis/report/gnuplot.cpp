@@ -5,9 +5,6 @@
 #include <cmath>
 #include <cstring>
 #include <fstream>
-#include <limits>
-#include <set>
-#include <sstream>
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -15,6 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "analysis/report/plot.h"
+#include "analysis/report/svg.h"
 #include "base/error.h"
 #include "base/packaged.h"
 #include "base/plain_file.h"
@@ -24,13 +23,7 @@
 namespace parajoule::report {
 namespace {
 
-// Okabe and Ito's colours, which the colour-blind can tell apart, then darker ones of P. Tol's
-// palette; and marks that print can. As 12 and 11 have no divisor in common, 132 curves have a
-// pair of their own.
-constexpr const char* colours[] = {"#0072B2", "#D55E00", "#009E73", "#CC79A7",
-                                   "#56B4E9", "#E69F00", "#000000", "#882255",
-                                   "#117733", "#332288", "#999933", "#888888"};
-constexpr int marks[] = {7, 5, 9, 13, 11, 6, 4, 8, 12, 10, 15};
+constexpr std::array<int, mark_shapes> point_types = {7, 5, 9, 13, 11, 6, 4, 8, 12, 10, 15};
 
 std::string in_quotes(std::string_view text) {
   std::string safe = "'";
@@ -40,45 +33,6 @@ std::string in_quotes(std::string_view text) {
   }
   return safe + "'";
 }
-
-/// Where each character of a text in UTF-8 begins.
-std::vector<std::size_t> characters_of(std::string_view text) {
-  std::vector<std::size_t> places;
-  for (std::size_t at = 0; at < text.size(); ++at)
-    if ((static_cast<unsigned char>(text[at]) & 0xC0U) != 0x80U) places.push_back(at);
-  return places;
-}
-
-/// A name that fits into the key, where gnuplot would cut off its end. A long one loses the words
-/// that all long ones have, and then its middle.
-std::string key_name(const std::string& name, const Figure& figure) {
-  constexpr std::size_t room = 44;
-  if (characters_of(name).size() <= room) return name;
-  std::set<std::string> lengthy;
-  for (const Curve& curve : figure.curves)
-    if (characters_of(curve.name).size() > room) lengthy.insert(' ' + curve.name + ' ');
-  std::string own;
-  std::istringstream words(name);
-  for (std::string word; words >> word;) {
-    const auto has = [&](const std::string& other) {
-      return other.find(' ' + word + ' ') != std::string::npos;
-    };
-    // An option stays, as its value alone says little.
-    const bool shared =
-        lengthy.size() > 1 && !word.starts_with('-') && std::ranges::all_of(lengthy, has);
-    if (!shared || !own.ends_with("…")) own += (own.empty() ? "" : " ") + (shared ? "…" : word);
-  }
-  const std::vector<std::size_t> places = characters_of(own);
-  if (places.size() <= room) return own;
-  return own.substr(0, places[room / 2 - 1]) + "…" + own.substr(places[places.size() - room / 2]);
-}
-
-bool drawn(const Figure& figure, const Mark& mark) {
-  return std::isfinite(mark.x) && std::isfinite(mark.y) && (!figure.log_x || mark.x > 0) &&
-         (!figure.log_y || mark.y > 0);
-}
-
-constexpr const char* shades[] = {"#dbe9f6", "#fbe3d6", "#d5efe6", "#f4e1ec"};
 
 /// Shaded stretches behind the curves, each name with a colour and a line in the key.
 void add_stretches(const Figure& figure, std::string& text, std::string& plots) {
@@ -98,114 +52,28 @@ void add_stretches(const Figure& figure, std::string& text, std::string& plots) 
   }
 }
 
-/// Three to eight round numbers at equal distances.
-std::string equal_ticks(double least, double most) {
-  double step = std::pow(10.0, std::floor(std::log10((most - least) / 3)));
-  for (const double more : {2.0, 2.5, 2.0})
-    if ((most - least) / (step * more) >= 3) step *= more;
-  std::string places;
-  for (double place = std::ceil(least / step) * step; place <= most; place += step)
-    places += fmt::format("{}{:.4g}", places.empty() ? "" : ", ", place);
-  return places;
+/// Left to itself, gnuplot goes on to the next power of ten, and writes no other numbers.
+std::string axis_commands(char name, const PlotAxis& axis) {
+  const std::string range =
+      fmt::format("set {}range [{:.6g}:{:.6g}]\n", name, axis.least, axis.most);
+  if (axis.ticks.empty()) return range;
+  return range + fmt::format("set {}tics ({:.6g})\n", name, fmt::join(axis.ticks, ", "));
 }
 
-/// Numbers beside a logarithmic axis: gnuplot writes powers of ten only, of which a short axis has
-/// none.
-std::string ticks(char axis, double least, double most) {
-  constexpr double brief = 2.5;
-  if (most < brief * least) return fmt::format("set {}tics ({})\n", axis, equal_ticks(least, most));
-  constexpr double coarse[] = {1}, usual[] = {1, 2, 5}, fine[] = {1, 1.5, 2, 2.5, 3, 4, 5, 6, 8};
-  const std::span<const double> steps = most > 1000 * least ? std::span<const double>(coarse)
-                                        : most > 8 * least  ? std::span<const double>(usual)
-                                                            : std::span<const double>(fine);
-  std::string places;
-  const int last = int(std::floor(std::log10(most)));
-  for (int power = int(std::floor(std::log10(least))); power <= last; ++power)
-    for (const double step : steps)
-      if (const double place = step * std::pow(10, power); place >= least && place <= most)
-        places += fmt::format("{}{:.3g}", places.empty() ? "" : ", ", place);
-  return fmt::format("set {}tics ({})\n", axis, places);
-}
-
-/// Of an axis, with a margin: left to itself, gnuplot goes on to the next power of ten.
-std::string range(char axis, double least, double most, bool logarithmic) {
-  if (!(least <= most)) return {};
-  if (logarithmic) {
-    const double margin = std::pow(most / least, 0.05) * 1.1;
-    least = std::max(least / margin, std::numeric_limits<double>::min());
-    most = std::min(most * margin, std::numeric_limits<double>::max());
-    return fmt::format("set {}range [{:.6g}:{:.6g}]\n", axis, least, most) +
-           ticks(axis, least, most);
-  }
-  const bool alike = most - least <= 1e-9 * std::fabs(most);  // but for rounding
-  const double margin = !alike ? 0.06 * (most - least) : std::fabs(most) * 0.1 + 0.1;
-  return fmt::format("set {}range [{:.6g}:{:.6g}]\n", axis, least - margin, most + margin);
-}
-
-/// Numbers of devices and batch sizes are few, and say more than round numbers.
-std::string ticks_of_few(const Figure& figure) {
-  constexpr std::size_t few = 10;
-  std::set<double> places;
-  for (const Curve& curve : figure.curves)
-    for (const Mark& mark : curve.marks)
-      if (!curve.line && drawn(figure, mark)) places.insert(mark.x);
-  const bool whole = std::ranges::all_of(places, [](double x) { return x == std::floor(x); });
-  if (!figure.log_x || places.empty() || places.size() > few || !whole) return {};
-  return fmt::format("set xtics ({:.6g})\n", fmt::join(places, ", "));
-}
-
-std::string ranges_of(const Figure& figure) {
-  constexpr double none = std::numeric_limits<double>::infinity();
-  double left = none, right = -none, low = none, high = -none;
-  for (const Curve& curve : figure.curves)
-    for (const Mark& mark : curve.marks) {
-      if (!drawn(figure, mark)) continue;
-      left = std::min(left, mark.x);
-      right = std::max(right, mark.x);
-      const double foot = mark.y - mark.half_width;
-      low = std::min(low, figure.log_y && foot <= 0 ? mark.y : foot);
-      high = std::max(high, mark.y + mark.half_width);
-    }
-  return range('x', left, right, figure.log_x) + range('y', low, high, figure.log_y) +
-         ticks_of_few(figure);
-}
-
-/// Lines of one name have one entry in the key. Those of one colour and different names differ in
-/// their dashes.
 std::string style_of(const Figure& figure, std::size_t place) {
   const Curve& curve = figure.curves[place];
-  std::size_t first = 0;
-  while (first < place && !(figure.curves[first].line && figure.curves[first].name == curve.name))
-    ++first;
-  const std::size_t number = curve.colour.value_or(first);
-  const char* colour = colours[number % std::size(colours)];
-  const int mark = marks[number % std::size(marks)];
+  const CurveStyle style = curve_style(figure, place);
+  const int mark = point_types[style.mark];
   const std::string title =
-      first < place ? "notitle" : "title " + in_quotes(key_name(curve.name, figure));
+      style.in_key ? "title " + in_quotes(key_name(curve.name, figure)) : "notitle";
   if (!curve.line)
     return fmt::format("using 1:2:3 {} with yerrorbars lw 1.3 lc rgb '{}' pt {} ps 0.8", title,
-                       colour, mark);
+                       style.colour, mark);
   if (!curve.solid)
-    return fmt::format("using 1:2 {} with lines lw 1.5 dt 2 lc rgb '{}'", title, colour);
-  std::set<std::string> alike;
-  for (std::size_t i = 0; i < first; ++i)
-    if (figure.curves[i].colour.value_or(i) % std::size(colours) == number % std::size(colours))
-      alike.insert(figure.curves[i].name);
+    return fmt::format("using 1:2 {} with lines lw 1.5 dt 2 lc rgb '{}'", title, style.colour);
   return fmt::format("using 1:2 {} with {} lw 1.3{} lc rgb '{}'", title,
                      curve.dots ? fmt::format("linespoints pt {} ps 0.4", mark) : "lines",
-                     alike.empty() ? "" : fmt::format(" dt {}", 2 + alike.size() % 4), colour);
-}
-
-/// Of more curves than there are pairs of a colour and a mark nobody could tell which is whose, and
-/// gnuplot takes minutes for thousands.
-bool can_be_drawn(const Figure& figure) {
-  constexpr std::size_t most = std::size(colours) * std::size(marks);
-  if (figure.maps) return true;
-  if (figure.curves.size() > most) return false;
-  for (const Curve& curve : figure.curves)
-    for (const Mark& mark : curve.marks)
-      if (drawn(figure, mark)) return true;
-  return false;
+                     style.dashes == 0 ? "" : fmt::format(" dt {}", style.dashes), style.colour);
 }
 
 std::filesystem::path written(const std::filesystem::path& file, const std::string& text) {
@@ -261,6 +129,24 @@ std::string inside_html(const std::string& svg) {
   return at == std::string::npos ? "" : svg.substr(at);
 }
 
+/// pip cannot install gnuplot, so the page must do without it.
+std::string draw_without_gnuplot(std::span<Figure* const> figures,
+                                 const std::filesystem::path& folder) {
+  bool maps = false;
+  for (Figure* figure : figures) {
+    std::error_code failed;
+    std::filesystem::remove(folder / (figure->id + ".png"), failed);  // of a former report
+    maps = maps || figure->maps;
+    if (figure->maps || !drawable(*figure)) continue;
+    figure->svg = svg_of(*figure);
+    written(folder / (figure->id + ".svg"), figure->svg);
+  }
+  return fmt::format(
+      "{}PNG copies of the figures are left out: they need gnuplot (Debian: "
+      "gnuplot-nox; conda-forge: gnuplot)",
+      maps ? "maps and " : "");
+}
+
 }  // namespace
 
 std::string script_of(const Figure& figure, const std::string& terminal, const std::string& file) {
@@ -274,7 +160,7 @@ std::string script_of(const Figure& figure, const std::string& terminal, const s
   text += fmt::format("set xlabel {}\nset ylabel {}\n", in_quotes(figure.x), in_quotes(figure.y));
   if (figure.log_x) text += "set logscale x\n";
   if (figure.log_y) text += "set logscale y\n";
-  text += ranges_of(figure);
+  text += axis_commands('x', x_axis(figure)) + axis_commands('y', y_axis(figure));
   std::string plots;
   for (std::size_t i = 0; i < figure.curves.size(); ++i) {
     const Curve& curve = figure.curves[i];
@@ -300,7 +186,7 @@ std::string draw(std::span<Figure* const> figures, const std::filesystem::path& 
                                                             folder.string(), failed.message()));
   std::string script;
   for (const Figure* figure : figures) {
-    if (!can_be_drawn(*figure)) continue;
+    if (!drawable(*figure)) continue;
     const std::string place = (folder / figure->id).string();
     std::string name = figure->id;  // what makes the ids inside of one picture its own
     std::ranges::replace(name, '-', '_');
@@ -322,11 +208,10 @@ std::string draw(std::span<Figure* const> figures, const std::filesystem::path& 
   const int status = run_gnuplot(commands.string(), said.string());
   std::string words = base::text_if_any(said);
   std::filesystem::remove(said, failed);
-  if (status == 127)
-    return "figures are left out: gnuplot is not installed (Debian: apt-get install gnuplot-nox)";
+  if (status == 127) return draw_without_gnuplot(figures, folder);
   if (status == 0) {
     for (Figure* figure : figures) {
-      if (!can_be_drawn(*figure)) continue;  // a former report may have left one of its name
+      if (!drawable(*figure)) continue;  // a former report may have left one of its name
       figure->svg = inside_html(well_formed(folder / (figure->id + ".svg")));
       require_whole(*figure, folder);
     }

@@ -11,8 +11,9 @@
 namespace parajoule::report {
 
 /// Writes `folder`/ID.svg and ID.png of every figure that has marks and fills in `svg`. One gnuplot
-/// draws them all. Gives why there are none, in one line: gnuplot is missing, or what it said;
-/// empty if all went well. Throws Error{environment} if the folder cannot be written to.
+/// draws them all. Without gnuplot, svg.h draws all but maps and PNG files. Gives what is left
+/// out and why, in one line; empty if all went well. Throws Error{environment} if the folder cannot
+/// be written to.
 std::string draw(std::span<Figure* const> figures, const std::filesystem::path& folder);
 
 /// What gnuplot is told, for one figure in one format. Names cannot leave their quotes.

@@ -9,6 +9,8 @@
 #include <gtest/gtest.h>
 #include <stdlib.h>
 
+#include "analysis/report/svg.h"
+
 namespace parajoule::report {
 namespace gnuplot_test {
 
@@ -91,15 +93,19 @@ TEST_F(Gnuplot, DrawsBothFormats) {
   EXPECT_GT(std::filesystem::file_size(folder_ / "a-figure.png"), 1000u);
 }
 
-TEST_F(Gnuplot, SaysHowToGetItWhereItIsMissing) {
-  const std::string path = getenv("PATH");
-  setenv("PATH", folder_.c_str(), 1);
+TEST_F(Gnuplot, WhereItIsMissingOnlyThePngIsLeftOut) {
   Figure figure = example();
   Figure* const figures[] = {&figure};
+  draw(figures, folder_);
+  const std::string path = getenv("PATH");
+  setenv("PATH", folder_.c_str(), 1);
   const std::string said = draw(figures, folder_);
   setenv("PATH", path.c_str(), 1);
-  EXPECT_THAT(said, HasSubstr("apt-get install gnuplot-nox"));
-  EXPECT_EQ(figure.svg, "");
+  EXPECT_THAT(said,
+              testing::StartsWith("PNG copies of the figures are left out: they need gnuplot"));
+  EXPECT_EQ(figure.svg, svg_of(figure));
+  EXPECT_EQ(std::filesystem::file_size(folder_ / "a-figure.svg"), figure.svg.size());
+  EXPECT_FALSE(std::filesystem::exists(folder_ / "a-figure.png"));
 }
 
 TEST_F(Gnuplot, AFigureOfAFormerReportIsNotShown) {
