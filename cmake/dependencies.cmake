@@ -1,5 +1,5 @@
 # What we build on, as targets. Debian's package names stand in .ci/packages, conda-forge's in
-# environment.yml.
+# environment.yml. For pip, pinned.cmake has set the variables that are searched for here.
 
 find_package(Threads REQUIRED)
 
@@ -21,7 +21,7 @@ target_compile_options(ours INTERFACE -Wall -Wextra -Werror -ffp-contract=off
   $<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overflow>
   # And an overlap in its own string concatenation (GCC bug 105651).
   $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>)
-if(PARAJOULE_CONDA OR
+if(PARAJOULE_CONDA OR DEFINED SKBUILD OR
    NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 16)\\.")
   # A new warning from another compiler or from newer libraries must not stop an installation.
   target_compile_options(ours INTERFACE -Wno-error)
@@ -42,18 +42,23 @@ link_libraries(${CMAKE_DL_LIBS} rt util)
 # Text is formatted by fmt, statically, so that programs run where it is not installed.
 find_path(FMT_INCLUDE fmt/format.h HINTS ${from_pip} REQUIRED)
 target_include_directories(ours SYSTEM INTERFACE ${FMT_INCLUDE})
-if(EXISTS ${FMT_INCLUDE}/fmt/base.h)  # from fmt 11 on, whose parts have other names
+if(EXISTS ${FMT_INCLUDE}/fmt/base.h AND NOT PINNED)  # from fmt 11 on, its parts change their names
   target_compile_definitions(ours INTERFACE FMT_HEADER_ONLY=1)
 else()
   add_library(fmt_once STATIC ${PROJECT_SOURCE_DIR}/cmake/fmt.cpp)
+  target_include_directories(fmt_once SYSTEM PRIVATE ${FMT_INCLUDE})
   target_link_libraries(ours INTERFACE $<LINK_ONLY:fmt_once>)
 endif()
 
 # Hot loops are compiled for several instruction sets and chosen at start. The resolver runs before
 # a sanitizer is ready, so sanitized builds have one version. So have those of clang: of a function
 # whose declaration stands in a header, clang 16 makes one version, for the first set of the list,
-# which crashes on processors without it.
-if(CMAKE_CXX_COMPILER_ID MATCHES Clang)
+# which crashes on processors without it. Every aarch64 has NEON, which is as wide as Grace's SVE.
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  set(PARAJOULE_CLONES "")
+  # As on x86-64, so that bytes compare, sort and hash alike on both.
+  target_compile_options(ours INTERFACE -fsigned-char $<$<CXX_COMPILER_ID:GNU>:-Wno-psabi>)
+elseif(CMAKE_CXX_COMPILER_ID MATCHES Clang)
   set(PARAJOULE_CLONES "")
   message(STATUS "clang: hot loops for the plain instruction set only; g++ makes faster ones")
 else()
@@ -93,8 +98,6 @@ if(NOT PARAJOULE_PROGRAM)
   return()
 endif()
 
-find_package(ZLIB REQUIRED)
-
 # SQLite, statically: a record can be read on a machine that has none. Here and below, a shared
 # library serves where there is no static one, as in conda-forge.
 find_path(SQLITE_INCLUDE sqlite3.h REQUIRED)
@@ -113,23 +116,26 @@ add_library(workbooks INTERFACE)
 target_include_directories(workbooks SYSTEM INTERFACE ${MINIZIP_INCLUDE} ${EXPAT_INCLUDE})
 target_link_libraries(workbooks INTERFACE ${MINIZIP_ARCHIVE} ${EXPAT_ARCHIVE} ${ZLIB_ARCHIVE})
 
-# Switching between stacks, for virtual ranks; statically, like SQLite.
-find_path(BOOST_INCLUDE boost/context/detail/fcontext.hpp REQUIRED)
-find_library(BOOST_CONTEXT_ARCHIVE NAMES libboost_context.a boost_context NAMES_PER_DIR REQUIRED)
-add_library(boost_context INTERFACE)
-target_include_directories(boost_context SYSTEM INTERFACE ${BOOST_INCLUDE})
-target_link_libraries(boost_context INTERFACE ${BOOST_CONTEXT_ARCHIVE})
+# Switching between stacks, for virtual ranks; statically, like SQLite. pip's builds use the C library.
+if(NOT DEFINED SKBUILD)
+  find_path(BOOST_INCLUDE boost/context/detail/fcontext.hpp REQUIRED)
+  find_library(BOOST_CONTEXT_ARCHIVE NAMES libboost_context.a boost_context NAMES_PER_DIR REQUIRED)
+  add_library(boost_context INTERFACE)
+  target_include_directories(boost_context SYSTEM INTERFACE ${BOOST_INCLUDE})
+  target_link_libraries(boost_context INTERFACE ${BOOST_CONTEXT_ARCHIVE})
+endif()
 
 # Statistics: headers alone. Long double is what x86 has, quad precision is not wanted.
 find_path(BOOST_MATH_INCLUDE boost/math/distributions/non_central_t.hpp REQUIRED)
-find_package(Eigen3 3.3 REQUIRED NO_MODULE)
-get_target_property(EIGEN_INCLUDE Eigen3::Eigen INTERFACE_INCLUDE_DIRECTORIES)
+find_path(EIGEN_INCLUDE Eigen/Dense PATH_SUFFIXES eigen3 REQUIRED)
 add_library(statistics INTERFACE)
 target_include_directories(statistics SYSTEM INTERFACE ${BOOST_MATH_INCLUDE} ${EIGEN_INCLUDE})
-target_compile_definitions(statistics INTERFACE EIGEN_MPL2_ONLY BOOST_MATH_DISABLE_FLOAT128)
+target_compile_definitions(statistics INTERFACE EIGEN_MPL2_ONLY BOOST_MATH_DISABLE_FLOAT128
+  $<$<BOOL:${PINNED}>:BOOST_MATH_STANDALONE>)
 
 if(PARAJOULE_DATA)
-  # Pictures, for data/.
+  # Pictures and compressed files, for data/.
+  find_package(ZLIB REQUIRED)
   find_package(JPEG REQUIRED)
   find_package(PNG REQUIRED)
 

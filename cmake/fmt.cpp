@@ -4,9 +4,14 @@
 #include <fmt/format-inl.h>
 
 FMT_BEGIN_NAMESPACE
+#if FMT_VERSION >= 120000
+template auto locale_ref::get<std::locale>() const -> std::locale;
+#else
+template auto detail::locale_ref::get<std::locale>() const -> std::locale;
+#endif
+
 namespace detail {
 
-template auto locale_ref::get<std::locale>() const -> std::locale;
 template auto thousands_sep_impl<char>(locale_ref) -> thousands_sep_result<char>;
 template auto decimal_point_impl<char>(locale_ref) -> char;
 template auto dragonbox::to_decimal<float>(float) noexcept -> dragonbox::decimal_fp<float>;

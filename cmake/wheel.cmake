@@ -1,34 +1,75 @@
-# What `pip install` puts into the wheel; pyproject.toml calls it. The libraries lie where
+# The build of `pip install`, which pyproject.toml starts. In the wheel, the libraries lie where
 # python/parajoule looks for them, the program and its data as after `cmake --install`.
 
-# program_packages(LACKS): headers of the packages that only the program needs and that are not there.
-# Without them, pip installs a `parajoule` that says how to get the program.
-function(program_packages result)
-  set(lacks "")
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 11)
+  message(FATAL_ERROR "g++ ${CMAKE_CXX_COMPILER_VERSION} is too old for C++20; set CXX to g++ 11 or later")
+endif()
+
+# A login node has many cores, and little memory for each user. A compiler takes up to 1.5 GB.
+execute_process(COMMAND env -u OMP_NUM_THREADS -u OMP_THREAD_LIMIT nproc
+  OUTPUT_VARIABLE jobs OUTPUT_STRIP_TRAILING_WHITESPACE)
+cmake_host_system_information(RESULT megabytes QUERY TOTAL_PHYSICAL_MEMORY)
+math(EXPR fitting "1 + ${megabytes} / 2000")
+foreach(most 8 ${fitting})
+  if(jobs GREATER most)
+    set(jobs ${most})
+  endif()
+endforeach()
+if(jobs AND NOT DEFINED ENV{CMAKE_BUILD_PARALLEL_LEVEL})
+  set_property(GLOBAL PROPERTY JOB_POOLS compilers=${jobs})
+  set(CMAKE_JOB_POOL_COMPILE compilers)
+endif()
+
+# Without the pinned libraries, installed ones serve. If some of those are missing too, pip installs
+# the Python package, and a `parajoule` that names them.
+include(pinned)
+if(NOT PINNED)
+  set(missing "")
   foreach(header sqlite3.h minizip/unzip.h expat.h zlib.h toml++/toml.h CLI/App.hpp
-      boost/context/detail/fcontext.hpp boost/math/distributions/non_central_t.hpp
-      eigen3/Eigen/Dense fmt/format.h nlohmann/json.hpp)
+      boost/math/distributions/non_central_t.hpp eigen3/Eigen/Dense fmt/format.h nlohmann/json.hpp)
     find_path(found ${header} NO_CACHE)
     if(NOT found)
-      list(APPEND lacks ${header})
+      list(APPEND missing ${header})
     endif()
     unset(found)
   endforeach()
-  set(${result} "${lacks}" PARENT_SCOPE)
-endfunction()
+  list(JOIN missing ", " missing)
+  if(missing)
+    message(WARNING "the commands are left out; not installed: ${missing}; not downloaded: ${PINNED_FAILURE}")
+    set(PARAJOULE_PROGRAM OFF)
+  else()
+    message(STATUS "building with installed libraries; not downloaded: ${PINNED_FAILURE}")
+  endif()
+endif()
 
 function(wheel)
   add_custom_target(wheel DEPENDS parajoule_meter parajoule_method)
   install(TARGETS parajoule_meter parajoule_method
     LIBRARY DESTINATION parajoule.libs COMPONENT wheel NAMELINK_SKIP)
-  if(PARAJOULE_PROGRAM)
-    add_dependencies(wheel parajoule)
-    install(PROGRAMS $<TARGET_FILE:parajoule> DESTINATION ${SKBUILD_SCRIPTS_DIR} COMPONENT wheel)
-    install(DIRECTORY models machines published
-      DESTINATION ${SKBUILD_DATA_DIR}/share/parajoule COMPONENT wheel)
-  else()
+  if(NOT PARAJOULE_PROGRAM)
     configure_file(cmake/without_program.in without_program/parajoule @ONLY)
     install(PROGRAMS ${PROJECT_BINARY_DIR}/without_program/parajoule
       DESTINATION ${SKBUILD_SCRIPTS_DIR} COMPONENT wheel)
+    return()
   endif()
+  add_dependencies(wheel parajoule)
+  install(PROGRAMS $<TARGET_FILE:parajoule> DESTINATION ${SKBUILD_SCRIPTS_DIR} COMPONENT wheel)
+  set(share ${SKBUILD_DATA_DIR}/share/parajoule)
+  install(DIRECTORY models machines published DESTINATION ${share} COMPONENT wheel)
+  install(FILES docs/experiment.md DESTINATION ${share}/docs COMPONENT wheel)
+  install(FILES examples/experiment.toml DESTINATION ${share}/examples COMPONENT wheel)
+  if(NOT PINNED)
+    return()
+  endif()
+  install(DIRECTORY ${PINNED}/licenses DESTINATION ${share} COMPONENT wheel)
+  foreach(library ${EXPAT_ARCHIVE} ${SQLITE_ARCHIVE})
+    cmake_path(GET library FILENAME name)
+    file(REAL_PATH ${library} file)
+    install(PROGRAMS ${file} RENAME ${name} DESTINATION ${SKBUILD_DATA_DIR}/lib/parajoule COMPONENT wheel)
+  endforeach()
+  # The second path is that within the wheel, for auditwheel. Unlike a RUNPATH, an RPATH comes before
+  # the LD_LIBRARY_PATH of a cluster's modules.
+  set_target_properties(parajoule PROPERTIES BUILD_WITH_INSTALL_RPATH ON
+    INSTALL_RPATH "$ORIGIN/../lib/parajoule;$ORIGIN/../data/lib/parajoule")
+  target_link_options(parajoule PRIVATE -Wl,--disable-new-dtags)
 endfunction()

@@ -25,12 +25,11 @@ namespace fs = std::filesystem;
 /// program was built in. If there is none, the message is `missing` and a hint at those that exist.
 std::string installed_file(const fs::path& folder, const std::string& name,
                            const std::string& missing) {
-  const fs::path bin = fs::path(launch::own_program()).parent_path();
+  const auto [shared, source] = launch::installed_places(folder);
   const fs::path file = name + ".toml";
   std::set<std::string> names;
   std::error_code error;
-  for (const fs::path& place :
-       {folder, bin / "../share/parajoule" / folder, bin / "../../.." / folder}) {
+  for (const fs::path& place : {folder, shared, source}) {
     if (fs::exists(place / file, error)) return (place / file).lexically_normal().string();
     for (const auto& entry : fs::directory_iterator(place, error))
       if (entry.path().extension() == ".toml")
@@ -100,6 +99,7 @@ std::string caveat(const std::string& what, const std::vector<std::string>& comm
 /// False if the trainer cannot count here, and Error{usage} if it refuses the model. It says why.
 bool count_layers(ModelCosts& costs, const experiment::Choice& model,
                   std::vector<std::string> command) {
+  if (!launch::has_trainer()) return false;
   const std::string typed = base::without_controls(base::shell_command(command));
   command.front() = launch::own_program();
   const launch::Result result = launch::run({command});
@@ -157,8 +157,8 @@ ModelCosts costs_of(const experiment::Choice& model, const experiment::Choice& d
       model, shape, own.outputs == usual->outputs ? "" : fmt::to_string(own.outputs));
   if ((options || own != *usual) && !count_layers(costs, model, command))
     costs.caveat = caveat(
-        fmt::format("{} with its default options on {}, because the trainer failed on this machine",
-                    model.name, usual->text()),
+        fmt::format("{} with its default options on {}, because the trainer {} on this machine",
+                    model.name, usual->text(), launch::has_trainer() ? "failed" : "is missing"),
         command);
   return costs;
 }

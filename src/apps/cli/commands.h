@@ -25,6 +25,9 @@ inline void choose(CLI::App& command, Chosen& chosen, const Chosen& action) {
   command.callback([&chosen, action] { chosen = action; });
 }
 
+/// Where the trainer is missing, prints the installed file that holds its answer, and gives true.
+bool printed_without_trainer(const std::string& file);
+
 // Each adds a command to `app`, which puts what it does into `chosen` when it is called.
 void add_train(CLI::App& app, Chosen& chosen);
 void add_models(CLI::App& app, Chosen& chosen);

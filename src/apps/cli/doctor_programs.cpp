@@ -82,10 +82,8 @@ bool look_at_train(const Patient& patient, Findings& findings) {
   if (std::error_code error; !std::filesystem::exists(patient.train_program, error)) {
     findings.push_back(
         {State::worth_knowing, "training",
-         "parajoule-train is not installed: metering works, training does not",
-         fmt::format(
-             "build it with libtorch and MPI (cmake -DPARAJOULE_TRAIN=ON); it belongs at {}",
-             patient.train_program)});
+         "parajoule-train is not installed: metering and PyTorch programs work without it",
+         fmt::format("for `parajoule train`, {}", launch::trainer_remedy)});
     return false;
   }
   launch::Command command{.words = {patient.train_program, "--backend"}};

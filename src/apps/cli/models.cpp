@@ -41,6 +41,9 @@ int ask(const ModelsArguments& arguments) {
   if (arguments.batch_size && arguments.profile && !arguments.measure)
     throw base::Error(base::Fault::usage,
                       "--profile counts one sample; with --batch-size, use --measure");
+  const bool stored = !details && !arguments.measure && arguments.name.empty() != profile;
+  const std::string file = profile ? arguments.name + ".toml" : "models.txt";
+  if (stored && printed_without_trainer("models/" + file)) return 0;
   launch::Command models{.words = {launch::train_program(), profile ? flag : "--models"}};
   auto& words = models.words;
   if (!arguments.name.empty()) words.push_back("--name=" + arguments.name);

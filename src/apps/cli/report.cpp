@@ -19,6 +19,7 @@
 #include "apps/cli/notation.h"
 #include "base/error.h"
 #include "base/text.h"
+#include "runs/launch/process.h"
 #include "runs/study/runs.h"
 #include "runs/study/study.h"
 #include "runs/terminal/number_range.h"
@@ -67,10 +68,17 @@ report::Request request_of(const ReportArguments& arguments, metrics::ReportInpu
   return request;
 }
 
+/// The published runs come with the program, so that their name works outside the source tree too.
+std::filesystem::path input_path(const std::string& path) {
+  std::error_code failed;
+  if (!path.starts_with("published/") || std::filesystem::exists(path, failed)) return path;
+  return launch::installed(path).value_or(path);
+}
+
 /// Writes the page, and returns the lines for the terminal.
 std::string make(const ReportArguments& arguments, int refresh_seconds) {
   metrics::ReportInput input{.notation = notation_of(arguments.notation)};
-  for (const std::string& path : arguments.inputs) add_path(path, input);
+  for (const std::string& path : arguments.inputs) add_path(input_path(path), input);
   metrics::complete(input);
   plan::add_predictions(input);
   const int running = input.running;

@@ -17,6 +17,7 @@
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
 #include "base/error.h"
+#include "base/plain_file.h"
 #include "parallel/comm/options.h"
 #include "parallel/comm/shared_memory/segment.h"
 #include "runs/launch/exit_status.h"
@@ -195,6 +196,9 @@ int launch(const TrainArguments& arguments) {
 }
 
 int train(const TrainArguments& arguments) {
+  const bool plain = arguments.set.empty() && !arguments.ranks && arguments.file.empty();
+  if (arguments.example && plain && printed_without_trainer("examples/experiment.toml")) return 0;
+  if (arguments.keys && printed_without_trainer("docs/experiment.md")) return 0;
   if (arguments.example) launch::become({.words = program({"--example"}, arguments)});
   if (arguments.keys) launch::become({.words = {launch::train_program(), "--keys"}});
   if (arguments.file.empty()) {
@@ -219,6 +223,12 @@ int train(const TrainArguments& arguments) {
 }
 
 }  // namespace
+
+bool printed_without_trainer(const std::string& file) {
+  const auto stored = launch::has_trainer() ? std::nullopt : launch::installed(file);
+  if (stored) std::cout << base::text_if_any(*stored);
+  return stored.has_value();
+}
 
 void add_train(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand(

@@ -68,12 +68,17 @@ pid_t start(const Command& command, const std::function<void()>& prepare) {
   return process;
 }
 
+std::string why_not_started(const std::string& program, int code) {
+  if (program.find("/libexec/parajoule/") != program.npos && !has_trainer())
+    return fmt::format("this needs parajoule-train, which pip does not install; {}",
+                       trainer_remedy);
+  return fmt::format("cannot start {}: {}", program, std::strerror(code));
+}
+
 }  // namespace
 
 NotStarted::NotStarted(const std::string& program, int code)
-    : base::Error(base::Fault::environment,
-                  fmt::format("cannot start {}: {}", program, std::strerror(code))),
-      code(code) {}
+    : base::Error(base::Fault::environment, why_not_started(program, code)), code(code) {}
 
 Child::Child(const Command& command) {
   Pipe out(command), err(command);
@@ -157,6 +162,20 @@ std::string libexec_program(std::string_view name) {
   auto folder = std::filesystem::path(own_program()).parent_path().parent_path();
   if (folder.filename() == "libexec") folder = folder.parent_path();  // it starts ranks itself
   return (folder / "libexec" / "parajoule" / name).string();
+}
+
+bool has_trainer() { return access(train_program().c_str(), F_OK) == 0; }
+
+std::array<std::filesystem::path, 2> installed_places(const std::filesystem::path& relative) {
+  const auto bin = std::filesystem::path(own_program()).parent_path();
+  return {(bin / "../share/parajoule" / relative).lexically_normal(),
+          (bin / "../../.." / relative).lexically_normal()};
+}
+
+std::optional<std::filesystem::path> installed(const std::filesystem::path& relative) {
+  for (const auto& place : installed_places(relative))
+    if (access(place.c_str(), F_OK) == 0) return place;
+  return {};
 }
 
 }  // namespace parajoule::launch

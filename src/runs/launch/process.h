@@ -3,6 +3,7 @@
 // Starting another program and reading what it prints.
 
 #include <array>
+#include <filesystem>
 #include <map>
 #include <optional>
 #include <string>
@@ -75,5 +76,17 @@ Result run(const Command& command);
 std::string own_program();
 std::string libexec_program(std::string_view name);
 inline std::string train_program() { return libexec_program("parajoule-train"); }
+/// False after `pip install`, which leaves it out.
+bool has_trainer();
+
+/// The places of `relative`, such as `machines`: among the installed files, and in the source tree
+/// that this program was built in.
+std::array<std::filesystem::path, 2> installed_places(const std::filesystem::path& relative);
+/// The first of those that exists.
+std::optional<std::filesystem::path> installed(const std::filesystem::path& relative);
+
+/// How to get the trainer, as the end of a message.
+constexpr std::string_view trainer_remedy =
+    "run ./quickstart in a clone of the source, and put its build/release/bin first on PATH";
 
 }  // namespace parajoule::launch
