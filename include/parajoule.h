@@ -7,7 +7,7 @@
  *     parajoule_end(solve);
  *
  * Under `parajoule measure` that is all: its table and record have the energy of each region and
- * device. Without it, the library reads the meters itself between `parajoule_start` and
+ * device. With or without it, the library reads the meters itself between `parajoule_start` and
  * `parajoule_stop`, and `parajoule_energy_of` returns the energy of a region.
  *
  * Regions may be nested, may overlap, and may begin in one thread and end in another. Begin and end
@@ -35,7 +35,7 @@ extern "C" {
 #endif
 
 /* Version of this interface. Programs built with a lower version run with later libraries. */
-#define PARAJOULE_API_VERSION 1
+#define PARAJOULE_API_VERSION 2
 
 enum {
   PARAJOULE_OK = 0,
@@ -50,7 +50,7 @@ PARAJOULE_PUBLIC const char* parajoule_version(void);
 /* One-line message of the last failed call in this thread. Valid until the next failed call. */
 PARAJOULE_PUBLIC const char* parajoule_error(void);
 
-/* ---- metering without `parajoule measure` ---- */
+/* ---- metering in the program ---- */
 
 typedef struct parajoule_options {
   size_t size;  /* sizeof(parajoule_options) */
@@ -58,8 +58,8 @@ typedef struct parajoule_options {
 } parajoule_options;
 
 /* Opens all meters of this node and reads them in a thread. NULL: default options. Call it in one
- * process per node: each process that does reports the energy of the whole node. Does nothing under
- * `parajoule measure`, which already meters the node. USAGE if the meter is already running. */
+ * process per node: each process that does reports the energy of the whole node. A second call
+ * changes nothing, and gives USAGE unless the program runs under `parajoule measure`. */
 PARAJOULE_PUBLIC int parajoule_start(const parajoule_options* options);
 
 /* Reads the meters a last time and ends the thread. The energies of ended regions are still
@@ -68,6 +68,9 @@ PARAJOULE_PUBLIC int parajoule_stop(void);
 
 /* Whether regions are metered: 0 no, 1 by this library, 2 by `parajoule measure`. */
 PARAJOULE_PUBLIC int parajoule_active(void);
+
+/* 1 between `parajoule_start` and `parajoule_stop`, also under `parajoule measure`; otherwise 0. */
+PARAJOULE_PUBLIC int parajoule_running(void);
 
 /* ---- regions ---- */
 
@@ -82,7 +85,7 @@ PARAJOULE_PUBLIC parajoule_region parajoule_begin(const char* name);
 /* For regions shorter than the time between two readings: also reads the energy counters at both
  * ends of the region, in the calling thread. This takes milliseconds with slow drivers, and longer
  * for the first such region, which opens the counters; `parajoule_result_exact_seconds` returns the
- * time. Under `parajoule measure` the same as `parajoule_begin`. */
+ * time. The record of `parajoule measure` has it as an ordinary region. */
 PARAJOULE_PUBLIC parajoule_region parajoule_begin_exact(const char* name);
 
 /* USAGE if the region has already ended or was never started. */
@@ -93,12 +96,12 @@ PARAJOULE_PUBLIC int parajoule_end(parajoule_region region);
  * none. It must not call this library. */
 PARAJOULE_PUBLIC int parajoule_synchronise_with(void (*synchronise)(void*), void* context);
 
-/* ---- energies, without `parajoule measure` ---- */
+/* ---- energies ---- */
 
 typedef struct parajoule_result parajoule_result;
 
-/* The energy of a region that has ended; USAGE while it is open. May wait for two more readings.
- * Free the result with `parajoule_result_free`. */
+/* The energy of a region that began after `parajoule_start`; while it is open, until now. May wait
+ * for two more readings. Free the result with `parajoule_result_free`. */
 PARAJOULE_PUBLIC int parajoule_energy_of(parajoule_region region, parajoule_result** result);
 PARAJOULE_PUBLIC void parajoule_result_free(parajoule_result* result);
 
@@ -133,6 +136,20 @@ PARAJOULE_PUBLIC int parajoule_result_energy(const parajoule_result* result, siz
  * NaN if no source with this label has an energy. */
 PARAJOULE_PUBLIC int parajoule_result_total(const parajoule_result* result, parajoule_label label,
                                             double* joules, double* half_width);
+
+/* ---- running totals ---- */
+
+/* A meter for programs that ask often and run long: it never waits and keeps no readings. It is
+ * independent of regions and of `parajoule_start`, and must not be used in the child of a fork. */
+typedef struct parajoule_meter parajoule_meter;
+
+/* `processors`: those whose energy is modelled if no meter covers them; NULL: this process's. */
+PARAJOULE_PUBLIC int parajoule_meter_open(const int* processors, size_t count,
+                                          parajoule_meter** meter);
+/* The energy from opening to the last reading, which is about a tenth of a second old. */
+PARAJOULE_PUBLIC int parajoule_meter_read(const parajoule_meter* meter, parajoule_result** result);
+/* Reads a last time, gives the result unless `result` is NULL, and frees the meter. */
+PARAJOULE_PUBLIC int parajoule_meter_close(parajoule_meter* meter, parajoule_result** result);
 
 #ifdef __cplusplus
 }

@@ -76,7 +76,7 @@ class Region {
     checked(parajoule_end(region_));
   }
 
-  /// Only after the region has ended, and not under `parajoule measure`.
+  /// While the region is open, the energy until now. It needs a `Metering`.
   RegionResult result() const { return RegionResult(region_); }
 
  private:
@@ -86,16 +86,21 @@ class Region {
   bool ended_ = false;
 };
 
-/// Meters this node during its lifetime; does nothing under `parajoule measure`.
+/// Meters this node during its lifetime. If the meter is running already, it does nothing.
 class Metering {
  public:
-  explicit Metering(double hertz = 0) {
+  explicit Metering(double hertz = 0) : started_(!parajoule_running()) {
     const parajoule_options options = {sizeof(parajoule_options), hertz};
-    checked(parajoule_start(&options));
+    if (started_) checked(parajoule_start(&options));
   }
   Metering(const Metering&) = delete;
   Metering& operator=(const Metering&) = delete;
-  ~Metering() { parajoule_stop(); }
+  ~Metering() {
+    if (started_) parajoule_stop();
+  }
+
+ private:
+  bool started_;
 };
 
 }  // namespace parajoule

@@ -15,19 +15,17 @@ import parajoule
 NAMES = ["plain", 'a,"b"\n€', b"\xff\xfe", "100 %"]
 
 PROGRAM = """
-import sys, parajoule
+import time, parajoule
 for name in %r:
     with parajoule.region(name):
         pass
 assert parajoule.active() == "wrapper"
-try:
+with parajoule.metering(hertz=100):
     with parajoule.region("energy") as region:
-        pass
-    region.result()
-except parajoule.Error as error:
-    assert "parajoule measure" in str(error)
-else:
-    sys.exit("no error")
+        time.sleep(0.3)
+        so_far = region.result()
+assert parajoule.active() == "wrapper"
+assert 0.3 <= so_far.seconds < region.result().seconds and (so_far.modelled or so_far.measured)
 """ % NAMES
 
 
@@ -72,10 +70,27 @@ class Alone(unittest.TestCase):
         with self.assertRaises(parajoule.Error):
             inner.result()
 
-    def test_a_second_start_is_refused_in_words(self):
+    def test_a_result_is_one_line(self):
+        total = parajoule.Total
+        for result, line in (
+                ((0.3, 0, [], None, total(4.5, 2.25)),
+                 "4.5 ± 2.25 J modelled in 0.3 s; no device measured"),
+                ((7200.4, 0, [], total(2_880_000, 164_160), total(90_000, 45_000)),
+                 "2.88 ± 0.164 MJ measured and 90 ± 45 kJ modelled in 7200 s"),
+                ((1e-6, 0, [], None, None), "no energy known in 1e-06 s")):
+            self.assertEqual({form(parajoule.Result(*result)) for form in (str, repr)}, {line})
+
+    def test_starting_twice_is_harmless(self):
         with parajoule.metering():
-            with self.assertRaisesRegex(parajoule.Error, "already running"):
-                parajoule.start()
+            parajoule.start()
+            with parajoule.metering():
+                pass
+            self.assertEqual(parajoule.active(), "here")
+        self.assertEqual(parajoule.active(), "no")
+        parajoule.start()
+        parajoule.start()
+        parajoule.stop()
+        self.assertEqual(parajoule.active(), "no")
         with self.assertRaisesRegex(parajoule.Error, "5000"):
             parajoule.start(hertz=5000)
 

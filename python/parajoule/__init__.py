@@ -9,12 +9,12 @@
     def step(): ...
 
 Under `parajoule measure -- python program.py` that is all: its table and record have the energy of
-each region. Without it, the program reads the meters itself:
+each region. To get the numbers in the program, with or without that command, read the meters there:
 
     with parajoule.metering():
         with parajoule.region("solve") as solve:
             ...
-    print(solve.result().measured, solve.result().modelled)
+    print(solve.result())
 
 Regions may nest and overlap, in any threads; beginning and ending one takes microseconds. As GPUs
 work asynchronously, call `parajoule.synchronise_with(torch.cuda.synchronize)` first: each region
@@ -58,13 +58,22 @@ class Total(namedtuple("Total", "joules half_width")):
     """The measured or the modelled total, with the half width of its 95 % interval."""
     __slots__ = ()
 
-    def __str__(self):
-        return "%.4g ± %.2g J" % self
+    def __repr__(self):
+        prefix = sum(abs(self.joules) >= 1000 ** power for power in (1, 2, 3))
+        joules, half_width = (value / 1000 ** prefix for value in self)
+        return "%.4g ± %.3g %s" % (joules, half_width, ("J", "kJ", "MJ", "GJ")[prefix])
 
 
 class Result(namedtuple("Result", "seconds exact_seconds energies measured modelled")):
     """The energy of a region. `measured` and `modelled` are Totals, or None without any source."""
     __slots__ = ()
+
+    def __repr__(self):
+        totals = ["%r %s" % (total, label)
+                  for total, label in zip((self.measured, self.modelled), _LABELS.values()) if total]
+        seconds = ("%.3g" if self.seconds < 100 else "%.0f") % self.seconds
+        said = "%s in %s s" % (" and ".join(totals) or "no energy known", seconds)
+        return said + ("; no device measured" if totals and not self.measured else "")
 
 
 class _Options(ctypes.Structure):
@@ -123,12 +132,16 @@ def _declared(library):
             ("start", status, [ctypes.POINTER(_Options)]),
             ("stop", status, []),
             ("active", status, []),
+            ("running", status, []),
             ("begin", region, [ctypes.c_char_p]),
             ("begin_exact", region, [ctypes.c_char_p]),
             ("end", status, [region]),
             ("forget", status, [region]),
             ("synchronise_with", status, [_Wait, pointer]),
             ("energy_of", status, [region, ctypes.POINTER(pointer)]),
+            ("meter_open", status, [pointer, number, ctypes.POINTER(pointer)]),
+            ("meter_read", status, [pointer, ctypes.POINTER(pointer)]),
+            ("meter_close", status, [pointer, ctypes.POINTER(pointer)]),
             ("result_free", None, [pointer]),
             ("result_seconds", double, [pointer]),
             ("result_exact_seconds", double, [pointer]),
@@ -175,13 +188,23 @@ def active():
     return ("no", "here", "wrapper")[_library.parajoule_active()]
 
 
+def _start(hertz):
+    """False if the meter was running already."""
+    if _library.parajoule_running():
+        return False
+    options = _Options(ctypes.sizeof(_Options), hertz)
+    status = _library.parajoule_start(ctypes.byref(options))
+    if not _library.parajoule_running():  # or another thread was first
+        _checked(status)
+    return status == _OK
+
+
 def start(hertz=0):
     """Opens all meters of this node and reads them in a thread, by default 10 times a second.
 
-    Call it in one process per node. Under `parajoule measure` it does nothing.
+    Call it in one process per node. If the meter is running already, it goes on as it is.
     """
-    options = _Options(ctypes.sizeof(_Options), hertz)
-    _checked(_library.parajoule_start(ctypes.byref(options)))
+    _start(hertz)
 
 
 def stop():
@@ -190,17 +213,19 @@ def stop():
 
 
 class metering:
-    """Context manager that calls start() and stop()."""
+    """Context manager that calls start() and stop(). A meter that was running before goes on."""
 
     def __init__(self, hertz=0):
         self._hertz = hertz
+        self._started = []
 
     def __enter__(self):
-        start(self._hertz)
+        self._started.append(_start(self._hertz))
         return self
 
     def __exit__(self, *_):
-        stop()
+        if self._started and self._started.pop():
+            stop()
 
 
 def synchronise_with(wait):
@@ -254,15 +279,8 @@ class Region:
         _checked(_library.parajoule_forget(self._id))
 
     def result(self):
-        """The energy, once the region has ended. Under `parajoule measure` see its table."""
-        result = ctypes.c_void_p()
-        _checked(_library.parajoule_energy_of(self._id, ctypes.byref(result)))
-        try:
-            return Result(_library.parajoule_result_seconds(result),
-                          _library.parajoule_result_exact_seconds(result),
-                          _energies(result), _total(result, 1), _total(result, 2))
-        finally:
-            _library.parajoule_result_free(result)
+        """The region's energy; while it is open, until now. It waits for up to two readings."""
+        return _result(_library.parajoule_energy_of, self._id)
 
 
 region = Region
@@ -270,6 +288,17 @@ region = Region
 
 def _number(value):
     return None if value != value else value
+
+
+def _result(function, subject):
+    result = ctypes.c_void_p()
+    _checked(function(subject, ctypes.byref(result)))
+    try:
+        return Result(_library.parajoule_result_seconds(result),
+                      _library.parajoule_result_exact_seconds(result),
+                      _energies(result), _total(result, 1), _total(result, 2))
+    finally:
+        _library.parajoule_result_free(result)
 
 
 def _energies(result):

@@ -319,6 +319,22 @@ TEST(Live, AddsCountersAndPowersUp) {
   EXPECT_EQ(live[2].value, 0.5);
 }
 
+TEST(Live, ACounterThatGetsStuckGivesWayToThePower) {
+  const std::vector<energy::Description> sources = {
+      energy::described("a", energy::Quantity::energy),
+      energy::described("a", energy::Quantity::power)};
+  LiveState state(sources);
+  const auto counted_after = [&](int from, int to) {
+    for (int second = from; second <= to; ++second) {
+      state.add({0, Seconds(second), 101.0 * std::min(second, 10)});
+      state.add({1, Seconds(second), 100.0});
+    }
+    return account_so_far(sources, state.now()).totals.measured.value().energy().value;
+  };
+  EXPECT_DOUBLE_EQ(counted_after(0, 10), 1010);
+  EXPECT_DOUBLE_EQ(counted_after(11, 60), 6000);
+}
+
 TEST(Live, ACounterThatHasNotMovedHasNoEnergy) {
   const std::vector<energy::Description> sources = {
       energy::described("a", energy::Quantity::energy)};

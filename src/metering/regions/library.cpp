@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include "base/error.h"
+#include "metering/meter/live.h"
 #include "metering/regions/program.h"
 #include "parajoule.h"
 
@@ -73,6 +74,22 @@ struct parajoule_result {
   std::vector<std::string> remarks;
 };
 
+struct parajoule_meter {
+  meter::Sampler sampler;
+};
+
+namespace {
+
+parajoule_result* result_of(regions::RegionEnergy region) {
+  auto result = std::make_unique<parajoule_result>();
+  result->region = std::move(region);
+  for (const energy::SourceAccount& source : result->region.account.sources)
+    result->remarks.push_back(fmt::format("{}", fmt::join(source.remarks, "\n")));
+  return result.release();
+}
+
+}  // namespace
+
 const char* parajoule_version(void) { return "parajoule " PARAJOULE_VERSION; }
 const char* parajoule_error(void) { return last_error.c_str(); }
 
@@ -100,6 +117,12 @@ int parajoule_active(void) {
   return active;
 }
 
+int parajoule_running(void) {
+  bool running = false;
+  guarded([&] { running = regions::Program::here().running(); });
+  return running ? 1 : 0;
+}
+
 parajoule_region parajoule_begin(const char* name) { return begun(name, false); }
 parajoule_region parajoule_begin_exact(const char* name) { return begun(name, true); }
 
@@ -119,12 +142,39 @@ int parajoule_energy_of(parajoule_region region, parajoule_result** result) {
   return guarded([&] {
     need(result, "the result");
     *result = nullptr;
-    auto found = std::make_unique<parajoule_result>();
-    found->region = regions::Program::here().energy_of(region);
-    for (const energy::SourceAccount& source : found->region.account.sources)
-      found->remarks.push_back(fmt::format("{}", fmt::join(source.remarks, "\n")));
-    *result = found.release();
+    *result = result_of(regions::Program::here().energy_of(region));
   });
+}
+
+int parajoule_meter_open(const int* processors, size_t count, parajoule_meter** meter) {
+  return guarded([&] {
+    need(meter, "the meter");
+    *meter = nullptr;
+    meter::Options sources;
+    if (processors && count > 0) sources.cores.emplace(processors, processors + count);
+    auto opened = regions::energetic(meter::open_sources(sources).sources);
+    *meter = new parajoule_meter{meter::Sampler(
+        std::move(opened),
+        {.deliver_every = base::Seconds(0.05), .sink_is = meter::Sampler::Pace::quick})};
+  });
+}
+
+int parajoule_meter_read(const parajoule_meter* meter, parajoule_result** result) {
+  return guarded([&] {
+    need(meter, "the meter");
+    need(result, "the result");
+    *result = nullptr;
+    auto account = meter::account_so_far(meter->sampler.descriptions(), meter->sampler.snapshot());
+    const base::Seconds length = account.span.length();
+    *result = result_of({.length = length, .account = std::move(account)});
+  });
+}
+
+int parajoule_meter_close(parajoule_meter* meter, parajoule_result** result) {
+  if (!meter) return PARAJOULE_OK;
+  const std::unique_ptr<parajoule_meter> owned(meter);
+  const int status = guarded([&] { meter->sampler.stop(); });
+  return result && status == PARAJOULE_OK ? parajoule_meter_read(meter, result) : status;
 }
 
 void parajoule_result_free(parajoule_result* result) { delete result; }

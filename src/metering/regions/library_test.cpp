@@ -87,6 +87,20 @@ TEST_F(Library, MetersThisMachineAndTellsEverySource) {
   EXPECT_EQ(result, nullptr);
 }
 
+TEST_F(Library, AMeterGivesRunningTotalsWithoutAnyRegion) {
+  parajoule_meter* meter = nullptr;
+  ASSERT_EQ(parajoule_meter_open(nullptr, 0, &meter), PARAJOULE_OK) << parajoule_error();
+  EXPECT_EQ(parajoule_running(), 0);
+  parajoule_result *first = nullptr, *last = nullptr;
+  ASSERT_EQ(parajoule_meter_read(meter, &first), PARAJOULE_OK) << parajoule_error();
+  ASSERT_EQ(parajoule_meter_close(meter, &last), PARAJOULE_OK) << parajoule_error();
+  EXPECT_GT(parajoule_result_seconds(last), parajoule_result_seconds(first));
+  EXPECT_GT(parajoule_result_count(last), 0u);
+  parajoule_result_free(first);
+  parajoule_result_free(last);
+  EXPECT_EQ(parajoule_meter_read(nullptr, &first), PARAJOULE_USAGE);
+}
+
 TEST_F(Library, WrongCallsGiveAStatusAndALine) {
   EXPECT_EQ(parajoule_begin(nullptr), 0u);
   EXPECT_THAT(parajoule_error(), HasSubstr("name of a region is NULL"));

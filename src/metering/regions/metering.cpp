@@ -18,14 +18,6 @@ constexpr Seconds longest_wait{3};
 /// So many rows of a source are kept even if no region needs them, for one that begins now.
 constexpr std::size_t least_rows = 3;
 
-Metering::Sources energetic(Metering::Sources sources) {
-  std::erase_if(sources, [](const std::unique_ptr<meter::Source>& source) {
-    const energy::Quantity quantity = source->description().quantity;
-    return quantity != energy::Quantity::energy && quantity != energy::Quantity::power;
-  });
-  return sources;
-}
-
 /// Power is set back by half its window, so its reading must be as much later. A counter needs a
 /// second reading, because the next interval tells where the power changed within this one.
 bool is_read_past(const energy::Description& source, const std::deque<Row>& rows, Seconds end) {
@@ -39,6 +31,14 @@ bool is_read_past(const energy::Description& source, const std::deque<Row>& rows
 }
 
 }  // namespace
+
+Metering::Sources energetic(Metering::Sources sources) {
+  std::erase_if(sources, [](const std::unique_ptr<meter::Source>& source) {
+    const energy::Quantity quantity = source->description().quantity;
+    return quantity != energy::Quantity::energy && quantity != energy::Quantity::power;
+  });
+  return sources;
+}
 
 Seconds now() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
@@ -110,14 +110,27 @@ bool Metering::end(std::uint64_t id, Seconds at) {
 
 std::optional<RegionEnergy> Metering::energy_of(std::uint64_t id) {
   constexpr std::chrono::milliseconds between_looks{200};
+  const Seconds asked = now();
   while (true) {
     settle();
+    if (auto so_far = energy_until(id, asked)) return so_far;
     std::unique_lock lock(regions_mutex_);
     const auto found = regions_.find(id);
-    if (found == regions_.end() || !found->second.end) return {};
+    if (found == regions_.end()) return {};
     if (found->second.energy) return *found->second.energy;
     settled_.wait_for(lock, between_looks);
   }
+}
+
+/// None unless the region is open, and the readings have reached `end`.
+std::optional<RegionEnergy> Metering::energy_until(std::uint64_t id, Seconds end) {
+  const std::lock_guard rows_lock(rows_mutex_);
+  std::unique_lock lock(regions_mutex_);
+  const auto found = regions_.find(id);
+  if (found == regions_.end() || found->second.end || !(stopped_ || reached(end))) return {};
+  const Region region{.begin = found->second.begin, .end = std::max(end, found->second.begin)};
+  lock.unlock();
+  return accounted(region);
 }
 
 void Metering::forget(std::uint64_t id) {

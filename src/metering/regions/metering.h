@@ -26,6 +26,10 @@ struct RegionEnergy {
   energy::NodeAccount account;
 };
 
+/// Those of `sources` that give an energy or a power.
+std::vector<std::unique_ptr<meter::Source>> energetic(
+    std::vector<std::unique_ptr<meter::Source>> sources);
+
 /// CLOCK_MONOTONIC.
 base::Seconds now();
 
@@ -53,8 +57,9 @@ class Metering {
   /// False if no such region is open.
   bool end(std::uint64_t id, base::Seconds at);
 
-  /// Of a region that has ended; waits until readings have reached its end, or until `stop`. None
-  /// of others. Of regions that have ended all but the last `most_kept` are forgotten.
+  /// Waits until readings have reached the region's end, or until `stop`. An open region counts
+  /// until this call. None of unknown ones: of those that have ended, all but the last `most_kept`
+  /// are forgotten.
   std::optional<RegionEnergy> energy_of(std::uint64_t id);
   void forget(std::uint64_t id);
 
@@ -78,6 +83,7 @@ class Metering {
 
   void take(std::span<const energy::Row> rows);
   void settle();
+  std::optional<RegionEnergy> energy_until(std::uint64_t id, base::Seconds end);
   bool reached(base::Seconds end) const;
   RegionEnergy accounted(const Region& region) const;
   void let_go(base::Seconds before);

@@ -162,16 +162,18 @@ TEST(Metering, NothingIsReadAfterStop) {
   EXPECT_EQ(sampled.count + exactly.count, before);
 }
 
-TEST(Metering, WhatIsNoEndedRegionHasNoEnergy) {
+TEST(Metering, OnlyKnownRegionsHaveAnEnergy) {
   Reads reads;
   Metering metering(one(counter(reads)), {}, {.hertz = 100});
   EXPECT_EQ(metering.energy_of(7), std::nullopt);
   EXPECT_FALSE(metering.end(7, now()));
   metering.begin(1, now(), false);
-  EXPECT_EQ(metering.energy_of(1), std::nullopt);
+  reads.wait_for(5);
+  const Seconds so_far = metering.energy_of(1).value().length;
+  EXPECT_GT(so_far, Seconds(0));
   EXPECT_TRUE(metering.end(1, now()));
   EXPECT_FALSE(metering.end(1, now()));
-  EXPECT_TRUE(metering.energy_of(1));
+  EXPECT_GT(metering.energy_of(1).value().length, so_far);
   metering.forget(1);
   EXPECT_EQ(metering.energy_of(1), std::nullopt);
 }

@@ -102,7 +102,7 @@ void Program::start(const meter::Options& sources, double hertz) {
   const std::lock_guard starting(starting_);
   {
     const std::lock_guard lock(mutex_);
-    if (may_tell()) return;
+    if (running_ && may_tell()) return;
     if (running_) throw Error(Fault::usage, "the meter is already running: stop it first");
   }
   auto metering = std::make_shared<Metering>(
@@ -143,13 +143,20 @@ Program::Active Program::active() {
   return running_ ? Active::here : Active::no;
 }
 
+bool Program::running() const {
+  const std::lock_guard lock(mutex_);
+  return running_;
+}
+
 std::uint64_t Program::begin(std::string_view name, bool exact) {
   check(name);
   if (const auto wait = this->wait()) wait();
   std::unique_lock lock(mutex_);
-  if (may_tell()) return tell_begin(name);
-  if (!running_) return 0;
+  const bool tells = may_tell();
+  if (!tells && !running_) return 0;
   const std::uint64_t id = next_id_++;
+  if (tells) tell_begin(id, name);
+  if (!running_) return id;
   const std::shared_ptr<Metering> metering = meterings_.rbegin()->second;
   lock.unlock();
   metering->begin(id, now(), exact);
@@ -160,24 +167,21 @@ void Program::end(std::uint64_t id) {
   if (id == 0) return;
   if (const auto wait = this->wait()) wait();
   const Seconds at = now();
-  if (tell_end(id, at)) return;
   const auto metering = metering_of(id);
-  if (!metering || !metering->end(id, at))
+  const bool metered = metering && metering->end(id, at);
+  if (!tell_end(id, at) && !metered)
     throw Error(Fault::usage,
                 "this region is not open: it has already ended, or was never started");
 }
 
 RegionEnergy Program::energy_of(std::uint64_t id) {
-  if (active() == Active::by_wrapper)
-    throw Error(Fault::usage,
-                "under `parajoule measure`, the energies of regions are in its output and not "
-                "available in the program");
   const auto metering = metering_of(id);
   std::optional<RegionEnergy> energy;
   if (metering) energy = metering->energy_of(id);
   if (!energy)
     throw Error(Fault::usage,
-                "this region has no energy: it is still open, was forgotten, or was never started");
+                "this region has no energy: it was forgotten, or the meter was not running when it "
+                "began; call start first, also under `parajoule measure`");
   return *std::move(energy);
 }
 
@@ -204,13 +208,11 @@ bool Program::may_tell() {
   return file_.has_value();
 }
 
-std::uint64_t Program::tell_begin(std::string_view name) {
-  const std::uint64_t id = next_id_++;
+void Program::tell_begin(std::uint64_t id, std::string_view name) {
   if (!file_->begin(id, now(), name))
     throw Error(Fault::environment,
                 "the region cannot be written for `parajoule measure`; is the disk full?");
   told_.insert(id);
-  return id;
 }
 
 /// False if the wrapper knows no such region.

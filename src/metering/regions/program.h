@@ -1,7 +1,7 @@
 #pragma once
 
-// The regions of this process: told to `parajoule measure` if it runs under that, else metered
-// here.
+// The regions of this process: told to `parajoule measure` if it runs under that, and metered here
+// between `start` and `stop`.
 
 #include <cstdint>
 #include <filesystem>
@@ -61,6 +61,7 @@ class Program {
   void start(const meter::Options& sources, double hertz);
   void stop();
   Active active();
+  bool running() const;  ///< between `start` and `stop`, also under the wrapper
 
   /// 0 if nothing meters.
   std::uint64_t begin(std::string_view name, bool exact);
@@ -71,7 +72,7 @@ class Program {
 
  private:
   std::function<void()> wait() const;
-  std::uint64_t tell_begin(std::string_view name);
+  void tell_begin(std::uint64_t id, std::string_view name);
   bool tell_end(std::uint64_t id, base::Seconds at);
   bool may_tell();
   std::shared_ptr<Metering> metering_of(std::uint64_t id) const;

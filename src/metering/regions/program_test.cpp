@@ -84,6 +84,24 @@ TEST(Program, TellsAWrapperOfItsRegions) {
   EXPECT_THROW(program.energy_of(outer), base::Error);
 }
 
+TEST(Program, UnderAWrapperItMetersTooOnceItIsStarted) {
+  const MadeUpTree tree, folder;
+  Program program(folder.root().string());
+  const auto early = program.begin("early", false);
+  program.start(options_of(tree), 1000);
+  program.start(options_of(tree), 1000);
+  const auto region = program.begin("x", false);
+  EXPECT_GT(program.energy_of(region).length.count(), 0);
+  program.end(region);
+  program.end(early);
+  program.stop();
+  EXPECT_EQ(program.active(), Program::Active::by_wrapper);
+  EXPECT_EQ(program.energy_of(region).account.sources.at(0).description.device, "package-0");
+  EXPECT_THROW(program.energy_of(early), base::Error);
+  EXPECT_THROW(program.end(region), base::Error);
+  EXPECT_THAT(lines_in(files_in(folder.root()).at(0)), SizeIs(4));
+}
+
 TEST(Program, NamesOfAnyBytesSurviveAndOthersAreRefused) {
   const MadeUpTree tree;
   Program program(tree.root().string());

@@ -479,14 +479,7 @@ LiveEnergy Recorder::own_energy() const {
   LiveEnergy sum;
   if (!sampler_) return sum;
   const auto live = sampler_->snapshot();
-  const energy::Span span{.begin = base::Seconds(0), .end = sampler_->now()};
-  std::vector<energy::SourceAccount> accounts(live.size());
-  for (std::size_t i = 0; i < live.size(); ++i) {
-    accounts[i].description = descriptions_[i];
-    accounts[i].energy = live[i].energy;
-    if (live[i].energy) accounts[i].covered = span.length();
-  }
-  const energy::NodeAccount node = energy::total(std::move(accounts), span);
+  const energy::NodeAccount node = meter::account_so_far(descriptions_, live);
   for (std::size_t i = 0; i < live.size(); ++i) {
     if (!node.sources[i].counts) continue;
     const bool measured = descriptions_[i].label == energy::Label::measured;
