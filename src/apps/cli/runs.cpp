@@ -16,6 +16,7 @@
 #include "analysis/summary/perun.h"
 #include "analysis/summary/run_text.h"
 #include "analysis/summary/runs_list.h"
+#include "analysis/summary/tensorboard.h"
 #include "analysis/summary/timeline.h"
 #include "analysis/summary/told.h"
 #include "apps/cli/commands.h"
@@ -57,6 +58,7 @@ struct Arguments {
   int node = 0;
   std::string perun;
   std::string timeline;
+  std::string tensorboard;
   std::vector<std::string> sides;
   std::vector<std::string> limits;
 };
@@ -282,28 +284,40 @@ void export_tables(const store::Reader& record, const path& folder) {
   }
 }
 
-/// The forms that are named with their file.
-int export_one_file(const Arguments& arguments) {
+void export_tensorboard(const store::Reader& record, const path& folder) {
+  if (const std::string missing = summary::write_tensorboard(record, folder); !missing.empty())
+    std::cerr << fmt::format("parajoule: {}\n", terminal::shown(missing));
+}
+
+/// An export whose option takes the place to write to.
+struct NamedExport {
+  const char* option;
+  std::string Arguments::*place;
+  void (*write)(const store::Reader&, const path&);
+};
+constexpr NamedExport named_exports[] = {
+    {"--perun", &Arguments::perun,
+     [](const store::Reader& record, const path& file) { summary::write_perun(record, file); }},
+    {"--timeline", &Arguments::timeline, summary::write_timeline},
+    {"--tensorboard", &Arguments::tensorboard, export_tensorboard}};
+
+int export_named(const Arguments& arguments, const NamedExport& form) {
   if (!arguments.table.empty() || !arguments.to.empty())
     throw base::Error(base::Fault::usage,
-                      fmt::format("runs export --{} writes one file: leave out --table and --to",
-                                  arguments.perun.empty() ? "timeline" : "perun"));
-  const store::Reader record(named_record(arguments.records, arguments.run));
-  if (arguments.perun.empty())
-    summary::write_timeline(record, arguments.timeline);
-  else
-    summary::write_perun(record, arguments.perun);
+                      fmt::format("runs export {} names its own output: leave out --table and --to",
+                                  form.option));
+  form.write(store::Reader(named_record(arguments.records, arguments.run)), arguments.*form.place);
   return launch::done;
 }
 
 int export_record(const Arguments& arguments) {
-  const bool one_file = !arguments.perun.empty() || !arguments.timeline.empty();
-  const int forms = int(arguments.csv) + int(arguments.json) + int(!arguments.perun.empty()) +
-                    int(!arguments.timeline.empty());
-  if (forms != 1)
+  const auto given = [&](const NamedExport& form) { return !(arguments.*form.place).empty(); };
+  if (int(arguments.csv) + int(arguments.json) + std::ranges::count_if(named_exports, given) != 1)
     throw base::Error(base::Fault::usage,
-                      "runs export needs one of --csv, --json, --perun FILE and --timeline FILE");
-  if (one_file) return export_one_file(arguments);
+                      "runs export needs one of --csv, --json, --perun FILE, --timeline FILE and "
+                      "--tensorboard DIR");
+  if (!arguments.csv && !arguments.json)
+    return export_named(arguments, *std::ranges::find_if(named_exports, given));
   const std::string to =
       arguments.to.empty() ? std::string(terminal::standard_output_name) : arguments.to;
   const bool to_folder = arguments.csv && to != terminal::standard_output_name;
@@ -394,6 +408,11 @@ void add_export_options(CLI::App& exporting, Arguments& arguments, const std::st
             "write a timeline of what each rank did and each node's power, for Perfetto or "
             "chrome://tracing")
       ->check(terminal::wrong_name);
+  add_typed(exporting, "--tensorboard", arguments.tensorboard, "DIR",
+            "write loss, power and energy over the steps, for `tensorboard --logdir DIR`")
+      ->check([](const std::string& name) {
+        return terminal::wrong_folder(name).empty() ? "" : "TensorBoard needs the name of a folder";
+      });
   add_typed(exporting, "--table", arguments.table, "NAME", "the table that --csv writes");
   add_typed(exporting, "--to", arguments.to, "PATH",
             "folder for --csv, file for --json, instead of standard output")

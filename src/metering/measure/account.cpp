@@ -19,9 +19,6 @@ namespace {
 using base::Seconds;
 using energy::Span;
 
-/// Readings so far from a region still make its ends sharper.
-constexpr Seconds around{10};
-
 /// Spans that touch are put together: where several processes are in a region, the node's energy
 /// is counted once. Of one without length there is nothing to tell.
 std::vector<Span> joined(std::vector<Span> spans) {
@@ -41,16 +38,6 @@ std::vector<Span> joined(std::vector<Span> spans) {
 Span within(Span whole, Span part) {
   return {std::clamp(part.begin, whole.begin, whole.end),
           std::clamp(part.end, whole.begin, whole.end)};
-}
-
-/// The readings near a span, so that many short regions of a long run take no time.
-energy::Series near(const energy::Series& series, Span span) {
-  const auto& rows = series.rows;
-  auto first = std::ranges::lower_bound(rows, span.begin - around, {}, &energy::Row::at);
-  auto last = std::ranges::upper_bound(rows, span.end + around, {}, &energy::Row::at);
-  if (first != rows.begin()) --first;
-  if (last != rows.end()) ++last;
-  return {series.description, {first, last}};
 }
 
 RegionEnergy energy_of(const std::vector<Span>& spans, const energy::Series& series) {

@@ -88,4 +88,14 @@ std::map<int, std::vector<energy::Series>> series_of(const store::Reader& record
   return nodes;
 }
 
+energy::Series near(const energy::Series& series, energy::Span span) {
+  constexpr base::Seconds around{10};  // readings this far away still make the ends sharper
+  const auto& rows = series.rows;
+  auto first = std::ranges::lower_bound(rows, span.begin - around, {}, &energy::Row::at);
+  auto last = std::ranges::upper_bound(rows, span.end + around, {}, &energy::Row::at);
+  if (first != rows.begin()) --first;
+  if (last != rows.end()) ++last;
+  return {series.description, {first, last}};
+}
+
 }  // namespace parajoule::measure
