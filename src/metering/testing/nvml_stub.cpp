@@ -1,10 +1,12 @@
 #include "metering/testing/nvml_stub.h"
 
+#include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
+#include <sstream>
 #include <utility>
 
 using Gpu = parajoule::meter::NvmlStub::Gpu;
@@ -21,6 +23,25 @@ std::uintptr_t part_of(const void* device) { return number(device) >> 8; }
 Gpu& gpu_of(const void* device) { return nvml_stub.gpus[(number(device) & 0xff) - 1]; }
 void* handle(std::uintptr_t gpu, std::uintptr_t part) {
   return reinterpret_cast<void*>((part << 8) + gpu + 1);
+}
+
+/// With NVML_STUB_WATTS, the counters follow the monotonic clock, alike in all processes.
+void follow_the_clock() {
+  const char* watts = std::getenv("NVML_STUB_WATTS");
+  if (!watts) return;
+  const std::chrono::duration<double> now = std::chrono::steady_clock::now().time_since_epoch();
+  const char* failing = std::getenv("NVML_STUB_LOST");
+  const int result = failing && std::ifstream(failing) ? nvml_stub.gpu_is_lost : 0;
+  std::istringstream numbers(watts);
+  unsigned count = 0;
+  for (unsigned power = 0; count < nvml_stub.most_gpus && numbers >> power; ++count) {
+    Gpu& gpu = nvml_stub.gpus[count];
+    std::snprintf(gpu.uuid, sizeof gpu.uuid, "GPU-%08x-0000-0000-0000-000000000000", count + 1);
+    gpu.milliwatts = gpu.instant_milliwatts = 1000 * power;
+    gpu.millijoules = static_cast<unsigned long long>(now.count() * gpu.milliwatts);
+    gpu.energy_result = gpu.power_result = gpu.instant_result = result;
+  }
+  nvml_stub.count = count;
 }
 
 /// nvmlFieldValue_t.
@@ -48,6 +69,7 @@ std::pair<int, unsigned> power(const Gpu& gpu, const FieldValue& field) {
 extern "C" {
 
 int nvmlInit_v2() {
+  follow_the_clock();
   if (nvml_stub.init_result == 0) ++nvml_stub.uses;
   return nvml_stub.init_result;
 }
@@ -152,6 +174,7 @@ int nvmlDeviceGetMigDeviceHandleByIndex(void* device, unsigned index, void** par
 
 int nvmlDeviceGetTotalEnergyConsumption(void* device, unsigned long long* millijoules) {
   ++nvml_stub.readings;
+  follow_the_clock();
   *millijoules = gpu_of(device).millijoules;
   return gpu_of(device).energy_result;
 }

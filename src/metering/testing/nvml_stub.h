@@ -2,7 +2,8 @@
 
 // For tests: a library that answers like NVIDIA's, as told. Both the library and the test include
 // this; the test finds `nvml_stub` in the library it loads. If NVML_STUB_LIMIT names a file, the
-// power limit is kept there, in milliwatts, for all processes.
+// power limit is kept there, in milliwatts, for all processes. NVML_STUB_WATTS="250 300" gives
+// two GPUs that draw this power, until the file that NVML_STUB_LOST names exists.
 
 namespace parajoule::meter {
 

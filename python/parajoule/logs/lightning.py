@@ -1,0 +1,89 @@
+"""Energy in the logs of Lightning's Trainer.
+
+    trainer = Trainer(callbacks=[EnergyCallback(carbon=380)], ...)
+"""
+
+from __future__ import annotations
+
+import sys
+from typing import Any
+
+from parajoule.logs.batches import count
+from parajoule.logs.guard import guarded, warn
+from parajoule.logs.log import EnergyLog, check_factors
+
+if "pytorch_lightning" in sys.modules and "lightning" not in sys.modules:
+    from pytorch_lightning import Callback
+else:
+    try:
+        from lightning.pytorch import Callback
+    except ImportError:
+        from pytorch_lightning import Callback
+
+__all__ = ["EnergyCallback"]
+
+
+class EnergyCallback(Callback):
+    """Logs the energy of `fit` every `log_every_n_steps`. The arguments are those of EnergyLog."""
+
+    def __init__(self, carbon: float | None = None, pue: float = 1.0) -> None:
+        check_factors(carbon, pue)
+        self._factors = carbon, pue
+        self._log: EnergyLog | None = None  # only during fit, so that the callback can be pickled
+        self._state: dict[str, Any] = {}  # from a checkpoint, or from the previous fit
+        self._trainer: Any = None
+        self._share = 1.0  # of a batch, if several ranks see it
+
+    def on_fit_start(self, trainer: Any, pl_module: Any) -> None:
+        self._log, self._trainer = EnergyLog(*self._factors), trainer
+        with guarded("starting the energy log"):
+            sampler = getattr(trainer.strategy, "distributed_sampler_kwargs", None) or {}
+            self._share = sampler.get("num_replicas", trainer.world_size) / trainer.world_size
+            if not trainer.loggers and trainer.is_global_zero:
+                warn("the Trainer has no logger, so the energy is only kept in checkpoints")
+
+    def on_train_start(self, trainer: Any, pl_module: Any) -> None:
+        """The first hook at which global_step tells whether the training is resumed."""
+        if self._log and trainer.global_step > 0:
+            self._log.load_state_dict(self._state)
+
+    def on_train_batch_end(self, trainer: Any, pl_module: Any, outputs: Any, batch: Any,
+                           batch_idx: int) -> None:
+        if self._log:
+            with guarded("logging the energy"):
+                samples, tokens = count(batch)
+                self._log.step(samples * self._share, tokens * self._share)
+                if (trainer._logger_connector.should_update_logs
+                        and not trainer.fit_loop._should_accumulate()):
+                    _write(trainer, self._log.metrics(), 0)
+
+    def on_train_end(self, trainer: Any, pl_module: Any) -> None:
+        if self._log:
+            _write(trainer, self._log.finish(), -1)
+        self._release()
+
+    def on_fit_end(self, trainer: Any, pl_module: Any) -> None:
+        self._release()
+
+    def on_exception(self, trainer: Any, pl_module: Any, exception: BaseException) -> None:
+        self._release()
+
+    def _release(self) -> None:
+        if self._log:
+            self._log.close()
+            self._state = self._log.state_dict()
+        self._log = self._trainer = None
+
+    def state_dict(self) -> dict[str, Any]:
+        return self._log.state_dict(self._trainer.global_step) if self._log else self._state
+
+    def load_state_dict(self, state_dict: dict[str, Any]) -> None:
+        self._state = state_dict
+
+
+def _write(trainer: Any, metrics: dict[str, float], offset: int) -> None:
+    """Lightning's own values have this step too; `global_step` counts every optimizer's."""
+    for logger in trainer.loggers if metrics else ():
+        with guarded(f"logging the energy with {type(logger).__name__}"):
+            step = max(trainer.fit_loop.epoch_loop._batches_that_stepped + offset, 0)
+            logger.log_metrics(metrics, step=step)

@@ -1,0 +1,131 @@
+"""Energy in the logs and the model card of Transformers' Trainer, and so of TRL's trainers.
+
+    log_energy(trainer, carbon=380)
+    trainer.train()
+"""
+
+from __future__ import annotations
+
+import os
+from typing import Any, Callable
+
+from huggingface_hub.repocard import metadata_load, metadata_save
+from transformers import TrainerCallback
+
+import parajoule
+from parajoule.logs.batches import count
+from parajoule.logs.guard import guarded, warn
+from parajoule.logs.log import JOULES_PER_KILOWATT_HOUR, EnergyLog, check_factors
+from parajoule.logs.wrapping import log_with, wrap
+
+__all__ = ["log_energy"]
+
+_KEY = "parajoule.energy"  # among the states of callbacks in trainer_state.json
+
+
+def log_energy(trainer: Any, carbon: float | None = None, pue: float = 1.0) -> None:
+    """From now on, `trainer.train()` logs its energy. The arguments are those of EnergyLog."""
+    check_factors(carbon, pue)
+    for callback in trainer.callback_handler.callbacks:
+        if isinstance(callback, _EnergyCallback):  # as when a notebook's cell runs again
+            callback.factors = carbon, pue
+            return
+    trainer.add_callback(_EnergyCallback(trainer, carbon, pue))
+
+
+class _EnergyCallback(TrainerCallback):
+    def __init__(self, trainer: Any, carbon: float | None, pue: float) -> None:
+        self.factors = carbon, pue
+        self._trainer = trainer
+        self._log: EnergyLog | None = None
+        self._share = 1.0  # of a batch, if several ranks see it
+        self._has_card = False
+        wrap(trainer, "train", self._train)
+        wrap(trainer, "training_step", self._training_step)
+        wrap(trainer, "_save_checkpoint", self._save_checkpoint)
+        wrap(trainer, "create_model_card", self._create_model_card)
+        wrap(trainer.callback_handler, "on_log", self._on_log)
+
+    def on_train_begin(self, args: Any, state: Any, *_: Any, **__: Any) -> None:
+        if self._log:  # auto_find_batch_size begins again after a failure
+            self._log.close()
+        self._log = EnergyLog(*self.factors)
+        with guarded("starting the energy log"):
+            if state.global_step > 0:
+                self._log.load_state_dict(state.stateful_callbacks.get(_KEY))
+            if hasattr(self._trainer, "get_total_train_batch_size"):
+                own = self._trainer._train_batch_size * args.gradient_accumulation_steps
+                self._share = self._trainer.get_total_train_batch_size(args) / own / args.world_size
+
+    def _train(self, train: Callable[..., Any], *values: Any, **named: Any) -> Any:
+        try:
+            return train(*values, **named)
+        finally:
+            if self._log:
+                self._log.close()
+
+    def _training_step(self, step: Callable[..., Any], model: Any, inputs: Any, *values: Any,
+                       **named: Any) -> Any:
+        samples = tokens = 0
+        if not isinstance(inputs, list):  # prompts of GRPO and the like, which are no batch yet
+            with guarded("counting samples"):
+                samples, tokens = count(inputs)
+        loss = step(model, inputs, *values, **named)
+        if self._log:
+            self._log.step(samples * self._share, tokens * self._share)
+        return loss
+
+    def _on_log(self, on_log: Callable[..., Any], args: Any, state: Any, control: Any,
+                logs: dict[str, Any], **named: Any) -> Any:
+        """The loggers come before a user's callbacks, so a callback's on_log would be too late."""
+        energy = {}
+        if self._log and "train_runtime" in logs:
+            energy = self._log.finish()
+            if self._has_card:
+                self._write_card()
+        elif self._log and "loss" in logs:
+            energy = self._log.metrics()
+        control = log_with(lambda values: on_log(args, state, control, values, **named), logs, energy)
+        logs.update(energy)  # the last ones are the metrics that train() returns
+        if state.log_history:
+            state.log_history[-1].update(energy)
+        return control
+
+    def _save_checkpoint(self, save: Callable[..., Any], *values: Any, **named: Any) -> Any:
+        if self._log:
+            with guarded("saving the energy"):
+                state = self._trainer.state
+                state.stateful_callbacks[_KEY] = self._log.state_dict(state.global_step)
+        return save(*values, **named)
+
+    def _create_model_card(self, create: Callable[..., Any], *values: Any, **named: Any) -> Any:
+        result = create(*values, **named)
+        self._has_card = True
+        self._write_card()
+        return result
+
+    def _write_card(self) -> None:
+        with guarded("writing the emissions into the model card"):
+            emissions = _emissions(self._log) if self._log else None
+            if emissions:
+                path = os.path.join(self._trainer.args.output_dir, "README.md")
+                metadata_save(path, {**(metadata_load(path) or {}), "co2_eq_emissions": emissions})
+
+
+def _emissions(log: EnergyLog) -> dict[str, Any] | None:
+    """The format is that of huggingface.co/docs/hub/model-cards-co2."""
+    totals = log.state_dict()
+    if not totals:  # not rank 0
+        return None
+    if "measured_joules" not in totals or log.carbon is None:
+        why = "log_energy got no carbon=" if log.carbon is None else "no device was measured"
+        warn(f"the model card has no emissions, because {why}")
+        return None
+    kilowatt_hours = totals["measured_joules"] / JOULES_PER_KILOWATT_HOUR
+    source = (f"{parajoule.version()}: {kilowatt_hours:.4g} kWh measured, {log.carbon:g} g/kWh, "
+              f"PUE {log.pue:g}; parts without a meter are left out")
+    if not log.complete():
+        source += "; incomplete, because meters failed"
+    emissions = {"emissions": float(f"{totals['measured_co2_grams']:.6g}"), "source": source}
+    gpus = ", ".join(f"{number} x {name}" for name, number in log.gpus().items())
+    return {**emissions, "hardware_used": gpus} if gpus else emissions

@@ -1,0 +1,307 @@
+"""Energy in the logs of TRL, Lightning and Accelerate, as TensorBoard, MLflow and W&B read them.
+
+    logs_frameworks_test.py NVML_STUB PARAJOULE
+
+Each training runs on two ranks with simulated GPUs, is stopped and resumed, and runs again without
+the line that logs its energy.
+"""
+
+from nvml import WATTS  # isort: skip
+
+import json
+import os
+import pathlib
+import sqlite3
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+os.environ.update(WANDB_MODE="offline", WANDB_SILENT="true", WANDB_ERROR_REPORTING="false",
+                  MLFLOW_DISABLE_TELEMETRY="true", HF_HUB_DISABLE_TELEMETRY="1",
+                  MLFLOW_TRACKING_URI="sqlite:///mlflow.db")
+
+import datasets
+import lightning
+import mlflow
+import tokenizers
+import torch
+import transformers
+import wandb
+from accelerate import Accelerator
+from frameworks_test import DATA, flat, loss_of, network, on_ranks
+from huggingface_hub import ModelCard
+from lightning.pytorch import loggers
+from parajoule.logs import accelerate as for_accelerate
+from parajoule.logs import transformers as for_transformers
+from parajoule.logs.lightning import EnergyCallback
+from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
+from torch.utils.data import DataLoader
+from trl import SFTConfig, SFTTrainer
+
+PARAJOULE = sys.argv.pop(1)
+BOTH, STEPS, PAUSE = sum(WATTS), 48, 1.0  # the first start ends after half of the steps
+
+
+def in_tensorboard(folder):
+    """Each tag's pairs of step and value, of all event files."""
+    found = {}
+    for file in sorted(pathlib.Path(folder).rglob("*tfevents*"), key=lambda file: file.name):
+        events = EventAccumulator(str(file), size_guidance={"scalars": 0}).Reload()
+        for tag in events.Tags()["scalars"]:
+            found.setdefault(tag, []).extend((each.step, each.value) for each in events.Scalars(tag))
+    return found
+
+
+def last_in_mlflow(folder, key):
+    client = mlflow.MlflowClient(f"sqlite:///{folder}/mlflow.db")
+    runs = client.search_runs([each.experiment_id for each in client.search_experiments()])
+    history = [each for run in runs for each in client.get_metric_history(run.info.run_id, key)]
+    return max(history, key=lambda each: each.timestamp).value
+
+
+def last_in_wandb(folder, key):
+    words = ["wandb", "leet", "history", "--keys", key, "--last", "1", f"{folder}/wandb"]
+    return json.loads(subprocess.check_output([sys.executable, "-m", *words]))["rows"][0][key]
+
+
+class Run:
+    """What a start notes: the times between which the simulated counters are the reference."""
+
+    def __init__(self, rank, logs, resumes, split):
+        self.logs, self.resumes, self.times = logs, resumes, []
+        if split:  # as under srun --gpus-per-task
+            os.environ["CUDA_VISIBLE_DEVICES"] = str(rank)
+
+    def note(self):
+        self.times.append(time.monotonic())
+
+    def pause(self):
+        time.sleep(PAUSE if self.logs else 0)
+
+    def result(self, model):
+        wandb.teardown()
+        return {"seconds": self.times[-1] - self.times[0], "weights": flat(model)}
+
+
+def sft_trainer(reports):
+    words = tokenizers.models.WordLevel({str(number): number for number in range(32)}, "0")
+    tokenizer = transformers.PreTrainedTokenizerFast(
+        tokenizer_object=tokenizers.Tokenizer(words), eos_token="1", pad_token="0")
+    torch.manual_seed(1)
+    model = transformers.GPT2LMHeadModel(transformers.GPT2Config(
+        vocab_size=32, n_positions=16, n_embd=16, n_layer=1, n_head=2, bos_token_id=1, eos_token_id=1))
+    texts = datasets.Dataset.from_dict({"input_ids": torch.randint(2, 32, (64, 10)).tolist()})
+    config = SFTConfig("out", use_cpu=True, bf16=False, max_steps=STEPS, save_steps=STEPS // 2,
+                       logging_steps=4, per_device_train_batch_size=2, gradient_accumulation_steps=2,
+                       gradient_checkpointing=False, report_to=reports, disable_tqdm=True)
+    trainer = SFTTrainer(model, config, train_dataset=texts, processing_class=tokenizer)
+    trainer.remove_callback(transformers.PrinterCallback)
+    return trainer
+
+
+def with_trl(rank, *how):
+    run = Run(rank, *how)
+
+    class Noting(transformers.TrainerCallback):
+        def on_train_begin(self, *_, **__):
+            run.note()
+
+        def on_step_end(self, args, state, control, **_):
+            run.pause()
+            control.should_training_stop |= state.global_step == STEPS // 2
+            run.note()
+
+        def on_save(self, *_, **__):
+            if run.resumes:
+                run.note()
+
+        def on_log(self, args, state, control, logs, **_):
+            if state.global_step == 8 and "energy/measured_joules" in logs:
+                raise OSError("a logger fails")
+
+    trainer = sft_trainer(["tensorboard", "mlflow", "wandb"] if run.logs else "none")
+    if run.logs:
+        for_transformers.log_energy(trainer, carbon=360)
+    trainer.add_callback(Noting())
+    trainer.train(resume_from_checkpoint=run.resumes)
+    return run.result(trainer.model)
+
+
+def with_lightning(rank, *how):
+    run = Run(rank, *how)
+
+    class Failing(loggers.CSVLogger):
+        def log_metrics(self, metrics, step=None):
+            raise OSError("a logger fails")
+
+    class Module(lightning.LightningModule):
+        def __init__(self):
+            super().__init__()
+            self.net = network()
+
+        def on_fit_start(self):
+            run.note()
+
+        def training_step(self, x):
+            run.pause()
+            return loss_of(self.net, x)
+
+        def on_train_epoch_end(self):
+            run.note()
+
+        def configure_optimizers(self):
+            return torch.optim.SGD(self.parameters(), 0.02, momentum=0.9)
+
+    writers = run.logs and [Failing("csv"), loggers.TensorBoardLogger("out"), loggers.WandbLogger(),
+                            loggers.MLFlowLogger(tracking_uri="sqlite:///mlflow.db")]
+    saving = lightning.pytorch.callbacks.ModelCheckpoint("saved", "last", enable_version_counter=False)
+    trainer = lightning.Trainer(
+        accelerator="cpu", devices=2, strategy="ddp", max_steps=STEPS // (2 - run.resumes),
+        logger=writers, log_every_n_steps=4, enable_progress_bar=False, enable_model_summary=False,
+        callbacks=[saving, *([EnergyCallback(carbon=360)] if run.logs else [])])
+    module = Module()
+    trainer.fit(module, DataLoader(DATA, 4), ckpt_path="saved/last.ckpt" if run.resumes else None)
+    return run.result(module)
+
+
+def with_accelerate(rank, *how):
+    run = Run(rank, *how)
+    accelerator = Accelerator(cpu=True, project_dir="out",
+                              log_with=["tensorboard", "mlflow", "wandb"] if run.logs else None)
+    accelerator.init_trackers("project")
+    model = network()
+    model, optimizer, loader = accelerator.prepare(
+        model, torch.optim.SGD(model.parameters(), 0.02, momentum=0.9), DataLoader(DATA, 4))
+    if run.logs:
+        for_accelerate.log_energy(accelerator, carbon=360)
+    run.note()
+    if run.resumes:
+        accelerator.load_state("saved")
+    batches = (x for _ in range(STEPS // 2 // len(loader)) for x in loader)
+    for step, x in enumerate(batches, 1 + run.resumes * STEPS // 2):
+        run.pause()
+        optimizer.zero_grad()
+        loss = loss_of(model, x)
+        accelerator.backward(loss)
+        optimizer.step()
+        if step % 4 == 0:
+            accelerator.log({"loss": loss.item()}, step=step)
+    accelerator.save_state("saved")
+    run.note()
+    accelerator.end_training()
+    return run.result(model)
+
+
+class Frameworks(unittest.TestCase):
+    def check(self, body, prefix, split):
+        """Gives the folder, and the curves in TensorBoard."""
+        folder, plain = (self.enterContext(tempfile.TemporaryDirectory()) for _ in range(2))
+        mlflow.MlflowClient(f"sqlite:///{folder}/mlflow.db")  # or two ranks would create it at once
+        starts = [on_ranks(body, True, resumes, split, folder=folder) for resumes in (False, True)]
+        without = [on_ranks(body, False, resumes, split, folder=plain) for resumes in (False, True)]
+        self.assertEqual([own["weights"] for own in starts[1]], [own["weights"] for own in without[1]])
+        counters = BOTH * sum(start[0]["seconds"] for start in starts)
+        curves, key = in_tensorboard(f"{folder}/out"), prefix + "energy/measured_joules"
+        totals = {"TensorBoard": curves[key][-1][1], "W&B": last_in_wandb(folder, key),
+                  "MLflow": last_in_mlflow(folder, "energy/measured_joules")}
+        for reader, joules in totals.items():
+            print(f"{body.__name__}, {reader}: {100 * (joules / counters - 1):+.2f} %")
+            self.assertAlmostEqual(joules / counters, 1, delta=0.01, msg=reader)
+        self.assertAlmostEqual(curves[prefix + "energy/measured_co2_grams"][-1][1] / counters, 1e-4,
+                               delta=1e-6)
+        for _, watts in curves[prefix + "energy/measured_watts"][1:]:
+            self.assertAlmostEqual(watts / BOTH, 1, delta=0.05)
+        per_sample = sorted(value for _, value in curves[prefix + "energy/measured_joules_per_sample"])
+        self.assertTrue(BOTH * PAUSE / 8 < per_sample[len(per_sample) // 2] < 1.5 * counters / STEPS / 8)
+        self.assertNotIn(prefix + "energy/incomplete_ranks", curves)
+        if kept := os.environ.get("KEEP_LOGS"):
+            subprocess.run(["cp", "-r", f"{folder}/out", f"{kept}/{body.__name__}"], check=True)
+        return folder, curves
+
+    def test_trl(self):
+        folder, curves = self.check(with_trl, "train/", split=False)
+        self.assertAlmostEqual(curves["train/energy/measured_joules_per_sample"][-1][1]
+                               / curves["train/energy/measured_joules_per_token"][-1][1], 10, 4)
+        card = ModelCard.load(f"{folder}/out/README.md").data.to_dict()
+        self.assertIn("trl", card["tags"])
+        self.assertEqual(card["co2_eq_emissions"]["hardware_used"], "2 x NVIDIA A100-SXM4-40GB")
+        self.assertAlmostEqual(card["co2_eq_emissions"]["emissions"],
+                               curves["train/energy/measured_co2_grams"][-1][1], 4)
+
+    def test_lightning(self):
+        self.check(with_lightning, "", split=True)
+
+    def test_accelerate(self):
+        self.check(with_accelerate, "", split=True)
+
+    def test_a_model_card_gets_no_modelled_energy(self):
+        def train(_):
+            os.environ["CUDA_VISIBLE_DEVICES"] = ""
+            trainer = sft_trainer("none")
+            for_transformers.log_energy(trainer, carbon=360)
+            return trainer.train().metrics, pathlib.Path("out/README.md").read_text()
+        metrics, card = on_ranks(train, count=1)[0]
+        self.assertGreater(metrics["energy/modelled_co2_grams"], 0)
+        self.assertEqual("co2_eq_emissions" in card, "energy/measured_joules" in metrics)
+
+
+class Export(unittest.TestCase):
+    def parajoule(self, *words):
+        return subprocess.run([PARAJOULE, *words], cwd=self.folder, check=True, text=True,
+                              stdout=subprocess.PIPE).stdout
+
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def test_a_measured_program(self):
+        program = """if True:
+            import time, torch
+            model = torch.nn.Embedding(9, 2)
+            optimizer = torch.optim.SGD(model.parameters(), 0.1)
+            for _ in range(40):
+                model(torch.zeros(3, 5, dtype=torch.long)).sum().backward()
+                time.sleep(0.1)
+                optimizer.step()"""
+        told = json.loads(self.parajoule("measure", "--torch", "--carbon", "360", "--json", "-", "--",
+                                         sys.executable, "-c", program))
+        self.parajoule("runs", "export", "--tensorboard", "tb")
+        curves = in_tensorboard(self.folder / "tb")
+        total = told["totals"]["measured"]["energy_joules"]
+        self.assertEqual(curves["energy/measured_joules"][-1][0], 40)
+        self.assertAlmostEqual(curves["energy/measured_joules"][-1][1] / total, 1, 6)
+        self.assertAlmostEqual(curves["energy/measured_co2_grams"][-1][1] / total, 1e-4, 9)
+        for (_, watts), (_, per_token), (_, speed) in zip(
+                curves["energy/measured_watts"], curves["energy/measured_joules_per_token"],
+                curves["train/samples_per_second"], strict=True):
+            self.assertAlmostEqual(watts / BOTH, 1, delta=0.05)
+            self.assertAlmostEqual(per_token * speed * 5 / watts, 1, 5)
+
+    def test_a_resumed_training(self):
+        example = pathlib.Path(__file__).resolve().parents[2] / "examples/mlp.toml"
+        words = ["train", str(example), "--ranks", "2", "--set", "data_fraction=0.05", "--set", "epochs=2",
+                 "--set", "checkpoint_every_steps=10"]
+        subprocess.run([PARAJOULE, *words], cwd=self.folder, check=False, capture_output=True,
+                       env={**os.environ, "PARAJOULE_FAULT": "rank=1 step=25 kind=throw_forward"})
+        self.parajoule(*words)
+        self.parajoule("runs", "export", "--tensorboard", "tb")
+        curves, records = in_tensorboard(self.folder / "tb"), sorted(self.folder.glob("records/*.db"))
+        self.assertEqual((len(records), len(list(self.folder.glob("tb/*")))), (2, 2))
+        last = sqlite3.connect(records[-1])
+        step, loss = last.execute("SELECT step + 1, sum(loss * samples) / sum(samples) FROM step "
+                                  "GROUP BY step ORDER BY step DESC").fetchone()
+        (error,) = last.execute("SELECT numerator / denominator FROM epoch WHERE metric = 'top1_error' "
+                                "ORDER BY epoch DESC").fetchone()
+        joules = sum(float(value) for record in records for (value,) in sqlite3.connect(record).execute(
+            "SELECT max(value) - min(value) FROM reading JOIN source USING (source) "
+            "WHERE device_kind = 'gpu' AND quantity = 'energy' GROUP BY source"))
+        self.assertEqual(curves["train/loss"][0][0], 1)
+        for tag, wanted in (("train/loss", loss), ("validation/top1_error", error),
+                            ("energy/measured_joules", joules)):
+            self.assertEqual(curves[tag][-1][0], step)
+            self.assertAlmostEqual(curves[tag][-1][1] / wanted, 1, delta=0.01, msg=tag)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,209 @@
+"""EnergyLog in plain loops, against simulated GPUs.
+
+    logs_test.py NVML_STUB
+
+A total must lie between the counters' energy for the least and the most time that can have been
+metered, so a busy machine makes the tests less strict, but does not fail them.
+"""
+
+from nvml import WATTS  # isort: skip
+
+import os
+import pathlib
+import tempfile
+import time
+import unittest
+from unittest import mock
+
+import parajoule
+import ranks
+import torch
+import torch.distributed as dist
+from parajoule.logs import EnergyLog, exchange, guard
+from parajoule.logs.batches import count
+
+BOTH = sum(WATTS)
+
+
+def until(condition):
+    end = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < end, "waited in vain"
+        time.sleep(0.02)
+
+
+def train(log, seconds):
+    """Gives the number of steps."""
+    steps, end = 0, time.monotonic() + seconds
+    while time.monotonic() < end:
+        time.sleep(0.01)
+        log.step(samples=4, tokens=40)
+        steps += 1
+    return steps
+
+
+def metered(rank, visible, early=False):
+    if visible:
+        os.environ["CUDA_VISIBLE_DEVICES"] = visible[rank]
+    processors = sorted(os.sched_getaffinity(0))
+    os.sched_setaffinity(0, {processors[rank % len(processors)]})
+    dist.barrier()
+    before = time.monotonic()
+    with mock.patch.object(exchange, "_distributed", lambda: None if early else dist):
+        log = EnergyLog()
+    time.sleep(0.3)
+    node = log._exchange._node
+    expected = {processors[other % len(processors)] for other in range(dist.get_world_size())}
+    if visible or rank == 0:
+        until(lambda: node.processors == expected and node.read().devices)
+    else:
+        until(lambda: log._exchange._joined and not node.processors)
+    dist.barrier()
+    begin = time.monotonic()
+    steps = train(log, 0.6)
+    least = time.monotonic() - begin
+    dist.barrier()
+    saved, totals = log.state_dict(1), log.finish()
+    return {"least": least, "most": time.monotonic() - before, "steps": steps, "totals": totals,
+            "saved": saved, "gpus": dict(log.gpus())}
+
+
+def alone_for_a_while(rank):
+    store = dist.distributed_c10d._get_default_store()
+    if rank == 1:
+        store.wait(["rank 0 is done"])
+        return None
+    exchange.PATIENCE = 0.1
+    log = EnergyLog()
+    for _ in range(3):
+        train(log, 0.15)
+        found = log.metrics()
+    store.set("rank 0 is done", "yes")
+    with unittest.TestCase().assertLogs("parajoule") as said:
+        log.finish()
+    return found, said.output
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        guard._said.clear()
+
+    def assert_energy(self, joules, watts, least, most):
+        self.assertTrue(0.99 * watts * least <= joules <= 1.01 * watts * most,
+                        (joules, watts * least, watts * most))
+
+
+class Alone(Case):
+    def test_rates_and_totals_follow_the_counters(self):
+        before = time.monotonic()
+        log = EnergyLog(carbon=360, pue=1.5)
+        begin = time.monotonic()
+        steps = train(log, 1.3)
+        seconds, found = time.monotonic() - begin, log.metrics()
+        totals = log.finish()
+        self.assert_energy(totals["energy/measured_joules"], BOTH, seconds, time.monotonic() - before)
+        self.assertAlmostEqual(found["energy/measured_watts"] / BOTH, 1, delta=0.1)
+        self.assertAlmostEqual(found["energy/measured_joules_per_sample"] * 4 * steps
+                               / (BOTH * log._exchange.work.seconds), 1, delta=0.1)
+        self.assertAlmostEqual(found["energy/measured_joules_per_sample"],
+                               10 * found["energy/measured_joules_per_token"])
+        self.assertAlmostEqual(totals["energy/measured_mean_joules_per_token"] * 40 * steps,
+                               totals["energy/measured_joules"])
+        self.assertAlmostEqual(totals["energy/measured_co2_grams"],
+                               totals["energy/measured_joules"] * 1.5e-4)
+        self.assertEqual(log.finish(), totals)
+        self.assertEqual(parajoule.active(), "no")
+        for key in [*found, *totals]:
+            self.assertRegex(key, "^energy/(measured|modelled)_")
+
+    def test_a_resumed_run_continues_its_totals(self):
+        earlier = {"version": 1, "id": "x", "measured_joules": 3.6e6, "measured_co2_grams": 100.0}
+        log = EnergyLog(carbon=720)
+        log.load_state_dict(earlier)
+        train(log, 0.3)
+        log.load_state_dict(log.state_dict())  # going back to a checkpoint takes no energy back
+        totals = log.finish()
+        own = totals["energy/measured_joules"] - 3.6e6
+        self.assertAlmostEqual(own / totals["energy/measured_mean_watts"],
+                               log._exchange._node.read().seconds)
+        self.assertAlmostEqual(totals["energy/measured_co2_grams"], 100 + own * 2e-4)
+
+    def test_a_bad_state_is_a_warning(self):
+        log = EnergyLog()
+        for state in (None, {}, [1], {"version": 2}, {"version": 1, "measured_joules": "many"},
+                      {"version": 1, "measured_joules": float("nan")}):
+            guard._said.clear()
+            with self.subTest(state), self.assertLogs("parajoule") as said:
+                log.load_state_dict(state)
+            self.assertIn("checkpoint", said.output[0])
+        self.assertLess(log.finish().get("energy/measured_joules", 0), 1e6)
+
+    def test_wrong_factors_are_refused_at_once(self):
+        for named in ({"carbon": -1}, {"carbon": "380"}, {"carbon": float("nan")}, {"pue": 0.5}):
+            with self.subTest(named), self.assertRaises(ValueError):
+                EnergyLog(**named)
+
+    def test_a_lost_gpu_is_reported(self):
+        with tempfile.TemporaryDirectory() as folder:
+            lost = pathlib.Path(folder, "lost")
+            with mock.patch.dict(os.environ, NVML_STUB_LOST=str(lost)):
+                log = EnergyLog()
+                until(lambda: "energy/measured_joules" in log.metrics())
+                lost.touch()
+                with self.assertLogs("parajoule") as said:
+                    until(lambda: "energy/incomplete_ranks" in log.metrics())
+                    log.finish()
+        self.assertIn("GPU 0 of", said.output[0])
+
+    def test_meters_that_cannot_be_opened_are_reported(self):
+        with (mock.patch.object(parajoule._library, "parajoule_meter_open", lambda *_: 3),
+              self.assertLogs("parajoule") as said):
+            log = EnergyLog()
+            log.step(samples=1)
+            self.assertEqual(log.finish(), {"energy/incomplete_ranks": 1})
+        self.assertIn("opening the power meters failed", said.output[0])
+
+    def test_batches_are_counted_by_their_shapes(self):
+        ids, images = torch.zeros(3, 5, dtype=torch.long), torch.zeros(2, 3, 8, 8)
+        for batch, wanted in (({"pixels": images, "input_ids": ids}, (3, 15)),
+                              ([images, ids], (2, 0)), ((torch.tensor(1), [ids]), (3, 15)),
+                              ({"input_ids": ids[:1], "position_ids": ids[:1]}, (0, 5)),
+                              ("text", (0, 0)), ({}, (0, 0))):
+            self.assertEqual(count(batch), wanted)
+
+
+class Ranks(Case):
+    def test_each_device_counts_once(self):
+        for visible, early in ((None, False), (None, True), (("0", "1"), False), (("1", "0,1"), False)):
+            with self.subTest(visible=visible, early=early):
+                first, second = ranks.values(2, metered, visible, early)
+                totals = first["totals"]
+                joules = totals["energy/measured_joules"]
+                self.assert_energy(joules, BOTH, first["least"], max(first["most"], second["most"]))
+                self.assertAlmostEqual(totals["energy/measured_mean_watts"] / BOTH, 1, delta=0.1)
+                self.assertAlmostEqual(totals["energy/measured_mean_joules_per_sample"],
+                                       joules / 4 / (first["steps"] + second["steps"]))
+                self.assertTrue(0 < first["saved"]["measured_joules"] <= joules)
+                self.assertEqual(first["gpus"], {"NVIDIA A100-SXM4-40GB": 2})
+                self.assertNotIn("energy/incomplete_ranks", totals)
+                self.assertEqual((second["totals"], second["saved"]), ({}, {}))
+
+    def test_no_step_waits_for_another_rank(self):
+        found, said = ranks.values(2, alone_for_a_while)[0]
+        self.assertEqual(found["energy/incomplete_ranks"], 1)
+        self.assertNotIn("energy/measured_joules_per_sample", found)
+        self.assertIn("1 of 2 ranks, first rank 1", said[0])
+
+    def test_a_part_of_a_module_that_another_rank_meters_is_left_out(self):
+        """Each task of a GH200 node may see one module, but the meters of all four processors."""
+        def report(own, other):
+            devices = {f"module {own}": ("measured", 600, ""), f"grace {other}": ("measured", 90, "")}
+            return exchange.Report.parse(exchange.json.dumps(
+                [[1, devices, [f"grace {own}"], True], [0, 0, 0], True, 0]))
+        log = EnergyLog()
+        log.close()
+        self.assertEqual(log._totals({0: report(0, 1), 1: report(1, 0)}), {"measured_joules": 1200})
+
+
+if __name__ == "__main__":
+    unittest.main()
