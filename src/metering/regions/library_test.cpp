@@ -146,7 +146,8 @@ TEST_F(Library, InCppARegionEndsWithItsScope) {
   EXPECT_FALSE(result.energies().empty());
   EXPECT_GT(result.seconds(), 0);
   EXPECT_THROW(outer.end(), parajoule::MeterError);
-  EXPECT_THROW(parajoule::Metering(), parajoule::MeterError);
+  { const parajoule::Metering nested; }
+  EXPECT_EQ(parajoule_running(), 1);
 }
 
 }  // namespace library_test
