@@ -1,5 +1,7 @@
-// In place of fiber.cpp where Boost.Context is missing: the C library can do it too, with a system
-// call for each change of stacks.
+// In place of fiber.cpp where Boost.Context is missing, as in pip's builds. A fiber begins by
+// setcontext. Later switches are jumps, because swapcontext makes a system call for the signal
+// mask, which doubles the time of a simulation.
+#include <csetjmp>
 #include <cstdint>
 #include <utility>
 
@@ -7,6 +9,9 @@
 #include <ucontext.h>
 
 #include "parallel/virtual_time/fiber.h"
+
+/// _FORTIFY_SOURCE replaces _longjmp by a function that refuses to jump to another stack.
+extern "C" [[noreturn]] void parajoule_jump(std::jmp_buf to, int value) __asm__("_longjmp");
 
 namespace parajoule::virtual_time {
 
@@ -18,26 +23,33 @@ struct Fiber::Entry {
     fiber.body_(fiber.argument_);
     fiber.ended_ = true;
     announce_leaving(fiber.own_stack_, fiber.outer_stack_, true);
-    setcontext(&of(fiber).outer);
+    parajoule_jump(of(fiber).outer, 1);
   }
   static Entry& of(const Fiber& fiber) { return *static_cast<Entry*>(fiber.context_); }
 
-  ucontext_t own, outer;
+  [[gnu::noinline]] static void begin(Fiber& fiber) {
+    ucontext_t first;
+    getcontext(&first);
+    first.uc_stack.ss_sp = of(fiber).bottom;
+    first.uc_stack.ss_size = fiber.own_stack_.bytes;
+    first.uc_link = nullptr;
+    const auto place = reinterpret_cast<std::uintptr_t>(&fiber);
+    makecontext(&first, reinterpret_cast<void (*)()>(&run), 2, unsigned(place >> 32),
+                unsigned(place));
+    of(fiber).begun = true;
+    setcontext(&first);
+  }
+
+  std::byte* bottom;
+  bool begun = false;
+  std::jmp_buf own = {}, outer = {};
 };
 
 Fiber::Fiber(std::byte* bottom, std::size_t bytes, void (*body)(void*), void* argument)
-    : context_(new Entry),
+    : context_(new Entry{bottom}),
       body_(body),
       argument_(argument),
       own_stack_{.bottom = bottom, .bytes = bytes} {
-  ucontext_t& own = Entry::of(*this).own;
-  getcontext(&own);
-  own.uc_stack.ss_sp = bottom;
-  own.uc_stack.ss_size = bytes;
-  own.uc_link = nullptr;
-  const auto place = reinterpret_cast<std::uintptr_t>(this);
-  makecontext(&own, reinterpret_cast<void (*)()>(&Entry::run), 2, unsigned(place >> 32),
-              unsigned(place));
   announce_new(own_stack_);
   announce_thread(outer_stack_);
 }
@@ -56,14 +68,17 @@ void Fiber::swap_exceptions() {
 void Fiber::resume() {
   swap_exceptions();
   announce_leaving(outer_stack_, own_stack_, false);
-  swapcontext(&Entry::of(*this).outer, &Entry::of(*this).own);
+  if (_setjmp(Entry::of(*this).outer) == 0) {
+    if (!Entry::of(*this).begun) Entry::begin(*this);
+    parajoule_jump(Entry::of(*this).own, 1);
+  }
   announce_arrived(outer_stack_, own_stack_);
   swap_exceptions();
 }
 
 void Fiber::give_way() {
   announce_leaving(own_stack_, outer_stack_, false);
-  swapcontext(&Entry::of(*this).own, &Entry::of(*this).outer);
+  if (_setjmp(Entry::of(*this).own) == 0) parajoule_jump(Entry::of(*this).outer, 1);
   announce_arrived(own_stack_, outer_stack_);
 }
 
