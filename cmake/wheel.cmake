@@ -62,14 +62,15 @@ function(wheel)
     return()
   endif()
   install(DIRECTORY ${PINNED}/licenses DESTINATION ${share} COMPONENT wheel)
+  # They are below share, because `pip install --target` drops a folder lib.
   foreach(library ${EXPAT_ARCHIVE} ${SQLITE_ARCHIVE})
     cmake_path(GET library FILENAME name)
     file(REAL_PATH ${library} file)
-    install(PROGRAMS ${file} RENAME ${name} DESTINATION ${SKBUILD_DATA_DIR}/lib/parajoule COMPONENT wheel)
+    install(PROGRAMS ${file} RENAME ${name} DESTINATION ${share}/lib COMPONENT wheel)
   endforeach()
   # The second path is that within the wheel, for auditwheel. Unlike a RUNPATH, an RPATH comes before
   # the LD_LIBRARY_PATH of a cluster's modules.
   set_target_properties(parajoule PROPERTIES BUILD_WITH_INSTALL_RPATH ON
-    INSTALL_RPATH "$ORIGIN/../lib/parajoule;$ORIGIN/../data/lib/parajoule")
+    INSTALL_RPATH "$ORIGIN/../share/parajoule/lib;$ORIGIN/../data/share/parajoule/lib")
   target_link_options(parajoule PRIVATE -Wl,--disable-new-dtags)
 endfunction()

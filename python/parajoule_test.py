@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
 
 import parajoule
@@ -79,6 +80,17 @@ class Alone(unittest.TestCase):
                  "2.88 ± 0.164 MJ measured and 90 ± 45 kJ modelled in 7200 s"),
                 ((1e-6, 0, [], None, None), "no energy known in 1e-06 s")):
             self.assertEqual({form(parajoule.Result(*result)) for form in (str, repr)}, {line})
+
+    def test_the_meter_runs_until_its_last_user_leaves(self):
+        first, second = parajoule.metering().__enter__(), parajoule.metering().__enter__()
+        first.__exit__()
+        self.assertEqual(parajoule.active(), "here")
+        with parajoule.region("x") as region:
+            time.sleep(0.2)
+            second.__exit__()
+            time.sleep(1.5)
+        self.assertEqual(parajoule.active(), "no")
+        self.assertIn("readings cover only", str(region.result()))
 
     def test_starting_twice_is_harmless(self):
         with parajoule.metering():

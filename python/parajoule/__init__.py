@@ -73,6 +73,9 @@ class Result(namedtuple("Result", "seconds exact_seconds energies measured model
                   for total, label in zip((self.measured, self.modelled), _LABELS.values()) if total]
         seconds = ("%.3g" if self.seconds < 100 else "%.0f") % self.seconds
         said = "%s in %s s" % (" and ".join(totals) or "no energy known", seconds)
+        covered = min([each.covered_seconds for each in self.energies if each.counts] or [self.seconds])
+        if covered < 0.99 * self.seconds:
+            said += "; readings cover only %.3g s" % covered
         return said + ("; no device measured" if totals and not self.measured else "")
 
 
@@ -213,18 +216,20 @@ def stop():
 
 
 class metering:
-    """Context manager that calls start() and stop(). A meter that was running before goes on."""
+    """Context manager that calls start() and stop(). The meter runs until the last of these has
+    ended, and one that was running before the first goes on."""
+    _entered = []  # for each that is open, whether it has to stop the meter
 
     def __init__(self, hertz=0):
         self._hertz = hertz
-        self._started = []
 
     def __enter__(self):
-        self._started.append(_start(self._hertz))
+        started = _start(self._hertz)
+        self._entered.insert(0 if started else len(self._entered), started)
         return self
 
     def __exit__(self, *_):
-        if self._started and self._started.pop():
+        if self._entered and self._entered.pop():
             stop()
 
 
@@ -279,7 +284,7 @@ class Region:
         _checked(_library.parajoule_forget(self._id))
 
     def result(self):
-        """The region's energy; while it is open, until now. It waits for up to two readings."""
+        """The region's energy; while it is open, until now. It waits for two more readings."""
         return _result(_library.parajoule_energy_of, self._id)
 
 

@@ -30,7 +30,7 @@ import torch
 import transformers
 import wandb
 from accelerate import Accelerator
-from frameworks_test import DATA, flat, loss_of, network, on_ranks
+from frameworks_test import DATA, Regression, error_of, flat, loss_of, network, on_ranks
 from huggingface_hub import ModelCard
 from lightning.pytorch import loggers
 from parajoule.logs import accelerate as for_accelerate
@@ -124,7 +124,7 @@ def with_trl(rank, *how):
     trainer = sft_trainer(["tensorboard", "mlflow", "wandb"] if run.logs else "none")
     if run.logs:
         for_transformers.log_energy(trainer, carbon=360)
-    trainer.add_callback(Noting())
+    trainer.callback_handler.callbacks.insert(1, Noting())
     trainer.train(resume_from_checkpoint=run.resumes)
     return run.result(trainer.model)
 
@@ -174,6 +174,7 @@ def with_accelerate(rank, *how):
     model = network()
     model, optimizer, loader = accelerator.prepare(
         model, torch.optim.SGD(model.parameters(), 0.02, momentum=0.9), DataLoader(DATA, 4))
+    network_alone = torch.compile(accelerator.unwrap_model(model), fullgraph=True, backend="eager")
     if run.logs:
         for_accelerate.log_energy(accelerator, carbon=360)
     run.note()
@@ -191,6 +192,7 @@ def with_accelerate(rank, *how):
     accelerator.save_state("saved")
     run.note()
     accelerator.end_training()
+    network_alone(DATA)
     return run.result(model)
 
 
@@ -235,6 +237,32 @@ class Frameworks(unittest.TestCase):
 
     def test_accelerate(self):
         self.check(with_accelerate, "", split=True)
+
+    def test_a_callback_of_the_program_can_still_end_the_training(self):
+        class Guard(transformers.TrainerCallback):
+            def on_log(self, *_, **__):
+                raise ValueError("the loss diverges")
+
+        def train(_):
+            trainer = sft_trainer("none")
+            for_transformers.log_energy(trainer)
+            trainer.add_callback(Guard())
+            return error_of(trainer.train), trainer.state.global_step
+        self.assertEqual(on_ranks(train, count=1), [("the loss diverges", 4)])
+
+    def test_resuming_a_finished_fit_keeps_its_total(self):
+        def fit(_):
+            totals = []
+            for saved in (None, "done.ckpt"):
+                callback = EnergyCallback()
+                trainer = lightning.Trainer(accelerator="cpu", max_epochs=50, limit_train_batches=1,
+                                            logger=False, enable_progress_bar=False, callbacks=[callback])
+                trainer.fit(Regression(), DataLoader(DATA, 4), ckpt_path=saved)
+                trainer.save_checkpoint("done.ckpt")
+                totals.append(callback.state_dict()["measured_joules"])
+            return totals
+        first, second = on_ranks(fit, count=1)[0]
+        self.assertGreaterEqual(second, first)
 
     def test_a_model_card_gets_no_modelled_energy(self):
         def train(_):
@@ -287,7 +315,7 @@ class Export(unittest.TestCase):
         self.parajoule(*words)
         self.parajoule("runs", "export", "--tensorboard", "tb")
         curves, records = in_tensorboard(self.folder / "tb"), sorted(self.folder.glob("records/*.db"))
-        self.assertEqual((len(records), len(list(self.folder.glob("tb/*")))), (2, 2))
+        self.assertEqual((len(records), len(list(self.folder.glob("tb/*/*")))), (2, 2))
         last = sqlite3.connect(records[-1])
         step, loss = last.execute("SELECT step + 1, sum(loss * samples) / sum(samples) FROM step "
                                   "GROUP BY step ORDER BY step DESC").fetchone()

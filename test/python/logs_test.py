@@ -10,6 +10,7 @@ from nvml import WATTS  # isort: skip
 
 import os
 import pathlib
+import pickle
 import tempfile
 import time
 import unittest
@@ -63,7 +64,7 @@ def metered(rank, visible, early=False):
     steps = train(log, 0.6)
     least = time.monotonic() - begin
     dist.barrier()
-    saved, totals = log.state_dict(1), log.finish()
+    saved, totals = log.state_dict(), log.finish()
     return {"least": least, "most": time.monotonic() - before, "steps": steps, "totals": totals,
             "saved": saved, "gpus": dict(log.gpus())}
 
@@ -76,12 +77,25 @@ def alone_for_a_while(rank):
     exchange.PATIENCE = 0.1
     log = EnergyLog()
     for _ in range(3):
-        train(log, 0.15)
+        train(log, 0.45)
         found = log.metrics()
     store.set("rank 0 is done", "yes")
     with unittest.TestCase().assertLogs("parajoule") as said:
         log.finish()
     return found, said.output
+
+
+def with_a_dead_rank(rank):
+    os.environ["CUDA_VISIBLE_DEVICES"] = str(rank)
+    exchange.PATIENCE = 0.1
+    log = EnergyLog()
+    if rank == 0:
+        until(lambda: sum(log.gpus().values()) == 2)
+    dist.barrier()
+    if rank == 1:
+        os._exit(1)
+    with unittest.TestCase().assertLogs("parajoule"):
+        return log.finish(), log.complete()
 
 
 class Case(unittest.TestCase):
@@ -98,12 +112,12 @@ class Alone(Case):
         before = time.monotonic()
         log = EnergyLog(carbon=360, pue=1.5)
         begin = time.monotonic()
-        steps = train(log, 1.3)
+        steps = train(log, 0.01) + train(log, 1.3)
         seconds, found = time.monotonic() - begin, log.metrics()
         totals = log.finish()
         self.assert_energy(totals["energy/measured_joules"], BOTH, seconds, time.monotonic() - before)
         self.assertAlmostEqual(found["energy/measured_watts"] / BOTH, 1, delta=0.1)
-        self.assertAlmostEqual(found["energy/measured_joules_per_sample"] * 4 * steps
+        self.assertAlmostEqual(found["energy/measured_joules_per_sample"] * 4 * (steps - 1)
                                / (BOTH * log._exchange.work.seconds), 1, delta=0.1)
         self.assertAlmostEqual(found["energy/measured_joules_per_sample"],
                                10 * found["energy/measured_joules_per_token"])
@@ -122,6 +136,7 @@ class Alone(Case):
         log.load_state_dict(earlier)
         train(log, 0.3)
         log.load_state_dict(log.state_dict())  # going back to a checkpoint takes no energy back
+        log.load_state_dict({**earlier, "measured_joules": 5.0})
         totals = log.finish()
         own = totals["energy/measured_joules"] - 3.6e6
         self.assertAlmostEqual(own / totals["energy/measured_mean_watts"],
@@ -137,6 +152,13 @@ class Alone(Case):
                 log.load_state_dict(state)
             self.assertIn("checkpoint", said.output[0])
         self.assertLess(log.finish().get("energy/measured_joules", 0), 1e6)
+
+    def test_copies_and_forks_meter_nothing(self):
+        log = EnergyLog()
+        self.assertEqual(pickle.loads(pickle.dumps(log)).finish(), {})
+        self.assertEqual(ranks.values(1, lambda _: log.finish()), [{}])
+        until(lambda: "energy/measured_joules" in log.metrics())
+        log.finish()
 
     def test_wrong_factors_are_refused_at_once(self):
         for named in ({"carbon": -1}, {"carbon": "380"}, {"carbon": float("nan")}, {"pue": 0.5}):
@@ -183,7 +205,7 @@ class Ranks(Case):
                 self.assertAlmostEqual(totals["energy/measured_mean_watts"] / BOTH, 1, delta=0.1)
                 self.assertAlmostEqual(totals["energy/measured_mean_joules_per_sample"],
                                        joules / 4 / (first["steps"] + second["steps"]))
-                self.assertTrue(0 < first["saved"]["measured_joules"] <= joules)
+                self.assert_energy(first["saved"]["measured_joules"], BOTH, 0.1, first["most"] + 1)
                 self.assertEqual(first["gpus"], {"NVIDIA A100-SXM4-40GB": 2})
                 self.assertNotIn("energy/incomplete_ranks", totals)
                 self.assertEqual((second["totals"], second["saved"]), ({}, {}))
@@ -194,12 +216,16 @@ class Ranks(Case):
         self.assertNotIn("energy/measured_joules_per_sample", found)
         self.assertIn("1 of 2 ranks, first rank 1", said[0])
 
+    def test_a_total_without_a_dead_rank_says_so(self):
+        totals, complete = ranks.run(2, with_a_dead_rank)[0].value
+        self.assertEqual((totals["energy/incomplete_ranks"], complete), (1, False))
+
     def test_a_part_of_a_module_that_another_rank_meters_is_left_out(self):
         """Each task of a GH200 node may see one module, but the meters of all four processors."""
         def report(own, other):
             devices = {f"module {own}": ("measured", 600, ""), f"grace {other}": ("measured", 90, "")}
             return exchange.Report.parse(exchange.json.dumps(
-                [[1, devices, [f"grace {own}"], True], [0, 0, 0], True, 0]))
+                [[1, devices, [f"grace {own}"], True], [], True, True, 0]))
         log = EnergyLog()
         log.close()
         self.assertEqual(log._totals({0: report(0, 1), 1: report(1, 0)}), {"measured_joules": 1200})

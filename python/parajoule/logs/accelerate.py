@@ -1,33 +1,35 @@
 """Energy in what a program logs through Accelerate.
 
-    model, optimizer, loader = accelerator.prepare(model, optimizer, loader)
+    accelerator = Accelerator(log_with=...)
     log_energy(accelerator, carbon=380)
 """
 
 from __future__ import annotations
 
+import collections
+import functools
 import json
 import pathlib
-import weakref
-from typing import Any, Callable
+from typing import Any, Callable, Iterator
 
-import torch
+from accelerate.data_loader import DataLoaderDispatcher, DataLoaderShard
 
 from parajoule.logs.batches import count
 from parajoule.logs.guard import guarded, warn
 from parajoule.logs.log import EnergyLog
-from parajoule.logs.wrapping import log_with, wrap
+from parajoule.logs.wrapping import wrap
 
 __all__ = ["log_energy"]
 
 _FILE = "parajoule_energy.json"  # in the folder of a state
-_batches: weakref.WeakKeyDictionary[Any, tuple[int, int]] = weakref.WeakKeyDictionary()
 
 
 def log_energy(accelerator: Any, carbon: float | None = None, pue: float = 1.0) -> EnergyLog:
     """From now on, `accelerator.log()` adds the energy, and `save_state()` and `load_state()` keep
     its total. The arguments are those of EnergyLog. Call it on every rank."""
     log = EnergyLog(carbon, pue)
+    if accelerator.is_main_process and any(getattr(each, "state", None) for each in accelerator._optimizers):
+        warn("the logged totals begin at zero; to continue them, call log_energy before load_state")
     if not hasattr(accelerator, "_parajoule_logging"):
         accelerator._parajoule_logging = _Logging(accelerator, log)
     else:  # as when a notebook's cell runs again
@@ -36,25 +38,37 @@ def log_energy(accelerator: Any, carbon: float | None = None, pue: float = 1.0) 
     return log
 
 
-@torch.compiler.disable
-def _note_batch(model: torch.nn.Module, values: tuple[Any, ...], named: dict[str, Any]) -> None:
-    """A function, unlike a bound method, lets the model be pickled and copied."""
-    if torch.is_grad_enabled() and model.training:
-        with guarded("counting samples"):
-            _batches[model] = count(named if "input_ids" in named else [values, named])
+class _Batches:
+    """The sizes of the latest loader's batches that have had no backward pass yet. They are noted in
+    the loaders, because a hook on the model would break torch.compile(fullgraph=True)."""
+
+    def __init__(self) -> None:
+        self.waiting: collections.deque[tuple[int, int]] = collections.deque(maxlen=256)
+        self._loader = 0
+        for kind in (DataLoaderShard, DataLoaderDispatcher):
+            kind.__iter__ = self._noting(kind.__iter__)
+
+    def _noting(self, iterate: Callable[[Any], Iterator[Any]]) -> Callable[[Any], Iterator[Any]]:
+        @functools.wraps(iterate)
+        def batches(loader: Any) -> Iterator[Any]:
+            for batch in iterate(loader):
+                with guarded("counting samples"):
+                    if id(loader) != self._loader:
+                        self._loader = id(loader)
+                        self.waiting.clear()
+                    self.waiting.append(count(batch))
+                yield batch
+        return batches
+
+
+_batches = functools.lru_cache(maxsize=None)(_Batches)
 
 
 class _Logging:
     def __init__(self, accelerator: Any, log: EnergyLog) -> None:
         self.log, self._accelerator = log, accelerator
         self._step: int | None = None  # of the last log
-        self._saves = 0
-        self._model = next(iter(accelerator._models), None)
-        if self._model is None:
-            warn("the logs have no joules per sample: call log_energy after accelerator.prepare")
-        else:
-            with guarded("counting samples"):
-                self._model.register_forward_pre_hook(_note_batch, with_kwargs=True)
+        _batches().waiting.clear()
         wrap(accelerator, "backward", self._backward)
         wrap(accelerator, "log", self._add_energy)
         wrap(accelerator, "save_state", self._save_state)
@@ -62,25 +76,33 @@ class _Logging:
         accelerator.register_load_state_pre_hook(self._load_state)
 
     def _backward(self, backward: Callable[..., Any], *values: Any, **named: Any) -> Any:
-        """A batch counts once, however often the model saw it."""
+        """A batch counts once, however many backward passes it has."""
         result = backward(*values, **named)
-        if self._model is not None and self._model in _batches:
-            samples, tokens = _batches.pop(self._model)
+        if _batches().waiting:
+            samples, tokens = _batches().waiting.popleft()
             config = getattr(self._accelerator, "parallelism_config", None)
-            self.log.step(samples / getattr(config, "non_data_parallel_size", 1),
-                          tokens / getattr(config, "tp_size", 1))
+            sharing = getattr(config, "non_data_parallel_size", 1)  # ranks that load this batch
+            self.log.step(samples / sharing, tokens / sharing)
         return result
 
-    def _add_energy(self, log: Callable[..., Any], values: dict[str, Any], step: int | None = None,
-                    *more: Any, **named: Any) -> Any:
-        self._step = step
-        return log_with(lambda both: log(both, step, *more, **named), values, self.log.metrics())
+    def _add_energy(self, log: Callable[..., None], values: dict[str, Any], step: int | None = None,
+                    log_kwargs: dict[str, Any] | None = None) -> None:
+        """Both go into one call, because each call without a step begins another one in W&B."""
+        self._step, energy = step, self.log.metrics()
+        if not energy:
+            log(values, step, log_kwargs)
+            return
+        for tracker in self._accelerator.trackers:
+            named = (log_kwargs or {}).get(tracker.name, {})
+            for more in (energy, {}):
+                with guarded(f"logging with {type(tracker).__name__}"):
+                    tracker.log({**values, **more}, step=step, **named)
+                    break
 
     def _save_state(self, save: Callable[..., str], *values: Any, **named: Any) -> str:
         folder = save(*values, **named)
-        self._saves += 1
         with guarded("saving the energy"):
-            state = self.log.state_dict(self._saves)
+            state = self.log.state_dict()
             if state:
                 pathlib.Path(folder, _FILE).write_text(json.dumps(state))
         return folder
@@ -93,6 +115,6 @@ class _Logging:
     def _end_training(self, end: Callable[[], None]) -> None:
         totals = self.log.finish()
         for tracker in self._accelerator.trackers if totals else ():
-            with guarded(f"logging the energy with {type(tracker).__name__}"):
+            with guarded(f"logging with {type(tracker).__name__}"):
                 tracker.log(totals, step=self._step)
         end()

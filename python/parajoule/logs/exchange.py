@@ -8,12 +8,11 @@ from __future__ import annotations
 
 import itertools
 import json
-import math
 import os
 import sys
 import threading
 import time
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Sequence
 
 from parajoule.logs.guard import guarded
 from parajoule.logs.node import Device, NodeMeter, Reading, machine_id, view_id
@@ -23,23 +22,24 @@ _numbers = itertools.count()  # all ranks make their logs in the same order
 
 
 class Work(NamedTuple):
-    """A rank's work since the start; `seconds` is the time until the end of its last step."""
-    samples: float = 0.0
-    tokens: float = 0.0
-    seconds: float = 0.0
+    """A rank's work so far. Speeds leave out the first step, which waits for the slowest start."""
+    counts: Sequence[float] = (0.0, 0.0)  # samples and tokens
+    first: Sequence[float] = (0.0, 0.0)  # those of the first step
+    seconds: float = 0.0  # from its end to that of the last step
 
 
 class Report(NamedTuple):
     reading: Reading
     work: Work
-    meters: bool
-    mark: float  # the last argument of Exchange.flush
+    meters: bool  # whether this rank is responsible for its devices
+    ended: bool
+    sent: float  # by the wall clock
 
     @staticmethod
     def parse(text: bytes) -> Report:
-        (seconds, devices, contained, complete), work, meters, mark = json.loads(text)
+        (seconds, devices, contained, complete), work, *rest = json.loads(text)
         devices = {key: Device(*device) for key, device in devices.items()}
-        return Report(Reading(seconds, devices, contained, complete), Work(*work), meters, mark)
+        return Report(Reading(seconds, devices, contained, complete), Work(*work), *rest)
 
 
 def _distributed() -> Any:
@@ -55,91 +55,105 @@ class Exchange:
     def __init__(self) -> None:
         self.work = Work()
         self.rank, self.ranks = 0, 1
-        self._number, self._process = next(_numbers), os.getpid()
+        self._number: int | None = None
+        self._process = os.getpid()
         self._node, self._view = NodeMeter(), view_id()
         self._processors = os.sched_getaffinity(0)
-        self._mark = -math.inf
         self._others: dict[int, tuple[Report, float]] = {}  # with the time of its arrival
-        self._joined = self._ending = False
+        self._joined = self._finished = self._closing = False
+        self._end: float | None = None
         self._hurry_until = time.monotonic() + PATIENCE
         self._wake, self._arrived = threading.Event(), threading.Condition()
         self._locate()
-        if self.rank == 0:
+        self._meters = self.rank == 0
+        if self._meters:
             self._node.open(self._processors)
         self._thread = threading.Thread(target=self._run, name="parajoule logs", daemon=True)
         self._thread.start()
 
+    def period(self) -> float:
+        """Seconds between two reports. Rank 0 asks the store at most 100 times a second."""
+        return max(0.5, self.ranks / 100)
+
     def reports(self) -> dict[int, Report]:
         """The latest report of each rank that has sent one; none except on rank 0."""
+        if self._forked():
+            return {}
         self._locate()
         if self.rank != 0:
             return {}
-        silent_since = time.monotonic() - 30 - 3 * self._period()
         reports = {0: self._own_report()}
         for rank, (report, arrival) in sorted(self._others.items()):
-            lost = report.meters and report.mark < math.inf and arrival < silent_since
-            reports[rank] = (report._replace(reading=report.reading._replace(complete=False))
-                             if lost else report)
+            silence = (self._end or time.monotonic()) - arrival
+            if report.meters and (silence > PATIENCE + 3 * self.period()
+                                  or (self._finished and not report.ended)):
+                seconds = report.reading.seconds + max(silence, 0)
+                report = report._replace(reading=report.reading._replace(seconds=seconds, complete=False))
+            reports[rank] = report
         return reports
 
-    def flush(self, mark: float) -> None:
-        """Sends a report now. Rank 0 waits until the other nodes have done so with this mark, which
-        must not fall from call to call."""
-        self._locate()
-        self._mark, self._hurry_until = mark, time.monotonic() + PATIENCE
-        self._wake.set()
-        if self.rank == 0 and _distributed():
-            with self._arrived:
-                self._arrived.wait_for(lambda: self._all_arrived() or self._ending, PATIENCE)
-
     def finish(self) -> None:
-        if not self._ending:
-            self._node.close()
-            self.flush(math.inf)
-            self.close()
+        """Rank 0 waits for the last reports of the others."""
+        if self._end is not None or self._forked():
+            return
+        self._stop_metering()
+        self._hurry_until = time.monotonic() + PATIENCE
+        self._wake.set()
+        if self._locate() and self.rank == 0:
+            with self._arrived:
+                self._finished = True
+                self._arrived.wait_for(self._all_arrived, PATIENCE + self.period())
+        self.close()
 
     def close(self) -> None:
         """Sends a last report, but waits for no other rank."""
-        if os.getpid() != self._process:  # a fork has neither the thread nor the meter
+        if self._closing or self._forked():
             return
-        self._ending = True
+        self._stop_metering()
+        self._closing = True
         self._wake.set()
         if self._thread is not threading.current_thread():
             self._thread.join(PATIENCE)
+        self._node.close()  # which the thread may have been opening
+
+    def _stop_metering(self) -> None:
         self._node.close()
+        self._end = self._end or time.monotonic()
+
+    def _forked(self) -> bool:
+        """A child has neither the thread nor the meter."""
+        return os.getpid() != self._process
 
     def _locate(self) -> Any:
         dist = _distributed()
-        if dist and not self._ending:
+        if dist and not self._closing:
             self.rank, self.ranks = dist.get_rank(), dist.get_world_size()
-        return dist
-
-    def _period(self) -> float:
-        """Rank 0 asks the store at most 100 times a second."""
-        return max(0.5, self.ranks / 100)
+            with self._arrived:  # a lock, because both threads come here
+                self._number = next(_numbers) if self._number is None else self._number
+        return dist if self._number is not None else None
 
     def _all_arrived(self) -> bool:
-        reports = [report for report, _ in list(self._others.values())]
-        needed = [report for report in reports if report.meters or self._mark == math.inf]
-        return len(reports) == self.ranks - 1 and all(each.mark >= self._mark for each in needed)
+        """Before the end, every rank's first report is awaited, and then its last."""
+        reports = [report for report, _ in self._others.values()]
+        return len(reports) == self.ranks - 1 and all(each.ended or not self._end for each in reports)
 
     def _own_report(self) -> Report:
-        mark = self._mark  # first, so that the reading is not older than it
-        return Report(self._node.read(), self.work, bool(self._node.processors), mark)
+        ended = self._end is not None  # first, so that the reading is the last one if it says so
+        return Report(self._node.read(), self.work, self._meters, ended, time.time())
 
     def _run(self) -> None:
         with guarded("sending the energy to rank 0"):
             last = False
             while not last:
                 self._wake.clear()
-                last = self._ending
+                last = self._closing
                 self._exchange()
                 with self._arrived:
                     self._arrived.notify_all()
                 hurry = (self.rank == 0 and time.monotonic() < self._hurry_until
                          and not self._all_arrived())
                 if not last:
-                    self._wake.wait(self._period() / (20 if hurry else 1))
+                    self._wake.wait(self.period() / (20 if hurry else 1))
 
     def _exchange(self) -> None:
         """compare_set(key, "", "") reads a key without waiting for it."""
@@ -148,7 +162,7 @@ class Exchange:
             if not dist or self.ranks == 1:
                 return
             store = dist.distributed_c10d._get_default_store()
-            if self._mark < math.inf and not self._ending:
+            if self._end is None:
                 self._choose_meter(store)
             if self.rank != 0:
                 store.set(self._key(self.rank), json.dumps(self._own_report()))
@@ -164,15 +178,16 @@ class Exchange:
 
     def _choose_meter(self, store: Any) -> None:
         """Rank 0 meters its devices, and otherwise the first rank that asks."""
-        if self._joined and not self._node.processors:
+        if self._joined and not self._meters:
             return
         if not self._joined and self.rank == 0:
             store.set(self._key(self._view), "0")
-        self._joined = True
         processors = self._processors_of_node(store)
-        if int(store.compare_set(self._key(self._view), "", str(self.rank))) != self.rank:
-            self._node.discard()
-        elif processors != self._node.processors:
+        self._meters = int(store.compare_set(self._key(self._view), "", str(self.rank))) == self.rank
+        self._joined = True
+        if not self._meters:
+            self._node.close()
+        elif processors != self._node.processors and self._end is None:
             self._node.open(processors)
 
     def _processors_of_node(self, store: Any) -> set[int]:

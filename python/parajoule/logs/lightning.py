@@ -24,28 +24,30 @@ __all__ = ["EnergyCallback"]
 
 
 class EnergyCallback(Callback):
-    """Logs the energy of `fit` every `log_every_n_steps`. The arguments are those of EnergyLog."""
+    """Logs the energy of `fit` every `log_every_n_steps`. The arguments are those of EnergyLog.
+
+    On rank 0, `metrics` has what was logged last.
+    """
 
     def __init__(self, carbon: float | None = None, pue: float = 1.0) -> None:
         check_factors(carbon, pue)
+        self.metrics: dict[str, float] = {}
         self._factors = carbon, pue
-        self._log: EnergyLog | None = None  # only during fit, so that the callback can be pickled
+        self._log: EnergyLog | None = None  # during fit
         self._state: dict[str, Any] = {}  # from a checkpoint, or from the previous fit
-        self._trainer: Any = None
+        self._resumes = False
         self._share = 1.0  # of a batch, if several ranks see it
 
     def on_fit_start(self, trainer: Any, pl_module: Any) -> None:
-        self._log, self._trainer = EnergyLog(*self._factors), trainer
+        self._log = EnergyLog(*self._factors)
+        if self._resumes or trainer.global_step > 0:
+            self._log.load_state_dict(self._state)
+        self._resumes = False
         with guarded("starting the energy log"):
             sampler = getattr(trainer.strategy, "distributed_sampler_kwargs", None) or {}
             self._share = sampler.get("num_replicas", trainer.world_size) / trainer.world_size
             if not trainer.loggers and trainer.is_global_zero:
                 warn("the Trainer has no logger, so the energy is only kept in checkpoints")
-
-    def on_train_start(self, trainer: Any, pl_module: Any) -> None:
-        """The first hook at which global_step tells whether the training is resumed."""
-        if self._log and trainer.global_step > 0:
-            self._log.load_state_dict(self._state)
 
     def on_train_batch_end(self, trainer: Any, pl_module: Any, outputs: Any, batch: Any,
                            batch_idx: int) -> None:
@@ -55,11 +57,11 @@ class EnergyCallback(Callback):
                 self._log.step(samples * self._share, tokens * self._share)
                 if (trainer._logger_connector.should_update_logs
                         and not trainer.fit_loop._should_accumulate()):
-                    _write(trainer, self._log.metrics(), 0)
+                    self._write(trainer, self._log.metrics(), 0)
 
     def on_train_end(self, trainer: Any, pl_module: Any) -> None:
         if self._log:
-            _write(trainer, self._log.finish(), -1)
+            self._write(trainer, self._log.finish(), -1)
         self._release()
 
     def on_fit_end(self, trainer: Any, pl_module: Any) -> None:
@@ -72,18 +74,25 @@ class EnergyCallback(Callback):
         if self._log:
             self._log.close()
             self._state = self._log.state_dict()
-        self._log = self._trainer = None
+        self._log = None
 
     def state_dict(self) -> dict[str, Any]:
-        return self._log.state_dict(self._trainer.global_step) if self._log else self._state
+        return self._log.state_dict() if self._log else self._state
+
+    def on_load_checkpoint(self, trainer: Any, pl_module: Any, checkpoint: dict[str, Any]) -> None:
+        """load_state_dict follows if the checkpoint has energy. Testing an older one keeps the total."""
+        self._resumes = trainer.state.fn == "fit"
+        if self._resumes:
+            self._state = {}
 
     def load_state_dict(self, state_dict: dict[str, Any]) -> None:
-        self._state = state_dict
+        if self._resumes or not self._state:
+            self._state = state_dict
 
-
-def _write(trainer: Any, metrics: dict[str, float], offset: int) -> None:
-    """Lightning's own values have this step too; `global_step` counts every optimizer's."""
-    for logger in trainer.loggers if metrics else ():
-        with guarded(f"logging the energy with {type(logger).__name__}"):
-            step = max(trainer.fit_loop.epoch_loop._batches_that_stepped + offset, 0)
-            logger.log_metrics(metrics, step=step)
+    def _write(self, trainer: Any, metrics: dict[str, float], offset: int) -> None:
+        """Lightning's own values have this step too; `global_step` counts every optimizer's."""
+        self.metrics = metrics
+        for logger in trainer.loggers if metrics else ():
+            with guarded(f"logging the energy with {type(logger).__name__}"):
+                step = max(trainer.fit_loop.epoch_loop._batches_that_stepped + offset, 0)
+                logger.log_metrics(metrics, step=step)

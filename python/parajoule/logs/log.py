@@ -8,14 +8,14 @@ import numbers
 import os
 import time
 import weakref
-from typing import Any, Mapping
+from typing import Any, Iterator, Mapping
 
 from parajoule.logs.exchange import Exchange, Report, Work
 from parajoule.logs.guard import guarded, warn
 from parajoule.logs.node import Device
 
 JOULES_PER_KILOWATT_HOUR = 3.6e6
-_LABELS = ("measured", "modelled")
+_LABELS, _UNITS = ("measured", "modelled"), ("sample", "token")
 
 
 def check_factors(carbon: float | None, pue: float) -> None:
@@ -30,31 +30,40 @@ def check_factors(carbon: float | None, pue: float) -> None:
 
 class _Rate:
     """The growth of a count per second since the previous look. Meters count in steps, so looks
-    within a second of each other get the same answer."""
+    within a second of each other get the same answer, and the first second gives NaN."""
 
     def __init__(self) -> None:
-        self._count = self._seconds = self._rate = 0.0
+        self._count, self._seconds, self._rate = 0.0, 0.0, math.nan
 
     def __call__(self, count: float, seconds: float) -> float:
-        passed = seconds - self._seconds
-        if passed >= 1 or (self._seconds == 0 and passed > 0):
-            self._rate = max(count - self._count, 0) / passed
-        if passed >= 1:
+        if seconds - self._seconds >= 1:
+            self._rate = max(count - self._count, 0) / (seconds - self._seconds)
             self._count, self._seconds = count, seconds
         return self._rate
 
 
-def _devices(reports: Mapping[int, Report]) -> dict[str, tuple[Device, float]]:
-    """Each device once, with the seconds for which it was metered."""
-    readings = [report.reading for report in reports.values()]
-    contained = {key for reading in readings for key in reading.contained}
-    return {key: (device, reading.seconds) for reading in reversed(readings)
-            for key, device in reading.devices.items() if key not in contained}
+def _devices(reports: Mapping[int, Report]) -> dict[str, list[Report]]:
+    """Each device that counts, with the reports that have it, in the order of the ranks."""
+    contained = {key for report in reports.values() for key in report.reading.contained}
+    found = collections.defaultdict(list)
+    for report in reports.values():
+        for key in report.reading.devices.keys() - contained:
+            found[key].append(report)
+    return found
+
+
+def _longest(reports: Mapping[int, Report]) -> Iterator[tuple[Device, Report]]:
+    """Each device once, as the rank that has counted the most energy knows it."""
+    for key, having in _devices(reports).items():
+        yield max(((report.reading.devices[key], report) for report in having),
+                  key=lambda pair: pair[0].joules)
 
 
 def _lacking(reports: Mapping[int, Report], ranks: int) -> list[int]:
-    return [rank for rank in range(ranks)
-            if rank not in reports or not reports[rank].reading.complete]
+    def starting(report: Report) -> bool:
+        return report.meters and not report.ended and not report.reading.devices
+    return [rank for rank in range(ranks) if rank not in reports
+            or not reports[rank].reading.complete or (rank > 0 and starting(reports[rank]))]
 
 
 class EnergyLog:
@@ -70,6 +79,8 @@ class EnergyLog:
         self.carbon, self.pue = None if carbon is None else float(carbon), float(pue)
         self._id = os.urandom(8).hex()
         self._start = time.monotonic()
+        self._first_step: float | None = None  # when it ended
+        self._earlier_complete = True
         self._earlier: dict[str, float] = {}  # the totals before this run was resumed
         self._rates: dict[object, _Rate] = collections.defaultdict(_Rate)
         self._exchange: Exchange | None = None
@@ -77,14 +88,19 @@ class EnergyLog:
             self._exchange = Exchange()
             weakref.finalize(self, self._exchange.close)
 
+    def __getstate__(self) -> dict[str, Any]:
+        """A copy meters nothing, but does not keep its owner from being copied."""
+        return {**self.__dict__, "_exchange": None}
+
     def step(self, samples: float = 0, tokens: float = 0) -> None:
         """Counts this rank's batch. Ranks that see the same batch each give their share of it."""
         if self._exchange:
             with guarded("counting samples"):
-                work = self._exchange.work
-                self._exchange.work = Work(work.samples + float(samples),
-                                           work.tokens + float(tokens),
-                                           time.monotonic() - self._start)
+                work, now = self._exchange.work, time.monotonic()
+                counts = (work.counts[0] + float(samples), work.counts[1] + float(tokens))
+                first = work.first if self._first_step else counts
+                self._first_step = self._first_step or now
+                self._exchange.work = Work(counts, first, now - self._first_step)
 
     def metrics(self) -> dict[str, float]:
         """The totals, and the rates since the previous call. It never waits, and is empty except on
@@ -104,18 +120,14 @@ class EnergyLog:
             with guarded("ending the energy log"):
                 self._exchange.close()
 
-    def state_dict(self, step: int | None = None) -> dict[str, Any]:
-        """The totals for a checkpoint; empty except on rank 0.
-
-        If all ranks call it with the same `step`, rank 0 waits for fresh readings of the other
-        nodes. Otherwise these may be a second old.
-        """
+    def state_dict(self) -> dict[str, Any]:
+        """The totals for a checkpoint; empty except on rank 0. It never waits."""
         if self._exchange:
             with guarded("saving the energy"):
-                if step is not None:
-                    self._exchange.flush(step)
                 reports = self._exchange.reports()
-                return {"version": 1, "id": self._id, **self._totals(reports)} if reports else {}
+                if reports:
+                    totals = self._totals(reports, bridged=2 * self._exchange.period())
+                    return {"version": 1, "id": self._id, "complete": self.complete(), **totals}
         return {}
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
@@ -131,24 +143,37 @@ class EnergyLog:
             totals = {name: float(state[name]) for name in names if name in state}
             if not all(0 <= value < math.inf for value in totals.values()):
                 raise ValueError(f"it has impossible totals: {totals}")
-            if state.get("id") != self._id:  # this log has counted its own checkpoints already
-                self._earlier = totals
+            # Going back to an older checkpoint takes no energy back.
+            known = state.get("id") == self._id or any(
+                totals.get(name, 0) < self._earlier.get(name, 0) for name in names if "joules" in name)
+            if not known:
+                self._earlier, self._earlier_complete = totals, bool(state.get("complete", True))
 
     def gpus(self) -> collections.Counter[str]:
         """How many GPUs of each model are measured."""
         reports = self._exchange.reports() if self._exchange else {}
-        return collections.Counter(device.gpu for device, _ in _devices(reports).values()
-                                   if device.gpu)
+        return collections.Counter(device.gpu for device, _ in _longest(reports) if device.gpu)
 
     def complete(self) -> bool:
-        """Whether every rank has reported, and no meter has failed."""
-        return self._exchange is not None and not _lacking(self._exchange.reports(),
-                                                           self._exchange.ranks)
+        """Whether no rank and no meter has failed, and each start of the run has measured alike."""
+        if not self._exchange or not self._earlier_complete:
+            return False
+        reports = self._exchange.reports()
+        labels = {device.label for device, _ in _longest(reports)}
+        if self._earlier and labels and ("measured" in labels) != ("measured_joules" in self._earlier):
+            return False
+        return not _lacking(reports, self._exchange.ranks)
 
-    def _totals(self, reports: Mapping[int, Report]) -> dict[str, float]:
-        totals, devices = {}, [device for device, _ in _devices(reports).values()]
+    def _totals(self, reports: Mapping[int, Report], bridged: float = 0) -> dict[str, float]:
+        """Other ranks' readings are continued at their mean power, by up to `bridged` seconds."""
+        joules = collections.defaultdict(list)
+        for device, report in _longest(reports):
+            age = min(max(time.time() - report.sent, 0), bridged)
+            running = report.meters and not report.ended and report is not reports.get(0)
+            joules[device.label].append(device.joules * (1 + running * age / report.reading.seconds))
+        totals = {}
         for label in _LABELS:
-            own = [device.joules for device in devices if device.label == label]
+            own = joules[label]
             earlier = self._earlier.get(f"{label}_joules")
             if not own and earlier is None:
                 continue
@@ -165,7 +190,7 @@ class EnergyLog:
             reports = self._exchange.reports() if self._exchange else {}
             if self._exchange and reports:
                 found = self._totals(reports)
-                all_ranks = len(reports) == self._exchange.ranks
+                all_ranks = not _lacking(reports, self._exchange.ranks)
                 found.update(self._means(reports, all_ranks) if final
                              else self._recent(reports, all_ranks))
                 found.update(self._incomplete(reports, self._exchange.ranks, final))
@@ -173,23 +198,25 @@ class EnergyLog:
 
     def _recent(self, reports: Mapping[int, Report], all_ranks: bool) -> dict[str, float]:
         watts: dict[str, float] = collections.defaultdict(float)
-        for key, (device, seconds) in _devices(reports).items():
-            watts[device.label] += self._rates[key](device.joules, seconds)
+        for key, having in _devices(reports).items():
+            reading = max(having, key=lambda report: report.meters).reading
+            device = reading.devices[key]
+            watts[device.label] += self._rates[key](device.joules, reading.seconds)
         found = {f"{label}_watts": value for label, value in watts.items()}
-        for unit in ("sample", "token"):
-            speed = sum(self._rates[rank, unit](getattr(report.work, unit + "s"), report.work.seconds)
-                        for rank, report in reports.items())
-            if all_ranks and speed > 0 and all(report.work.seconds for report in reports.values()):
+        for place, unit in enumerate(_UNITS):
+            speed = sum(self._rates[rank, unit](work.counts[place] - work.first[place], work.seconds)
+                        for rank, (_, work, *_) in reports.items())
+            if all_ranks and speed > 0:
                 found.update({f"{label}_joules_per_{unit}": value / speed
                               for label, value in watts.items()})
-        return found
+        return {name: value for name, value in found.items() if not math.isnan(value)}
 
     def _means(self, reports: Mapping[int, Report], all_ranks: bool) -> dict[str, float]:
         found: dict[str, float] = collections.defaultdict(float)
-        counts = {"sample": sum(report.work.samples for report in reports.values()),
-                  "token": sum(report.work.tokens for report in reports.values())}
-        for device, seconds in _devices(reports).values():
-            found[f"{device.label}_mean_watts"] += device.joules / seconds
+        counts = {unit: sum(report.work.counts[place] for report in reports.values())
+                  for place, unit in enumerate(_UNITS)}
+        for device, report in _longest(reports):
+            found[f"{device.label}_mean_watts"] += device.joules / report.reading.seconds
             for unit, count in counts.items():
                 if all_ranks and count > 0:
                     found[f"{device.label}_mean_joules_per_{unit}"] += device.joules / count
@@ -199,5 +226,5 @@ class EnergyLog:
         lacking = _lacking(reports, ranks)
         if lacking and (final or time.monotonic() - self._start > 30):
             warn(f"the logged energy may be too low: {len(lacking)} of {ranks} ranks, first rank "
-                 f"{lacking[0]}, have no energy log or a failing meter", "incomplete")
+                 f"{lacking[0]}, are silent or have a failing meter", "incomplete")
         return {"incomplete_ranks": float(len(lacking))} if lacking else {}

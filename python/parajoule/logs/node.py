@@ -76,11 +76,7 @@ class NodeMeter:
     def close(self) -> None:
         """The last reading stays."""
         self._replace(None)
-
-    def discard(self) -> None:
-        """Another rank meters these devices."""
-        self.close()
-        self._closed, self.processors = Reading(), set()
+        self.processors = set()
 
     def read(self) -> Reading:
         with self._lock:

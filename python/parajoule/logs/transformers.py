@@ -16,7 +16,7 @@ import parajoule
 from parajoule.logs.batches import count
 from parajoule.logs.guard import guarded, warn
 from parajoule.logs.log import JOULES_PER_KILOWATT_HOUR, EnergyLog, check_factors
-from parajoule.logs.wrapping import log_with, wrap
+from parajoule.logs.wrapping import wrap
 
 __all__ = ["log_energy"]
 
@@ -26,11 +26,41 @@ _KEY = "parajoule.energy"  # among the states of callbacks in trainer_state.json
 def log_energy(trainer: Any, carbon: float | None = None, pue: float = 1.0) -> None:
     """From now on, `trainer.train()` logs its energy. The arguments are those of EnergyLog."""
     check_factors(carbon, pue)
+    if not hasattr(trainer, "callback_handler"):
+        raise TypeError(f"log_energy needs a Trainer of Transformers, not a {type(trainer).__name__}; "
+                        "for an Accelerator, import it from parajoule.logs.accelerate")
     for callback in trainer.callback_handler.callbacks:
         if isinstance(callback, _EnergyCallback):  # as when a notebook's cell runs again
             callback.factors = carbon, pue
             return
-    trainer.add_callback(_EnergyCallback(trainer, carbon, pue))
+    # It comes first, so that the loggers find the energy in their logs.
+    trainer.callback_handler.callbacks.insert(0, _EnergyCallback(trainer, carbon, pue))
+
+
+def _spare_from_energy(on_log: Callable[..., Any], *values: Any, **named: Any) -> Any:
+    """A callback that fails on the energy is called again without it. If it still fails, and is the
+    program's own, the exception is meant to end the training."""
+    logs = named.get("logs") or {}
+    energy = {key: value for key, value in logs.items() if key.startswith("energy/")}
+    if not energy:
+        return on_log(*values, **named)
+    try:
+        return on_log(*values, **named)
+    except Exception as error:  # noqa: BLE001 - it is raised again unless the energy caused it
+        failure = error
+    for key in energy:
+        logs.pop(key, None)
+    try:
+        result = on_log(*values, **named)
+    except Exception:
+        if not on_log.__module__.startswith("transformers.integrations"):
+            raise
+        result = None
+    finally:
+        logs.update(energy)
+    with guarded(f"logging the energy in {on_log.__qualname__}"):
+        raise failure
+    return result
 
 
 class _EnergyCallback(TrainerCallback):
@@ -40,11 +70,12 @@ class _EnergyCallback(TrainerCallback):
         self._log: EnergyLog | None = None
         self._share = 1.0  # of a batch, if several ranks see it
         self._has_card = False
+        self._saved: Any = None  # the state in the checkpoint that is being resumed
         wrap(trainer, "train", self._train)
         wrap(trainer, "training_step", self._training_step)
         wrap(trainer, "_save_checkpoint", self._save_checkpoint)
         wrap(trainer, "create_model_card", self._create_model_card)
-        wrap(trainer.callback_handler, "on_log", self._on_log)
+        wrap(trainer, "_load_callback_state", self._load_callback_state)
 
     def on_train_begin(self, args: Any, state: Any, *_: Any, **__: Any) -> None:
         if self._log:  # auto_find_batch_size begins again after a failure
@@ -52,7 +83,10 @@ class _EnergyCallback(TrainerCallback):
         self._log = EnergyLog(*self.factors)
         with guarded("starting the energy log"):
             if state.global_step > 0:
-                self._log.load_state_dict(state.stateful_callbacks.get(_KEY))
+                self._log.load_state_dict(self._saved)
+            for callback in self._trainer.callback_handler.callbacks:
+                if callback is not self and "on_log" not in vars(callback):
+                    wrap(callback, "on_log", _spare_from_energy)
             if hasattr(self._trainer, "get_total_train_batch_size"):
                 own = self._trainer._train_batch_size * args.gradient_accumulation_steps
                 self._share = self._trainer.get_total_train_batch_size(args) / own / args.world_size
@@ -75,9 +109,8 @@ class _EnergyCallback(TrainerCallback):
             self._log.step(samples * self._share, tokens * self._share)
         return loss
 
-    def _on_log(self, on_log: Callable[..., Any], args: Any, state: Any, control: Any,
-                logs: dict[str, Any], **named: Any) -> Any:
-        """The loggers come before a user's callbacks, so a callback's on_log would be too late."""
+    def on_log(self, args: Any, state: Any, control: Any, logs: dict[str, Any], **_: Any) -> None:
+        """The last logs are also the metrics that train() returns."""
         energy = {}
         if self._log and "train_runtime" in logs:
             energy = self._log.finish()
@@ -85,17 +118,18 @@ class _EnergyCallback(TrainerCallback):
                 self._write_card()
         elif self._log and "loss" in logs:
             energy = self._log.metrics()
-        control = log_with(lambda values: on_log(args, state, control, values, **named), logs, energy)
-        logs.update(energy)  # the last ones are the metrics that train() returns
+        logs.update(energy)
         if state.log_history:
             state.log_history[-1].update(energy)
-        return control
+
+    def _load_callback_state(self, load: Callable[[], None]) -> None:
+        self._saved = self._trainer.state.stateful_callbacks.pop(_KEY, None)
+        load()
 
     def _save_checkpoint(self, save: Callable[..., Any], *values: Any, **named: Any) -> Any:
         if self._log:
             with guarded("saving the energy"):
-                state = self._trainer.state
-                state.stateful_callbacks[_KEY] = self._log.state_dict(state.global_step)
+                self._trainer.state.stateful_callbacks[_KEY] = self._log.state_dict()
         return save(*values, **named)
 
     def _create_model_card(self, create: Callable[..., Any], *values: Any, **named: Any) -> Any:
@@ -122,10 +156,11 @@ def _emissions(log: EnergyLog) -> dict[str, Any] | None:
         warn(f"the model card has no emissions, because {why}")
         return None
     kilowatt_hours = totals["measured_joules"] / JOULES_PER_KILOWATT_HOUR
-    source = (f"{parajoule.version()}: {kilowatt_hours:.4g} kWh measured, {log.carbon:g} g/kWh, "
-              f"PUE {log.pue:g}; parts without a meter are left out")
-    if not log.complete():
-        source += "; incomplete, because meters failed"
-    emissions = {"emissions": float(f"{totals['measured_co2_grams']:.6g}"), "source": source}
+    grams = totals["measured_co2_grams"]
+    source = (f"{parajoule.version()}: {kilowatt_hours:.4g} kWh measured, at "
+              f"{grams / kilowatt_hours:.4g} g/kWh with the PUE; parts without a meter are left out")
+    if not totals["complete"]:
+        source += "; incomplete, because a part of the run was not measured"
+    emissions = {"emissions": float(f"{grams:.6g}"), "source": source}
     gpus = ", ".join(f"{number} x {name}" for name, number in log.gpus().items())
     return {**emissions, "hardware_used": gpus} if gpus else emissions

@@ -65,7 +65,10 @@ TEST_F(Gnuplot, EachOfTwentySeriesHasAPairOfColourAndMarkOfItsOwn) {
 TEST_F(Gnuplot, ConstantPowerIsDrawn) {
   Figure figure = example();
   figure.curves = {{"a", {{1, 0.1, 0}, {3, 0.3 / 3, 0}}}};  // equal but for the last bit
-  Figure* const figures[] = {&figure};
+  Figure other = example();
+  other.id = "other";
+  other.curves = {{"a", {{1, 0.275, 0}, {3, 0.2750001, 0}}}};
+  Figure* const figures[] = {&figure, &other};
   EXPECT_EQ(draw(figures, folder_), "");
   EXPECT_NE(figure.svg, "");
 }

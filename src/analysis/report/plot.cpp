@@ -49,7 +49,7 @@ PlotAxis with_margin(double least, double most, bool logarithmic) {
     most = std::min(most * margin, std::numeric_limits<double>::max());
     return {least, most, logarithmic_ticks(least, most)};
   }
-  const bool alike = most - least <= 1e-9 * std::fabs(most);  // but for rounding
+  const bool alike = most - least <= 1e-4 * std::fabs(most);  // to the six digits of a tick
   const double margin = !alike ? 0.06 * (most - least) : std::fabs(most) * 0.1 + 0.1;
   return {least - margin, most + margin};
 }

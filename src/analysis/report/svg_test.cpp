@@ -45,11 +45,12 @@ TEST(Svg, ACurveIsInterruptedWhereNothingIsKnown) {
 
 TEST(Svg, NamesStayText) {
   Figure figure = line_through({{1, 2}});
-  figure.curves[0].name = figure.x = figure.y = "<script>&\xff";
+  figure.curves[0].name = figure.x = figure.y = "<script>&\xff\uFFFF";
   figure.stretches = {{1, 1, figure.x}};
   const std::string svg = svg_of(figure);
   EXPECT_THAT(svg, HasSubstr("&lt;script&gt;&amp;"));
-  EXPECT_THAT(svg, Not(testing::AnyOf(HasSubstr("<script"), HasSubstr("\xff"))));
+  EXPECT_THAT(svg,
+              Not(testing::AnyOf(HasSubstr("<script"), HasSubstr("\xff"), HasSubstr("\uFFFF"))));
 }
 
 TEST(Svg, ExtremeValuesHaveAPlace) {

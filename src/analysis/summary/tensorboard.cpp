@@ -104,6 +104,13 @@ double tokens_per_sample(const std::vector<store::Setting>& settings,
   return tokens > 0 ? tokens / samples : NAN;
 }
 
+/// A record may hold any text, but a file's name may not.
+std::string plain_name(std::string name) {
+  std::ranges::replace_if(
+      name, [](unsigned char letter) { return std::isalnum(letter) == 0; }, '_');
+  return name.substr(0, 60);
+}
+
 /// One record on its way into an event file.
 class Curves {
  public:
@@ -119,8 +126,7 @@ class Curves {
 
   /// `earlier` is the energy of the starts before this one.
   void write(const std::filesystem::path& folder, const JoulesByLabel& earlier) const {
-    std::string id = record_.run().id;
-    std::erase_if(id, [](unsigned char letter) { return std::isalnum(letter) == 0; });
+    const std::string id = plain_name(record_.run().id);
     EventFile file(folder / fmt::format("events.out.tfevents.{:010.0f}.parajoule.{}", start_, id),
                    start_);
     for (const GlobalStep& step : steps_)
@@ -193,10 +199,12 @@ class Curves {
 
 }  // namespace
 
-std::string write_tensorboard(const store::Reader& record, const std::filesystem::path& folder) {
+Exported write_tensorboard(const store::Reader& record, const std::filesystem::path& logs) {
   std::vector<std::filesystem::path> files = {record.path()};
   const auto missing = metrics::visit_earlier_records(
       record, [&](const store::Reader& earlier) { files.insert(files.begin(), earlier.path()); });
+  const store::Run first = store::Reader(files.front()).run();
+  const auto folder = logs / fmt::format("{}-{}", plain_name(first.name), plain_name(first.id));
   JoulesByLabel earlier;
   bool written = false;
   for (const auto& file : files) {
@@ -213,12 +221,10 @@ std::string write_tensorboard(const store::Reader& record, const std::filesystem
   if (!written)
     throw base::Error(
         base::Fault::usage,
-        fmt::format("the run {} has no steps, which TensorBoard needs; `parajoule measure "
-                    "--torch` records them, and --timeline exports any run",
+        fmt::format("the run {} has no training steps, which TensorBoard needs; `measure` records "
+                    "them with --torch, if the program trains; --timeline exports any run",
                     record.run().id));
-  if (!missing) return {};
-  return fmt::format("the curves lack the start {} and all before it: its record cannot be read",
-                     *missing);
+  return {folder, missing};
 }
 
 }  // namespace parajoule::summary

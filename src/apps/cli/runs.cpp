@@ -284,9 +284,16 @@ void export_tables(const store::Reader& record, const path& folder) {
   }
 }
 
-void export_tensorboard(const store::Reader& record, const path& folder) {
-  if (const std::string missing = summary::write_tensorboard(record, folder); !missing.empty())
-    std::cerr << fmt::format("parajoule: {}\n", terminal::shown(missing));
+void export_tensorboard(const store::Reader& record, const path& logs) {
+  const auto [folder, missing] = summary::write_tensorboard(record, logs);
+  std::cout << fmt::format("wrote {}; to see it: tensorboard --logdir {}\n",
+                           terminal::shown(folder.string()),
+                           terminal::shown(base::shell_word(logs.string())));
+  if (missing)
+    std::cerr << fmt::format(
+        "parajoule: the curves lack the start {} and all before it, because its record cannot be "
+        "read\n",
+        terminal::shown(*missing));
 }
 
 /// An export whose option takes the place to write to.

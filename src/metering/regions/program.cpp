@@ -180,8 +180,9 @@ RegionEnergy Program::energy_of(std::uint64_t id) {
   if (metering) energy = metering->energy_of(id);
   if (!energy)
     throw Error(Fault::usage,
-                "this region has no energy: it was forgotten, or the meter was not running when it "
-                "began; call start first, also under `parajoule measure`");
+                "this region has no energy: it was forgotten, or began before the program started "
+                "its meter, which it needs also under `parajoule measure` (parajoule_start; in "
+                "Python, `with parajoule.metering():`)");
   return *std::move(energy);
 }
 
