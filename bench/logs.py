@@ -16,7 +16,8 @@ import pathlib
 import statistics
 import sys
 import time
-from typing import Any, Callable
+from collections.abc import Callable
+from typing import Any
 
 ROOT, BUILD = pathlib.Path(__file__).resolve().parents[1], pathlib.Path(sys.argv[1]).resolve()
 if "NVML_STUB_WATTS" not in os.environ:

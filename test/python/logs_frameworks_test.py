@@ -174,7 +174,6 @@ def with_accelerate(rank, *how):
     model = network()
     model, optimizer, loader = accelerator.prepare(
         model, torch.optim.SGD(model.parameters(), 0.02, momentum=0.9), DataLoader(DATA, 4))
-    network_alone = torch.compile(accelerator.unwrap_model(model), fullgraph=True, backend="eager")
     if run.logs:
         for_accelerate.log_energy(accelerator, carbon=360)
     run.note()
@@ -192,7 +191,7 @@ def with_accelerate(rank, *how):
     accelerator.save_state("saved")
     run.note()
     accelerator.end_training()
-    network_alone(DATA)
+    torch.compile(accelerator.unwrap_model(model), fullgraph=True, backend="eager")(DATA)
     return run.result(model)
 
 

@@ -16,11 +16,15 @@ def warn(text: str, topic: str | None = None) -> None:
         logging.getLogger("parajoule").warning("parajoule: %s", text)
 
 
+def warn_of(error: Exception, what: str) -> None:
+    why = (str(error) or repr(error)).splitlines()[0]
+    warn(f"{what} failed, and the training goes on: {why}", what)
+
+
 @contextlib.contextmanager
 def guarded(what: str) -> Iterator[None]:
     """Turns an exception into a warning."""
     try:
         yield
     except Exception as error:  # noqa: BLE001 - no failure here is worth a training
-        why = (str(error) or repr(error)).splitlines()[0]
-        warn(f"{what} failed, and the training goes on: {why}", what)
+        warn_of(error, what)

@@ -14,7 +14,7 @@ from transformers import TrainerCallback
 
 import parajoule
 from parajoule.logs.batches import count
-from parajoule.logs.guard import guarded, warn
+from parajoule.logs.guard import guarded, warn, warn_of
 from parajoule.logs.log import JOULES_PER_KILOWATT_HOUR, EnergyLog, check_factors
 from parajoule.logs.wrapping import wrap
 
@@ -58,8 +58,7 @@ def _spare_from_energy(on_log: Callable[..., Any], *values: Any, **named: Any) -
         result = None
     finally:
         logs.update(energy)
-    with guarded(f"logging the energy in {on_log.__qualname__}"):
-        raise failure
+    warn_of(failure, f"logging the energy in {on_log.__qualname__}")
     return result
 
 
