@@ -1,4 +1,4 @@
-// Preloaded under qemu-user, which takes time and memory for each page that a program maps, used or
+// Linked into programs for qemu-user, which takes time and memory for each page that a program maps, used or
 // not. Ranks reserve gigabytes of addresses unless they find a limit, so this reports one.
 #define _GNU_SOURCE  // NOLINT(bugprone-reserved-identifier): glibc's name
 #include <stddef.h>
