@@ -15,7 +15,7 @@ import parajoule
 from parajoule.logs.guard import guarded, warn
 
 # The description of a GPU begins like "GPU 0 NVIDIA H100 (GPU-5b0c...), ".
-_GPU = re.compile(r"\S+(?: GPU)? \d+ (.+?) \(([^()]*)\), ")
+_GPU = re.compile(r"(?:AMD )?GPU \d+ (.+?) \(([^()]*)\), ")
 _GPU_VARIABLES = ("CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES")
 
 
