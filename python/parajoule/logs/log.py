@@ -80,6 +80,8 @@ class EnergyLog:
         self._id = os.urandom(8).hex()
         self._start = time.monotonic()
         self._first_step: float | None = None  # when it ended
+        self._latest: dict[str, float] = {}
+        self._latest_time = -math.inf
         self._earlier_complete = True
         self._earlier: dict[str, float] = {}  # the totals before this run was resumed
         self._rates: dict[object, _Rate] = collections.defaultdict(_Rate)
@@ -104,14 +106,18 @@ class EnergyLog:
 
     def metrics(self) -> dict[str, float]:
         """The totals, and the rates since the previous call. It never waits, and is empty except on
-        rank 0."""
-        return self._metrics(final=False)
+        rank 0. Calls within a quarter of a second get the same answer, to keep short steps fast."""
+        now = time.monotonic()
+        if now - self._latest_time >= 0.25:
+            self._latest, self._latest_time = self._metrics(final=False), now
+        return dict(self._latest)
 
     def finish(self) -> dict[str, float]:
         """Stops metering, and gives the totals with the mean rates. Call it on every rank."""
         if self._exchange:
             with guarded("ending the energy log"):
                 self._exchange.finish()
+        self._latest_time = -math.inf
         return self._metrics(final=True)
 
     def close(self) -> None:
@@ -148,6 +154,7 @@ class EnergyLog:
                 totals.get(name, 0) < self._earlier.get(name, 0) for name in names if "joules" in name)
             if not known:
                 self._earlier, self._earlier_complete = totals, bool(state.get("complete", True))
+                self._latest_time = -math.inf
 
     def gpus(self) -> collections.Counter[str]:
         """How many GPUs of each model are measured."""
