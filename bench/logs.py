@@ -3,10 +3,10 @@
 
     $(.ci/python-torch newest) bench/logs.py build/release
 
-A step is a fixed amount of PyTorch's work, so whatever takes the processor or Python's lock makes it
-longer. Rounds with and without the log take turns in one process, on one core, beside a second rank
-with a simulated GPU of its own. The log is read in every step, far more often than is usual. The
-frameworks' rounds are whole trainings, each timed from its tenth step.
+A step is a fixed amount of PyTorch's work. Its wall time is divided by the processor time of that work,
+which cancels changes in the machine's speed, but not what other threads or Python's lock take from it.
+Rounds with and without the log take turns in one process, on one core. The log is read in every step,
+far more often than is usual. The plain loop has a second rank with a simulated GPU of its own.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from parajoule.logs import EnergyLog
 from parajoule.logs.lightning import EnergyCallback
 from parajoule.logs.transformers import log_energy
 
-ROUNDS, STEPS, WARM = 30, 40, 10
+ROUNDS, STEPS, WARM = 20, 40, 10
 MATRIX = torch.ones(128, 128)
 
 
@@ -45,11 +45,14 @@ class Steps(torch.nn.Module):
         super().__init__()
         self.weight, self.products = torch.nn.Parameter(torch.ones(1)), products
         self.times: list[float] = []
+        self.work: list[float] = []
 
     def forward(self, labels: torch.Tensor) -> dict[str, torch.Tensor]:
         self.times.append(time.perf_counter())
+        begin = time.thread_time()
         for _ in range(self.products):
             MATRIX @ MATRIX
+        self.work.append(time.thread_time() - begin)
         return {"loss": (self.weight * labels).sum()}
 
 
@@ -97,16 +100,18 @@ def compare(rank: int, train: Callable[[Steps, bool], None], products: int) -> s
     if torch.distributed.get_world_size() > 1:
         os.environ["CUDA_VISIBLE_DEVICES"] = str(rank)
     steps: dict[bool, list[float]] = {False: [], True: []}
+    wall = []
     for number in range(ROUNDS):
         for logs in (number % 2 == 0, number % 2 == 1):
             torch.distributed.barrier()
             model = Steps(products)
             train(model, logs)
-            steps[logs].append((model.times[-1] - model.times[WARM]) / (STEPS - 1))
+            wall.append((model.times[-1] - model.times[WARM]) / (STEPS - 1))
+            steps[logs].append(wall[-1] / statistics.mean(model.work[WARM:-1]))
     ratios = sorted(logged / plain for logged, plain in zip(steps[True], steps[False]))
-    # The 10th and 21st of 30 values enclose their median with a probability of 96 %.
-    return (f"{statistics.median(ratios):.4f} ({ratios[9]:.4f} to {ratios[20]:.4f}) times a step of "
-            f"{1e3 * statistics.median(steps[False]):.1f} ms")
+    # The 6th and 15th of 20 values enclose their median with a probability of 96 %.
+    return (f"{statistics.median(ratios):.4f} ({ratios[5]:.4f} to {ratios[14]:.4f}) times a step of "
+            f"{1e3 * statistics.median(wall):.1f} ms")
 
 
 def main() -> None:

@@ -183,7 +183,8 @@ class Exchange:
         if not self._joined and self.rank == 0:
             store.set(self._key(self._view), "0")
         processors = self._processors_of_node(store)
-        self._meters = int(store.compare_set(self._key(self._view), "", str(self.rank))) == self.rank
+        self._meters = self.rank == 0 or self.rank == int(
+            store.compare_set(self._key(self._view), "", str(self.rank)))
         self._joined = True
         if not self._meters:
             self._node.close()

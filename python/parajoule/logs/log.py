@@ -106,9 +106,9 @@ class EnergyLog:
 
     def metrics(self) -> dict[str, float]:
         """The totals, and the rates since the previous call. It never waits, and is empty except on
-        rank 0. Calls within a quarter of a second get the same answer, to keep short steps fast."""
+        rank 0. Calls within half a second get the same answer, to keep short steps fast."""
         now = time.monotonic()
-        if now - self._latest_time >= 0.25:
+        if now - self._latest_time >= 0.5:
             self._latest, self._latest_time = self._metrics(final=False), now
         return dict(self._latest)
 
