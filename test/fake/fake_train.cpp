@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdlib>
+#include <fstream>
 #include <iostream>
 #include <map>
 #include <string>
@@ -101,7 +102,10 @@ void repeat(int count, char** words) {
 }
 
 int play(const std::string& act, int rank, const std::string& folder, int count, char** words) {
-  if (act == "late") std::this_thread::sleep_for(1500ms);
+  if (act == "late") {
+    std::ofstream(folder + "/late" + std::to_string(rank)) << "started";
+    std::this_thread::sleep_for(1500ms);
+  }
   listen();
   launch::OwnNote note(launch::notes_in(folder), rank);
   if (act.starts_with("speak")) speak(rank);

@@ -53,8 +53,8 @@ class Launched {
   void tell(int signal) { kill(process_, signal); }
 
   /// Once rank `rank` has left its first note. The file comes before its text.
-  void wait_for(int rank) {
-    const std::string name = "rank" + std::to_string(rank);
+  void wait_for(int rank, const std::string& file = "rank") {
+    const std::string name = file + std::to_string(rank);
     for (int i = 0; i < 1000; ++i) {
       std::error_code error;
       for (const auto& entry : fs::recursive_directory_iterator(folder_ / "checkpoints", error)) {
@@ -238,7 +238,7 @@ TEST_F(Launcher, UnderNohupATerminalThatClosesIsNoStop) {
 
 TEST_F(Launcher, AStopBeforeTheRanksListenIsNotLost) {
   Launched run(folder_, {{"FAKE", "late"}, {"FAKE_RANKS", "2"}});
-  std::this_thread::sleep_for(700ms);
+  run.wait_for(0, "late");
   run.tell(SIGTERM);
   EXPECT_EQ(run.status(), 75) << run.errors();
 }
