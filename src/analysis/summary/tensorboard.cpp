@@ -11,6 +11,7 @@
 #include "analysis/summary/event_file.h"
 #include "base/error.h"
 #include "metering/measure/account.h"
+#include "metering/measure/global_steps.h"
 #include "metering/measure/series.h"
 #include "metering/measure/settings.h"
 #include "metering/store/file_name.h"
@@ -19,38 +20,8 @@ namespace parajoule::summary {
 namespace {
 
 using base::Seconds;
+using measure::GlobalStep;
 using JoulesByLabel = std::map<energy::Label, double>;
-
-/// One step of all ranks together.
-struct GlobalStep {
-  std::int64_t number = 0;  ///< from 1, as frameworks count
-  Seconds end{0};
-  double samples = 0;
-  double loss_sum = 0, loss_samples = 0;
-};
-
-std::vector<GlobalStep> global_steps(const store::Reader& record,
-                                     const std::vector<store::Setting>& settings) {
-  std::map<std::int64_t, GlobalStep> numbered;
-  record.each<store::Step>([&](const store::Step& row) {
-    GlobalStep& step = numbered[row.step];
-    step.end = std::max(step.end, row.seconds);
-    step.samples += double(row.samples);
-    if (std::isnan(row.loss)) return;
-    step.loss_sum += row.loss * double(row.samples);
-    step.loss_samples += double(row.samples);
-  });
-  const auto given = measure::number_in<double>(settings, "samples_per_step");
-  std::vector<GlobalStep> steps;
-  for (auto [number, step] : numbered) {
-    step.number = std::min(number, INT64_MAX - 1) + 1;
-    step.samples = given.value_or(step.samples);
-    // An asynchronous rank may finish an earlier step later.
-    if (!steps.empty()) step.end = std::max(step.end, steps.back().end);
-    steps.push_back(step);
-  }
-  return steps;
-}
 
 /// The sources that count in the totals of a record, each with the span of its node.
 class CountedSources {
@@ -90,20 +61,6 @@ class CountedSources {
   JoulesByLabel total_;
 };
 
-/// NaN if the record has no tokens.
-double tokens_per_sample(const std::vector<store::Setting>& settings,
-                         const std::vector<GlobalStep>& steps) {
-  if (const auto known = measure::number_in<double>(settings, "tokens_per_sample")) return *known;
-  double samples = 0, tokens = 0;
-  for (const GlobalStep& step : steps) samples += step.samples;
-  for (const store::Setting& setting : settings)
-    if (setting.key.starts_with("process.") && setting.key.ends_with(".tokens"))
-      tokens += std::strtod(setting.value.c_str(), nullptr);
-  if (const auto given = measure::number_in<double>(settings, "tokens_per_step"))
-    tokens = *given * double(steps.size());
-  return tokens > 0 ? tokens / samples : NAN;
-}
-
 /// A record may hold any text, but a file's name may not.
 std::string plain_name(std::string name) {
   std::ranges::replace_if(
@@ -117,7 +74,7 @@ class Curves {
   explicit Curves(const store::Reader& record)
       : record_(record),
         settings_(record.rows<store::Setting>()),
-        steps_(global_steps(record, settings_)),
+        steps_(measure::global_steps(record, settings_)),
         sources_(record),
         start_(std::max(0.0, store::seconds_of_utc(record.run().started_utc))) {}
 

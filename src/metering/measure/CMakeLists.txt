@@ -13,7 +13,7 @@ file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/python/python_files.inc CONTENT
 
 part(measure
   FILES account.cpp command.cpp gathering.cpp inherited.cpp job.cpp join.cpp keeper.cpp left.cpp
-        measurement.cpp merge.cpp node_meter.cpp
+        global_steps.cpp measurement.cpp merge.cpp node_meter.cpp
         region_files.cpp rows.cpp series.cpp signals.cpp slurm_energy.cpp spans.cpp together.cpp
         training.cpp witness.cpp cap_guard.cpp
   USES base energy meter store tables
