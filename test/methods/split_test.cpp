@@ -53,6 +53,41 @@ TEST(SplitModel, EqualsOneProcess) {
   }
 }
 
+TEST(SplitModel, AccumulationAndRecomputationEqualOneProcess) {
+  const std::vector<std::int64_t> widths{5, 11, 2, 7, 3};
+  const Outcome alone = run({.method = "synchronous", .problem = network(widths, {9}), .steps = 6});
+  for (const std::vector<int>& rows : {std::vector{9}, {2, 0, 7}})
+    for (const std::int64_t stage : {1, 2, 3})
+      for (const auto& [microbatches, recompute] : {std::pair{3, false}, {1, true}, {4, true}}) {
+        Case each{"zero",
+                  {{"stage", stage},
+                   {"microbatches", std::int64_t(microbatches)},
+                   {"recompute", recompute}},
+                  network(widths, rows),
+                  int(rows.size()),
+                  6};
+        each.resume_after = 3;
+        expect_near(run(each).finished.back(), alone.finished[0], 1e-12, named(each));
+      }
+}
+
+TEST(SplitModel, TransfersInBfloat16OnlyRound) {
+  const Problem problem = network({5, 11, 7, 3}, {2, 2, 2});
+  const Outcome exact = run({"zero", {}, problem, 3, 4});
+  for (const std::int64_t stage : {2, 3}) {
+    const Case each{"zero",
+                    {{"stage", stage},
+                     {"microbatches", std::int64_t(2)},
+                     {"transfer", std::string("bfloat16")}},
+                    problem,
+                    3,
+                    4};
+    const Outcome rounded = run(each);
+    EXPECT_NE(rounded.finished[0], exact.finished[0]);
+    expect_near(rounded.finished[0], exact.finished[0], 5e-3, named(each));
+  }
+}
+
 // F-2
 TEST(SplitModel, PartReduceAndPartBroadcastGiveTheBitsOfAnAllReduce) {
   const Problem problem = network({5, 11, 3}, {2, 2, 2, 2});
@@ -113,6 +148,14 @@ TEST(SplitModel, ZeroSendsAnAllReduceAndStageThreeHalfAsMuchAgain) {
   for (const std::int64_t stage : {1, 2})
     expect_sends({"zero", {{"stage", stage}}, problem, 4}, 2 * 40 * block);
   expect_sends({"zero", {{"stage", std::int64_t(3)}}, problem, 4}, (3 * 40 - 2) * block);
+  // Stage 2 gathers once, and reduces each microbatch. A bfloat16 is a quarter of these values.
+  expect_sends({"zero",
+                {{"stage", std::int64_t(2)},
+                 {"microbatches", std::int64_t(3)},
+                 {"transfer", std::string("bfloat16")}},
+                problem,
+                4},
+               (1 + 3) * 40 * block / 4);
 }
 
 // F-3. V(G) leaves out the last output with its gradient and the numbers of the samples, and it

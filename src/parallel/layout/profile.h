@@ -25,6 +25,7 @@ struct LayerProfile {
   std::int64_t frozen_bytes = 0;  ///< of weights that are not trained, and not in `parameters`
   /// These times are for a whole batch, of each size in `Measurement::batch_sizes`.
   std::vector<double> forward_seconds = {}, backward_seconds = {};
+  std::int64_t operators = 1;  ///< that its forward pass launches
 };
 
 /// How the times of a profile were measured.
@@ -42,6 +43,14 @@ struct Profile {
   bool pytorch = false;       ///< The model is a user's, and `parajoule train` does not have it.
   std::string no_chain = {};  ///< why the blocks cannot run one by one; empty if they can
   std::string name = {};      ///< in its file
+  /// A profile without times may say in which precision, and for which batch, it was counted.
+  std::string precision = {};
+  std::int64_t batch_size = 0;
+
+  /// `activation_bytes` are those of this precision.
+  std::string counted_precision() const {
+    return measured ? measured->precision : precision.empty() ? "float32" : precision;
+  }
 
   LayerProfile total() const {
     LayerProfile sum;

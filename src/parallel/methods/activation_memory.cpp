@@ -10,7 +10,8 @@ Footprint footprint_of(const layout::Profile& profile) {
   for (const layout::LayerProfile& layer : profile.layers) {
     double output = 1;
     for (const std::int64_t size : layer.shape) output *= double(size);
-    sample.working = std::max(sample.working, 3 * output);
+    // PyTorch's profiles have counted the output itself, so only two gradients are missing.
+    sample.working = std::max(sample.working, (profile.pytorch ? 2 : 3) * output);
     sample.kept += double(layer.activation_bytes) / sizeof(float);
   }
   return sample;
@@ -22,7 +23,8 @@ double training_activations(const Holding& held, const Placement& at, std::int64
     if (stage.ranks.contains(at.rank))
       return held.activations + sample.working * std::ceil(double(at.global_batch_size) /
                                                            held.microbatches / stage.ranks.count());
-  return double(local_batch_size) * (sample.kept + sample.working);
+  return std::ceil(double(local_batch_size) / held.microbatches) *
+         (held.kept_per_sample.value_or(sample.kept) + sample.working);
 }
 
 double gathered_activations(const Holding& held, const layout::Layout& model,

@@ -95,6 +95,7 @@ struct Traits {
   /// A rank that trains keeps at least this many further vectors of the weights' size.
   int spares = 0;
   bool stages = false;  ///< It is a pipeline, and needs the blocks' shapes and costs.
+  bool shapes = false;  ///< It needs those shapes and costs, although it is no pipeline.
   /// Stages update with different delays, so no gradient of the whole model exists. `leave` applies
   /// what is in flight, which changes the result.
   bool drains = false;

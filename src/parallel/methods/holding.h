@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "parallel/layout/shard.h"
 #include "parallel/methods/catalog.h"
@@ -48,17 +49,22 @@ struct Holding {
   layout::Shard shard = {};
   std::size_t buffered = 0;  ///< elements in the method's buffers for blocks
   int model_parallel = 1;    ///< ranks that compute one linear layer together
+  bool regathers = false;    ///< A block's weights are gathered again for its backward pass.
+  int microbatches = 1;
+  /// If blocks are recomputed without a pipeline, a sample keeps only so many elements.
+  std::optional<double> kept_per_sample = {};
 
   // The rest describes a pipeline. Its first stage loads the batches for training, and its last
   // stage those for evaluation.
   std::vector<Stage> stages = {};            ///< of all ranks
   schedule::Row actions = {};                ///< of this rank in each step, if there is a schedule
   std::vector<schedule::Row> arrivals = {};  ///< for each of them: `schedule::arrivals_of`
-  int microbatches = 1;
   bool splits_backward = false;
   double activations = 0;  ///< elements that the rank keeps at most
 
   bool split() const { return kind != Kind::replica; }
+  /// Whether the method brings activations of its own, which have the shapes of the layout.
+  bool brings_activations() const { return !stages.empty() || microbatches > 1 || kept_per_sample; }
   std::vector<std::int64_t> cuts() const;
   /// A rank's part of a pipeline's batch of so many samples. Without stages, that is all of them.
   base::Range loaded_by(int rank, std::size_t samples) const;

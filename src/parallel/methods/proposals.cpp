@@ -112,9 +112,12 @@ std::vector<Proposal> Proposer::sharded() const {
          .method = "zero",
          .settings = {{"zero.stage", stage}},
          .description = "FSDP2" + argument,
-         .usage = fmt::format("call fully_shard(module{}) on each block, and then on the model.",
-                              argument),
-         .needs_chain = stage > 1 && !pytorch_}));
+         .usage = fmt::format("call fully_shard(module{}{}) on each block, and then on the model.",
+                              argument,
+                              bfloat16_ ? ", mp_policy=MixedPrecisionPolicy(torch.bfloat16)" : ""),
+         .needs_chain = stage > 1 && !pytorch_,
+         .accumulates = stage > 1}));
+    if (bfloat16_) all.back().settings.emplace_back("zero.transfer", std::string("bfloat16"));
   }
   if (pytorch_ || std::ranges::none_of(model_.blocks, &layout::Block::linear)) return all;
   // The balance equations know only one kind of link, so a group on each node is tried too.
@@ -126,6 +129,27 @@ std::vector<Proposal> Proposer::sharded() const {
                                .settings = {{"hybrid.groups", std::int64_t(groups)}},
                                .needs_chain = true}));
   return all;
+}
+
+Proposal Proposer::accumulated(const Proposal& sharded, std::int64_t microbatches,
+                               bool recompute) const {
+  Proposal proposal = sharded;
+  proposal.needs_chain = !pytorch_;
+  if (microbatches > 1) {
+    proposal.settings.emplace_back("zero.microbatches", microbatches);
+    proposal.description += fmt::format(", {} microbatches", microbatches);
+    proposal.usage +=
+        fmt::format(" Accumulate the gradients of {} microbatches of {} on each rank.",
+                    microbatches, at_.global_batch_size / at_.ranks / microbatches);
+    if (proposal.family.kind == Family::Kind::sharded_optimizer)
+      proposal.usage += " Turn set_reshard_after_backward off for all but the last.";
+  }
+  if (recompute) {
+    proposal.settings.emplace_back("zero.recompute", true);
+    proposal.description += ", checkpointing";
+    proposal.usage += " Use activation checkpointing for each block.";
+  }
+  return described(proposal);
 }
 
 std::vector<Proposal> Proposer::approximate() const {

@@ -44,6 +44,7 @@ struct Proposal {
   std::string usage = {};  ///< how to do it in a PyTorch program
   bool exact = true;       ///< It gives the result of one process.
   bool needs_chain = false;
+  bool accumulates = false;  ///< `Proposer::accumulated` takes it.
 };
 
 struct PipelineOptions {
@@ -64,9 +65,14 @@ class Proposer {
   Proposer(const layout::Layout& model, const Placement& at, int ranks_per_node, bool pytorch)
       : model_(model), at_(at), ranks_per_node_(ranks_per_node), pytorch_(pytorch) {}
 
+  /// FSDP2 then sends 16 bits for each value, as its mixed precision does.
+  void use_bfloat16() { bfloat16_ = pytorch_; }
+
   /// The first is the usual one.
   std::vector<Proposal> data_parallel() const;
   std::vector<Proposal> sharded() const;
+  /// One of `sharded` with less memory for activations; it is of the same family.
+  Proposal accumulated(const Proposal& sharded, std::int64_t microbatches, bool recompute) const;
   std::vector<Proposal> approximate() const;
   Proposal with_servers(int servers) const;
   Proposal pipelined(const PipelineOptions& options) const;
@@ -89,6 +95,7 @@ class Proposer {
   Placement at_;
   int ranks_per_node_;
   bool pytorch_;
+  bool bfloat16_ = false;
 };
 
 }  // namespace parajoule::methods

@@ -64,10 +64,11 @@ methods::Samples Blocks::samples() const {
 
 /// The forward pass and both parts of the backward pass take a third of the duration each.
 void Blocks::spend(methods::Microbatch part, int thirds) const {
-  const double share = held_.stages.empty()
-                           ? 1
-                           : double(part.samples.size()) * trainers_ /
-                                 double(std::max(samples_.size(), part.samples.size()));
+  const double share =
+      held_.stages.empty()
+          ? (held_.microbatches > 1 ? double(part.samples.size()) / double(samples_.size()) : 1)
+          : double(part.samples.size()) * trainers_ /
+                double(std::max(samples_.size(), part.samples.size()));
   const base::Seconds pass = duration_of(problem_, trainer_, worker_.progress().step);
   if (pass > base::Seconds(0)) clock_.spend(pass * share * thirds / double(3 * layers_.size()));
 }

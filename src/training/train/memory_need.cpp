@@ -71,7 +71,7 @@ MemoryNeed MemoryPlan::expected(const experiment::Choice& method, int rank, int 
 
 std::int64_t MemoryPlan::batch_of_pass() const {
   const methods::Holding held = holding(experiment_.strategy, 0, experiment_.ranks);
-  if (held.stages.empty()) return batch_;
+  if (held.stages.empty()) return (batch_ + held.microbatches - 1) / held.microbatches;
   int replicas = experiment_.ranks;
   for (const methods::Stage& stage : held.stages)
     replicas = std::min(replicas, stage.ranks.count());

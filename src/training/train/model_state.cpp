@@ -58,7 +58,7 @@ std::string_view why_no_chain(nn::Net& net, const data::Dataset& dataset) {
 layout::Layout layout_for(const experiment::Experiment& experiment, nn::Net& net,
                           const data::Dataset& dataset) {
   const experiment::Choice& method = experiment.strategy;
-  if (!traits_of(method).stages) return nn::layout_of(net);
+  if (!traits_of(method).stages && !traits_of(method).shapes) return nn::layout_of(net);
   require_chain(method.name, net, dataset);
   layout::Layout layout = nn::profiled_layout_of(net);
   layout.target_width = std::size_t(dataset.target().shape.count());

@@ -90,6 +90,13 @@ class Split : public Train {
     return fresh(made, int(std::reduce(replicas.begin(), replicas.end())));
   }
 
+  Result accumulated(experiment::Experiment made, std::int64_t stage, int ranks,
+                     std::int64_t microbatches = 2) const {
+    made.strategy = choice(methods::method("zero"),
+                           {{"stage", stage}, {"microbatches", microbatches}, {"recompute", true}});
+    return fresh(made, ranks);
+  }
+
   void expect_pipelines_equal(const char* precision, double tolerance,
                               const std::vector<Wholes>& shapes) const {
     experiment::Experiment made = small();
@@ -130,6 +137,19 @@ TEST_F(SplitLong, EqualsOneProcess) { expect_equal_on({2, 3, 8}); }
 TEST_F(Split, EqualsOneProcess) {
   expect_equal_on({4});
   expect_every_split_equal(fresh(small("adam"), 1), small("adam"), 3, 1e-12);
+}
+
+TEST_F(Split, AccumulationWithRecomputationEqualsOneProcess) {
+  const Result alone = fresh(small(), 1);
+  for (const std::int64_t stage : {1, 2, 3})
+    expect_same(accumulated(small(), stage, 2, 5), alone, 1e-12);
+}
+
+TEST_F(Split, RecomputationLeavesTheStatisticsOfBatchNormalisation) {
+  experiment::Experiment made = small();
+  made.model = choice(nn::model("resnet20"), {{"width", std::int64_t(2)}});
+  made.steps = 2;
+  expect_same(accumulated(made, 3, 2, 1), fresh(made, 2), 1e-10);
 }
 
 TEST_F(Split, PipelinesEqualOneProcess) { expect_pipelines_equal("float64", 1e-12, {{3, 2}}); }
@@ -194,6 +214,8 @@ TEST_F(Split, DecoderWithTiedEmbeddingAndDropoutEqualsOneProcess) {
     expect_equal(alone, made, 3, "zero", {1, 2, 3}, tolerance);
     expect_equal(alone, made, 2, "hybrid", {0}, tolerance);
     expect_same(piped(made, {1, 1, 2}, {{"recompute", true}}), alone, tolerance);
+    for (const std::int64_t stage : {1, 3})
+      expect_same(accumulated(made, stage, stage == 1 ? 2 : 1), alone, tolerance);
   }
   expect_same(piped(made, {2, 2}, {{"placement", Wholes{1, 0, 1, 0}}}), fresh(made, 1), 1e-6);
   // The second rank loads the data, and has both stages that use the embedding.

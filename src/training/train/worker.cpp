@@ -236,7 +236,7 @@ at::Tensor ModelBlocks::tensor_of(base::Vector values, std::size_t samples,
   if (result_.defined() && values.data() == result_.data_ptr()) return result_;
   const nn::Input& input = worker_.model_.net.input();
   std::vector shape{std::int64_t(values.count() / samples)};
-  if (!held().stages.empty())
+  if (held().brings_activations())
     shape = block == 0 ? std::vector{input.channels, input.height, input.width}
                        : worker_.layout().blocks[block - 1].shape;
   shape.insert(shape.begin(), std::int64_t(samples));

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "parallel/kernels/kernels.h"
+
 namespace parajoule::methods {
 
 std::vector<Sharding::Unit> Sharding::whole_blocks(const layout::Layout& model, int rank,
@@ -30,13 +32,14 @@ std::vector<std::size_t> Sharding::buffer_sizes(Buffers buffers) const {
 }
 
 Holding Sharding::holding() const {
-  Holding holding{.kind = Holding::Kind::shard};
+  Holding holding{.kind = Holding::Kind::shard, .regathers = weights == Buffers::two};
   for (const Unit& unit : units) {
     const layout::Shard own = unit.parameters[unit.own()];
     for (const base::Range range : own.ranges) holding.shard.add(range);
   }
   for (const Buffers buffers : {weights, gradients})
     for (const std::size_t size : buffer_sizes(buffers)) holding.buffered += size;
+  if (bfloat16) holding.buffered += holding.buffered / 2;
   return holding;
 }
 
@@ -44,9 +47,12 @@ ShardedBlocks::ShardedBlocks(Worker& worker, const Sharding& sharding, comm::Com
                              const std::function<comm::Communicator&(int)>& owners)
     : worker_(worker), keeps_weights_(sharding.weights == Sharding::Buffers::per_block) {
   const auto allocate = [&](std::vector<Buffer>& made, Sharding::Buffers buffers) {
-    for (const std::size_t size : sharding.buffer_sizes(buffers))
+    for (const std::size_t size : sharding.buffer_sizes(buffers)) {
       made.push_back({size > 0 ? memory.allocate(worker.weights().element(), size)
                                : worker.weights()[{0, 0}]});
+      if (sharding.bfloat16 && size > 0)
+        made.back().packed = memory.allocate(base::Element::bfloat16, size);
+    }
   };
   allocate(weights_, sharding.weights);
   allocate(gradients_, sharding.gradients);
@@ -71,17 +77,47 @@ void ShardedBlocks::start_gather(int block) {
   if (block < 0 || block >= count()) return;
   const Block& next = blocks_[std::size_t(block)];
   if (next.owners->size() > 1 && std::exchange(next.weights->holds, &next) != &next) {
-    next.gathered.weights[next.slice].copy(next.own.weights);
-    next.weights->request = next.owners->start(
-        {.kind = comm::Collective::Kind::all_gather, .values = next.gathered.weights});
+    base::Vector values = next.gathered.weights;
+    next.weights->unpacked = next.weights->packed.empty();
+    if (next.weights->unpacked) {
+      values[next.slice].copy(next.own.weights);
+    } else {
+      values = next.weights->packed[{0, values.count()}];
+      kernels::scaled_cast(values[next.slice], next.own.weights, 1);
+    }
+    next.weights->request =
+        next.owners->start({.kind = comm::Collective::Kind::all_gather, .values = values});
   }
   next.weights->request.done();
 }
 
-void ShardedBlocks::collect(Buffer& gradients) {
+void ShardedBlocks::await(Buffer& weights) {
+  weights.request.wait();
+  if (std::exchange(weights.unpacked, true)) return;
+  const base::Vector whole = weights.holds->gathered.weights;
+  kernels::scaled_cast(whole, weights.packed[{0, whole.count()}], 1);
+}
+
+void ShardedBlocks::collect(Buffer& gradients) const {
   gradients.request.wait();
-  if (const Block* block = std::exchange(gradients.holds, nullptr))
-    block->own.gradients.copy(block->gathered.gradients[block->slice]);
+  const Block* block = std::exchange(gradients.holds, nullptr);
+  if (block == nullptr) return;
+  const base::Vector sum = block->gathered.gradients[block->slice];
+  if (!gradients.packed.empty()) kernels::scaled_cast(sum, gradients.packed[block->slice], 1);
+  if (first_microbatch_)
+    block->own.gradients.copy(sum);
+  else
+    block->own.gradients.add(sum);
+}
+
+void ShardedBlocks::collect_all() {
+  for (auto block = blocks_.rbegin(); block != blocks_.rend(); ++block) collect(*block->gradients);
+}
+
+void ShardedBlocks::begin_microbatch(int number, int count) {
+  collect_all();
+  first_microbatch_ = number == 0;
+  last_microbatch_ = number + 1 == count;
 }
 
 void ShardedBlocks::start_gathers() {
@@ -90,26 +126,36 @@ void ShardedBlocks::start_gathers() {
 
 void ShardedBlocks::await_weights(int block) {
   for (std::size_t other = 0; block + 1 == count() && other < blocks_.size(); ++other)
-    if (worker_.layout().blocks[other].tied) blocks_[other].weights->request.wait();
-  blocks_[std::size_t(block)].weights->request.wait();
+    if (worker_.layout().blocks[other].tied) await(*blocks_[other].weights);
+  await(*blocks_[std::size_t(block)].weights);
 }
 
-base::Vector ShardedBlocks::forward(int block, Samples samples, base::Vector input) {
+/// A block with one owner computes in the shard, where its gradients add up by themselves.
+void ShardedBlocks::prepare_forward(int block) {
   if (keeps_weights_ && block == 0) start_gathers();
   start_gather(block);
   start_gather(block + 1);
   await_weights(block);
+  if (first_microbatch_ || blocks_[std::size_t(block)].owners->size() > 1)
+    worker_.blocks().begin_gradients(block);
+}
+
+void ShardedBlocks::prepare_backward(int block) {
+  start_gather(block - 1);
+  await_weights(block);
+  collect(*blocks_[std::size_t(block)].gradients);
+}
+
+base::Vector ShardedBlocks::forward(int block, Samples samples, base::Vector input) {
+  prepare_forward(block);
   Block& now = blocks_[std::size_t(block)];
   now.computed = now.gathered.weights.empty() ? Samples() : samples;
-  worker_.blocks().begin_gradients(block);
   return now.computed.empty() ? base::Vector() : worker_.blocks().forward(block, {samples}, input);
 }
 
 base::Vector ShardedBlocks::backward(int block, base::Vector gradient, double factor) {
-  start_gather(block - 1);
-  await_weights(block);
+  prepare_backward(block);
   const Block& now = blocks_[std::size_t(block)];
-  collect(*now.gradients);
   base::Vector of_input;
   if (!now.computed.empty())
     of_input = worker_.blocks().backward(block, {now.computed}, gradient, schedule::Pass::backward);
@@ -120,17 +166,21 @@ base::Vector ShardedBlocks::backward(int block, base::Vector gradient, double fa
 void ShardedBlocks::start_reduce(int block, double factor) {
   const Block& now = blocks_[std::size_t(block)];
   await_weights(block);
-  worker_.blocks().end_gradients(block);
+  if (last_microbatch_ || now.owners->size() > 1) worker_.blocks().end_gradients(block);
   if (now.owners->size() == 1) return;
+  base::Vector values = now.gathered.gradients;
+  if (!now.gradients->packed.empty()) {
+    values = now.gradients->packed[{0, values.count()}];
+    kernels::scaled_cast(values, now.gathered.gradients, std::exchange(factor, 1));
+  }
   now.gradients->holds = &now;
-  now.gradients->request = now.owners->start({.kind = comm::Collective::Kind::reduce_scatter,
-                                              .values = now.gathered.gradients,
-                                              .factor = factor});
+  now.gradients->request = now.owners->start(
+      {.kind = comm::Collective::Kind::reduce_scatter, .values = values, .factor = factor});
   now.gradients->request.done();
 }
 
 void ShardedBlocks::update() {
-  for (auto block = blocks_.rbegin(); block != blocks_.rend(); ++block) collect(*block->gradients);
+  collect_all();
   worker_.update();
   for (Buffer& buffer : weights_) buffer.holds = nullptr;
 }

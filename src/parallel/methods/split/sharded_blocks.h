@@ -29,6 +29,7 @@ struct Sharding {
   std::vector<Unit> units;
   Buffers weights;
   Buffers gradients;
+  bool bfloat16 = false;  ///< Weights and gradients are rounded to it for their transfers.
 
   /// Every block is sharded over all ranks.
   static std::vector<Unit> whole_blocks(const layout::Layout& model, int rank, int ranks);
@@ -51,6 +52,12 @@ class ShardedBlocks {
   base::Vector forward(int block, Samples samples, base::Vector input);
   base::Vector backward(int block, base::Vector gradient, double factor = 1);
 
+  /// The gradients of a step's microbatches add up. Without this call, a step has only one.
+  void begin_microbatch(int number, int count);
+  // These do what `forward` and `backward` do before the block's pass.
+  void prepare_forward(int block);
+  void prepare_backward(int block);
+
   // A method with a buffer for each block may run the passes itself, between these calls.
   void start_gathers();
   void await_weights(int block);
@@ -63,7 +70,9 @@ class ShardedBlocks {
   struct Block;
   struct Buffer {
     base::Vector memory;
+    base::Vector packed = {};  ///< for transfers in 16 bits
     const Block* holds = nullptr;
+    bool unpacked = true;
     comm::Request request = {};
   };
   struct Block {
@@ -77,10 +86,13 @@ class ShardedBlocks {
   };
 
   void start_gather(int block);
-  static void collect(Buffer& gradients);
+  static void await(Buffer& weights);
+  void collect(Buffer& gradients) const;
+  void collect_all();
 
   Worker& worker_;
   bool keeps_weights_;
+  bool first_microbatch_ = true, last_microbatch_ = true;
   std::vector<Buffer> weights_, gradients_;
   std::vector<Block> blocks_;
 };
