@@ -11,7 +11,9 @@ import tomllib
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 LAYERS = tomllib.loads((ROOT / "models/resnet50.toml").read_text())["layers"]
-DEVICE = tomllib.loads((ROOT / "machines/horeka-a100.toml").read_text())["device"]
+MACHINE = tomllib.loads((ROOT / "machines/horeka-a100.toml").read_text())
+DEVICE = MACHINE["device"]
+MEMORY_SHARE = 0.73  # the default of simulate/machine.h
 
 
 class Run:
@@ -25,13 +27,14 @@ class Run:
 
     def busy(self, rate: float) -> float:
         """Seconds of all passes and updates, as in simulate/plan.cpp. All-reduces are hidden."""
-        step = 0.0
+        step, bandwidth = 0.0, DEVICE["memory_bytes_per_second"]
         for layer in LAYERS:
-            output = self.batch * layer["activation_bytes"] / DEVICE["memory_bytes_per_second"]
-            weights = 4 * layer["parameters"] / DEVICE["memory_bytes_per_second"]
-            forward = max(self.batch * layer["forward_flops"] / rate, 2 * output + weights)
-            backward = max(self.batch * layer["backward_flops"] / rate, 4 * output + weights)
-            step += 2 * forward + backward + 5 * weights
+            output = self.batch * layer["activation_bytes"] / MEMORY_SHARE / bandwidth
+            weights = 4 * layer["parameters"] / bandwidth
+            own = rate if len(layer["shape"]) == 3 else DEVICE["flops_per_second"]["tf32"]
+            forward = self.batch * layer["forward_flops"] / own + 2 * output
+            backward = self.batch * layer["backward_flops"] / own + 4 * output
+            step += 2 * forward + backward + (5 + 3 / MEMORY_SHARE) * weights
         return self.steps * step
 
 
@@ -48,7 +51,7 @@ def fit_start(runs: list[Run], rate: float) -> tuple[float, list[float]]:
 
 
 def fit_powers(runs: list[Run], rate: float, start: float) -> tuple[float, float, list[float]]:
-    """host_watts, compute_watts, and the errors of the runs' energies."""
+    """host_watts, the watts of a busy GPU, and the errors of the runs' energies."""
     on = [(run.busy(rate) + run.starts * start) / run.joules for run in runs]
     busy = [run.gpus * run.busy(rate) / run.joules for run in runs]
     rest = [1 - DEVICE["idle_watts"] * run.gpus * run.starts * start / run.joules for run in runs]
@@ -62,12 +65,12 @@ def fit_powers(runs: list[Run], rate: float, start: float) -> tuple[float, float
 def main() -> None:
     rows = csv.DictReader((ROOT / "published/resnet50_a100_runs.csv").read_text().splitlines())
     runs = [Run(row) for row in rows if int(row["gpus"]) <= 4]
-    rate = min((tenths * 1e11 for tenths in range(50, 400)),
+    rate = min((tenths * 1e11 for tenths in range(50, 900)),
                key=lambda rate: math.hypot(*fit_start(runs, rate)[1]))
     start, times = fit_start(runs, rate)
     host, compute, energies = fit_powers(runs, rate, start)
-    print(f"tf32 = {rate / 1e12:.1f}e12\nstart_seconds = {start:.2f}\n"
-          f"compute_watts = {compute:.0f}\nhost_watts = {host:.0f}")
+    print(f"tf32 of convolutions = {rate / 1e12:.1f}e12\nstart_seconds = {start:.2f}\n"
+          f"convolution_watts = memory_bound_watts = {compute:.0f}\nhost_watts = {host:.0f}")
     for run, time, energy in zip(runs, times, energies, strict=True):
         print(f"{run.gpus} GPUs, batch {run.batch:3}, {run.steps:6} steps: "
               f"time {time:+.1%}, energy {energy:+.1%}")

@@ -110,10 +110,11 @@ TEST(Profile, OfResNet50IsCountedFromItsLayers) {
 TEST(Machine, ThatShipsIsRead) {
   const Machine machine = read_machine(folder + "/machines/a100-hdr.toml");
   EXPECT_EQ(machine.name, "a100-hdr");
-  EXPECT_EQ(machine.flops_per_second.at("float32"), 19.5e12);
+  EXPECT_EQ(machine.flops_per_second.at("float32"), 14.6e12);
   EXPECT_EQ(machine.device.memory_bytes_per_second, 2039e9);
   EXPECT_EQ(machine.devices, 8);
-  EXPECT_EQ(machine.network->bytes_per_second, 25e9);
+  EXPECT_EQ(machine.network->bytes_per_second, 192e9);
+  EXPECT_EQ(machine.kernels.value_or(Kernels()).peak_flops_per_second, 312e12);
   EXPECT_THAT(machine.source, HasSubstr("Assumptions"));
 }
 
@@ -168,13 +169,15 @@ void expect_read_as_written(const Machine& machine) {
   EXPECT_EQ(read.loading, machine.loading);
   EXPECT_EQ(read.loading_per_thread, machine.loading_per_thread);
   EXPECT_EQ(read.loader_start, machine.loader_start);
+  EXPECT_EQ(read.kernels, machine.kernels);
   expect_equal(read.node, machine.node);
   expect_equal(read.network, machine.network);
 }
 
 TEST(Machine, WithGpusShipsWithEveryPrecision) {
   for (const char* name :
-       {"horeka-a100", "horeka-h100", "h100-nvlink", "rtx4090-10gbit", "rtx4090-1gbit"}) {
+       {"a100-40-hdr", "b200-nvlink", "gh200", "h200-nvlink", "mi300x", "horeka-a100",
+        "horeka-h100", "h100-nvlink", "rtx4090-10gbit", "rtx4090-1gbit"}) {
     const Machine machine = read_machine(folder + "/machines/" + name + ".toml");
     EXPECT_EQ(machine.name, name);
     for (const char* precision : {"float32", "tf32", "bfloat16", "float16"})
@@ -184,7 +187,9 @@ TEST(Machine, WithGpusShipsWithEveryPrecision) {
 }
 
 TEST(Machine, MaySayHowFastItLoads) {
-  const std::string plain = written(read_machine(folder + "/machines/a100-hdr.toml"));
+  Machine machine = read_machine(folder + "/machines/a100-hdr.toml");
+  machine.loading_per_thread.clear();
+  const std::string plain = written(machine);
   const auto with = [&](const std::string& line) {
     return machine_in(plain + "[loading]\n" + line, "m.toml");
   };
@@ -301,7 +306,7 @@ TEST(Machine, ThatCannotBeMeantIsRefused) {
   EXPECT_THAT(told_of_machine_with("kind = \"gpu\"", "kind = \"toaster\""),
               HasSubstr("device.kind: unknown kind \"toaster\"; known: cpu, gpu"));
   EXPECT_THAT(told_of_machine_with("idle_watts = 55", "idle_watts = 600"),
-              HasSubstr("device.idle_watts: 600 is more than compute_watts, 400"));
+              HasSubstr("device.idle_watts: 600 is more than compute_watts, 380"));
   EXPECT_THAT(told_of_machine_with("[node]", "[nod]"),
               HasSubstr(": nod: unknown key; did you mean 'node'?"));
   EXPECT_THAT(told_of_machine_with("devices = 8", "devices = 9223372036854775807"),
@@ -334,7 +339,7 @@ TEST(Profile, RefusesAKeyThatIsNotKnown) {
             "p.toml");
       }),
       "p.toml:5: layers[0].flops: unknown key; known: name, parameters, shape, forward_flops, "
-      "backward_flops, activation_bytes, joined, tied, block_output, frozen_bytes, "
+      "backward_flops, activation_bytes, joined, tied, block_output, frozen_bytes, operators, "
       "forward_seconds, backward_seconds");
 }
 

@@ -14,7 +14,9 @@ Limits limits_of(const Rehearsal& rehearsal, const Outcome& outcome, double want
   const Plan& plan = rehearsal.plan;
   Limits limits{.largest_batch = std::floor(outcome.headroom * double(plan.local_batch_size)),
                 .wanted_efficiency = wanted_efficiency};
-  if (rehearsal.ranks == 1 || outcome.pass == base::Seconds(0)) return limits;
+  // More devices or servers do not help a model that does not fit on one.
+  if (limits.largest_batch < 1 || rehearsal.ranks == 1 || outcome.pass == base::Seconds(0))
+    return limits;
   const auto workers = double(outcome.ranks_that_train);
   const base::Seconds alone = std::max(outcome.pass, plan.load);  // one device waits for data too
   const double overhead = std::max(1e-9, outcome.per_step / alone - 1) / workers;

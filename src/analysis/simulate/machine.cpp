@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/error.h"
 #include "base/nearest.h"
 #include "base/text.h"
 #include "base/toml_string.h"
@@ -79,9 +80,42 @@ void take_loading(Machine& machine, base::TomlTable table) {
   table.finish();
 }
 
+struct KernelKey {
+  std::string_view name;
+  double Kernels::*member;
+  double least, most;
+};
+constexpr std::array<KernelKey, 10> kernel_keys{
+    {{"attention_share", &Kernels::attention_share, 1e-3, 10},
+     {"flash1_share", &Kernels::flash1_share, 1e-3, 10},
+     {"memory_share", &Kernels::memory_share, 1e-3, 10},
+     {"eager_factor", &Kernels::eager_factor, 1e-3, 100},
+     {"launch_seconds", &Kernels::launch_seconds, 0, 1},
+     {"collective_launch_seconds", &Kernels::collective_launch_seconds, 0, 1},
+     {"node_share", &Kernels::node_share, 1e-3, 10},
+     {"network_share", &Kernels::network_share, 1e-3, 10},
+     {"overlap_cost", &Kernels::overlap_cost, 0, 1},
+     {"error", &Kernels::error, 0, 2}}};
+constexpr std::array<std::pair<std::string_view, std::optional<double> Kernels::*>, 3>
+    optional_kernel_keys{{{"peak_flops_per_second", &Kernels::peak_flops_per_second},
+                          {"memory_bound_watts", &Kernels::memory_bound_watts},
+                          {"convolution_watts", &Kernels::convolution_watts}}};
+
+Kernels kernels_in(base::TomlTable table) {
+  Kernels kernels{.checked = table.flag_or("checked", false),
+                  .convolution_flops_per_second = rates_in(table, "convolution_flops_per_second")};
+  for (const auto& [name, member, least, most] : kernel_keys)
+    if (table.has(name)) kernels.*member = table.number(name, least, most);
+  for (const auto& [name, member] : optional_kernel_keys)
+    if (table.has(name))
+      kernels.*member = table.number(name, 1, name.ends_with("watts") ? most_watts : 1e30);
+  table.finish();
+  return kernels;
+}
+
 Machine machine_of(base::TomlTable file) {
-  constexpr std::array<std::string_view, 7> tables{"version", "name", "source", "device",
-                                                   "node",    "link", "loading"};
+  constexpr std::array<std::string_view, 8> tables{"version", "name", "source",  "device",
+                                                   "node",    "link", "loading", "kernels"};
   file.allow_only(tables);
   Machine machine;
   machine.name = file.word("name");
@@ -94,6 +128,7 @@ Machine machine_of(base::TomlTable file) {
   node.finish();
   if (file.has("link")) take_links(machine, file.table("link"));
   if (file.has("loading")) take_loading(machine, file.table("loading"));
+  if (file.has("kernels")) machine.kernels = kernels_in(file.table("kernels"));
   file.finish();
   return machine;
 }
@@ -132,7 +167,44 @@ std::string written_loading(const Machine& machine) {
   return text.empty() ? "" : "\n[loading]\n" + text;
 }
 
+std::string written(const std::optional<Kernels>& kernels) {
+  if (!kernels) return "";
+  std::string text = fmt::format("\n[kernels]\nchecked = {}\n", kernels->checked);
+  for (const KernelKey& key : kernel_keys)
+    text += fmt::format("{} = {}\n", key.name, written(*kernels.*key.member));
+  for (const auto& [name, member] : optional_kernel_keys)
+    if (const std::optional<double> value = *kernels.*member)
+      text += fmt::format("{} = {}\n", name, written(*value));
+  return text +
+         written_rates("convolution_flops_per_second", kernels->convolution_flops_per_second);
+}
+
+const virtual_time::Link& needed(const std::optional<virtual_time::Link>& link,
+                                 std::string_view name, const Machine& machine) {
+  if (link) return *link;
+  throw base::Error(
+      base::Fault::input,
+      fmt::format("the file of machine {0} has no [link.{1}], which this many ranks need; add it, "
+                  "or measure it: `parajoule calibrate --help` says how",
+                  base::shown(machine.name), name));
+}
+
 }  // namespace
+
+double Machine::rate(const std::string& precision) const {
+  if (flops_per_second.contains(precision)) return flops_per_second.at(precision);
+  std::vector<std::string> known;
+  for (const auto& [format, flops] : flops_per_second) known.push_back(format);
+  throw base::Error(base::Fault::input,
+                    fmt::format("precision = {}: the machine {} has no flops_per_second for it, "
+                                "only for {}",
+                                precision, name, fmt::join(known, ", ")));
+}
+
+const virtual_time::Link& Machine::link_in_node() const { return needed(node, "node", *this); }
+const virtual_time::Link& Machine::link_between_nodes() const {
+  return needed(network, "network", *this);
+}
 
 std::string written(const Machine& machine) {
   std::vector<std::string> flops;
@@ -151,7 +223,7 @@ std::string written(const Machine& machine) {
   text += fmt::format("\n[node]\ndevices = {}\ncores = {}\n", machine.devices, machine.cores);
   if (machine.host) text += fmt::format("host_watts = {}\n", written(machine.host->value));
   return text + written("node", machine.node) + written("network", machine.network) +
-         written_loading(machine);
+         written_loading(machine) + written(machine.kernels);
 }
 
 Machine read_machine(const std::string& path) { return machine_of(base::TomlTable::of_file(path)); }

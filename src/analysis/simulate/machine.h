@@ -11,6 +11,22 @@
 
 namespace parajoule::simulate {
 
+/// How fast the kinds of operators are on a GPU. docs/machines.md explains the keys; the defaults
+/// were fitted to published trainings of language models by bench/published_runs.py.
+struct Kernels {
+  double attention_share = 0.6, flash1_share = 0.58;
+  double memory_share = 0.73, eager_factor = 1.66;
+  double launch_seconds = 33e-6, collective_launch_seconds = 135e-6;
+  double node_share = 1, network_share = 1, overlap_cost = 0.21;
+  double error = 0.19;
+  bool checked = false;
+  std::optional<double> peak_flops_per_second = {};
+  std::optional<double> memory_bound_watts = {}, convolution_watts = {};
+  std::map<std::string, double> convolution_flops_per_second = {};  ///< by precision
+
+  bool operator==(const Kernels&) const = default;
+};
+
 struct Machine {
   std::string name;
   std::string source;  ///< where each number is from
@@ -29,6 +45,12 @@ struct Machine {
   /// The same for each of its threads. With both, the lower rate holds.
   std::map<std::string, double> loading_per_thread = {};
   base::Seconds loader_start{0};  ///< idle time before each pass over the training set
+  std::optional<Kernels> kernels = {};
+
+  // These throw Error{input} if the file lacks what they return.
+  double rate(const std::string& precision) const;
+  const virtual_time::Link& link_in_node() const;
+  const virtual_time::Link& link_between_nodes() const;
 };
 
 /// The text of such a file.

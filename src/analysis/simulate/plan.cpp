@@ -1,6 +1,9 @@
 #include "analysis/simulate/plan.h"
 
 #include <algorithm>
+#include <cmath>
+#include <set>
+#include <tuple>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -8,20 +11,10 @@
 #include "analysis/simulate/block_times.h"
 #include "base/error.h"
 #include "base/seed.h"
+#include "runs/experiment/memory.h"
 
 namespace parajoule::simulate {
 namespace {
-
-double rate_of(const Machine& machine, const std::string& precision) {
-  const auto rate = machine.flops_per_second.find(precision);
-  if (rate != machine.flops_per_second.end()) return rate->second;
-  std::vector<std::string> known;
-  for (const auto& [name, flops] : machine.flops_per_second) known.push_back(name);
-  throw base::Error(base::Fault::input,
-                    fmt::format("precision = {}: the machine {} has no flops_per_second for it, "
-                                "only for {}",
-                                precision, machine.name, fmt::join(known, ", ")));
-}
 
 LayerTime counted_time(const layout::LayerProfile& layer, double samples, double rate,
                        double bandwidth) {
@@ -31,6 +24,93 @@ LayerTime counted_time(const layout::LayerProfile& layer, double samples, double
   return {base::Seconds(std::max(flops(layer.forward_flops), 2 * output + parameters)),
           base::Seconds(std::max(flops(layer.backward_flops), 4 * output + parameters))};
 }
+
+/// The passes of layers on a machine that knows its kinds of operators.
+class KernelTimes {
+ public:
+  KernelTimes(const layout::Profile& profile, const Machine& machine, const std::string& precision)
+      : layers_(profile.layers),
+        kernels_(*machine.kernels),
+        product_rate_(machine.rate(precision)),
+        convolution_rate_(kernels_.convolution_flops_per_second.contains(precision)
+                              ? kernels_.convolution_flops_per_second.at(precision)
+                              : product_rate_),
+        bandwidth_(kernels_.memory_share * *machine.device.memory_bytes_per_second),
+        narrowing_(experiment::bytes_per_activation(precision, /*autocast=*/true) /
+                   experiment::bytes_per_activation(profile.counted_precision(), true)) {}
+
+  /// The times are at batch sizes that double, so that those of microbatches can be interpolated.
+  std::vector<LayerTime> times(double batch) const {
+    std::set<double> sizes{batch};
+    for (int power = 0; power <= 24; ++power) sizes.insert(std::ldexp(1.0, power));
+    std::vector<LayerTime> all(layers_.size());
+    for (const double samples : sizes) {
+      const double waiting = waiting_per_operator(samples);
+      for (std::size_t i = 0; i < all.size(); ++i) {
+        const layout::LayerProfile& layer = layers_[i];
+        const double idle = waiting * double(layer.operators);
+        const BatchTime time{samples, base::Seconds(forward(layer, samples) + idle),
+                             base::Seconds(backward(layer, samples) + 2 * idle)};
+        all[i].measured.push_back(time);
+        if (samples == batch)
+          std::tie(all[i].forward, all[i].backward) = std::pair(time.forward, time.backward);
+      }
+    }
+    return all;
+  }
+
+  base::Watts power(const virtual_time::Device& device, double samples) const {
+    double joules = 0, seconds = 0;
+    const auto add = [&](double time, std::optional<double> watts) {
+      joules += time * watts.value_or(device.compute.value);
+      seconds += time;
+    };
+    const double waiting = waiting_per_operator(samples);
+    for (const layout::LayerProfile& layer : layers_) {
+      const double computing =
+          samples * double(layer.forward_flops + layer.backward_flops) / rate(layer);
+      add(computing, convolves(layer) ? kernels_.convolution_watts : std::nullopt);
+      add(forward(layer, samples) + backward(layer, samples) - computing,
+          kernels_.memory_bound_watts);
+      add(3 * waiting * double(layer.operators), device.idle.value);
+    }
+    return seconds > 0 ? base::Watts{joules / seconds} : device.compute;
+  }
+
+ private:
+  /// An output with channels, height and width is taken for that of a convolution.
+  static bool convolves(const layout::LayerProfile& layer) { return layer.shape.size() >= 3; }
+  double rate(const layout::LayerProfile& layer) const {
+    return convolves(layer) ? convolution_rate_ : product_rate_;
+  }
+  double moving(const layout::LayerProfile& layer, double outputs) const {
+    return (outputs * narrowing_ * double(layer.activation_bytes) +
+            double(layer.parameters) * sizeof(float) + double(layer.frozen_bytes)) /
+           bandwidth_;
+  }
+  double forward(const layout::LayerProfile& layer, double samples) const {
+    return samples * double(layer.forward_flops) / rate(layer) + moving(layer, 2 * samples);
+  }
+  double backward(const layout::LayerProfile& layer, double samples) const {
+    return samples * double(layer.backward_flops) / rate(layer) + moving(layer, 4 * samples);
+  }
+
+  /// The CPU runs ahead of the GPU, so only the sums over a pass compete. Each operator of the
+  /// forward pass has two in the backward pass.
+  double waiting_per_operator(double samples) const {
+    double busy = 0, operators = 0;
+    for (const layout::LayerProfile& layer : layers_) {
+      busy += forward(layer, samples) + backward(layer, samples);
+      operators += 3 * double(layer.operators);
+    }
+    return std::max(0.0, kernels_.launch_seconds - busy / std::max(1.0, operators));
+  }
+
+  const std::vector<layout::LayerProfile>& layers_;
+  const Kernels& kernels_;
+  double product_rate_, convolution_rate_, bandwidth_;
+  double narrowing_;  ///< of activations, from the profile's precision to the simulated one
+};
 
 LayerTime measured_time(const layout::LayerProfile& layer, double samples,
                         const std::vector<std::int64_t>& sizes) {
@@ -88,15 +168,26 @@ std::vector<LayerTime> layer_times(const layout::Profile& profile, const Machine
                                    const std::string& precision, std::int64_t batch) {
   const bool measured = has_times_for(profile, machine, precision);
   std::vector<LayerTime> layers;
+  if (!measured && machine.kernels)
+    layers = KernelTimes(profile, machine, precision).times(double(batch));
+  else
+    for (const layout::LayerProfile& layer : profile.layers)
+      layers.push_back(measured ? measured_time(layer, double(batch), profile.measured->batch_sizes)
+                                : counted_time(layer, double(batch), machine.rate(precision),
+                                               *machine.device.memory_bytes_per_second));
   base::Range range;
-  for (const layout::LayerProfile& layer : profile.layers) {
-    layers.push_back(measured ? measured_time(layer, double(batch), profile.measured->batch_sizes)
-                              : counted_time(layer, double(batch), rate_of(machine, precision),
-                                             *machine.device.memory_bytes_per_second));
-    layers.back().range = range = {range.end, range.end + std::size_t(layer.parameters)};
-    layers.back().frozen_bytes = double(layer.frozen_bytes);
+  for (std::size_t i = 0; i < layers.size(); ++i) {
+    layers[i].range = range = {range.end, range.end + std::size_t(profile.layers[i].parameters)};
+    layers[i].frozen_bytes = double(profile.layers[i].frozen_bytes);
   }
   return layers;
+}
+
+base::Watts computing_power(const layout::Profile& profile, const Machine& machine,
+                            const std::string& precision, std::int64_t batch) {
+  if (!machine.kernels || !machine.flops_per_second.contains(precision))
+    return machine.device.compute;
+  return KernelTimes(profile, machine, precision).power(machine.device, double(batch));
 }
 
 void stretch(std::vector<LayerTime>& layers, base::Seconds measured) {

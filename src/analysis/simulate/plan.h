@@ -27,7 +27,7 @@ struct LayerTime {
   base::Seconds forward{0};
   base::Seconds backward{0};
   base::Range range = {};                ///< of its parameters
-  std::vector<BatchTime> measured = {};  ///< by ascending size; none if the times are counted
+  std::vector<BatchTime> measured = {};  ///< by ascending size; none if they are proportional
   double frozen_bytes = 0;
 };
 
@@ -88,15 +88,25 @@ struct Plan {
 bool has_times_for(const layout::Profile& profile, const Machine& machine,
                    const std::string& precision);
 
-/// Without measured times, a layer takes the longer of its operations at the device's rate for
-/// `precision` and of the memory it moves: forward twice its output (read and written), backward
-/// four times (the outputs and their gradients), each time its parameters once. Throws Error{input}
+/// Without measured times, a layer's time follows from its operations, and from the memory that it
+/// moves: forward twice its output (read and written), backward four times (the outputs and their
+/// gradients), each time its parameters once. It takes the longer of the two. On a machine with
+/// `kernels` it takes their sum, and a pass at least as long as launching it. Throws Error{input}
 /// for a precision that the machine has no rate for.
 std::vector<LayerTime> layer_times(const layout::Profile& profile, const Machine& machine,
                                    const std::string& precision, std::int64_t batch);
 
+/// A device's mean power in the passes, by their kinds of operators.
+base::Watts computing_power(const layout::Profile& profile, const Machine& machine,
+                            const std::string& precision, std::int64_t batch);
+
 /// The same layers, all stretched by one factor, so that a pass takes `measured`.
 void stretch(std::vector<LayerTime>& layers, base::Seconds measured);
+
+/// Whether frozen weights are sharded, as FSDP does it.
+inline bool shards_frozen_weights(const methods::Holding& held) {
+  return held.kind == methods::Holding::Kind::shard && held.model_parallel == 1;
+}
 
 layout::Layout layout_of(const layout::Profile& profile);
 

@@ -14,15 +14,20 @@
 namespace parajoule::simulate {
 namespace {
 
+std::string precision_in(base::TomlTable& table) {
+  std::string precision = table.word("precision");
+  std::vector<std::string_view> formats = experiment::key_of("precision")->option.choices;
+  formats.emplace_back("tf32");
+  if (std::ranges::find(formats, precision) == formats.end())
+    table.refuse("precision", fmt::format("must be one of {}", fmt::join(formats, ", ")));
+  return precision;
+}
+
 layout::Measurement measurement_of(base::TomlTable table) {
-  layout::Measurement measured{table.word("device"), table.word("kind"), table.word("precision"),
+  layout::Measurement measured{table.word("device"), table.word("kind"), precision_in(table),
                                table.wholes("batch_sizes")};
   if (measured.kind != "cpu" && measured.kind != "gpu")
     table.refuse("kind", R"(must be "cpu" or "gpu")");
-  std::vector<std::string_view> formats = experiment::key_of("precision")->option.choices;
-  formats.emplace_back("tf32");
-  if (std::ranges::find(formats, measured.precision) == formats.end())
-    table.refuse("precision", fmt::format("must be one of {}", fmt::join(formats, ", ")));
   const auto& sizes = measured.batch_sizes;
   if (sizes.empty() || sizes.size() > 64 ||
       std::ranges::adjacent_find(sizes, std::greater_equal()) != sizes.end())
@@ -51,6 +56,8 @@ layout::Profile profile_of(base::TomlTable file) {
   profile.pytorch = file.flag_or("pytorch", false);
   profile.no_chain = file.word_if_given("no_chain").value_or("");
   if (file.has("measured")) profile.measured = measurement_of(file.table("measured"));
+  if (file.has("precision")) profile.precision = precision_in(file);
+  profile.batch_size = file.whole_or("batch_size", 1, 0);
   double parameters = 0;
   for (base::TomlTable& layer : file.tables("layers")) {
     profile.layers.push_back({.name = base::without_controls(layer.word("name")),
@@ -64,6 +71,7 @@ layout::Profile profile_of(base::TomlTable file) {
     layout::LayerProfile& read = profile.layers.back();
     if (layer.has("block_output")) read.block_output = layer.wholes("block_output");
     read.frozen_bytes = layer.whole_or("frozen_bytes", 0, 0);
+    read.operators = layer.whole_or("operators", 0, 1);
     read.forward_seconds = times_in(layer, "forward_seconds", profile.measured);
     read.backward_seconds = times_in(layer, "backward_seconds", profile.measured);
     parameters += double(read.parameters);

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "analysis/simulate/block_times.h"
 #include "analysis/simulate/worker.h"
 #include "base/error.h"
 #include "base/text.h"
@@ -60,16 +61,22 @@ std::int64_t filling_steps(const Rehearsal& rehearsal) {
   return 4 * std::ssize(held.stages);
 }
 
-double frozen_bytes(const Plan& plan, const methods::Holding& held, int rank) {
-  double bytes = 0;
-  auto stage = held.stages.begin();
-  for (const LayerTime& layer : plan.layers) {
-    if (!held.stages.empty() &&
-        layer.range.end > plan.layout.blocks[stage->blocks.end - 1].range.end)
-      ++stage;
-    if (held.stages.empty() || stage->ranks.contains(rank)) bytes += layer.frozen_bytes;
+/// A rank has its shard of the frozen weights, and those that are gathered.
+double frozen_bytes(const Plan& plan, const methods::Holding& held, const methods::Placement& at) {
+  double bytes = 0, largest = 0;
+  int owners = at.ranks;
+  const std::vector<LayerTime> blocks = block_times(plan);
+  for (std::size_t block = 0; block < blocks.size(); ++block) {
+    if (!held.stages.empty()) {
+      const methods::Ranks& ranks = held.stages[methods::stage_of(block, held.stages)].ranks;
+      if (!ranks.contains(at.rank)) continue;
+      owners = ranks.count();
+    }
+    bytes += blocks[block].frozen_bytes;
+    largest = std::max(largest, blocks[block].frozen_bytes);
   }
-  return bytes;
+  if (!shards_frozen_weights(held) || owners == 1) return bytes;
+  return bytes / owners + (held.regathers ? std::min(bytes, 2 * largest) : bytes);
 }
 
 /// What one run notes down while it goes.
@@ -183,8 +190,10 @@ class Run {
     // Temporary vectors are no state of the optimizer, so a rescue copy does not have them.
     const double temporary =
         more.temporary_vectors * double(held.shard.count() * base::bytes_of(plan.element));
-    const double peak =
-        more.program_bytes + frozen_bytes(plan, held, at.rank) + temporary + need.total();
+    const bool any_frozen = std::ranges::any_of(
+        plan.layers, [](const LayerTime& layer) { return layer.frozen_bytes > 0; });
+    const double peak = more.program_bytes + (any_frozen ? frozen_bytes(plan, held, at) : 0) +
+                        temporary + need.total();
     outcome_.peak_bytes = std::max(outcome_.peak_bytes, peak);
     // This is what the device has left for all that grows with a batch.
     const double room = rehearsal_.machine.memory_bytes - peak + need.gathered +
@@ -236,17 +245,6 @@ class Run {
   Notes notes_;
 };
 
-/// `needed`: a rank has others at the end of this link.
-virtual_time::Link link_of(const std::string& machine, std::string_view name,
-                           const std::optional<virtual_time::Link>& link, bool needed) {
-  if (link || !needed) return link.value_or(virtual_time::Link());
-  throw base::Error(
-      base::Fault::input,
-      fmt::format("the file of machine {0} has no [link.{1}], which this many ranks need; add it, "
-                  "or measure it: `parajoule calibrate --help` says how",
-                  base::shown(machine), name));
-}
-
 }  // namespace
 
 std::optional<base::Watts> power_of_hosts(const Rehearsal& rehearsal) {
@@ -263,15 +261,17 @@ base::Joules energy_per_step(const Rehearsal& rehearsal, const Outcome& outcome)
 virtual_time::Options options_of(const Rehearsal& rehearsal) {
   const Machine& machine = rehearsal.machine;
   const int per_node = rehearsal.ranks_per_node;
-  return {
-      .ranks_per_node = per_node,
-      .node = link_of(machine.name, "node", machine.node, std::min(rehearsal.ranks, per_node) > 1),
-      .network = link_of(machine.name, "network", machine.network, rehearsal.ranks > per_node),
-      .device = rehearsal.machine.device,
-      .sum = rehearsal.sum,
-      .expand = rehearsal.expand,
-      .numbers = virtual_time::Options::Numbers::none,
-      .on_span = rehearsal.on_span};
+  return {.ranks_per_node = per_node,
+          .node = std::min(rehearsal.ranks, per_node) > 1
+                      ? machine.link_in_node()
+                      : machine.node.value_or(virtual_time::Link()),
+          .network = rehearsal.ranks > per_node ? machine.link_between_nodes()
+                                                : machine.network.value_or(virtual_time::Link()),
+          .device = rehearsal.machine.device,
+          .sum = rehearsal.sum,
+          .expand = rehearsal.expand,
+          .numbers = virtual_time::Options::Numbers::none,
+          .on_span = rehearsal.on_span};
 }
 
 Outcome run(const Rehearsal& rehearsal) {

@@ -161,10 +161,11 @@ std::int64_t evaluation_batch(const Experiment& e, const layout::Profile& profil
 
 Overheads overheads_of(const Experiment& e, const Machine& machine,
                        const layout::Profile& profile) {
-  constexpr double margin = 4.0 / 3;  // by which estimates of activations are often off
+  // The activations of our models are estimated, and often a third too low. PyTorch's are counted.
+  const double margin = profile.pytorch ? 1 : 4.0 / 3;
   const bool gpu = machine.device_kind == "gpu";
-  const double in_profile = experiment::bytes_per_activation(
-      profile.measured ? profile.measured->precision : "float32", /*autocast=*/true);
+  const double in_profile =
+      experiment::bytes_per_activation(profile.counted_precision(), /*autocast=*/true);
   return {
       .program_bytes = gpu ? 1e9 : 300e6,
       .sample = methods::footprint_of(profile),
@@ -261,12 +262,12 @@ void Inputs::suggest_from_profile() {
   suggest("model", profile().name);
   if (profile().pytorch && lacks("recipe")) suggest("optimizer", std::string("adamw"));
   const auto& measured = profile().measured;
-  if (!measured) return;
-  if (measured->precision == "tf32")
+  if (const std::string precision = profile().counted_precision(); precision == "tf32")
     suggest("tf32", true);
-  else
-    suggest("precision", measured->precision);
-  if (lacks("global_batch_size")) suggest("local_batch_size", measured->batch_sizes.back());
+  else if (measured || !profile().precision.empty())
+    suggest("precision", precision);
+  const std::int64_t batch = measured ? measured->batch_sizes.back() : profile().batch_size;
+  if (batch > 0 && lacks("global_batch_size")) suggest("local_batch_size", batch);
 }
 
 /// It is 0 if nobody said it, and the data set would have to be read. The default data set belongs
@@ -333,6 +334,10 @@ Simulation Inputs::simulation(const Given& given, std::optional<std::int64_t> ti
               .learning_rate = Rates(e),
               .steps = steps_of(s.length, double(e.global_batch_size)).value_or(0)};
   r.plan = plan_of(s, timed_batch.value_or(e.local_batch_size));
+  virtual_time::Device& device = r.machine.device;
+  if (machine_.kernels)
+    device.limit = device.limit.value_or(std::max(device.compute, device.communicate));
+  device.compute = computing_power(profile(), machine_, s.format, e.local_batch_size);
   r.plan.slow = slow_of(collected, r.ranks);
   r.plan.steps = e.steps.value_or(usual_steps(r, s.course));
   s.settings = costs_.settings;

@@ -1,6 +1,9 @@
 #include "analysis/simulate/worker.h"
 
 #include <algorithm>
+#include <cmath>
+#include <map>
+#include <memory>
 #include <vector>
 
 #include "analysis/simulate/block_times.h"
@@ -26,7 +29,7 @@ class Blocks final : public methods::Blocks {
   methods::Samples samples() const override { return samples_; }
   base::Vector inputs() override;
   base::Vector targets() override;
-  void begin_gradients(int) override {}
+  void begin_gradients(int block) override { gather_frozen(block, block + 1); }
   void end_gradients(int) override {}
   base::Vector forward(int block, methods::Microbatch part, base::Vector input) override;
   void discard(int, methods::Microbatch) override {}
@@ -37,6 +40,7 @@ class Blocks final : public methods::Blocks {
                         schedule::Pass pass) override;
 
  private:
+  void gather_frozen(int block, int next);
   base::Vector input_of(std::size_t block, std::size_t samples);
   base::Seconds time_of(int block, methods::Microbatch part, base::Seconds BatchTime::*pass) const;
 
@@ -48,6 +52,9 @@ class Blocks final : public methods::Blocks {
   std::vector<std::int64_t> samples_;
   std::vector<LayerTime> times_;
   std::vector<std::size_t> bound_;  ///< parameters of each block that the rank computes with
+  std::unique_ptr<comm::Communicator> replicas_;  ///< of the rank's stages
+  std::map<int, comm::Request> frozen_;           ///< by block, for this step
+  std::int64_t step_of_frozen_ = -1;
 };
 
 /// A pipeline's spans have the names of their actions, such as 0F3.
@@ -75,6 +82,28 @@ void Blocks::bind(int block, methods::Parameters memory) {
   bound_[std::size_t(block)] = memory.weights.count();
 }
 
+/// FSDP shards and gathers frozen weights with the others, but our methods know nothing of them.
+void Blocks::gather_frozen(int block, int next) {
+  if (!shards_frozen_weights(held_)) return;
+  if (const std::int64_t step = worker_.progress().step;
+      std::exchange(step_of_frozen_, step) != step)
+    frozen_.clear();
+  for (const int each : {block, next}) {
+    if (each < 0 || each >= std::ssize(times_) || bound_[std::size_t(each)] == 0) continue;
+    const auto bytes = std::size_t(times_[std::size_t(each)].frozen_bytes);
+    if (bytes == 0 || frozen_.contains(each)) continue;
+    if (!held_.stages.empty() && !replicas_)
+      replicas_ =
+          group_.group(held_.stages[methods::stage_of(std::size_t(each), held_.stages)].ranks.all);
+    comm::Communicator& owners = replicas_ ? *replicas_ : group_;
+    frozen_[each] = owners.start({.kind = comm::Collective::Kind::all_gather,
+                                  .values = owners.allocate(base::Element::bfloat16, bytes / 2)});
+  }
+  if (frozen_.contains(block)) frozen_[block].wait();
+  if (held_.regathers)
+    std::erase_if(frozen_, [&](const auto& one) { return std::abs(one.first - block) > 1; });
+}
+
 base::Vector Blocks::input_of(std::size_t block, std::size_t samples) {
   return group_.allocate(plan_.element, samples * plan_.layout.width_before(block));
 }
@@ -89,7 +118,9 @@ base::Seconds Blocks::time_of(int block, methods::Microbatch part,
   const LayerTime& whole = times_[std::size_t(block)];
   const double rows = double(bound_[std::size_t(block)]) / double(whole.range.size());
   return plan_.slow.of(group_.rank(), worker_.progress().step) * rows *
-         time_for(plan_, whole, double(part.samples.size()), !held_.stages.empty()).*pass;
+         time_for(plan_, whole, double(part.samples.size()),
+                  !held_.stages.empty() || held_.microbatches > 1).*
+             pass;
 }
 
 base::Vector Blocks::forward(int block, methods::Microbatch part, base::Vector) {
@@ -104,6 +135,7 @@ base::Vector Blocks::forward(int block, methods::Microbatch part, base::Vector) 
 
 base::Vector Blocks::backward(int block, methods::Microbatch part, base::Vector,
                               schedule::Pass pass) {
+  if (held_.regathers) gather_frozen(block, block - 1);
   world_.spend(
       time_of(block, part, &BatchTime::backward) / (pass == schedule::Pass::backward ? 1 : 2),
       span_name(held_, block, pass, part.number));
