@@ -144,6 +144,17 @@ class Rankings(Simulations):
         self.assertRegex(found["answer"], "a single device takes only 1.536 s")
         self.assertIn('Method("local_sgd", model, optimizer, period=8)', [row["description"] for row in found["approximate"]])
 
+    def test_fsdp_accumulates_and_gathers_frozen_weights(self):
+        self.machine(network=1e9, memory=1.6e9)
+        self.profile("pytorch = true", kept=20000000, times="frozen_bytes = 200000000, forward_seconds = [1e-3, 16e-3],")
+        row, = (row for row in self.best()["ranked"] if row["method"] == "zero")
+        microbatches = row["settings"].get("zero.microbatches", 1)
+        self.assertTrue(microbatches > 1 or row["settings"]["zero.recompute"])
+        # A rank receives three quarters of eight blocks, and of six of them again.
+        self.assertGreater(row["seconds_per_step"], microbatches * 0.75 * 12 * 0.2)
+        settings = (f"--set={key}={str(value).lower()}" for key, value in row["settings"].items())
+        self.assertAlmostEqual(self.step("--set=method=zero", *settings) / row["seconds_per_step"], 1, delta=0.01)
+
     def test_what_training_would_refuse_is_not_ranked(self):
         self.machine(network=1e7)
         self.assertEqual({row["method"] for row in self.best("--set=optimizer=lamb", "--set=clip_norm=1")["ranked"]},

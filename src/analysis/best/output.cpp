@@ -225,7 +225,7 @@ std::string Answer::text(terminal::Look look, std::size_t columns) const {
   if (!ranking.excluded.empty()) text += "\nNot ranked:\n";
   for (const auto& [description, reason] : by_reason(ranking.excluded))
     text += item(fmt::format("{}: {}", description, reason));
-  if (ranking.plain && question.planner.empty()) {
+  if (ranking.plain && ranking.plain->limits.largest_batch >= 1 && question.planner.empty()) {
     text += "\nLimits of plain data parallelism:\n";
     std::istringstream lines(limits_text(ranking.plain->limits));
     for (std::string line; std::getline(lines, line);) text += item(line);

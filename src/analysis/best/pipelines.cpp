@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <set>
 
 #include "analysis/simulate/block_times.h"
 #include "parallel/planners/dapple.h"
@@ -11,10 +12,6 @@
 
 namespace parajoule::best {
 namespace {
-
-/// The time of a simulation grows with ranks times microbatches. This bounds that product for a
-/// planner's best plan; further ones are simulated only while the sum is small.
-constexpr int most_work = 1 << 17;
 
 planners::Link link_of(const virtual_time::Link& link) {
   return {link.bytes_per_second.value_or(planners::never), link.latency.count(), link.shared_by,
@@ -126,21 +123,26 @@ std::vector<methods::PipelineOptions> planned_pipelines(const Planner& planner,
         std::ranges::any_of(plans, [&](const Planned& plan) { return plan.makespan < least; }))
       break;
   }
-  // Of plans that differ only by rounding, the one with fewer microbatches comes first.
+  // The formulas leave out what many small microbatches cost, so each doubling must gain 1 %.
   std::ranges::stable_sort(plans, {}, [](const Planned& plan) {
-    return plan.makespan * (1 + 1e-9 * plan.options.microbatches);
+    return plan.makespan * (1 + 0.01 * std::log2(plan.options.microbatches));
   });
   std::vector<methods::PipelineOptions> chosen;
+  std::set<std::size_t> lengths;
   int work = 0, single = 0, several = 0;
+  // One costly plan must not use up the budget of plans with other numbers of stages.
+  bool is_new = false;
   const auto choose = [&](const methods::PipelineOptions& options) {
     const bool first = work == 0;
     work += ranks * options.microbatches * int((options.cuts.size() + 1) / options.replicas.size());
-    if (first || work <= std::min(most_work / 3, 256 * ranks)) chosen.push_back(options);
+    if (first || work <= (is_new ? most_work / 3 : std::min(most_work / 3, 256 * ranks)))
+      chosen.push_back(options);
   };
   for (auto& [makespan, options] : plans) {
     const std::size_t stages = options.replicas.size();
+    is_new = lengths.insert(stages).second && lengths.size() <= 4;
     if (stages == 1 && ++single == 1) chosen.push_back(options);
-    if (stages == 1 || ++several > 3) continue;
+    if (stages == 1 || (++several > 3 && !is_new)) continue;
     choose(options);
     options.order = planner.order;
     if (proposer.offers_order(options.order)) choose(options);

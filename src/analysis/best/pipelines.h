@@ -11,6 +11,10 @@
 
 namespace parajoule::best {
 
+/// The time of a simulation grows with ranks times microbatches. This bounds that product for a
+/// planner's best plan; further ones are simulated only while the sum is small.
+inline constexpr int most_work = 1 << 17;
+
 struct Planner {
   std::string_view name;
   std::optional<planners::Plan> (*plan)(const planners::Problem&);

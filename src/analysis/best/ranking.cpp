@@ -15,14 +15,16 @@ namespace {
 
 class Ranker {
  public:
-  Ranker(const Question& question, const simulate::Rehearsal& given, const layout::Profile& profile,
-         const Variant& variant)
+  Ranker(const Question& question, const simulate::Simulation& simulation,
+         const layout::Profile& profile, const Variant& variant)
       : question_(question),
-        given_(given),
+        given_(simulation.rehearsal),
         profile_(profile),
         variant_(variant),
-        at_{0, given.ranks, given.plan.progress(0).samples_of_all},
-        proposer_(given.plan.layout, at_, given.ranks_per_node, profile.pytorch) {}
+        at_{0, given_.ranks, given_.plan.progress(0).samples_of_all},
+        proposer_(given_.plan.layout, at_, given_.ranks_per_node, profile.pytorch) {
+    if (simulation.format == "bfloat16") proposer_.use_bfloat16();
+  }
 
   Ranking run() {
     for (const methods::Proposal& proposal : proposer_.data_parallel()) consider(proposal);
@@ -32,7 +34,7 @@ class Ranker {
       tried_.clear();
       refusals_.clear();
     } else if (at_.ranks > 1) {
-      for (const methods::Proposal& proposal : proposer_.sharded()) consider(proposal);
+      for (const methods::Proposal& proposal : proposer_.sharded()) consider_sharded(proposal);
       consider_servers();
       consider_one_rank();
       for (const methods::Proposal& proposal : proposer_.approximate()) consider(proposal);
@@ -76,12 +78,16 @@ class Ranker {
   }
 
   /// Keeps the best of each family: the earlier one in a tie, and the smallest if none fits.
-  void consider(const methods::Proposal& proposal, std::string_view planner = {}) {
-    if (proposal.needs_chain && !profile_.no_chain.empty())
-      return exclude(proposal.family, no_chain());
-    if (!tried_.emplace(proposal.method, proposal.settings).second) return;
+  /// Returns the factor by which the batch of a pass could grow, if the proposal was simulated.
+  std::optional<double> consider(const methods::Proposal& proposal, std::string_view planner = {}) {
+    if (proposal.needs_chain && !profile_.no_chain.empty()) {
+      exclude(proposal.family, no_chain());
+      return {};
+    }
+    if (!tried_.emplace(proposal.method, proposal.settings).second) return {};
     try {
       Row row = simulated(proposal);
+      const double headroom = row.outcome.headroom;
       row.planner = planner;
       const auto other = find(proposal.family);
       if (other == rows_.end())
@@ -89,10 +95,31 @@ class Ranker {
       else if (fits(*other) ? fits(row) && cost(row) < 0.995 * cost(*other)
                             : row.outcome.peak_bytes < other->outcome.peak_bytes)
         *other = std::move(row);
+      return headroom;
     } catch (const base::Error& error) {
       if (error.fault != base::Fault::usage) throw;
       exclude(proposal.family, error.what());
+      return {};
     }
+  }
+
+  /// If the whole batch does not fit, it tries the fewest equal microbatches that do, and
+  /// recomputation.
+  void consider_sharded(const methods::Proposal& proposal) {
+    const std::optional<double> headroom = consider(proposal);
+    if (!headroom || *headroom >= 1 || *headroom <= 0 || !proposal.accumulates) return;
+    const std::int64_t batch = at_.global_batch_size / at_.ranks;
+    const auto divide = [&](double share, bool recompute) {
+      const std::int64_t most = std::min<std::int64_t>({batch, 1024, most_work / at_.ranks});
+      for (std::int64_t count = 2; count <= most; ++count)
+        if (batch % count == 0 && (double(count) * share >= 1 || count == batch)) {
+          consider(proposer_.accumulated(proposal, count, recompute));
+          return;
+        }
+    };
+    divide(*headroom, false);
+    if (const auto share = consider(proposer_.accumulated(proposal, 1, true)); share && *share < 1)
+      divide(*share, true);
   }
 
   void consider_one_rank() {
@@ -196,15 +223,15 @@ class Ranker {
   Ranking result_;
 };
 
+void limit(std::int64_t count, int most, std::string_view what) {
+  if (count > most)
+    throw base::Error(base::Fault::usage,
+                      fmt::format("--best and --planner take up to {} {}, not {}; without them, "
+                                  "simulate runs one method at any size",
+                                  most, what, count));
+}
+
 void check_size(const simulate::Rehearsal& given, const layout::Profile& profile) {
-  const auto limit = [](std::int64_t count, int most, std::string_view what) {
-    if (count > most)
-      throw base::Error(base::Fault::usage,
-                        fmt::format("--best and --planner take up to {} {}, not {}; without them, "
-                                    "simulate runs one method at any size",
-                                    most, what, count));
-  };
-  limit(given.ranks, 4096, "ranks");
   limit(std::ssize(profile.layers), 4096, "layers");
   limit(given.plan.progress(0).samples_of_all, 1 << 24, "samples in a batch");
   if (!(given.plan.pass() > base::Seconds(1e-12)))
@@ -225,11 +252,13 @@ void check_devices(const simulate::Rehearsal& given) {
 
 }  // namespace
 
+void check_ranks(std::int64_t ranks) { limit(ranks, 4096, "ranks"); }
+
 Ranking rank(const Question& question, const simulate::Simulation& given,
              const layout::Profile& profile, const Variant& variant) {
   check_size(given.rehearsal, profile);
   check_devices(given.rehearsal);
-  return Ranker(question, given.rehearsal, profile, variant).run();
+  return Ranker(question, given, profile, variant).run();
 }
 
 }  // namespace parajoule::best

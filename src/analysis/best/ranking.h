@@ -45,7 +45,10 @@ struct Ranking {
 /// Makes the user's experiment with a proposal's method. Throws Error{usage} if they conflict.
 using Variant = std::function<simulate::Simulation(const methods::Proposal&)>;
 
-/// Throws Error{usage} beyond the limits on ranks, layers and samples, or if ranks share a device.
+/// Throws Error{usage} beyond the limit on ranks. All else takes time that grows with them.
+void check_ranks(std::int64_t ranks);
+
+/// Throws Error{usage} beyond the limits on layers and samples, or if ranks share a device.
 Ranking rank(const Question& question, const simulate::Simulation& given,
              const layout::Profile& profile, const Variant& variant);
 
