@@ -166,6 +166,19 @@ class Models(unittest.TestCase):
         model(torch.arange(4)).sum().backward()
         self.assertEqual(len(seen), 1)
 
+    def test_a_batch_that_cannot_be_cut_is_measured_whole(self) -> None:
+        with self.assertWarnsRegex(UserWarning, "2 of the batch's 4"):
+            found = profiled(mlp(), loss=lambda output: output - X.view(output.shape))
+        self.assertEqual(found["measured"]["batch_sizes"], [4])
+
+    def test_a_model_on_meta_has_the_counts_of_a_real_one(self) -> None:
+        real, counted = profiled(mlp()), profiled(mlp().to("meta"))
+        for key in ("parameters", "shape", "forward_flops", "backward_flops", "activation_bytes"):
+            self.assertEqual(column(counted, key), column(real, key))
+        self.assertEqual(column(counted, "operators")[0], 2)
+        self.assertNotIn("measured", counted)
+        self.assertEqual((counted["precision"], counted["batch_size"]), ("float32", 4))
+
     def test_names(self) -> None:
         name = 'a"\\\n\x7f\U0001f600'
         model = nn.Sequential(collections.OrderedDict({name: nn.Linear(8, 8)}))
@@ -175,11 +188,11 @@ class Models(unittest.TestCase):
     def test_mistakes(self) -> None:
         for text, model, batch, loss in (
                 ("unfreeze", mlp().requires_grad_(False), X, None),
-                ("is on meta", mlp().to("meta"), X, None),
+                ("is on cpu and meta", nn.Sequential(mlp(), mlp().to("meta")), X, None),
+                ("reads a number", mlp().to("meta"), X, lambda output: output * output.sum().item()),
                 ("float64", mlp().double(), X.double(), None),
                 ("no tensor", mlp(), {"input": [1]}, None),
                 ("needs a target", mlp(), X, functional.mse_loss),
-                ("2 of the batch's 4", mlp(), X, lambda output: output - X),
                 ("gives no loss", nn.GRU(8, 8), X, None),
                 ("use_reentrant=False",
                  linear(lambda m, x: checkpoint(m.b, m.a(x), use_reentrant=True), "ab"), X, None)):
@@ -224,6 +237,23 @@ class Transformers(unittest.TestCase):
                 self.assertEqual(sum(column(found, "parameters")), model.num_parameters())
                 self.assertEqual(any(column(found, "tied")), tied)
         self.assertIn("decoder", profiled(t5, text)["no_chain"])
+
+    def test_meta_and_fake_tensors_count_as_a_fused_kernel_computes(self) -> None:
+        import transformers as hf
+        from torch._subclasses.fake_tensor import FakeTensorMode
+
+        ids = torch.zeros(2, 256, dtype=torch.long)
+        config = hf.LlamaConfig(hidden_size=32, num_hidden_layers=2, num_attention_heads=4,
+                                intermediate_size=64, vocab_size=50, use_cache=False)
+        batch = {"input_ids": ids, "labels": ids}
+        real = profiled(hf.LlamaForCausalLM(config), batch)
+        for place in (torch.device("meta"), FakeTensorMode()):
+            with place:
+                model = hf.LlamaForCausalLM(config)
+            counted = profiled(model, batch)
+            self.assertEqual(blocks(counted), blocks(real))
+            for key in ("forward_flops", "backward_flops", "activation_bytes"):
+                self.assertAlmostEqual(sum(column(counted, key)) / sum(column(real, key)), 1, delta=0.01)
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import pathlib
 import re
@@ -12,7 +13,7 @@ from typing import Any, Callable
 
 import torch
 
-from parajoule.torch.profiling import timing
+from parajoule.torch.profiling import shapes, timing
 from parajoule.torch.profiling.borrowed import borrowed, device_of, unwrapped
 from parajoule.torch.profiling.flow import Flow
 from parajoule.torch.profiling.layers import Layers
@@ -27,6 +28,8 @@ def profile(model: torch.nn.Module, batch: Any, path: str | os.PathLike[str] = "
     first dimension. `loss` takes the output; if it needs a target too, that is the last item of the
     tuple. Without `loss`, the output must have a `.loss`, or be a tensor, whose mean is taken. Each
     time is the median of `repeats` passes. The model is left as it was.
+
+    A model on the device `meta`, or of fake tensors, needs no memory, and gets counts without times.
     """
     file = pathlib.Path(path)
     if file.is_dir() or not file.parent.is_dir():
@@ -35,23 +38,30 @@ def profile(model: torch.nn.Module, batch: Any, path: str | os.PathLike[str] = "
         raise ValueError(f"repeats={repeats}: must be at least 1")
     model = unwrapped(model)
     step = Step(model, device_of(model), batch, loss)
-    with borrowed(model, step.device) as before_write:
+    real = shapes.has_values(step.trained[0])
+    with borrowed(model, step.device) as before_write, contextlib.ExitStack() as stack:
+        if not real:
+            stack.enter_context(shapes.as_on_a_gpu(step.trained[0]))
         flow = Flow(step, before_write)
         flow.observe()
         layers = Layers(flow)
-        times = timing.measure(step, layers.marks, repeats)
+        times = timing.measure(step, layers.marks, repeats) if real else {}
     head = {"version": 1, "name": type(model).__name__,
-            "source": f"measured by parajoule.torch.profile with PyTorch {torch.__version__}: "
-                      f"{step.description()}",
-            "pytorch": True, **({"no_chain": layers.no_chain} if layers.no_chain else {}),
-            "measured": {"device": timing.device_name(step.device),
-                         "kind": "cpu" if step.device.type == "cpu" else "gpu",
-                         "precision": flow.precision(), "batch_sizes": list(times)}}
+            "source": f"{'measured' if real else 'counted'} by parajoule.torch.profile with PyTorch "
+                      f"{torch.__version__}: {step.description()}",
+            "pytorch": True, **({"no_chain": layers.no_chain} if layers.no_chain else {})}
+    if real:
+        head["measured"] = {"device": timing.device_name(step.device),
+                            "kind": "cpu" if step.device.type == "cpu" else "gpu",
+                            "precision": flow.precision(), "batch_sizes": list(times)}
+    else:
+        head.update(precision=flow.precision(), batch_size=step.size)
     lines = [f"{key} = {_toml(value)}" for key, value in head.items()]
     lines += ["", "# Counts are per sample, times for a batch of each size.", "layers = ["]
     for number, row in enumerate(layers.rows()):
-        row["forward_seconds"] = [forward[number] for forward, _ in times.values()]
-        row["backward_seconds"] = [backward[number] for _, backward in times.values()]
+        if real:
+            row["forward_seconds"] = [forward[number] for forward, _ in times.values()]
+            row["backward_seconds"] = [backward[number] for _, backward in times.values()]
         lines.append(f"  {_toml(row)},")
     file.write_text("\n".join([*lines, "]\n"]), encoding="utf-8", errors="replace")
 

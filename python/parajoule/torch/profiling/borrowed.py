@@ -10,6 +10,7 @@ from typing import Any, Callable, Iterator
 import torch
 from torch import nn
 
+from parajoule.torch.profiling.shapes import has_values
 from parajoule.torch.telling import warn
 
 
@@ -36,9 +37,9 @@ def device_of(model: nn.Module) -> torch.device:
     if not any(p.requires_grad for p in model.parameters()):
         raise ValueError("the model has no parameter that requires a gradient; unfreeze some")
     devices = sorted({p.device for p in model.parameters()}, key=str)
-    if len(devices) > 1 or devices[0].type not in ("cpu", "cuda"):
-        raise ValueError(f"the model is on {' and '.join(map(str, devices))}; move it to the CPU "
-                         "or to one CUDA device")
+    if len(devices) > 1 or devices[0].type not in ("cpu", "cuda", "meta"):
+        raise ValueError(f"the model is on {' and '.join(map(str, devices))}; move it to the CPU, "
+                         "to one CUDA device or to meta")
     return devices[0]
 
 
@@ -52,11 +53,12 @@ def borrowed(model: nn.Module, device: torch.device) -> Iterator[Callable[[torch
         kept = set()
 
         def keep(tensor: torch.Tensor) -> None:
-            if id(tensor) not in kept:
+            if id(tensor) not in kept and has_values(tensor):
                 kept.add(id(tensor))
                 undo.callback(_restore, tensor, tensor.data, tensor.detach().to("cpu", copy=True))
 
-        undo.enter_context(torch.random.fork_rng([device] if device.type == "cuda" else []))
+        on_gpu = device.type == "cuda" and has_values(next(model.parameters()))
+        undo.enter_context(torch.random.fork_rng([device] if on_gpu else []))
         undo.enter_context(torch.enable_grad())
         undo.callback(torch.clear_autocast_cache)
         undo.callback(random.setstate, random.getstate())

@@ -13,7 +13,7 @@ import torch
 from torch.multiprocessing.reductions import StorageWeakRef
 from torch.utils._python_dispatch import TorchDispatchMode
 
-from parajoule.torch.profiling import flops
+from parajoule.torch.profiling import flops, shapes
 from parajoule.torch.profiling.step import Mark, Pass, Step, tensors_in, watching
 
 
@@ -47,10 +47,11 @@ class Flow(TorchDispatchMode):
         self.calls: list[Call] = []
         self.values: dict[int, Value] = {}
         self.uses: dict[torch.Tensor, list[int]] = {p: [] for p in step.model.parameters()}
-        # These three are for the whole batch, by tick.
+        # These four are for the whole batch, by tick.
         self.forward_flops: dict[int, int] = collections.Counter()
         self.backward_flops: dict[int, int] = collections.Counter()
         self.kept_bytes: dict[int, int] = collections.Counter()
+        self.operators: dict[int, int] = collections.Counter()
         self.tick = 0
         self._names = {module: name for name, module in step.model.named_modules()
                        if name and next(module.parameters(), None) is not None}
@@ -112,6 +113,8 @@ class Flow(TorchDispatchMode):
         for written in _dense([args[:1] if name.endswith("_") else (), kwargs.get("out")]):
             for parameter in self._value(written).weights:
                 self._before_write(parameter)
+        if name in ("_local_scalar_dense", "is_nonzero", "item") and not shapes.has_values(args[0]):
+            return shapes.assumed_value(args[0])
         result = func(*args, **kwargs)
         count = flops.count(name, args, result)
         if count is None and func.overloadpacket in self._formulas:
@@ -120,6 +123,9 @@ class Flow(TorchDispatchMode):
             self._flops[flops.precision(name, inputs[0])] += count
         if self._in_forward:
             self.forward_flops[self.tick] += count or 0
+            memory = {_key(tensor) for tensor in inputs}
+            writes = name.endswith("_") or any(_key(each) not in memory for each in _dense(result))
+            self.operators[self.tick] += writes
             reads_only_shape = name.startswith("new_") or name.endswith("_like")
             self._follow([] if reads_only_shape else inputs, _dense(result))
         return result
@@ -142,6 +148,11 @@ class Flow(TorchDispatchMode):
                 value.weights = weights
             elif not value.constant:
                 value.learned |= bool(weights) or any(each.learned for each in read)
+
+
+def _key(tensor: torch.Tensor) -> int:
+    """Views have the key of their base."""
+    return int(getattr(tensor, "untyped_storage", tensor.storage)()._cdata)
 
 
 def _dense(value: Any) -> list[torch.Tensor]:

@@ -127,7 +127,9 @@ class Layers:
         rows: list[dict[str, Any]] = [
             {"name": name, "parameters": 0, "shape": self._shape(shapes.get(i)),
              **{key: self._per_sample(sum(count[tick] for tick in range(*bounds[i:i + 2])))
-                for key, count in counts.items()}} for i, name in enumerate(names)]
+                for key, count in counts.items()},
+             "operators": sum(flow.operators[tick] for tick in range(*bounds[i:i + 2]))}
+            for i, name in enumerate(names)]
         last = max((call.begin for call in self._blocks[1:]), default=0)
         for parameter, tick in self._places.items():
             row, count = rows[bisect.bisect(bounds, tick) - 1], parameter.numel()

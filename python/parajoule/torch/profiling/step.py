@@ -125,7 +125,8 @@ class Pass:
         return result
 
     def backward(self, loss: torch.Tensor) -> None:
-        with torch.autocast(self._step.device.type, enabled=False):
+        kind = self._step.device.type
+        with torch.autocast("cpu" if kind == "meta" else kind, enabled=False):
             total = torch.stack([loss.to(self._step.device), *self._nodes]).sum()
             self._nodes.clear()
             self.backwards.append(self._read())

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import torch
 
 from parajoule.torch.profiling.step import Mark, Pass, Step, watching
+from parajoule.torch.telling import warn
 
 
 class Times(NamedTuple):
@@ -31,21 +32,23 @@ def device_name(device: torch.device) -> str:
 
 def measure(step: Step, marks: list[Mark], repeats: int) -> dict[int, Times]:
     """The result is by batch size. Each layer but the first begins at one of the marks."""
-    found = {}
+    found, failed = {}, {}
     for size in sorted({step.size, *(2 ** n for n in range(step.size.bit_length()))}):
         try:
             _timed(step, size, [])  # The first pass of a size chooses kernels and allocates.
         except Exception as error:
             if size == step.size:
                 raise
-            if size == 1:  # Batch normalisation may need two samples.
-                continue
-            raise ValueError(f"the pass fails with {size} of the batch's {step.size} samples; put "
-                             "all inputs and targets in the batch, with the samples along their "
-                             "first dimension") from error
+            if size > 1:  # Batch normalisation may need two samples.
+                failed[size] = error
+            continue
         marked, plain = zip(*((_timed(step, size, marks), _timed(step, size, []))
                               for _ in range(repeats)))
         found[size] = Times(*map(_scaled, zip(*marked), zip(*plain)))
+    if failed:
+        size, cause = min(failed.items())
+        warn(f"the pass fails with {size} of the batch's {step.size} samples ({cause!r:.200}), so "
+             "the times of smaller batches are taken as proportional")
     return found
 
 
