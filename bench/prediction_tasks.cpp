@@ -155,20 +155,27 @@ void tell_bert(const fs::path& folder, std::vector<Told>& all) {
         int(row.whole("devices_per_node")), batch,
         double(batch) / row.number("samples_per_device_second")};
   }
-  for (const auto& [name, runs] : series) {
-    const auto one = runs.begin(), two = std::next(one);
-    Pilots pilots{.devices = one->second.devices, .nodes = two->first};
-    const std::int64_t batch = one->second.batch;
-    pilots.full[batch] = {base::Seconds(one->second.seconds), base::Watts{1}};
-    pilots.wide[batch] = base::Seconds(two->second.seconds);
-    const Model model(pilots);
-    for (auto larger = std::next(two); larger != runs.end(); ++larger) {
-      const auto answer = model.step({.nodes = larger->first, .batch = batch});
-      all.push_back({"BERT, 1 node and the next give up to 64", "time",
-                     fmt::format("{}, {} nodes", name, larger->first),
-                     known<plan::PredictedStep>(answer).seconds, larger->second.seconds});
-    }
-  }
+  for (const auto& [name, runs] : series)
+    for (auto one = runs.begin(); one != runs.end(); ++one)
+      for (auto two = one; two != runs.end(); ++two) {
+        const bool single = one == runs.begin(), next = two == std::next(one);
+        if (single ? two == one : two != one && !next) continue;
+        const char* task = single && next ? "BERT, 1 node and the next give up to 64"
+                           : single       ? "BERT, 1 node and a larger number"
+                           : next         ? "BERT, two numbers above 1"
+                                          : "BERT, one number above 1";
+        Pilots pilots{
+            .devices = one->second.devices, .nodes = two->first, .base_nodes = one->first};
+        const std::int64_t batch = one->second.batch;
+        pilots.full[batch] = {base::Seconds(one->second.seconds), base::Watts{1}};
+        if (two != one) pilots.wide[batch] = base::Seconds(two->second.seconds);
+        const Model model(pilots);
+        for (auto larger = std::next(two); larger != runs.end(); ++larger) {
+          const auto answer = model.step({.nodes = larger->first, .batch = batch});
+          all.push_back({task, "time", fmt::format("{}, {} nodes", name, larger->first),
+                         known<plan::PredictedStep>(answer).seconds, larger->second.seconds});
+        }
+      }
 }
 
 // --- batches and power caps on one board
@@ -200,8 +207,8 @@ int highest_cap(const Board& board) {
 }
 
 /// The largest batch, about a quarter and a sixteenth of it without a cap, and all caps at the
-/// middle one. A sample is a part of an epoch here: `epoch` samples make one.
-Pilots pilots_of(const Board& board, base::Watts waiting, double epoch) {
+/// one with the index `capped`. A sample is a part of an epoch here: `epoch` samples make one.
+Pilots pilots_of(const Board& board, base::Watts waiting, double epoch, int capped = 1) {
   std::set<std::int64_t> batches;
   for (const auto& [key, cell] : board) batches.insert(key.first);
   const int free = highest_cap(board);
@@ -218,7 +225,8 @@ Pilots pilots_of(const Board& board, base::Watts waiting, double epoch) {
     pilots.full[near] = step(near, free);
   }
   const std::int64_t middle =
-      std::next(pilots.full.begin(), std::ptrdiff_t(pilots.full.size()) / 2)->first;
+      std::next(pilots.full.begin(), std::min<std::ptrdiff_t>(capped, std::ssize(pilots.full) - 1))
+          ->first;
   for (const auto& [key, cell] : board)
     if (key.first == middle && key.second != free)
       pilots.caps[key.second][middle] = step(middle, key.second);
@@ -229,11 +237,11 @@ base::Watts waiting_board(const std::string& name) {
   return base::Watts{name.starts_with("V100") ? 38. : 34.};
 }
 
-void tell_boards(const fs::path& folder, std::vector<Told>& all) {
+void tell_boards(const fs::path& folder, int capped, std::vector<Told>& all) {
   const std::string between = "V100 and P100, batch x power cap";
   const std::string smallest = "V100 and P100, caps with the smallest batch";
   for (const auto& [name, board] : boards(folder)) {
-    const Pilots pilots = pilots_of(board, waiting_board(name), 1);
+    const Pilots pilots = pilots_of(board, waiting_board(name), 1, capped);
     const Model model(pilots);
     const int free = highest_cap(board);
     for (const auto& [key, cell] : board) {
@@ -241,7 +249,10 @@ void tell_boards(const fs::path& folder, std::vector<Told>& all) {
       const bool free_pilot = cap == free && pilots.full.contains(batch);
       const bool capped_pilot = cap != free && pilots.caps.at(cap).contains(batch);
       if (free_pilot || capped_pilot || batch < pilots.full.begin()->first) continue;
-      const std::string& task = batch == pilots.full.begin()->first ? smallest : between;
+      const std::string task = capped == 0   ? "V100 and P100, caps measured at the smallest batch"
+                               : capped == 2 ? "V100 and P100, caps measured at the largest batch"
+                               : batch == pilots.full.begin()->first ? smallest
+                                                                     : between;
       const auto answer = model.step(
           {.batch = batch, .cap = cap == free ? std::nullopt : std::optional<double>(cap)});
       const auto& told = known<plan::PredictedStep>(answer);
@@ -267,7 +278,7 @@ std::vector<Told> told_of_published_runs(const fs::path& folder) {
   tell_study(folder, all);
   tell_study_power(folder, all);
   tell_bert(folder, all);
-  tell_boards(folder, all);
+  for (const int capped : {1, 0, 2}) tell_boards(folder, capped, all);
   return all;
 }
 

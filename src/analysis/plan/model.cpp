@@ -21,13 +21,15 @@ constexpr double fixed_work = 0.02;
 constexpr int farthest = 6;
 /// Gradients may take this part of a step before a run on one node says nothing of several.
 constexpr double most_of_step = 0.1;
+/// An all-reduce takes at most so many times what it exposes beyond that part.
+constexpr double most_hidden = 4;
 /// A step on several nodes takes at least this part of the same step on one.
 constexpr double least_of_one_node = 2. / 3;
 
 // Exponents of factors that hold for 95 % of the public runs.
 constexpr double repeat = 0.02;                  ///< a run against its repeat
-constexpr double faster = 0.045, slower = 0.17;  ///< one doubling of the nodes
-constexpr double between_batches = 0.06;         ///< one doubling between the measured batches
+constexpr double faster = 0.045, slower = 0.13;  ///< one doubling of the nodes
+constexpr double between_batches = 0.05;         ///< one doubling between the measured batches
 constexpr double other_nodes = 0.05;             ///< joules at a given time, nodes of one kind
 constexpr double guessed_waiting = 0.06;         ///< power where that of a waiting node is a guess
 
@@ -90,13 +92,16 @@ Model::Model(Pilots pilots)
 }
 
 void Model::compare_wide_runs() {
-  // Without a run on one node, nothing shows that the network is fast.
-  bool slow = pilots_.base_nodes > 1;
-  double shortest = pilots_.wide.empty() ? pilots_.full.begin()->second.time.count()
-                                         : std::numeric_limits<double>::infinity();
+  // Runs on one number of nodes, above one, do not show whether the network is fast.
+  if (pilots_.wide.empty() && pilots_.base_nodes > 1)
+    slow_allreduce_ = pilots_.full.begin()->second.time.count();
+  double shortest = std::numeric_limits<double>::infinity(), longest_allreduce = 0;
   for (const auto& [batch, time] : pilots_.wide) {
     const double pass = seconds_.at(double(batch));
-    slow = slow || time.count() - pass > most_of_step * pass;
+    // From several nodes to more, only the growth of the traffic shows.
+    const double shown = 1 - (1 - 1. / pilots_.base_nodes) / (1 - 1. / pilots_.nodes);
+    const double exposed = (time.count() - pass) / shown;
+    longest_allreduce = std::max(longest_allreduce, most_hidden * (exposed - most_of_step * pass));
     shortest = std::min(shortest, time.count());
     if (time.count() < least_of_one_node * pass) implausible_batch_ = batch;
     const auto runs = pilots_.repeats.find({pilots_.nodes, batch});
@@ -105,7 +110,7 @@ void Model::compare_wide_runs() {
         runs->second.joules->value / ((pilots_.waiting * time).value + work_.at(double(batch)));
     energy_ratios_[batch] = std::abs(std::log(ratio)) > repeat ? ratio : 1;  // less is noise
   }
-  if (slow) slow_allreduce_ = shortest;
+  if (longest_allreduce > 0) slow_allreduce_ = std::min(shortest, longest_allreduce);
 }
 
 std::optional<Unknown> Model::unknown(const Setup& setup) const {
@@ -180,6 +185,10 @@ Model::OnOneNode Model::on_one_node(const Setup& setup) const {
   const double power = (waiting + step.work / step.seconds) * (capped.power / free.power);
   // A smaller batch may leave the device idle for part of a step, which the cap then only fills.
   const double least = std::max(step.seconds, capped.time.count() * batch / double(at));
+  // A larger batch draws more, so a cap that hardly held the pilot run back may do so now.
+  const double allowed = std::max(capped.power.value, pilots_.devices * *setup.cap) - waiting;
+  if (setup.batch > at && allowed > 0)
+    step.longest = step.seconds * std::pow(std::max(1.0, step.work / step.seconds / allowed), 0.6);
   step.seconds *= capped.time / free.time;
   if (setup.batch < at && least < step.seconds) step.saved = step.seconds - least;
   step.work = (power - waiting) * step.seconds;
@@ -308,9 +317,12 @@ PredictedStep Model::predicted(const Setup& setup, const Value& seconds,
       .seconds = widened(time, one.unsure),
       .joules = widened(joules, both),
       .watts = widened({watts(time.value), watts(time.high), watts(time.low)}, both)};
+  if (one.longest > one.seconds)
+    step.seconds.high =
+        std::max(step.seconds.high, time.high * (1 + (one.longest - one.seconds) / time.value));
   if (one.saved) {
     const double part = std::max(0.0, 1 - *one.saved / time.value);
-    step.seconds.low = std::min(step.seconds.low, part * time.low);
+    step.seconds.low = std::min(step.seconds.low, part * widened(time, between_batches).low);
     step.joules.low = std::min(step.joules.low, part * widened(joules, other_nodes).low);
   }
   return step;

@@ -102,6 +102,7 @@ class Model {
     double work;  ///< joules beyond those of a waiting node
     double unsure;
     std::optional<double> saved = {};  ///< seconds less, if the cap binds as little as it can
+    double longest = 0;                ///< seconds, if it binds as much as it can
   };
   std::optional<Unknown> unknown(const Setup& setup) const;
   std::optional<Unknown> unknown_network(const Setup& setup) const;
