@@ -62,7 +62,9 @@ if(PARAJOULE_SANITIZE)
 endif()
 add_test(NAME best COMMAND ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/best.py
   $<TARGET_FILE:parajoule> ${rankings})
-set_tests_properties(best PROPERTIES LABELS test TIMEOUT 600)
+add_test(NAME language COMMAND ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/language.py
+  $<TARGET_FILE:parajoule>)
+set_tests_properties(best language PROPERTIES LABELS test TIMEOUT 600)
 if(NOT PARAJOULE_SANITIZE)
   add_test(NAME simulated_study COMMAND ${PARAJOULE_PYTHON} -B
     ${CMAKE_CURRENT_SOURCE_DIR}/simulated_study.py $<TARGET_FILE:parajoule>)

@@ -11,8 +11,8 @@ part(commands
     doctor_programs.cpp forecast.cpp import.cpp inference.cpp machine.cpp measure.cpp
     measure_options.cpp measure_output.cpp models.cpp notation.cpp patient.cpp pipelines.cpp plan.cpp
     plan_options.cpp rehearse.cpp report.cpp runs.cpp sensed.cpp sensors.cpp
-    sensors_text.cpp serve.cpp sweep.cpp trace.cpp train.cpp
-  USES best cli importers plan report schedule serve simulate tables
+    sensors_text.cpp serve.cpp simulate_model.cpp sweep.cpp trace.cpp train.cpp
+  USES best cli importers llm plan report schedule serve simulate tables
   TESTS doctor_test.cpp measure_test.cpp other_meters_test.cpp runs_test.cpp sensors_test.cpp
     sweep_test.cpp)
 set_target_properties(commands_cold PROPERTIES UNITY_BUILD_BATCH_SIZE 0)

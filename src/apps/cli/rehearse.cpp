@@ -19,6 +19,7 @@
 #include "analysis/summary/timeline.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
+#include "apps/cli/simulate_model.h"
 #include "base/error.h"
 #include "base/shell.h"
 #include "metering/store/folder.h"
@@ -86,6 +87,7 @@ Baseline baseline_of(const simulate::Inputs& files) {
   };
   const std::int64_t global = whole("global_batch_size", 0), local = whole("local_batch_size", 0),
                      ranks = whole("ranks", 1);
+  best::check_ranks(ranks);
   const bool even = global % ranks == 0;
   if (global > 0 && local > 0) {
     // The experiment's own method refuses such sizes, unless its servers explain them.
@@ -131,10 +133,10 @@ void add_best_options(CLI::App& command, BestArguments& arguments) {
       ->check(CLI::IsMember({"time", "energy"}).description(""));
   command
       .add_option("--write", arguments.write,
-                  "with --best: print row N as an experiment, or as steps in PyTorch")
+                  "with --best or --model: print row N as an experiment, or for PyTorch")
       ->type_name("N")
       ->check(CLI::Range(1, 8).description(""));
-  command.add_flag("--json", arguments.json, "with --best: print JSON");
+  command.add_flag("--json", arguments.json, "with --best or --model: print JSON");
   command
       .add_option("--efficiency", arguments.question.efficiency,
                   "with --best or --why: count the devices that stay above it (default: 0.8)")
@@ -184,6 +186,7 @@ constexpr std::int64_t most_samples = 1'000'000'000;
 struct RehearseArguments {
   simulate::Request request;
   BestArguments best;
+  ModelArguments model;
   std::string timeline;
   std::optional<std::string> records;
   bool no_record = false;
@@ -221,12 +224,12 @@ std::string typed(const RehearseArguments& arguments) {
   return base::shell_command(words);
 }
 
-void check(const simulate::Request& request) {
+void check(const simulate::Request& request, bool has_model) {
   const auto refuse = [](const std::string& what) { throw base::Error(base::Fault::usage, what); };
   if (request.machine.empty())
     refuse("simulate needs --machine FILE, such as machines/a100-hdr.toml");
-  if (request.experiment.path.empty() && !request.profile)
-    refuse("simulate needs an experiment file, or a model's --profile FILE");
+  if (request.experiment.path.empty() && !request.profile && !has_model)
+    refuse("simulate needs an experiment file, a model's --profile FILE, or --model config.json");
   constexpr double most_seconds = 1e6;
   for (const auto& [option, seconds] : times_of(request))
     if (!(seconds > 0 && seconds <= most_seconds))
@@ -308,8 +311,24 @@ void conclude(const RehearseArguments& arguments, simulate::Simulation plan,
   }
 }
 
+int plan_model(const RehearseArguments& arguments) {
+  const BestArguments& best = arguments.best;
+  if (!best.best && !best.by.empty()) throw experiment::wrong("--by needs --best");
+  if (best.json && best.write) throw experiment::wrong("give --json or --write, not both");
+  ModelArguments model = arguments.model;
+  model.request.machine = arguments.request.machine;
+  model.request.set = arguments.request.experiment.set;
+  if (const auto ranks = arguments.request.experiment.ranks)
+    model.request.set.push_back(fmt::format("ranks={}", *ranks));
+  const ModelOutput output{best.best, best.by == "energy", best.json,
+                           arguments.why || arguments.details, best.write};
+  return simulate_model(model, output) ? int(launch::done) : nothing_fits;
+}
+
 int rehearse(const RehearseArguments& arguments) {
-  check(arguments.request);
+  const bool has_model = !arguments.model.request.model.empty();
+  check(arguments.request, has_model);
+  if (has_model) return plan_model(arguments);
   if (const double efficiency = arguments.best.question.efficiency;
       !(efficiency > 0 && efficiency < 1))
     throw experiment::wrong(
@@ -371,7 +390,7 @@ void add_simulate(CLI::App& app, Chosen& chosen) {
   simulate::Request& request = arguments->request;
   command
       ->add_option("experiment", request.experiment.path,
-                   "experiment file of the run; optional with --profile")
+                   "experiment file of the run; optional with --profile, none with --model")
       ->type_name("FILE");
   command
       ->add_option("--machine", request.machine,
@@ -416,11 +435,14 @@ void add_simulate(CLI::App& app, Chosen& chosen) {
       ->type_name("DIR");
   command->add_flag("--details", arguments->details, "print all numbers instead of the summary");
   command->add_flag("--no-record", arguments->no_record, "do not write a record");
+  add_model_options(*command, arguments->model);
   command->footer(
       "All numbers are simulated from the machine's file: nothing is measured, nothing is trained, "
       "and\nthe losses are zero.");
-  command->callback(
-      [arguments, &chosen] { chosen = [arguments] { return rehearse(*arguments); }; });
+  command->callback([arguments, command, &chosen] {
+    check_model_options(*command);
+    chosen = [arguments] { return rehearse(*arguments); };
+  });
 }
 
 }  // namespace parajoule::cli

@@ -1,0 +1,76 @@
+#include "analysis/llm/cluster.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/error.h"
+#include "base/text.h"
+
+namespace parajoule::llm {
+
+Cluster::Cluster(simulate::Machine machine, std::int64_t ranks, const std::string& precision)
+    : machine_(std::move(machine)),
+      kernels_(machine_.kernels.value_or(simulate::Kernels())),
+      ranks_(ranks) {
+  if (machine_.device_kind != "gpu")
+    throw base::Error(
+        base::Fault::input,
+        fmt::format("--model plans for GPUs, and the machine {} has CPUs; profile the "
+                    "model there, and use --profile (docs/profiles.md)",
+                    base::shown(machine_.name)));
+  product_rate_ = machine_.rate(precision);
+  bandwidth_ = machine_.device.memory_bytes_per_second.value_or(1);
+  const auto per_gpu = [&](const virtual_time::Link& link) {
+    return link.bytes_per_second.value_or(1) /
+           double(std::min<std::int64_t>({link.shared_by, machine_.devices, ranks}));
+  };
+  if (std::min<std::int64_t>(ranks, machine_.devices) > 1) {
+    node_rate_ = kernels_.node_share * per_gpu(machine_.link_in_node());
+    node_latency_ = machine_.link_in_node().latency.count();
+  }
+  if (nodes() > 1) {
+    network_rate_ = kernels_.network_share * per_gpu(machine_.link_between_nodes());
+    network_latency_ = machine_.link_between_nodes().latency.count();
+  }
+}
+
+double Cluster::products(double operations, double elements) const {
+  return operations / product_rate_ + elements / bandwidth_;
+}
+
+double Cluster::attention(double operations) const {
+  return operations / (kernels_.attention_share * product_rate_);
+}
+
+double Cluster::memory_bound(double bytes) const {
+  return bytes / (kernels_.memory_share * bandwidth_);
+}
+
+Transfer Cluster::ring(double bytes, Group group, double calls) const {
+  constexpr double start = 10e-6;  // of NCCL's kernel
+  if (group.ranks == 1 || bytes == 0) return {};
+  const auto ranks = double(group.ranks), sent = (ranks - 1) / ranks * bytes;
+  if (nodes() == 1 || machine_.devices % (group.ranks * group.stride) == 0)
+    return {sent / node_rate_ + calls * (start + (ranks - 1) * node_latency_), sent};
+  // Each member in a node brings its share of the adapters.
+  const double together = std::clamp(double(machine_.devices) / double(group.stride), 1.0, ranks);
+  const double rate = together > 1 ? std::min(node_rate_, together * network_rate_) : network_rate_;
+  const double far = std::max(1.0, std::ceil(ranks / together) - 1);
+  const double latency = start + far * network_latency_ + (ranks - 1 - far) * node_latency_;
+  return {sent / rate + calls * latency, sent};
+}
+
+Transfer Cluster::message(double bytes) const {
+  return {
+      nodes() == 1 ? node_latency_ + bytes / node_rate_ : network_latency_ + bytes / network_rate_,
+      bytes};
+}
+
+double Cluster::exposed(double transfer, double work) const {
+  return std::max(0.0, transfer - work) + kernels_.overlap_cost * std::min(transfer, work);
+}
+
+}  // namespace parajoule::llm

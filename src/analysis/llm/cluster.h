@@ -1,0 +1,61 @@
+#pragma once
+
+// What operators and collectives take on the GPUs of a machine. Times are seconds.
+
+#include <cstdint>
+#include <string>
+
+#include "analysis/simulate/machine.h"
+
+namespace parajoule::llm {
+
+struct Transfer {
+  double seconds = 0;
+  double bytes = 0;  ///< sent by each rank
+
+  Transfer operator+(const Transfer& other) const {
+    return {seconds + other.seconds, bytes + other.bytes};
+  }
+  friend Transfer operator*(double times, const Transfer& one) {
+    return {times * one.seconds, times * one.bytes};
+  }
+};
+
+/// So many ranks, each `stride` after the one before.
+struct Group {
+  std::int64_t ranks = 1, stride = 1;
+};
+
+class Cluster {
+ public:
+  /// Throws Error{input} if the machine has no GPUs, no rate for the precision, or lacks a link
+  /// that so many ranks need.
+  Cluster(simulate::Machine machine, std::int64_t ranks, const std::string& precision);
+
+  const simulate::Machine& machine() const { return machine_; }
+  const simulate::Kernels& kernels() const { return kernels_; }
+  std::int64_t nodes() const { return (ranks_ + machine_.devices - 1) / machine_.devices; }
+
+  /// The traffic of the operands makes small and thin products less efficient than large ones.
+  double products(double operations, double elements) const;
+  double attention(double operations) const;
+  double memory_bound(double bytes) const;
+
+  /// An all-gather or a reduce-scatter around a ring, of `bytes` in all. An all-reduce is two.
+  Transfer ring(double bytes, Group group, double calls = 1) const;
+  /// A message to the next rank of a pipeline, over the slowest of its links.
+  Transfer message(double bytes) const;
+
+  /// The time that a transfer adds if it runs beside so much work.
+  double exposed(double transfer, double work) const;
+
+ private:
+  simulate::Machine machine_;
+  simulate::Kernels kernels_;
+  std::int64_t ranks_;
+  double product_rate_, bandwidth_;
+  double node_rate_ = 1, network_rate_ = 1;  ///< bytes per second for one GPU
+  double node_latency_ = 0, network_latency_ = 0;
+};
+
+}  // namespace parajoule::llm

@@ -1,0 +1,33 @@
+#pragma once
+
+// The peak memory of the fullest GPU, from its parts. All numbers are bytes.
+
+#include "analysis/llm/parts.h"
+
+namespace parajoule::llm {
+
+/// What is alive at the moment of the peak.
+struct Memory {
+  double weights = 0;
+  double gradients = 0;
+  double optimizer = 0;
+  double copies = 0;       ///< of weights in 16 bits, gathered or cast
+  double activations = 0;  ///< kept for the backward pass
+  double logits = 0;
+  double temporaries = 0;  ///< of the unit whose backward pass runs, and of its transfers
+  /// The allocator holds this share more than the last three. It is larger with tensor or pipeline
+  /// parallelism, whose tensors wait for NCCL's streams before they are used again.
+  double gaps = 0;
+
+  /// This is what `torch.cuda.max_memory_allocated` reports.
+  double allocated() const {
+    return weights + gradients + optimizer + copies + activations + logits + temporaries;
+  }
+  /// The driver, CUDA's context and NCCL's buffers take memory too, and the allocator leaves gaps.
+  double reserve() const { return 1.5e9 + gaps * (activations + logits + temporaries); }
+  double total() const { return allocated() + reserve(); }
+};
+
+Memory peak_memory(const Setup& setup, const std::vector<Part>& parts);
+
+}  // namespace parajoule::llm

@@ -1,0 +1,63 @@
+#pragma once
+
+// The shape of a language model, from the config.json of Transformers.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace parajoule::llm {
+
+/// A linear layer of a block. Tensor parallelism splits the outputs of those that read the
+/// residual stream, and the inputs of those that write it.
+struct Linear {
+  enum class Role : std::uint8_t { query, key_value, attention_output, up, down, router };
+  std::string_view name;  ///< in Transformers
+  Role role;
+  double inputs = 0, outputs = 0;
+  bool bias = false;
+  double stored = 1;  ///< copies in the mean block, which may have many experts
+  double used = 1;    ///< copies that a token passes through
+
+  bool writes_stream() const { return role == Role::attention_output || role == Role::down; }
+  bool in_attention() const { return role <= Role::attention_output; }
+  bool of_experts() const { return stored > used; }
+  double parameters() const { return stored * outputs * (inputs + (bias ? 1 : 0)); }
+};
+
+/// A decoder of equal blocks. Where they differ in their window or experts, it has their mean.
+struct Model {
+  std::string name, file;
+  std::string family;  ///< the `model_type`
+  std::int64_t layers = 0, hidden = 0, heads = 0, kv_heads = 0, head_width = 0, vocabulary = 0;
+  std::int64_t longest_context = 0;  ///< that it was made for
+  std::vector<Linear> linears = {};
+  bool tied = false;
+  bool gated = false, rotary = false;
+  bool learned_positions = false;
+  bool rms_norms = false, norm_bias = false;
+  int norms = 2;               ///< of the residual stream in a block
+  bool head_norms = false;     ///< of queries and keys
+  bool composed_gelu = false;  ///< Transformers writes its GELU as eight operators.
+  bool attention_dropout = false, residual_dropout = false;
+  std::int64_t window = 0;
+  double windowed = 0;  ///< the share of the blocks whose attention has that window
+  bool has_experts = false;
+  bool part_of_larger = false;  ///< The file also describes an encoder of images or sound.
+  bool quantised = false;       ///< The file describes quantised weights.
+
+  double norm_parameters() const { return double(hidden) * (norm_bias ? 2 : 1); }
+  /// The norms of a block; tensor parallelism does not split them.
+  double block_norm_parameters() const;
+  double table_parameters() const { return double(vocabulary) * double(hidden); }
+  double position_parameters() const;
+  std::int64_t parameters() const;
+};
+
+/// `wanted` is a config.json, its folder, or a name in the local cache of the Hugging Face Hub.
+/// Throws Error{input} for a file that is missing, damaged or of an unknown architecture.
+Model read_model(const std::string& wanted);
+Model model_in(std::string_view text, const std::string& file);
+
+}  // namespace parajoule::llm

@@ -1,0 +1,63 @@
+#pragma once
+
+// The parts of a model that the ranks of a pipeline hold. Equal ranks are described once: those of
+// tensor and data parallelism all do the same work.
+
+#include <cstdint>
+#include <vector>
+
+#include "analysis/llm/setup.h"
+
+namespace parajoule::llm {
+
+/// One value for each kind of unit. A unit is what FSDP gathers at once, and what a cut keeps
+/// whole.
+template <class Value>
+struct Units {
+  Value embedding = {};
+  Value idle_block = {};  ///< It is frozen, like all before it, and so has no backward pass.
+  Value block = {};
+  Value head = {};  ///< the last norm, the output layer and the loss
+};
+
+/// How many units of each kind a rank has.
+using Part = Units<double>;
+
+template <class Value>
+Value sum(const Part& part, const Units<Value>& each) {
+  return part.embedding * each.embedding + part.idle_block * each.idle_block +
+         part.block * each.block + part.head * each.head;
+}
+
+/// One for each rank of the pipeline.
+std::vector<Part> parts_of(const Setup& setup);
+
+/// Numbers of parameters on a rank, after tensor parallelism and before sharding.
+struct Weights {
+  double trained = 0, frozen = 0;
+
+  double all() const { return trained + frozen; }
+  Weights operator+(const Weights& other) const {
+    return {trained + other.trained, frozen + other.frozen};
+  }
+  friend Weights operator*(double times, const Weights& one) {
+    return {times * one.trained, times * one.frozen};
+  }
+};
+
+/// Without a pipeline, a tied table counts with the embedding alone.
+Units<Weights> weights_of(const Setup& setup);
+
+/// A linear layer's sizes on one rank. Heads of keys and values are copied if there are too few.
+Linear local(const Linear& linear, const Setup& setup);
+
+/// The elements for a token that one rank has within a block.
+struct Widths {
+  double stream = 0;  ///< between the linear layers, where norms and residual sums act
+  double queries = 0, keys = 0, heads = 0;
+  double mlp = 0;     ///< after the activation, in all experts that the token passes
+  double routed = 0;  ///< copies of the stream that go to experts
+};
+Widths widths_of(const Setup& setup);
+
+}  // namespace parajoule::llm

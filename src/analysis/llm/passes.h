@@ -1,0 +1,40 @@
+#pragma once
+
+// The forward and backward pass of each unit on one microbatch, by kind of operator.
+
+#include "analysis/llm/cluster.h"
+#include "analysis/llm/parts.h"
+
+namespace parajoule::llm {
+
+/// Times are seconds on one GPU.
+struct Work {
+  double products = 0, attention = 0, memory_bound = 0;
+  Transfer tensor_parallel = {};
+  double launches = 0;  ///< The GPU waits so long for the CPU to launch its kernels.
+
+  double seconds() const {
+    return products + attention + memory_bound + tensor_parallel.seconds + launches;
+  }
+  Work operator+(const Work& other) const {
+    return {products + other.products, attention + other.attention,
+            memory_bound + other.memory_bound, tensor_parallel + other.tensor_parallel,
+            launches + other.launches};
+  }
+  friend Work operator*(double times, const Work& one) {
+    return {times * one.products, times * one.attention, times * one.memory_bound,
+            times * one.tensor_parallel, times * one.launches};
+  }
+};
+
+/// The backward pass includes what is recomputed.
+struct Passes {
+  Units<Work> forward, backward;
+};
+Passes passes_of(const Setup& setup, const Cluster& cluster);
+
+/// The operations that training needs for a token, as PaLM counts them (arXiv:2204.02311): without
+/// recomputation, and with the masked half of attention.
+double flops_per_token(const Model& model, const Training& training);
+
+}  // namespace parajoule::llm

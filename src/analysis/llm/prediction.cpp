@@ -1,0 +1,96 @@
+#include "analysis/llm/prediction.h"
+
+#include <algorithm>
+#include <cmath>
+#include <valarray>
+
+namespace parajoule::llm {
+namespace {
+
+/// The errors are half widths of intervals of logarithms. docs/language-models.md says where they
+/// are from.
+constexpr double unchecked_error = 0.25, power_error = 0.2, repetition_error = 0.03;
+
+/// Communication and launches depend on software and networks more than computing does.
+double overhead(const Step& step) {
+  return (step.communication() + step.passes.launches) / step.seconds;
+}
+
+/// The share of its time that one step spends on other things than another.
+double distance(const Step& one, const Step& other) {
+  const auto shares = [](const Step& step) -> std::valarray<double> {
+    const Work& passes = step.passes;
+    return std::valarray{passes.products,
+                         passes.attention,
+                         passes.memory_bound + step.update,
+                         passes.launches,
+                         passes.tensor_parallel.seconds,
+                         step.data_parallel,
+                         step.pipeline} /
+           step.seconds;
+  };
+  return std::abs(shares(one) - shares(other)).sum() / 2;
+}
+
+double error_of_time(const Question& question, const Layout& layout, const Step& step) {
+  const double base = question.cluster.kernels().error, error = base * (1 + 2 * overhead(step));
+  if (!question.measured) return std::hypot(error, question.checked() ? 0 : unchecked_error);
+  const Measurement& measured = *question.measured;
+  if (measured.layout == layout && measured.training == question.training) return repetition_error;
+  // A measurement says most about steps that are like it.
+  return std::min(error, base * (0.4 + 5 * distance(step, measured.predicted)));
+}
+
+/// A GPU that waits for other ranks runs NCCL's kernels.
+double joules_of_gpu(const Step& step, const Cluster& cluster) {
+  const virtual_time::Device& device = cluster.machine().device;
+  const Work& passes = step.passes;
+  return device.compute.value * (passes.products + passes.attention) +
+         cluster.kernels().memory_bound_watts.value_or(device.compute.value) *
+             (passes.memory_bound + step.update) +
+         device.communicate.value * (step.communication() + step.pipeline) +
+         device.idle.value * passes.launches;
+}
+
+Step scaled(const Step& step, double factor) {
+  Step result{factor * step.seconds,       factor * step.passes,   factor * step.update,
+              factor * step.data_parallel, factor * step.pipeline, step.sent_bytes};
+  result.passes.tensor_parallel.bytes = step.passes.tensor_parallel.bytes;
+  return result;
+}
+
+}  // namespace
+
+std::optional<double> Question::steps() const {
+  if (!tokens) return {};
+  return std::ceil(*tokens / training.tokens_per_step());
+}
+
+Fit fit_of(const Memory& memory, const Cluster& cluster) {
+  const double share = memory.total() / cluster.machine().memory_bytes;
+  return share > 1 ? Fit::no : share > 0.92 ? Fit::tight : Fit::yes;
+}
+
+Prediction predict(const Question& question, const Layout& layout) {
+  const Setup setup{question.model, question.training, layout};
+  const Cluster& cluster = question.cluster;
+  const std::vector<Part> parts = parts_of(setup);
+  Prediction result{layout, step_of(setup, parts, cluster), peak_memory(setup, parts)};
+  result.fit = fit_of(result.memory, cluster);
+  const double error = error_of_time(question, layout, result.step);
+  if (question.measured) result.step = scaled(result.step, question.measured->factor());
+  const double seconds = result.step.seconds, ranks = double(question.training.ranks),
+               nodes = double(cluster.nodes());
+  const double joules = ranks * joules_of_gpu(result.step, cluster) +
+                        nodes * cluster.machine().host.value_or(base::Watts{0}).value * seconds;
+  result.seconds = {seconds, std::exp(error)};
+  result.joules = {joules, std::exp(std::hypot(error, power_error))};
+  result.node_watts = {joules / seconds / nodes, std::exp(power_error)};
+  if (const auto peak = cluster.kernels().peak_flops_per_second)
+    result.utilisation = {flops_per_token(question.model, question.training) *
+                              question.training.tokens_per_step() / (seconds * ranks * *peak),
+                          result.seconds.factor};
+  return result;
+}
+
+}  // namespace parajoule::llm

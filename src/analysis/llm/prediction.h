@@ -1,0 +1,63 @@
+#pragma once
+
+// Time, memory and energy of a layout, with their intervals. `simulate` and `--best` both ask here.
+
+#include <optional>
+
+#include "analysis/llm/memory.h"
+#include "analysis/llm/step.h"
+
+namespace parajoule::llm {
+
+/// A predicted number, whose interval reaches from value / factor to value * factor.
+struct Estimate {
+  double value = 0, factor = 1;
+
+  double low() const { return value / factor; }
+  double high() const { return value * factor; }
+  friend Estimate operator*(double times, const Estimate& one) {
+    return {times * one.value, one.factor};
+  }
+};
+
+enum class Fit : std::uint8_t { yes, tight, no };
+
+/// A step that the user has measured, and what was predicted for it.
+struct Measurement {
+  double seconds = 0;
+  bool without_gpus = false;  ///< Its record has none.
+  bool described = false;     ///< Otherwise its layout is assumed.
+  Training training = {};
+  Layout layout = {};
+  Step predicted = {};
+
+  double factor() const { return seconds / predicted.seconds; }
+};
+
+/// What is planned.
+struct Question {
+  Model model;
+  Training training;
+  Cluster cluster;
+  std::optional<double> tokens = {};  ///< of the whole run
+  std::optional<Measurement> measured = {};
+
+  std::optional<double> steps() const;
+  /// Whether published runs tested the rates of this machine, and this kind of model.
+  bool checked() const { return cluster.kernels().checked && !model.has_experts; }
+};
+
+struct Prediction {
+  Layout layout;
+  Step step;  ///< A measurement has scaled it.
+  Memory memory;
+  Fit fit = Fit::yes;
+  Estimate seconds = {}, joules = {};  ///< of a step; the joules are those of all GPUs and hosts
+  Estimate node_watts = {};
+  std::optional<Estimate> utilisation = {};  ///< model FLOP/s over the peak, if the machine has one
+};
+
+Fit fit_of(const Memory& memory, const Cluster& cluster);
+Prediction predict(const Question& question, const Layout& layout);
+
+}  // namespace parajoule::llm

@@ -1,0 +1,105 @@
+#include "apps/cli/simulate_model.h"
+
+#include <algorithm>
+#include <iostream>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "analysis/llm/answer.h"
+#include "analysis/llm/program.h"
+#include "apps/cli/commands.h"
+#include "base/error.h"
+#include "runs/terminal/terminal.h"
+
+namespace parajoule::cli {
+namespace {
+
+void write_program(const llm::Answer& answer, const llm::Given& given, int number) {
+  const std::vector<llm::Prediction>& rows = answer.ranking.rows;
+  if (number > std::ssize(rows))
+    throw base::Error(base::Fault::usage,
+                      fmt::format("--write {}: the last row is {}", number, rows.size()));
+  const llm::Question& question = answer.question;
+  const llm::Prediction& row = rows[std::size_t(number) - 1];
+  const llm::Setup setup{question.model, question.training, row.layout};
+  if (const std::string_view why = why_no_program(setup); !why.empty())
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("--write {}: the program for FSDP2 does not have {}. --best marks such "
+                    "rows with *, and --json has their settings",
+                    number, why));
+  if (row.fit == llm::Fit::no) std::cerr << "parajoule: " << answer.sentence() << '\n';
+  std::cout << llm::program(setup, given,
+                            fmt::format("The layout for {} GPUs of {}: {}", question.training.ranks,
+                                        question.cluster.machine().name, description(row.layout)));
+}
+
+}  // namespace
+
+void add_model_options(CLI::App& command, ModelArguments& arguments) {
+  llm::Request& request = arguments.request;
+  add_typed(command, "--model", request.model, "CONFIG",
+            "plan a language model: its config.json, its folder, or its name in the Hub's cache");
+  const auto add = [&](const char* name, auto& value, const char* type, const std::string& help) {
+    return add_typed(command, name, value, type, "with --model: " + help);
+  };
+  add("--context", arguments.context, "N", "tokens in a sequence, such as 8192 or 8k");
+  add("--tokens", request.tokens, "N", "tokens of the whole run, such as 300B or 1T");
+  add("--lora", arguments.lora, "RANK", "train only LoRA adapters of this rank");
+  add("--measured", request.measured, "SECONDS",
+      "scale by a step that you measured, or by a record");
+  add("--measured-with", request.measured_with, "KEY=VALUE,...",
+      "the keys in which the measured run differed from --set")
+      ->allow_extra_args(false);
+}
+
+void check_model_options(const CLI::App& command) {
+  const bool model = command.count("--model") > 0;
+  for (const std::string flag :
+       {"--context", "--tokens", "--lora", "--measured", "--measured-with"})
+    if (!model && command.count(flag) > 0)
+      throw base::Error(base::Fault::usage,
+                        flag + " needs --model config.json" +
+                            (flag == "--tokens" ? "; for a profile, give --samples N" : ""));
+  if (model && command.count("experiment") > 0)
+    throw base::Error(base::Fault::usage, "give an experiment file or --model, not both");
+  for (const std::string flag :
+       {"--profile", "--steps", "--planner", "--efficiency", "--expand", "--pass-seconds",
+        "--load-seconds", "--prefetch", "--samples", "--timeline", "--records"})
+    if (model && command.count(flag) > 0)
+      throw base::Error(base::Fault::usage,
+                        flag + " is for experiments and profiles, and does not work with --model");
+}
+
+bool simulate_model(ModelArguments arguments, const ModelOutput& output) {
+  std::vector<std::string>& set = arguments.request.set;
+  if (arguments.context)
+    set.push_back(
+        fmt::format("context={:.0f}", llm::count_in(*arguments.context, "--context", 1024)));
+  if (arguments.lora) set.push_back(fmt::format("lora_rank={}", *arguments.lora));
+  const llm::Given given = llm::given_in(set);
+  const llm::Question question = question_of(arguments.request);
+  llm::Answer answer{question, {}, {}};
+  if (output.best) {
+    answer.goal = output.by_energy ? llm::Goal::energy : llm::Goal::time;
+    answer.ranking = search(question, given, *answer.goal);
+  } else {
+    answer.ranking = {
+        .rows = {predict(question, layout_of(question.model, question.training, given))},
+        .layouts = 1};
+  }
+  if (output.json)
+    std::cout << answer.json();
+  else if (!output.write)
+    std::cout << answer.text(
+        terminal::look_of(STDOUT_FILENO),
+        std::clamp<std::size_t>(terminal::width_of(STDOUT_FILENO, 100), 20, 120), output.why);
+  else if (answer.ranking.rows.empty())
+    std::cerr << answer.sentence() << '\n';
+  else
+    write_program(answer, given, *output.write);
+  return !answer.ranking.rows.empty();
+}
+
+}  // namespace parajoule::cli

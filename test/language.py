@@ -1,0 +1,180 @@
+#!/usr/bin/env python3
+"""`simulate --model` from the command line.
+
+    language.py PROGRAM [TEST...]
+"""
+
+import ast
+import contextlib
+import json
+import os
+import pathlib
+import shlex
+import sqlite3
+import subprocess
+import sys
+import tempfile
+import tomllib
+import unittest
+
+PROGRAM = str(pathlib.Path(sys.argv.pop(1)).resolve())
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+LLAMA = {"model_type": "llama", "hidden_size": 4096, "intermediate_size": 14336, "num_hidden_layers": 32,
+         "num_attention_heads": 32, "num_key_value_heads": 8, "vocab_size": 128256, "max_position_embeddings": 8192}
+
+
+def flags(settings):
+    return [f"--set={key}={str(value).lower()}" for key, value in settings.items()]
+
+
+class Planning(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.config(LLAMA)
+
+    def config(self, keys, where="Llama"):
+        (self.folder / where).mkdir(parents=True, exist_ok=True)
+        (self.folder / where / "config.json").write_text(json.dumps(keys))
+
+    def simulate(self, *words, status=0, **environment):
+        usual = {"--model": "Llama", "--context": "8192", "--machine": "h100-nvlink", "--ranks": "16"}
+        given = [f"{flag}={value}" for flag, value in usual.items() if not any(w.startswith(flag + "=") for w in words)]
+        done = subprocess.run([PROGRAM, "simulate", *given, *words], cwd=self.folder, capture_output=True, text=True,
+                              check=False, env=os.environ | environment)
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return done.stderr if status == 2 else done.stdout
+
+    def rows(self, *words):
+        return json.loads(self.simulate("--json", *words))["ranked"]
+
+    def test_each_row_is_what_its_settings_give(self):
+        common = ["--set=global_batch_size=64", "--tokens=1.5T"]
+        rows = self.rows("--best", *common)
+        self.assertGreater(len(rows), 4)
+        self.assertEqual(rows, sorted(rows, key=lambda row: row["seconds_per_step"]))
+        for row in rows:
+            self.assertEqual(self.rows(*common, *flags(row["settings"])), [row | {"row": 1}])
+            self.assertAlmostEqual(sum(row["time_parts"].values()), row["seconds_per_step"])
+            self.assertAlmostEqual(sum(row["memory_parts"].values()) / row["memory_bytes"], 1)
+            self.assertEqual(row["run"]["steps"], 2861023)
+            self.assertAlmostEqual(row["run"]["gpu_hours"] / row["seconds_per_step"], 2861023 * 16 / 3600)
+
+    def test_the_text_begins_with_the_answer_and_says_how_to_get_its_row(self):
+        words = ["--set=global_batch_size=16", "--machine=a100-40-hdr"]
+        text = " ".join(self.simulate("--best", "--why", "--tokens=1T", *words).split())
+        self.assertRegex(text, r"^Llama takes \S+ days and \S+ MWh for 1 trillion tokens on 16 GPUs \(simulated\)")
+        self.assertRegex(text, r"GPU hours \d+ \(\d+ to \d+\).* matrix products .* activations ")
+        named = text.partition("Row 1 is ")[2].partition(".")[0].split()
+        self.assertEqual(self.rows(*words, *named), self.rows("--best", *words)[:1])
+
+    def test_keys_that_are_set_narrow_the_search(self):
+        for key, value in [("tensor_parallel", 4), ("zero", 3), ("recompute", "blocks"), ("stages_per_rank", 2)]:
+            found = {row["settings"][key] for row in self.rows("--best", "--set=global_batch_size=32", f"--set={key}={value}")}
+            self.assertEqual(found, {value})
+
+    def test_published_runs_lie_in_their_intervals(self):
+        """The runs are from github.com/mosaicml/llm-foundry, scripts/train/benchmarking."""
+        common = flags({"attention": "flash1", "sent_gradients": "bf16", "logit_bytes": 4, "recompute": "blocks",
+                        "microbatch_size": 8})
+        self.config({"model_type": "mpt", "n_layers": 80, "d_model": 8192, "n_heads": 64, "max_seq_len": 2048,
+                     "vocab_size": 50368})
+        for ranks, seconds in [(128, 15.478), (512, 16.268)]:
+            row, = self.rows("--context=2k", f"--ranks={ranks}", f"--set=global_batch_size={8 * ranks}", *common)
+            low, high = row["intervals"]["seconds_per_step"]
+            self.assertTrue(low < seconds < high < 1.6 * low, (low, seconds, high))
+            self.assertNotEqual(row["fit"], "does not fit")
+
+    def test_the_power_of_a_node_covers_what_was_measured(self):
+        """MLPerf Training 4.0 has a median of 6.8 kW for eight H100, and arXiv:2506.14551 about 7.75."""
+        low, high = self.rows("--best", "--set=global_batch_size=512", "--ranks=64")[0]["intervals"]["watts_per_node"]
+        self.assertTrue(5000 < low < 6800 and 7750 < high < 9500, (low, high))
+
+    def test_a_measured_step_scales_and_narrows(self):
+        def factor(row):
+            return row["intervals"]["seconds_per_step"][1] / row["seconds_per_step"]
+
+        plain, = self.rows()
+        same, = self.rows("--measured=1500 ms")
+        self.assertAlmostEqual(same["seconds_per_step"], 1.5)
+        larger = ["--ranks=64", "--set=global_batch_size=128"]
+        before, = self.rows(*larger)
+        after, = self.rows(*larger, "--measured=1.5", "--measured-with=ranks=16,global_batch_size=16")
+        self.assertAlmostEqual(after["seconds_per_step"] / before["seconds_per_step"], 1.5 / plain["seconds_per_step"])
+        self.assertTrue(factor(same) < factor(after) < factor(before))
+
+    def test_a_record_gives_its_median_step_and_its_sizes(self):
+        subprocess.run([PROGRAM, "measure", "--records=records", "--", "true"], cwd=self.folder, check=True, capture_output=True)
+        self.assertIn("fewer than two measured steps", self.simulate("--measured=last", status=2, PARAJOULE_RECORDS="records"))
+        file, = self.folder.glob("records/*.db")
+        with contextlib.closing(sqlite3.connect(file)) as record, record:
+            record.executemany("INSERT INTO step VALUES (?, ?, ?, 3, 0, 0, 0)",
+                               [(rank, step, end) for rank in range(8) for step, end in enumerate([9, 20, 22, 24, 26])])
+            record.execute("INSERT INTO setting VALUES ('tokens_per_step', 24 * 512, 'flag')")
+        self.assertEqual(self.rows(f"--measured={file}"),
+                         self.rows("--measured=2", "--measured-with=ranks=8,global_batch_size=24,context=512"))
+        remark, = json.loads(self.simulate("--json", f"--measured={file}"))["remarks"]
+        self.assertRegex(remark, "24 sequences of 512 tokens on 8 GPUs.* no GPU.* layout is assumed")
+
+    def test_remarks_say_what_the_figures_leave_out(self):
+        self.assertEqual(json.loads(self.simulate("--json"))["remarks"], [])
+        self.assertIn("7 unused GPUs", self.simulate("--ranks=1"))
+        self.assertIn("more than 512 GPUs", self.simulate("--ranks=1024"))
+        self.config(LLAMA | {"quantization_config": {"load_in_4bit": True}})
+        self.assertIn("quantization_config is ignored", self.simulate())
+
+    def test_memory_is_fine_tight_or_too_little(self):
+        fits = [self.rows(f"--context={context}")[0]["fit"] for context in (4096, 8704, 16384)]
+        self.assertEqual(fits, ["fits", "tight", "does not fit"])
+        said = self.simulate("--best", "--ranks=1", status=1)
+        self.assertRegex(said, "^Nothing fits in a GPU's 79.6 GiB")
+        self.assertNotIn("server", said)
+        self.assertEqual(self.rows("--best", "--ranks=1", "--lora=16")[0]["fit"], "fits")
+
+    def test_every_machine_answers_and_says_if_it_is_unchecked(self):
+        for file in (ROOT / "machines").glob("*.toml"):
+            checked = tomllib.loads(file.read_text())["kernels"].get("checked", False)
+            self.assertEqual("unchecked" not in self.simulate(f"--machine={file.stem}", "--context=128"), checked, file)
+        self.config(LLAMA | {"model_type": "mixtral", "num_local_experts": 2, "num_experts_per_tok": 1})
+        self.assertIn("mixture of experts", self.simulate())
+
+    def test_a_name_is_found_in_the_cache_of_the_hub(self):
+        repository = "home/hub/models--meta--small"
+        self.config(LLAMA, f"{repository}/snapshots/a")
+        self.config(LLAMA | {"num_hidden_layers": 1}, f"{repository}/snapshots/b")
+        (self.folder / repository / "refs").mkdir()
+        (self.folder / repository / "refs/main").write_text("b")
+        cache = {"HF_HOME": str(self.folder / "home"), "HF_HUB_CACHE": "", "HUGGINGFACE_HUB_CACHE": ""}
+        found = json.loads(self.simulate("--model=meta/small", "--json", **cache))["model"]
+        self.assertEqual((found["name"], found["parameters"]), ("meta/small", 8030261248 - 31 * 218112000))
+        self.assertIn("hf download", self.simulate("--model=meta/other", status=2, **cache))
+
+    def test_the_program_has_the_settings_of_the_example_and_paths_stay_text(self):
+        def settings(text):
+            return {(node.target if isinstance(node, ast.AnnAssign) else node.targets[0]).id: node.value
+                    for node in ast.parse(text).body if isinstance(node, (ast.Assign, ast.AnnAssign))}
+
+        where = 'a"b\\\n\' é'
+        self.config(LLAMA, where)
+        common = [f"--model={where}", "--lora=8", "--set=lora_targets=q_proj, v_proj"]
+        found = settings(self.simulate(*common, "--best", "--write=1"))
+        self.assertEqual(found.keys(), settings((ROOT / "examples/language_model.py").read_text()).keys())
+        self.assertEqual(found["CONFIG"].value, str(self.folder.resolve() / where / "config.json"))
+        self.assertEqual(ast.literal_eval(found["LORA_TARGETS"]), ["q_proj", "v_proj"])
+        first = self.rows(*common, "--best")[0]
+        again, = self.rows(*common, *flags(first["settings"]), "--measured=7", "--measured-with", *shlex.split(found["MEASURED_WITH"].value))
+        self.assertAlmostEqual(again["seconds_per_step"], 7)
+
+    def test_mistakes_get_one_line(self):
+        for words, cause in [
+                ("--set=tp=2", "did you mean 'tensor_parallel'"), ("--set=tensor_parallel=3", "not a multiple"),
+                ("--set=global_batch_size=20", "not a multiple of 16"), ("--best --set=global_batch_size=3 --ranks=194", "no layout"),
+                ("--best --ranks=1000000", "up to 131072"), ("--tokens=1,5T", "without commas"), ("--context=8.192", "whole number"),
+                ("--lora=8 --set=lora_targets=query", "q_proj"), ("--set=attention=flash1 --write=1", "this kernel"),
+                ("--best --write=8 --set=zero=3 --set=tensor_parallel=1", "the last row"), ("--measured=0", "a step must"),
+                ("--measured=1 --measured-with=ranks=0", "the measured run"), ("--by=energy", "needs --best"),
+                ("--measured=20ms", "even at the peak"), ("--profile=p.toml", "--profile")]:
+            self.assertRegex(self.simulate(*words.split(), status=2), rf"^.*{cause}.*\n$")
+
+
+if __name__ == "__main__":
+    unittest.main()
