@@ -2,6 +2,7 @@
 // As with the real one, calls fail in a process that was forked after CUDA was first used.
 #include <algorithm>
 #include <chrono>
+#include <climits>
 #include <cstdlib>
 #include <cstring>
 #include <deque>
@@ -48,7 +49,7 @@ struct Runtime {
   std::atomic<long> calls = 0;  ///< on GPU 0
   std::atomic<bool> computes = false;
   std::deque<Event> events;
-  std::deque<char> handles;
+  std::deque<long> handles;  ///< PyTorch takes the lowest bit of a stream's address for zero.
   std::atomic<pid_t> owner = 0;
   double settled = 0;  ///< the device has done all that it was given before this time
 };
@@ -288,6 +289,12 @@ int cudaPointerGetAttributes(int* attributes, const char* address) {
     attributes[1] = on_device(address) ? gpu_of(address) : thread_gpu();
   });
 }
+/// Where kernels compute nothing, large models run without the host's memory if the bytes of large
+/// tensors stay untouched.
+static bool skipped(const void* to, std::size_t bytes) {
+  return bytes >= std::size_t(number("STANDIN_SKIP_BYTES", LONG_MAX)) && on_device(to);
+}
+
 int cudaMemcpyAsync(char* to, const char* from, std::size_t bytes, int, Stream stream) {
   if (current_operator() && !on_device(to))
     fatal(std::string(current_operator()) + " reads its kernels' results; list it in kernels.cpp");
@@ -297,7 +304,9 @@ int cudaMemcpyAsync(char* to, const char* from, std::size_t bytes, int, Stream s
     if (on_device(from) && !on_device(to) && !is_pinned(to)) ++state().counts[pageable_reads];
     if (!on_device(from)) trace("upload", queue_of(stream).number, std::to_string(bytes));
     if (!current_operator())
-      in_order(stream, [=] { std::memmove(bytes_at(to), bytes_at(from), bytes); });
+      in_order(stream, [=] {
+        if (!skipped(to, bytes)) std::memmove(bytes_at(to), bytes_at(from), bytes);
+      });
     for (const char* end : {from, static_cast<const char*>(to)})
       if (!on_device(end) && !is_pinned(end)) pageable = end_of(stream);
   });
@@ -312,7 +321,8 @@ int cudaMemcpy(char* to, const char* from, std::size_t bytes, int kind) {
 }
 int cudaMemsetAsync(void* to, int value, std::size_t bytes, Stream stream) {
   return in_context([&] {
-    if (!current_operator()) in_order(stream, [=] { std::memset(bytes_at(to), value, bytes); });
+    if (!current_operator() && !skipped(to, bytes))
+      in_order(stream, [=] { std::memset(bytes_at(to), value, bytes); });
   });
 }
 
@@ -325,6 +335,7 @@ int cudaDeviceGetStreamPriorityRange(int* least, int* greatest) {
 int cudaStreamCreateWithPriority(Stream* stream) {
   return in_context([&] { queue_of(*stream = &runtime().handles.emplace_back()); });
 }
+int cudaStreamGetPriority(Stream, int* priority) { return answer(priority, 0); }
 int cudaStreamDestroy() { return success; }
 int cudaStreamQuery(Stream stream) { return poll(end_of(stream)) ? success : not_ready; }
 int cudaStreamCreateWithFlags(Stream* stream) { return cudaStreamCreateWithPriority(stream); }

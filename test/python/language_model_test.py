@@ -1,0 +1,149 @@
+"""`simulate --model` against Transformers: the parameters of each family, and the gradients of the
+programs that `--write` prints.
+
+    language_model_test.py PARAJOULE [TEST...]
+"""
+
+import json
+import os
+import pathlib
+import runpy
+import subprocess
+import sys
+import tempfile
+import unittest
+import zlib
+
+import peft  # noqa: F401 - Ranks are forked, and would each import it.
+import torch
+import torch.distributed as dist
+import torch.distributed.fsdp
+import torch.distributed.pipelining
+from torch.distributed.tensor import DTensor, distribute_tensor
+from transformers import AutoConfig, AutoModelForCausalLM
+
+PROGRAM = sys.argv.pop(1)
+SIZES = {"hidden_size": 32, "num_hidden_layers": 4, "num_attention_heads": 4, "vocab_size": 51,
+         "max_position_embeddings": 64, "bos_token_id": 1, "eos_token_id": 2, "pad_token_id": None}
+GATED = SIZES | {"intermediate_size": 48, "num_key_value_heads": 2}
+EXPERTS = GATED | {"num_experts": 3, "num_experts_per_tok": 2, "moe_intermediate_size": 8}
+FAMILIES = {
+    "llama": [GATED, GATED | {"tie_word_embeddings": True, "attention_bias": True, "mlp_bias": True, "head_dim": 6}],
+    "smollm3": [GATED], "mistral": [GATED], "ministral": [GATED | {"head_dim": 8}], "phi3": [GATED], "qwen2": [GATED],
+    "qwen3": [GATED | {"head_dim": 8}, GATED | {"attention_bias": True}],
+    "gemma": [GATED | {"head_dim": 8}, GATED], "gemma2": [GATED | {"head_dim": 8}],
+    "gemma3_text": [GATED | {"head_dim": 8}],
+    "mixtral": [GATED | {"num_local_experts": 3, "num_experts_per_tok": 2}],
+    "qwen2_moe": [EXPERTS | {"shared_expert_intermediate_size": 16, "mlp_only_layers": [2]}],
+    "qwen3_moe": [EXPERTS, EXPERTS | {"decoder_sparse_step": 3}],
+    "gpt2": [SIZES | {"attn_pdrop": 0.0, "resid_pdrop": 0.0, "embd_pdrop": 0.0}, SIZES | {"n_inner": 40, "tie_word_embeddings": False}],
+    "gpt_neox": [SIZES | {"intermediate_size": 48}, SIZES | {"intermediate_size": 48, "attention_bias": False}],
+    "mpt": [{"d_model": 32, "n_layers": 4, "n_heads": 4, "vocab_size": 51}],
+    "starcoder2": [GATED, GATED | {"use_bias": False}]}
+
+
+def simulate(folder, *words):
+    return subprocess.check_output([PROGRAM, "simulate", "--model", folder, "--context=16", "--machine=a100-hdr", *words], text=True)
+
+
+def plain_name(name):
+    return name.replace("_checkpoint_wrapped_module.", "").removeprefix("module.")
+
+
+def set_weights(stage, config):
+    """Each parameter gets values that follow from its name, whatever the layout."""
+    for name, parameter in stage.named_parameters():
+        name = "table" if config.tie_word_embeddings and len(parameter) == 51 else plain_name(name)
+        values = 0.07 * torch.randn(parameter.shape, generator=torch.Generator().manual_seed(zlib.crc32(name.encode())))
+        values += ("norm" in name or "ln_" in name) and "gemma" not in config.model_type
+        if isinstance(parameter, DTensor):
+            values = distribute_tensor(values, parameter.device_mesh, parameter.placements, src_data_rank=None)
+        parameter.data.copy_(values)
+
+
+def compare(rank, ranks, folder):
+    """Compares this rank's gradients of the second step with those of one process in float32."""
+    dist.init_process_group("gloo", init_method=f"file://{folder}/store", rank=rank, world_size=ranks)
+    program = runpy.run_path(f"{folder}/train.py")
+    training = program["Training"]()
+    config, whole = training.config, torch.nn.Module()
+    whole.model = AutoModelForCausalLM.from_config(config)
+    whole.blocks = lambda: program["Stage"].blocks(whole)
+    program["freeze"](whole)
+    for stage in (*training.stages, whole.float()):
+        set_weights(stage, config)
+    for step in (1, 0):
+        training.passes(step)
+    count = program["MICROBATCHES"] * program["REPLICAS"] * program["SHARDS"]
+    tokens = torch.cat([program["microbatch"](0, number, 51) for number in range(count)])
+    torch.nn.functional.cross_entropy(whole.model(tokens[:, :-1]).logits.flatten(0, 1), tokens[:, 1:].flatten()).backward()
+    wanted = dict(whole.named_parameters(remove_duplicate=False))
+    errors = {}
+    for stage in training.stages:
+        for name, parameter in stage.named_parameters():
+            right = wanted[plain_name(name)].grad
+            assert (right is None) == (parameter.grad is None), name
+            if right is not None and not name.endswith("k_proj.bias"):  # Softmax cancels that bias.
+                found = parameter.grad.full_tensor() if isinstance(parameter, DTensor) else parameter.grad
+                errors[name] = float((found - right).norm() / right.norm())
+    assert max(errors.values()) < 0.1, max(errors.items(), key=lambda item: item[1])  # bfloat16
+    training.optimizer.step()
+    dist.barrier()
+    os._exit(0)
+
+
+class Families(unittest.TestCase):
+    def setUp(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory())
+
+    def test_parameters_equal_those_of_transformers(self):
+        for family, variants in FAMILIES.items():
+            for keys in variants:
+                config = AutoConfig.for_model(family, **keys)
+                with self.subTest(family), torch.device("meta"):
+                    config.save_pretrained(self.folder)
+                    self.assertEqual(json.loads(simulate(self.folder, "--json"))["model"]["parameters"],
+                                     AutoModelForCausalLM.from_config(config).num_parameters())
+
+    def write(self, family, ranks, layout, variant=0):
+        config = AutoConfig.for_model(family, **FAMILIES[family][variant])
+        config.save_pretrained(self.folder)
+        AutoModelForCausalLM.from_config(config)  # Its module is imported before the ranks are forked.
+        program = simulate(self.folder, f"--ranks={ranks}", "--write=1", "--set=global_batch_size=8",
+                           *(f"--set={one}" for one in layout.split()))
+        pathlib.Path(self.folder, "train.py").write_text(program)
+
+    def check(self, family, ranks, layout, variant=0):
+        with self.subTest(family=family, layout=layout):
+            self.write(family, ranks, layout, variant)
+            pathlib.Path(self.folder, "store").unlink(missing_ok=True)
+            torch.multiprocessing.start_processes(compare, (ranks, self.folder), ranks, start_method="fork")
+
+    def test_layouts_have_the_gradients_of_one_process(self):
+        for ranks, layout in [
+                (1, "zero=0"), (2, "zero=0 sent_gradients=bf16 recompute=blocks"), (2, "zero=0 lora_rank=4"),
+                (2, "zero=1"), (2, "zero=2 master_weights=false"), (4, "shard_ranks=2"),
+                (2, "lora_rank=4 recompute=blocks"), (2, "frozen_layers=2 optimizer=sgd attention=plain"),
+                (4, "tensor_parallel=2 recompute=blocks"), (4, "tensor_parallel=2 sequence_parallel=false zero=0"),
+                (4, "pipeline_parallel=2"), (4, "pipeline_parallel=2 stages_per_rank=2 tensor_parallel=2")]:
+            self.check("llama", ranks, layout)
+        for layout in ("zero=3", "tensor_parallel=2", "pipeline_parallel=2 tensor_parallel=2"):
+            self.check("llama", 4, layout, variant=1)
+
+    def test_each_family_can_be_sharded_and_split(self):
+        for family in ("phi3", "gpt2", "gpt_neox", "mpt"):
+            self.check(family, 2, "attention=plain" if family == "mpt" else "zero=3")
+        for family in ("qwen2", "qwen3", "gemma", "gemma2", "gemma3_text", "starcoder2"):
+            self.check(family, 4, "tensor_parallel=2 pipeline_parallel=2" + " attention=plain" * (family == "gemma2"))
+
+    def test_programs_run_under_torchrun(self):
+        """Gradients of experts are not compared, because rounding sends tokens to other ones."""
+        for family, layout in [("mixtral", "zero=3"), ("qwen2_moe", "pipeline_parallel=2")]:
+            self.write(family, 2, layout)
+            said = subprocess.check_output([sys.executable, "-m", "torch.distributed.run", "--standalone",
+                                            "--nproc-per-node=2", f"{self.folder}/train.py"], text=True)
+            self.assertRegex(said, r"step 10: loss [34]\.\d+")
+
+
+if __name__ == "__main__":
+    unittest.main()
