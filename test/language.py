@@ -172,7 +172,8 @@ class Planning(unittest.TestCase):
                 ("--lora=8 --set=lora_targets=query", "q_proj"), ("--set=attention=flash1 --write=1", "this kernel"),
                 ("--best --write=8 --set=zero=3 --set=tensor_parallel=1", "the last row"), ("--measured=0", "a step must"),
                 ("--measured=1 --measured-with=ranks=0", "the measured run"), ("--by=energy", "needs --best"),
-                ("--measured=20ms", "even at the peak"), ("--profile=p.toml", "--profile")]:
+                ("--measured=20ms", "even at the peak"), ("--profile=p.toml", "--profile"),
+                ("--set=ranks=8", "--ranks 16 contradicts"), ("--measured=1,200ms", "not a time")]:
             self.assertRegex(self.simulate(*words.split(), status=2), rf"^.*{cause}.*\n$")
 
 

@@ -179,6 +179,10 @@ class Models(unittest.TestCase):
         self.assertNotIn("measured", counted)
         self.assertEqual((counted["precision"], counted["batch_size"]), ("float32", 4))
 
+    def test_recurrent_layers_on_meta_get_a_warning(self) -> None:
+        with self.assertWarnsRegex(UserWarning, "recurrent layers"):
+            profiled(nn.GRU(8, 8).to("meta"), loss=lambda output: output[0].sum())
+
     def test_names(self) -> None:
         name = 'a"\\\n\x7f\U0001f600'
         model = nn.Sequential(collections.OrderedDict({name: nn.Linear(8, 8)}))
@@ -190,6 +194,7 @@ class Models(unittest.TestCase):
                 ("unfreeze", mlp().requires_grad_(False), X, None),
                 ("is on cpu and meta", nn.Sequential(mlp(), mlp().to("meta")), X, None),
                 ("reads a number", mlp().to("meta"), X, lambda output: output * output.sum().item()),
+                ("needs the values", mlp().to("meta"), X, lambda output: output[output.nonzero()[:, 0]]),
                 ("float64", mlp().double(), X.double(), None),
                 ("no tensor", mlp(), {"input": [1]}, None),
                 ("needs a target", mlp(), X, functional.mse_loss),

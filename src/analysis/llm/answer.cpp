@@ -154,7 +154,9 @@ std::string figures(const Question& question, const Prediction& row, terminal::L
   table.add({"step", fmt::format("{} and {}", in(times, row.seconds), in(joules, row.joules))});
   table.add({"speed", in(plain, tokens_per_gpu_second(question, row)) + " tokens/s per GPU"});
   if (row.utilisation)
-    table.add({"utilisation", in(percent, *row.utilisation) + " of the peak FLOP/s (MFU)"});
+    table.add({"utilisation",
+               in(percent, *row.utilisation) + " of the peak FLOP/s (MFU)" +
+                   (row.utilisation->high() > 1 ? ", with attention's skipped half" : "")});
   table.add({"power", in(watts, row.node_watts) + " per node" + hosts});
   table.add({"memory", fmt::format("{} of {} per GPU: {}", in(gibibytes, row.memory.total()),
                                    in(gibibytes, machine.memory_bytes), word_for(row.fit))});

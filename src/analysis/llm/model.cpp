@@ -13,6 +13,7 @@
 #include "base/environment.h"
 #include "base/error.h"
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/plain_file.h"
 #include "base/text.h"
 
@@ -46,7 +47,8 @@ class Config {
     return std::int64_t(number);
   }
   std::int64_t whole_or(const char* key, std::int64_t fallback) const {
-    return (*this)[key].is_null() || (*this)[key] == 0 ? fallback : whole(key, most_tokens);
+    const json& value = (*this)[key];
+    return value.is_null() || value == fallback ? fallback : whole(key, most_tokens);
   }
   bool flag(const char* key) const {
     const json& value = (*this)[key];
@@ -288,7 +290,7 @@ const Family& family_of(const Config& config) {
     config.refuse("describes an adapter; give the base model's config.json, and --lora RANK");
   if (!config["model_type"].is_string())
     config.refuse("has no model_type, so it is not a config.json of Transformers");
-  const auto type = config["model_type"].get<std::string>();
+  const std::string type = base::lower_case(config["model_type"].get<std::string>());
   const auto found = std::ranges::find(families, type, &Family::type);
   if (found != families.end()) return *found;
   std::vector<std::string_view> known;

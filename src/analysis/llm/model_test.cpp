@@ -79,6 +79,7 @@ TEST(Model, NamesWhatIsWrong) {
        R"(intermediate_size = "8": must be a whole)"},
       {decoder("llama", 5000, 8, 2, R"("intermediate_size": 8)"), "from 1 to 4096"},
       {decoder("llama", 2, 8, 3, R"("intermediate_size": 8)"), "does not divide hidden_size"},
+      {decoder("Llama", 2, 8, 4, R"("num_key_value_heads": 0)"), "num_key_value_heads = 0"},
       {decoder("llama", 2, 8, 4, R"("num_key_value_heads": 3)"),
        "does not divide num_attention_heads"}};
   for (const auto& wrong : all)

@@ -78,15 +78,24 @@ void check_possible(const Measurement& measured, const Question& question) {
                     measured.seconds));
 }
 
+std::filesystem::path record_named(const std::string& text) {
+  try {
+    return store::find_record(store::records_folder(""), text);
+  } catch (const base::Error& wrong) {
+    throw base::Error(wrong.fault,
+                      fmt::format("--measured {}: is not a time such as 1.2s or 1200ms, and {}",
+                                  base::shown(text), wrong.what()));
+  }
+}
+
 Measurement measurement_of(const Request& request, const Question& question) {
   const std::string& text = *request.measured;
   Given given = given_in(request.set);
   std::error_code error;
   const auto duration = terminal::parse_duration(text, terminal::BareNumber::seconds);
-  Measurement measured =
-      duration && !std::filesystem::is_regular_file(text, error)
-          ? Measurement{.seconds = duration->count()}
-          : median_step(store::find_record(store::records_folder(""), text), given);
+  Measurement measured = duration && !std::filesystem::is_regular_file(text, error)
+                             ? Measurement{.seconds = duration->count()}
+                             : median_step(record_named(text), given);
   if (!(measured.seconds >= 1e-6 && measured.seconds <= 1e6))
     throw base::Error(
         base::Fault::usage,

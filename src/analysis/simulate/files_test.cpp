@@ -307,6 +307,10 @@ TEST(Machine, ThatCannotBeMeantIsRefused) {
               HasSubstr("device.kind: unknown kind \"toaster\"; known: cpu, gpu"));
   EXPECT_THAT(told_of_machine_with("idle_watts = 55", "idle_watts = 600"),
               HasSubstr("device.idle_watts: 600 is more than compute_watts, 380"));
+  EXPECT_THAT(told_of_machine_with("second = 312e12", "second = 312"),
+              HasSubstr("kernels.peak_flops_per_second"));
+  EXPECT_THAT(told_of_machine_with("memory_bound_watts = 280", "memory_bound_watts = 2800"),
+              HasSubstr("kernels.memory_bound_watts"));
   EXPECT_THAT(told_of_machine_with("[node]", "[nod]"),
               HasSubstr(": nod: unknown key; did you mean 'node'?"));
   EXPECT_THAT(told_of_machine_with("devices = 8", "devices = 9223372036854775807"),

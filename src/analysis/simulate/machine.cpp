@@ -101,14 +101,20 @@ constexpr std::array<std::pair<std::string_view, std::optional<double> Kernels::
                           {"memory_bound_watts", &Kernels::memory_bound_watts},
                           {"convolution_watts", &Kernels::convolution_watts}}};
 
-Kernels kernels_in(base::TomlTable table) {
+Kernels kernels_in(base::TomlTable table, const Machine& machine) {
   Kernels kernels{.checked = table.flag_or("checked", false),
                   .convolution_flops_per_second = rates_in(table, "convolution_flops_per_second")};
   for (const auto& [name, member, least, most] : kernel_keys)
     if (table.has(name)) kernels.*member = table.number(name, least, most);
+  double sustained = 1;
+  for (const char* precision : {"bfloat16", "float16"})
+    if (machine.flops_per_second.contains(precision))
+      sustained = std::max(sustained, machine.rate(precision));
+  const double limit = machine.device.limit.value_or(base::Watts{most_watts}).value;
   for (const auto& [name, member] : optional_kernel_keys)
     if (table.has(name))
-      kernels.*member = table.number(name, 1, name.ends_with("watts") ? most_watts : 1e30);
+      kernels.*member = name.ends_with("watts") ? table.number(name, 1, limit)
+                                                : table.number(name, sustained, 1e30);
   table.finish();
   return kernels;
 }
@@ -128,7 +134,7 @@ Machine machine_of(base::TomlTable file) {
   node.finish();
   if (file.has("link")) take_links(machine, file.table("link"));
   if (file.has("loading")) take_loading(machine, file.table("loading"));
-  if (file.has("kernels")) machine.kernels = kernels_in(file.table("kernels"));
+  if (file.has("kernels")) machine.kernels = kernels_in(file.table("kernels"), machine);
   file.finish();
   return machine;
 }

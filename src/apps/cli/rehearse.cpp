@@ -318,8 +318,7 @@ int plan_model(const RehearseArguments& arguments) {
   ModelArguments model = arguments.model;
   model.request.machine = arguments.request.machine;
   model.request.set = arguments.request.experiment.set;
-  if (const auto ranks = arguments.request.experiment.ranks)
-    model.request.set.push_back(fmt::format("ranks={}", *ranks));
+  model.ranks = arguments.request.experiment.ranks;
   const ModelOutput output{best.best, best.by == "energy", best.json,
                            arguments.why || arguments.details, best.write};
   return simulate_model(model, output) ? int(launch::done) : nothing_fits;

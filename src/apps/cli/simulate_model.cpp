@@ -74,10 +74,19 @@ void check_model_options(const CLI::App& command) {
 
 bool simulate_model(ModelArguments arguments, const ModelOutput& output) {
   std::vector<std::string>& set = arguments.request.set;
+  const llm::Given typed = llm::given_in(set);
+  const auto take = [&](std::string_view flag, const std::string& key, std::int64_t value) {
+    if (typed.contains(key) && std::get<std::int64_t>(typed.at(key)) != value)
+      throw base::Error(base::Fault::usage,
+                        fmt::format("{} {} contradicts --set {}={}; give one of them", flag, value,
+                                    key, base::written(typed.at(key))));
+    set.push_back(fmt::format("{}={}", key, value));
+  };
+  if (arguments.ranks) take("--ranks", "ranks", *arguments.ranks);
   if (arguments.context)
-    set.push_back(
-        fmt::format("context={:.0f}", llm::count_in(*arguments.context, "--context", 1024)));
-  if (arguments.lora) set.push_back(fmt::format("lora_rank={}", *arguments.lora));
+    take("--context", "context",
+         std::int64_t(llm::count_in(*arguments.context, "--context", 1024)));
+  if (arguments.lora) take("--lora", "lora_rank", *arguments.lora);
   const llm::Given given = llm::given_in(set);
   const llm::Question question = question_of(arguments.request);
   llm::Answer answer{question, {}, {}};

@@ -2,6 +2,7 @@
 
 // `parajoule simulate --model`: the training of a language model, from its config.json.
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -15,6 +16,7 @@ struct ModelArguments {
   llm::Request request;
   std::optional<std::string> context;
   std::optional<int> lora;
+  std::optional<std::int64_t> ranks;
 };
 
 /// What the options that `simulate` always has say.

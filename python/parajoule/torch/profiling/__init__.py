@@ -41,7 +41,7 @@ def profile(model: torch.nn.Module, batch: Any, path: str | os.PathLike[str] = "
     real = shapes.has_values(step.trained[0])
     with borrowed(model, step.device) as before_write, contextlib.ExitStack() as stack:
         if not real:
-            stack.enter_context(shapes.as_on_a_gpu(step.trained[0]))
+            stack.enter_context(shapes.as_on_a_gpu(model, step.trained[0]))
         flow = Flow(step, before_write)
         flow.observe()
         layers = Layers(flow)

@@ -115,7 +115,8 @@ class Flow(TorchDispatchMode):
                 self._before_write(parameter)
         if name in ("_local_scalar_dense", "is_nonzero", "item") and not shapes.has_values(args[0]):
             return shapes.assumed_value(args[0])
-        result = func(*args, **kwargs)
+        with shapes.explaining(func, inputs):
+            result = func(*args, **kwargs)
         count = flops.count(name, args, result)
         if count is None and func.overloadpacket in self._formulas:
             count = self._formulas[func.overloadpacket](*args, **kwargs, out_val=result)

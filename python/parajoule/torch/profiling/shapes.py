@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import warnings
 from typing import Any, Iterator
 
 import torch
@@ -14,12 +15,15 @@ def has_values(tensor: torch.Tensor) -> bool:
 
 
 @contextlib.contextmanager
-def as_on_a_gpu(parameter: torch.Tensor) -> Iterator[None]:
+def as_on_a_gpu(model: torch.nn.Module, parameter: torch.Tensor) -> Iterator[None]:
     """Without values, PyTorch would compute attention with all its scores, and keep them."""
     on_meta = parameter.device.type == "meta"
     if on_meta and (torch.is_autocast_enabled() or torch.is_autocast_cpu_enabled()):
         raise ValueError("autocast has no effect on meta; leave it out, and convert the model with "
                          "model.to(torch.bfloat16)")
+    if any(isinstance(module, torch.nn.RNNBase) for module in model.modules()):
+        warnings.warn("recurrent layers are not counted as a GPU runs them, so their times and "
+                      "memory may be far off; profile this model on a real device", stacklevel=1)
     with contextlib.ExitStack() as undo:
         mode = getattr(parameter, "fake_mode", None)
         if mode:
@@ -44,6 +48,19 @@ def _fused_attention(query: torch.Tensor, key: torch.Tensor, value: torch.Tensor
     else:
         output = torch.ops.aten._scaled_dot_product_efficient_attention(*inputs, None, True)[0]
     return output.reshape(shape)
+
+
+@contextlib.contextmanager
+def explaining(operator: Any, inputs: list[torch.Tensor]) -> Iterator[None]:
+    """An operator whose result's shape depends on values, such as `nonzero`, cannot run without."""
+    try:
+        yield
+    except RuntimeError as error:
+        kinds = ("NotImplementedError", "DynamicOutputShapeException", "DataDependentOutputException")
+        if type(error).__name__ not in kinds or all(map(has_values, inputs)):
+            raise
+        raise ValueError(f"the model calls {operator}, which needs the values of tensors; profile a "
+                         "version with fewer layers on a real device") from error
 
 
 def assumed_value(tensor: torch.Tensor) -> bool:
