@@ -22,7 +22,7 @@ constexpr int farthest = 6;
 /// Gradients may take this part of a step before a run on one node says nothing of several.
 constexpr double most_of_step = 0.1;
 /// An all-reduce takes at most so many times what it exposes beyond that part.
-constexpr double most_hidden = 4;
+constexpr double most_hidden = 6;
 /// A step on several nodes takes at least this part of the same step on one.
 constexpr double least_of_one_node = 2. / 3;
 

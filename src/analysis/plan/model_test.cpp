@@ -43,12 +43,12 @@ Pilots a100() {
 TEST(Model, TellsManyNodesByTwo) {
   const Model model(a100());
   const PredictedStep on_16 = told(model, {.nodes = 16, .batch = 256});
-  expect_near(on_16.seconds, {1641.296777, 1514.399912, 2204.749151});
-  expect_near(on_16.joules, {1701838.533717, 1601519.361993, 1975205.559116});
-  expect_near(on_16.watts, {1036.886538, 881.211479, 1109.745734});
+  expect_near(on_16.seconds, {1641.296777, 1514.399912, 2057.598937});
+  expect_near(on_16.joules, {1701838.533717, 1601519.361993, 1912644.320472});
+  expect_near(on_16.watts, {1036.886538, 910.047355, 1109.745734});
   const PredictedStep on_64 = told(model, {.nodes = 64, .batch = 256});
-  expect_near(on_64.seconds, {1691.216615, 1526.315617, 2474.666122});
-  expect_near(on_64.joules, {1724552.059993, 1612917.769410, 2094673.948990});
+  expect_near(on_64.seconds, {1691.216615, 1526.315617, 2263.300636});
+  expect_near(on_64.joules, {1724552.059993, 1612917.769410, 2002048.163627});
 }
 
 TEST(Model, TellsThePowerOfOtherBatchesWhoseTimeIsKnown) {
@@ -70,8 +70,8 @@ TEST(Model, TellsLargeNodes) {
                      .full = {{256, {base::Seconds(256 / 569.125), {1}}}},
                      .nodes = 2,
                      .wide = {{256, base::Seconds(256 / 574.4375)}}});
-  expect_near(told(model, {.nodes = 4, .batch = 256}).seconds, {0.452197, 0.430469, 0.536621});
-  expect_near(told(model, {.nodes = 32, .batch = 256}).seconds, {0.472724, 0.431090, 0.664543});
+  expect_near(told(model, {.nodes = 4, .batch = 256}).seconds, {0.452197, 0.430469, 0.515763});
+  expect_near(told(model, {.nodes = 32, .batch = 256}).seconds, {0.472724, 0.431090, 0.613561});
 }
 
 TEST(Model, GivesBackWhatWasMeasured) {
