@@ -149,13 +149,14 @@ TEST(SplitModel, ZeroSendsAnAllReduceAndStageThreeHalfAsMuchAgain) {
     expect_sends({"zero", {{"stage", stage}}, problem, 4}, 2 * 40 * block);
   expect_sends({"zero", {{"stage", std::int64_t(3)}}, problem, 4}, (3 * 40 - 2) * block);
   // Stage 2 gathers once, and reduces each microbatch. A bfloat16 is a quarter of these values.
+  // Within a node, a block of so few bytes goes whole to everyone, which is four times as much.
   expect_sends({"zero",
                 {{"stage", std::int64_t(2)},
                  {"microbatches", std::int64_t(3)},
                  {"transfer", std::string("bfloat16")}},
                 problem,
                 4},
-               (1 + 3) * 40 * block / 4);
+               (1 + 3) * 40 * block / 4, 3 * (1 + 3) * 40 * block / 4);
 }
 
 // F-3. V(G) leaves out the last output with its gradient and the numbers of the samples, and it

@@ -23,9 +23,9 @@ TEST(Model, HasTheParametersOfPublishedModels) {
        8'030'261'248},
       {decoder("mistral", 32, 4096, 32, R"("intermediate_size": 14336, "vocab_size": 32000)"),
        7'241'732'096},
-      {decoder(
-           "mixtral", 32, 4096, 32,
-           R"("intermediate_size": 14336, "vocab_size": 32000, "num_local_experts": 8, "num_experts_per_tok": 2)"),
+      {decoder("mixtral", 32, 4096, 32,
+               R"("intermediate_size": 14336, "vocab_size": 32000,
+              "num_local_experts": 8, "num_experts_per_tok": 2)"),
        46'702'792'704},
       {decoder("qwen2", 28, 3584, 28,
                R"("num_key_value_heads": 4, "intermediate_size": 18944, "vocab_size": 152064)"),
@@ -35,9 +35,11 @@ TEST(Model, HasTheParametersOfPublishedModels) {
        9'241'705'984},
       {decoder("gpt_neox", 12, 768, 12, R"("intermediate_size": 3072, "vocab_size": 50304)"),
        162'322'944},
-      {R"({"model_type": "gpt2", "n_layer": 12, "n_embd": 768, "n_head": 12, "n_inner": null, "vocab_size": 50257})",
+      {R"({"model_type": "gpt2", "n_layer": 12, "n_embd": 768, "n_head": 12,
+           "n_inner": null, "vocab_size": 50257})",
        124'439'808},
-      {R"({"model_type": "mpt", "n_layers": 32, "d_model": 4096, "n_heads": 32, "max_seq_len": 2048, "vocab_size": 50432})",
+      {R"({"model_type": "mpt", "n_layers": 32, "d_model": 4096, "n_heads": 32,
+           "max_seq_len": 2048, "vocab_size": 50432})",
        6'649'286'656}};
   for (const auto& [text, parameters] : all)
     EXPECT_EQ(model_in(text, "f").parameters(), parameters) << text;

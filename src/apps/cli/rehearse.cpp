@@ -380,6 +380,20 @@ void add_times(CLI::App& command, simulate::Request& request) {
       ->check(CLI::Range(0, 64).description(""));
 }
 
+void add_outputs(CLI::App& command, RehearseArguments& arguments) {
+  command
+      .add_option("--timeline", arguments.timeline,
+                  "write a timeline of all ranks, for Perfetto or chrome://tracing")
+      ->type_name("FILE")
+      ->check(terminal::wrong_name);
+  command
+      .add_option("--records", arguments.records,
+                  "folder of the record (default: PARAJOULE_RECORDS, else records)")
+      ->type_name("DIR");
+  command.add_flag("--details", arguments.details, "print all numbers instead of the summary");
+  command.add_flag("--no-record", arguments.no_record, "do not write a record");
+}
+
 }  // namespace
 
 void add_simulate(CLI::App& app, Chosen& chosen) {
@@ -423,17 +437,7 @@ void add_simulate(CLI::App& app, Chosen& chosen) {
                    "choose their samples")
       ->type_name("N")
       ->check(CLI::Range(std::int64_t(1), most_samples).description(""));
-  command
-      ->add_option("--timeline", arguments->timeline,
-                   "write a timeline of all ranks, for Perfetto or chrome://tracing")
-      ->type_name("FILE")
-      ->check(terminal::wrong_name);
-  command
-      ->add_option("--records", arguments->records,
-                   "folder of the record (default: PARAJOULE_RECORDS, else records)")
-      ->type_name("DIR");
-  command->add_flag("--details", arguments->details, "print all numbers instead of the summary");
-  command->add_flag("--no-record", arguments->no_record, "do not write a record");
+  add_outputs(*command, *arguments);
   add_model_options(*command, arguments->model);
   command->footer(
       "All numbers are simulated from the machine's file: nothing is measured, nothing is trained, "
