@@ -1,5 +1,6 @@
 #include "analysis/llm/model.h"
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
