@@ -285,12 +285,32 @@ def prediction(bench: Bench) -> None:
         assert before[member] == again[member], f"{before} and {again} differ in {member}"
 
 
+def without_frozen_weights(bench: Bench, stored: Any, today: Any) -> Any:
+    """Returns today's ranking of a profile without frozen weights, which 0.3.0 never gathered. It
+    also added a margin to counted activations, so `stored` gets today's smaller memory."""
+    for then, now in zip(stored["ranked"], today["ranked"], strict=True):
+        slower = now["seconds_per_step"] / then["seconds_per_step"] > 1 + MOST_APART
+        assert now["description"] == then["description"], now
+        assert slower == (then["method"] != "synchronous"), now
+    profile = bench.folder / "pytorch.toml"
+    profile.write_text(re.sub(r", frozen_bytes = \d+", "", profile.read_text()))
+    words = written.BEST["best_pytorch"].split()
+    today = json.loads(trainings.output([bench.program, *words], bench.folder))
+    for kind in ("ranked", "approximate"):
+        for then, now in zip(stored[kind], today[kind]):
+            assert 0 < then.pop("memory_bytes") - now["memory_bytes"] < 50_000, now
+    assert stored["limits"].pop("local_batch_size") < today["limits"]["local_batch_size"]
+    return today
+
+
 def ranking(bench: Bench) -> None:
     """Measured profiles and a calibrated machine give the rankings that they gave."""
     for name, words in written.BEST.items():
         stored = json.loads((bench.folder / f"{name}.json").read_text())
         today = json.loads(trainings.output([bench.program, *words.split()], bench.folder))
         assert today["simulations"] >= stored.pop("simulations"), "fewer candidates are tried"
+        if name == "best_pytorch" and bench.release.name == "0.3.0":
+            today = without_frozen_weights(bench, stored, today)
         wrong = differences(stored, today)
         assert stored["ranked"] and not wrong, f"{name}: {wrong}"
 
