@@ -61,7 +61,7 @@ def set_weights(stage, config):
         parameter.data.copy_(values)
 
 
-def compare(rank, ranks, folder):
+def compare(rank, ranks, folder, bound):
     """Compares this rank's gradients of the second step with those of one process in float32."""
     dist.init_process_group("gloo", init_method=f"file://{folder}/store", rank=rank, world_size=ranks)
     program = runpy.run_path(f"{folder}/train.py")
@@ -86,7 +86,7 @@ def compare(rank, ranks, folder):
             if right is not None and not name.endswith("k_proj.bias"):  # Softmax cancels that bias.
                 found = parameter.grad.full_tensor() if isinstance(parameter, DTensor) else parameter.grad
                 errors[name] = float((found - right).norm() / right.norm())
-    assert max(errors.values()) < 0.1, max(errors.items(), key=lambda item: item[1])  # bfloat16
+    assert max(errors.values()) < bound, max(errors.items(), key=lambda item: item[1])
     training.optimizer.step()
     dist.barrier()
     os._exit(0)
@@ -113,11 +113,15 @@ class Families(unittest.TestCase):
                            *(f"--set={one}" for one in layout.split()))
         pathlib.Path(self.folder, "train.py").write_text(program)
 
-    def check(self, family, ranks, layout, variant=0):
+    def check(self, family, ranks, layout, variant=0, float32=False):
         with self.subTest(family=family, layout=layout):
             self.write(family, ranks, layout, variant)
+            if float32:
+                file = pathlib.Path(self.folder, "train.py")
+                file.write_text(file.read_text().replace("param_dtype=torch.bfloat16", "param_dtype=torch.float32"))
             pathlib.Path(self.folder, "store").unlink(missing_ok=True)
-            torch.multiprocessing.start_processes(compare, (ranks, self.folder), ranks, start_method="fork")
+            torch.multiprocessing.start_processes(compare, (ranks, self.folder, 1e-4 if float32 else 0.1), ranks,
+                                                  start_method="fork")
 
     def test_layouts_have_the_gradients_of_one_process(self):
         for ranks, layout in [
@@ -133,8 +137,10 @@ class Families(unittest.TestCase):
     def test_each_family_can_be_sharded_and_split(self):
         for family in ("phi3", "gpt2", "gpt_neox", "mpt"):
             self.check(family, 2, "attention=plain" if family == "mpt" else "zero=3")
-        for family in ("qwen2", "qwen3", "gemma", "gemma2", "gemma3_text", "starcoder2"):
+        for family in ("qwen2", "qwen3", "gemma", "gemma2", "gemma3_text"):
             self.check(family, 4, "tensor_parallel=2 pipeline_parallel=2" + " attention=plain" * (family == "gemma2"))
+        # The gradients of its keys are so small that bfloat16 alone changes them by a tenth.
+        self.check("starcoder2", 4, "tensor_parallel=2 pipeline_parallel=2", float32=True)
 
     def test_programs_run_under_torchrun(self):
         """Gradients of experts are not compared, because rounding sends tokens to other ones."""
