@@ -1,7 +1,11 @@
 // The figures of docs/plan.md: what predictions from the small ones among published runs say of the
 // others.
 
+#include <algorithm>
+#include <cmath>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -39,16 +43,24 @@ TEST(Predictions, OfPublishedRunsAreAsNearAsDocumented) {
   }
 }
 
-// Intervals that hold for every run are too wide, unless the network is unknown or the runs are
-// few.
-TEST(Predictions, HaveIntervalsAsWideAsTheirErrors) {
-  const auto all = bench::summaries(bench::told_of_published_runs(PARAJOULE_SOURCE "/published"));
-  ASSERT_EQ(all.size(), 15U);
-  for (const bench::Summary& one : all) {
-    const bool may_cover_all = one.runs < 20 || one.task == "BERT, one number above 1";
-    EXPECT_GE(one.covered, 90) << one.task << ", " << one.kind;
-    EXPECT_LE(one.covered, may_cover_all ? 100 : 99) << one.task << ", " << one.kind;
-  }
+TEST(Predictions, HaveIntervalsThatHoldAsOftenAsDocumented) {
+  using Counts = std::vector<std::pair<long, std::size_t>>;  // held, of runs: time, then energy
+  const std::map<std::string, Counts> documented = {
+      {"ResNet-50, 1 and 2 nodes give 4 to 64", {{5, 5}, {5, 5}}},
+      {"ResNet-50, batches 256 and 64 give 11 others", {{11, 11}}},
+      {"BERT, 1 node and the next give up to 64", {{82, 84}}},
+      {"BERT, 1 node and a larger number", {{79, 80}}},
+      {"BERT, two numbers above 1", {{79, 80}}},
+      {"BERT, one number above 1", {{163, 164}}},
+      {"V100 and P100, batch x power cap", {{331, 337}, {329, 337}}},
+      {"V100 and P100, caps with the smallest batch", {{66, 72}, {68, 72}}},
+      {"V100 and P100, caps measured at the smallest batch", {{402, 409}, {386, 409}}},
+      {"V100 and P100, caps measured at the largest batch", {{402, 409}, {396, 409}}}};
+  std::map<std::string, Counts> found;
+  for (const bench::Summary& one :
+       bench::summaries(bench::told_of_published_runs(PARAJOULE_SOURCE "/published")))
+    found[one.task].emplace_back(std::lround(one.covered / 100 * double(one.runs)), one.runs);
+  EXPECT_EQ(found, documented);
 }
 
 }  // namespace predictions_test
