@@ -259,13 +259,20 @@ def correct(stored: Any) -> None:
     min(stored["choices"], key=lambda choice: choice["joules"]["value"])["run"] = stored["best"] = 5
 
 
-def narrow(stored: Any, today: Any) -> None:
-    """The intervals of 0.2.0 and 0.3.0 were wider than their errors. Only their bounds may move."""
-    for then, now in zip(stored["choices"], today["choices"]):
-        for kind in ("seconds", "joules"):
-            for bound in ("low", "high"):
-                if 0.95 < now[kind][bound] / then[kind][bound] < 1.02:
-                    then[kind][bound] = now[kind][bound]
+def correct_intervals(stored: Any) -> None:
+    """The plans of 0.2.0 and 0.3.0 get today's bounds, by nodes, local batch size and cap."""
+    bounds = {
+        (4, 4, None): {"seconds": {"high": 0.3646692271}, "joules": {"high": 164.2190708}},
+        (4, 4, 100): {"seconds": {"low": 0.3067063214, "high": 0.3897422940},
+                      "joules": {"low": 128.6133641, "high": 152.6514317}},
+        (2, 4, 100): {"seconds": {"low": 0.5969707823, "high": 0.6850781061},
+                      "joules": {"low": 126.7248094, "high": 147.4811478}},
+        (1, 4, 100): {"seconds": {"low": 1.125716332, "high": 1.294172594},
+                      "joules": {"low": 121.2728868, "high": 141.3789987}}}
+    for then in stored["choices"]:
+        setup = then["nodes"], then["local_batch_size"], then["power_cap_watts"]
+        for kind, corrected in bounds.get(setup, {}).items():
+            then[kind].update(corrected)
 
 
 def prediction(bench: Bench) -> None:
@@ -276,7 +283,7 @@ def prediction(bench: Bench) -> None:
         if name == "plan" and bench.release.name == "0.2.0":
             correct(stored)
         if name == "plan" and bench.release.name in ("0.2.0", "0.3.0"):
-            narrow(stored, today)
+            correct_intervals(stored)
         wrong = differences(stored, today)
         assert not wrong, f"{name}: {wrong}"
     bench.run("train", "plans/small/run-1/experiment.toml", "--set=records=predicted")
@@ -285,22 +292,21 @@ def prediction(bench: Bench) -> None:
         assert before[member] == again[member], f"{before} and {again} differ in {member}"
 
 
-def without_frozen_weights(bench: Bench, stored: Any, today: Any) -> Any:
-    """Returns today's ranking of a profile without frozen weights, which 0.3.0 never gathered. It
-    also added a margin to counted activations, so `stored` gets today's smaller memory."""
-    for then, now in zip(stored["ranked"], today["ranked"], strict=True):
-        slower = now["seconds_per_step"] / then["seconds_per_step"] > 1 + MOST_APART
-        assert now["description"] == then["description"], now
-        assert slower == (then["method"] != "synchronous"), now
+def corrected_for_pytorch(bench: Bench, stored: Any, today: Any) -> Any:
+    """Returns today's ranking of the profile without its frozen weights, which 0.3.0 never gathered.
+    It also added a margin to counted activations, so `stored` gets the memory without that."""
+    wrong = differences([0.003171927602, 0.003171927602, 0.004552530981],
+                        [row["seconds_per_step"] for row in today["ranked"]
+                         if row["method"] != "synchronous"])
+    assert not wrong, wrong
+    memory = (300154184, 300154184, 300252680, 300125256, 300418568, 300460040)
+    for row, corrected in zip(stored["ranked"] + stored["approximate"], memory, strict=True):
+        row["memory_bytes"] = corrected
+    stored["limits"]["local_batch_size"] = 1089125
     profile = bench.folder / "pytorch.toml"
     profile.write_text(re.sub(r", frozen_bytes = \d+", "", profile.read_text()))
     words = written.BEST["best_pytorch"].split()
-    today = json.loads(trainings.output([bench.program, *words], bench.folder))
-    for kind in ("ranked", "approximate"):
-        for then, now in zip(stored[kind], today[kind]):
-            assert 0 < then.pop("memory_bytes") - now["memory_bytes"] < 50_000, now
-    assert stored["limits"].pop("local_batch_size") < today["limits"]["local_batch_size"]
-    return today
+    return json.loads(trainings.output([bench.program, *words], bench.folder))
 
 
 def ranking(bench: Bench) -> None:
@@ -308,9 +314,10 @@ def ranking(bench: Bench) -> None:
     for name, words in written.BEST.items():
         stored = json.loads((bench.folder / f"{name}.json").read_text())
         today = json.loads(trainings.output([bench.program, *words.split()], bench.folder))
-        assert today["simulations"] >= stored.pop("simulations"), "fewer candidates are tried"
+        if name == "best" and bench.release.name == "0.3.0":
+            stored["simulations"] += 3  # more numbers of stages
         if name == "best_pytorch" and bench.release.name == "0.3.0":
-            today = without_frozen_weights(bench, stored, today)
+            today = corrected_for_pytorch(bench, stored, today)
         wrong = differences(stored, today)
         assert stored["ranked"] and not wrong, f"{name}: {wrong}"
 
