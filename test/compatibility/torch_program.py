@@ -1,6 +1,6 @@
 """A PyTorch program on two ranks, as a user of a release would write it.
 
-    torch_program.py surface            prints the interface of parajoule.torch, for surface.py
+    torch_program.py surface            prints the interface of the packages, for surface.py
     torch_program.py write FILE         trains with each method; stores its state in the middle
     torch_program.py resume FILE APART  goes on from these states; weights may differ by APART
     torch_program.py profile FILE       measures a model for `parajoule simulate`
@@ -9,6 +9,7 @@
 from __future__ import annotations
 
 import importlib
+import itertools
 import pathlib
 import sys
 import types
@@ -146,13 +147,16 @@ def write_profile(file: str) -> None:
 
 
 def integrations() -> Iterator[str]:
-    """What docs/pytorch-frameworks.md names. Empty base classes stand in for the frameworks, which
-    a list of arguments does not need."""
-    for name, base in (("lightning.pytorch", "Callback"), ("transformers", "TrainerCallback")):
+    """What docs/pytorch-frameworks.md and docs/logs.md name. Empty classes stand in for the
+    frameworks, which a list of arguments does not need."""
+    for name, parts in (("lightning.pytorch", ["Callback"]), ("transformers", ["TrainerCallback"]),
+                        ("huggingface_hub.repocard", ["metadata_load", "metadata_save"]),
+                        ("accelerate.data_loader", ["DataLoaderDispatcher", "DataLoaderShard"])):
         sys.modules[name] = types.ModuleType(name)
-        setattr(sys.modules[name], base, type(base, (), {}))
-    for framework in ("lightning", "accelerate", "transformers"):
-        module = importlib.import_module(f"parajoule.torch.{framework}")
+        vars(sys.modules[name]).update({part: type(part, (), {}) for part in parts})
+    for package, framework in itertools.product(("torch", "logs"),
+                                                ("lightning", "accelerate", "transformers")):
+        module = importlib.import_module(f"parajoule.{package}.{framework}")
         for public in module.__all__:
             # The hooks of a callback are called by the framework, and may change with it.
             yield from surface.signature(f"{module.__name__}: {public}", getattr(module, public))
@@ -166,9 +170,10 @@ def integrations() -> Iterator[str]:
 if __name__ == "__main__":
     match sys.argv[1:]:
         case ["surface"]:
-            for public in parajoule.torch.__all__:
-                print(*surface.interface(f"parajoule.torch: {public}",
-                                         getattr(parajoule.torch, public)), sep="\n")
+            for package in (parajoule.torch, importlib.import_module("parajoule.logs")):
+                for public in package.__all__:
+                    print(*surface.interface(f"{package.__name__}: {public}",
+                                             getattr(package, public)), sep="\n")
             print(*integrations(), sep="\n")
         case ["profile", file]:
             write_profile(file)
