@@ -295,6 +295,10 @@ def prediction(bench: Bench) -> None:
 def corrected_for_pytorch(bench: Bench, stored: Any, today: Any) -> Any:
     """Returns today's ranking of the profile without its frozen weights, which 0.3.0 never gathered.
     It also added a margin to counted activations, so `stored` gets the memory without that."""
+    for then, now in zip(stored["ranked"], today["ranked"], strict=True):
+        slower = now["seconds_per_step"] / then["seconds_per_step"] > 1 + MOST_APART
+        assert now["description"] == then["description"], now
+        assert slower == (then["method"] != "synchronous"), now
     wrong = differences([0.003171927602, 0.003171927602, 0.004552530981],
                         [row["seconds_per_step"] for row in today["ranked"]
                          if row["method"] != "synchronous"])
