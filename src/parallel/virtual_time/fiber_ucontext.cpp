@@ -23,9 +23,12 @@ struct Fiber::Entry {
     fiber.body_(fiber.argument_);
     fiber.ended_ = true;
     announce_leaving(fiber.own_stack_, fiber.outer_stack_, true);
-    parajoule_jump(of(fiber).outer, 1);
+    parajoule_jump(outer(fiber), 1);
   }
   static Entry& of(const Fiber& fiber) { return *static_cast<Entry*>(fiber.context_); }
+  static std::jmp_buf& outer(const Fiber& fiber) {
+    return *static_cast<std::jmp_buf*>(fiber.outer_);
+  }
 
   [[gnu::noinline]] static void begin(Fiber& fiber) {
     ucontext_t first;
@@ -42,7 +45,7 @@ struct Fiber::Entry {
 
   std::byte* bottom;
   bool begun = false;
-  std::jmp_buf own = {}, outer = {};
+  std::jmp_buf own = {};
 };
 
 Fiber::Fiber(std::byte* bottom, std::size_t bytes, void (*body)(void*), void* argument)
@@ -68,17 +71,20 @@ void Fiber::swap_exceptions() {
 void Fiber::resume() {
   swap_exceptions();
   announce_leaving(outer_stack_, own_stack_, false);
-  if (_setjmp(Entry::of(*this).outer) == 0) {
+  std::jmp_buf outer;
+  outer_ = &outer;
+  if (_setjmp(outer) == 0) {
     if (!Entry::of(*this).begun) Entry::begin(*this);
     parajoule_jump(Entry::of(*this).own, 1);
   }
+  outer_ = nullptr;
   announce_arrived(outer_stack_, own_stack_);
   swap_exceptions();
 }
 
 void Fiber::give_way() {
   announce_leaving(own_stack_, outer_stack_, false);
-  if (_setjmp(Entry::of(*this).own) == 0) parajoule_jump(Entry::of(*this).outer, 1);
+  if (_setjmp(Entry::of(*this).own) == 0) parajoule_jump(Entry::outer(*this), 1);
   announce_arrived(own_stack_, outer_stack_);
 }
 
