@@ -42,14 +42,14 @@ class _Setup(ctypes.Structure):
                 ("on_device", _Int), ("knows_epochs", _Int), ("momentum", _Double),
                 ("element", _Int), ("parameters", _Int), ("names", ctypes.POINTER(_Text)),
                 ("ends", ctypes.POINTER(_Size)), ("rows", ctypes.POINTER(_Size)),
-                ("buffers", _Size), ("timeout", _Double)]
+                ("buffers", _Size), ("timeout", _Double), ("grouped", _Int), ("sharded", _Int)]
 
 
 class Traits(ctypes.Structure):
     _fields_ = [("answers", _Int), ("own_pace", _Int), ("counts_samples", _Int), ("servers", _Int),
                 ("servers_update", _Int), ("server", _Int), ("fences", _Int),
                 ("needs_rates", _Int), ("gradients_only", _Int), ("scratch_gradients", _Int),
-                ("outer_optimizer", _Int)]
+                ("outer_optimizer", _Int), ("own_gradients", _Int)]
 
 
 class Progress(ctypes.Structure):
@@ -89,6 +89,8 @@ class Setup(NamedTuple):
     rows: Sequence[int]
     buffers: int
     timeout: float
+    grouped: bool = False
+    sharded: bool = False
 
     def in_c(self) -> _Setup:
         momentum = float("nan") if self.momentum is None else self.momentum
@@ -99,7 +101,7 @@ class Setup(NamedTuple):
             self.shared and self.shared.encode(), self.on_device, self.knows_epochs, momentum,
             self.element, len(self.names), _texts(self.names),
             (_Size * len(self.ends))(*self.ends), (_Size * len(self.rows))(*self.rows),
-            self.buffers, self.timeout)
+            self.buffers, self.timeout, self.grouped, self.sharded)
 
 
 def _texts(texts: Any) -> Any:
@@ -127,6 +129,7 @@ def _declared(library: ctypes.CDLL) -> ctypes.CDLL:
             ("ready", request, [_Pointer, _Size, _Size]),
             ("shares", ctypes.c_int, [_Pointer]),
             ("apart", ctypes.c_int, [_Pointer]),
+            ("local", ctypes.c_int, [_Pointer]),
             ("vector", _Pointer, [_Pointer, _Int]),
             ("entry", ctypes.c_int, [_Pointer, _Size, ctypes.POINTER(_Entry)]),
             ("put", None, [_Pointer, ctypes.POINTER(_Entry)])):
@@ -236,6 +239,10 @@ class Running:
     def apart(self) -> bool:
         """Whether the ranks may have different weights."""
         return bool(_library.parajoule_method_apart(self._method))
+
+    def next_is_local(self) -> bool:
+        """Whether the next step waits for no other rank."""
+        return bool(_library.parajoule_method_local(self._method))
 
     def vector(self, which: int) -> int:
         return _library.parajoule_method_vector(self._method, which) or 0

@@ -146,6 +146,10 @@ int parajoule_method_apart(const parajoule_method* method) {
   return method->driver && method->driver->method().apart();
 }
 
+int parajoule_method_local(const parajoule_method* method) {
+  return method->driver && method->driver->method().next_step_is_local();
+}
+
 void* parajoule_method_vector(parajoule_method* method, int32_t which) {
   return method->vector(which).data();
 }

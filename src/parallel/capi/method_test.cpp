@@ -51,7 +51,9 @@ class Program {
                                 .ends = ends,
                                 .rows = rows,
                                 .buffers = 1,
-                                .timeout = 100};
+                                .timeout = 100,
+                                .grouped = 0,
+                                .sharded = 0};
     method_.reset(parajoule_method_new(&setup));
     run(PARAJOULE_MAKE);
   }

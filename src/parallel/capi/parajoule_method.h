@@ -125,6 +125,10 @@ typedef struct parajoule_setup {
   const uint64_t* rows; /* of each parameter as a matrix: its first dimension above 1, or 1 */
   uint64_t buffers;     /* elements */
   double timeout;       /* seconds for which a rank waits for another in shared memory */
+  int32_t grouped;      /* each rank stands for a group (methods/groups.h). To save memory,
+                           PARAJOULE_EVALUATE then overwrites the weights, and there is no vector
+                           of gradients under a method with `own_gradients` */
+  int32_t sharded;      /* and it has only a shard of its group's weights */
 } parajoule_setup;
 
 /* What the program has to know of a method. */
@@ -141,6 +145,8 @@ typedef struct parajoule_traits {
   int32_t gradients_only; /* as in methods::Traits. It needs no PARAJOULE_EVALUATE */
   int32_t scratch_gradients;
   int32_t outer_optimizer;
+  int32_t
+      own_gradients; /* the method has no vector of gradients: an update applies the program's */
 } parajoule_traits;
 
 /* methods::Progress, of the step that begins. */
@@ -227,6 +233,10 @@ PARAJOULE_PUBLIC void* parajoule_method_vector(parajoule_method* method, int32_t
 
 /* Between two tasks: whether the ranks may have different weights. */
 PARAJOULE_PUBLIC int parajoule_method_apart(const parajoule_method* method);
+
+/* Between two tasks: whether the next step waits for no other rank, and needs no `samples_of_all`.
+ */
+PARAJOULE_PUBLIC int parajoule_method_local(const parajoule_method* method);
 
 /* Entry `number` of what PARAJOULE_SAVE has saved; 0 if there are no more. */
 PARAJOULE_PUBLIC int parajoule_method_entry(parajoule_method* method, uint64_t number,

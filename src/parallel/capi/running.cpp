@@ -143,7 +143,7 @@ void Running::pause() {
 void Running::evaluate() {
   pause();
   if (evaluated_weights_.empty()) {
-    evaluated_weights_ = worker->spare();
+    evaluated_weights_ = setup.members ? worker->weights() : worker->spare();
     evaluated_buffers_ = world.allocate(setup.model.element, setup.model.buffers);
   }
   driver->evaluation_weights(evaluated_weights_, evaluated_buffers_);

@@ -123,7 +123,11 @@ Setup::Setup(const parajoule_setup& given)
       timeout(given.timeout),
       on_device(given.on_device != 0 && !answers()),
       knows_epochs(given.knows_epochs != 0),
-      model(model_of(given)) {}
+      model(model_of(given)) {
+  if (!given.grouped) return;
+  members = given.sharded ? methods::InGroup::shards : methods::InGroup::replicas;
+  model.has_gradients = !stated.own_gradients;
+}
 
 Setup Setup::of_server(int number) const {
   Setup setup = *this;
@@ -156,13 +160,15 @@ parajoule_traits Setup::traits() const {
           std::ranges::count(stated.needs, methods::Need::Kind::rates, &methods::Need::kind) > 0,
       .gradients_only = stated.gradients_only,
       .scratch_gradients = stated.scratch_gradients,
-      .outer_optimizer = stated.outer_optimizer};
+      .outer_optimizer = stated.outer_optimizer,
+      .own_gradients = !model.has_gradients};
   for (int server = 0; server < servers; ++server)
     if (process_of(trainers + server) == place.rank) traits.server = server;
   return traits;
 }
 
 void check(const Setup& setup) {
+  if (setup.members) methods::check_groups(setup.method, setup.settings, *setup.members);
   if (setup.stated.stages)
     refuse(
         fmt::format("{}: only `parajoule train` runs pipelines; in PyTorch, use "

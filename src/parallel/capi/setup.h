@@ -2,6 +2,7 @@
 
 // What a program wants trained, and whether it can be.
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -9,6 +10,7 @@
 #include "parallel/capi/parajoule_method.h"
 #include "parallel/capi/worker.h"
 #include "parallel/methods/catalog.h"
+#include "parallel/methods/groups.h"
 
 namespace parajoule::capi {
 
@@ -40,6 +42,7 @@ struct Setup {
   base::Seconds timeout;
   bool on_device;  ///< the vectors of the method
   bool knows_epochs;
+  std::optional<methods::InGroup> members;  ///< of the group that each rank stands for, if any
   Worker::Model model;
 };
 

@@ -19,6 +19,8 @@ struct Wanted {
   double momentum = 0;
   bool knows_epochs = true;
   bool on_device = false;
+  bool grouped = false;
+  bool sharded = false;
 };
 
 /// On four ranks of two nodes; empty if it runs.
@@ -51,9 +53,27 @@ std::string refusal(const Wanted& wanted) {
                               .ends = ends,
                               .rows = rows,
                               .buffers = 0,
-                              .timeout = 100};
+                              .timeout = 100,
+                              .grouped = wanted.grouped,
+                              .sharded = wanted.sharded};
   const char* const why = parajoule_method_refusal(&setup);
   return why ? why : "";
+}
+
+TEST(Setup, GroupsTakeOnlyMethodsWhoseShardsDecideAlike) {
+  for (const char* method : {"local_sgd", "post_local_sgd", "diloco"})
+    EXPECT_EQ(refusal({.method = method, .grouped = true, .sharded = true}), "") << method;
+  for (const char* method : {"synchronous", "noloco", "ssp"})
+    EXPECT_THAT(refusal({.method = method, .grouped = true}), HasSubstr("does not run across"));
+}
+
+TEST(Setup, ShardsTakeOnlyCompressionsThatIgnoreShapes) {
+  for (const char* name : {"topk", "one_bit", "powersgd"}) {
+    Wanted wanted{.method = "diloco", .options = {{"compression", name}}, .grouped = true};
+    EXPECT_EQ(refusal(wanted), "");
+    wanted.sharded = true;
+    EXPECT_THAT(refusal(wanted), HasSubstr("how the model is sharded"));
+  }
 }
 
 TEST(Setup, TakesAnOptionInEitherSpellingButNotInBoth) {

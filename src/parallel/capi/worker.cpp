@@ -18,9 +18,11 @@ Worker::Worker(Requests& requests, World& world, Model model)
       world_(world),
       model_(std::move(model)),
       weights_(world.allocate(model_.element, model_.layout.parameter_count())),
-      gradients_(spare()),
+      gradients_(model_.has_gradients ? spare()
+                                      : base::Vector(nullptr, weights_.count(), model_.element,
+                                                     base::Place::nowhere)),
       buffers_(world.allocate(model_.element, model_.buffers)) {
-  world.mark_gradients(gradients_);
+  if (model_.has_gradients) world.mark_gradients(gradients_);
 }
 
 void Worker::compute_gradients(methods::PassHooks& watch) {

@@ -17,6 +17,7 @@ class Worker final : public methods::Worker {
     layout::Layout layout;
     std::size_t buffers = 0;
     std::optional<double> momentum;
+    bool has_gradients = true;  ///< Otherwise `gradients()` has a length, but no memory.
   };
   /// Asks the program for memory.
   Worker(Requests& requests, World& world, Model model);

@@ -92,6 +92,11 @@ struct Traits {
   bool accumulates = false;
   /// An outer optimizer takes any change of the weights for a gradient.
   bool outer_optimizer = false;
+  /// A step applies this rank's own gradients, which the method neither reads nor writes.
+  bool own_gradients = false;
+  /// A group may count as one rank (groups.h): the method works element by element, and decides
+  /// nothing by the values or by the order in which ranks arrive.
+  bool groups = false;
   /// A rank that trains keeps at least this many further vectors of the weights' size.
   int spares = 0;
   bool stages = false;  ///< It is a pipeline, and needs the blocks' shapes and costs.

@@ -49,6 +49,7 @@ struct Compression {
   std::vector<base::Option> options = {};
   std::unique_ptr<Compressor> (*make)(comm::Communicator&, const base::Settings&);
   bool overlaps = false;  ///< with the backward pass
+  bool shards = false;    ///< It can take a shard: it does not go by the shapes of parameters.
   /// Whether it applies a momentum in place of the optimizer.
   bool (*has_momentum)(const base::Settings&) = [](const base::Settings&) { return false; };
   /// Its regimes in a run of so many exchanges; 0: not known.

@@ -88,7 +88,8 @@ Compression half_entry() {
           .options = {word("type", "float16", "float16 keeps 11 significant bits, bfloat16 8",
                            {"float16", "bfloat16"})},
           .make = make,
-          .overlaps = true};
+          .overlaps = true,
+          .shards = true};
 }
 
 }  // namespace parajoule::methods

@@ -96,6 +96,8 @@ Traits traits(const Settings& settings) {
           .round = settings.whole("period"),
           .elastic = true,
           .outer_optimizer = true,
+          .own_gradients = true,
+          .groups = true,
           .spares = 2};
 }
 

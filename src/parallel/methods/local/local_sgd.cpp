@@ -38,7 +38,12 @@ void LocalSgd::step(Worker& worker) {
 }
 
 Traits traits(const Settings& settings) {
-  return {.pace = Pace::common, .drift = 1, .round = settings.whole("period"), .elastic = true};
+  return {.pace = Pace::common,
+          .drift = 1,
+          .round = settings.whole("period"),
+          .elastic = true,
+          .own_gradients = true,
+          .groups = true};
 }
 
 }  // namespace

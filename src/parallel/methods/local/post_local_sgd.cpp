@@ -171,7 +171,7 @@ Role role(int rank, int ranks, const comm::Nodes& nodes, const Settings& setting
 Traits traits(const Settings& settings) {
   const std::int64_t period = settings.whole("period");
   const auto need = is_given(settings, "from_epoch") ? Need::Kind::epochs : Need::Kind::rates;
-  return {.pace = Pace::common, .drift = period, .needs = {{need, "from_epoch"}}};
+  return {.pace = Pace::common, .drift = period, .needs = {{need, "from_epoch"}}, .groups = true};
 }
 
 }  // namespace
