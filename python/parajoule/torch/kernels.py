@@ -17,6 +17,9 @@ from parajoule.torch.memory import ELEMENTS, Memory
 _PIECE = 1 << 22  # elements of a temporary tensor
 _SIGN_BLOCK = 512
 _INDEPENDENT = 1e-6
+_CHUNK = 256
+_CHUNK_BYTES = 1 + _CHUNK // 2
+_LEAST_SCALE, _NOT_FINITE = 8, 255  # as exponents of float32
 
 
 def _scaled_cast(factor: float, to: Tensor, source: Tensor) -> None:
@@ -107,9 +110,52 @@ def _orthonormalise(_: float, basis: Tensor, source: Tensor) -> None:
             later.sub_((later * unit).sum(1, keepdim=True) * unit)
 
 
+def _chunks(x: Tensor, packed: Tensor) -> Iterator[tuple[Tensor, Tensor]]:
+    """Values and their bytes, with a row for each chunk. A short last chunk comes by itself."""
+    whole = len(x) // _CHUNK
+    if whole > 0:
+        yield x[:whole * _CHUNK].view(whole, -1), packed[:whole * _CHUNK_BYTES].view(whole, -1)
+    if len(x) % _CHUNK > 0:
+        yield x[whole * _CHUNK:].view(1, -1), packed[whole * _CHUNK_BYTES:].view(1, -1)
+
+
+def _pack_four_bits(factor: float, x: Tensor, packed: Tensor) -> None:
+    """It rounds the bits of each value, as src/parallel/kernels/four_bits.cpp explains."""
+    wide, whole, mantissa, bias = ((torch.float64, torch.int64, 52, 1023)
+                                   if x.dtype == torch.float64
+                                   else (torch.float32, torch.int32, 23, 127))
+    for chunk, row in _chunks(x[0], packed[0]):
+        values = chunk.to(wide, copy=True).mul_(factor)
+        codes = (values < 0).to(torch.uint8).mul_(8)
+        bits = values.abs_().view(whole)
+        scale = (bits.amax(1, keepdim=True) >> mantissa) + (128 - bias)
+        row[:, :1].copy_(scale.clamp_(_LEAST_SCALE, _NOT_FINITE))
+        vanishes = bits.sub_((scale + (bias - 134)) << mantissa) < 0
+        bits.add_(1 << (mantissa - 1)).bitwise_right_shift_(mantissa)
+        codes.add_(bits.clamp_(1, 7).masked_fill_(vanishes, 0).to(torch.uint8))
+        half = row.shape[1] - 1
+        row[:, 1:].copy_(codes[:, :half])
+        row[:, 1:1 + chunk.shape[1] - half].add_(codes[:, half:], alpha=16)
+
+
+def _sum_four_bits(factor: float, x: Tensor, packed: Tensor) -> None:
+    narrow = x.element_size() == 2
+    total = torch.zeros_like(x[0], dtype=torch.float32) if narrow else x[0].zero_()
+    for of_rank in packed:
+        for chunk, row in _chunks(total, of_rank):
+            scale = row[:, :1].to(torch.int32)
+            unit = ((scale - 7) << 23).view(torch.float32)  # s/128
+            unit.masked_fill_(scale == _NOT_FINITE, float("nan"))
+            codes = torch.cat([row[:, 1:] & 15, row[:, 1:] >> 4], 1)[:, :chunk.shape[1]]
+            units = (torch.ones_like(codes) << (codes & 7)).bitwise_and_(254).to(chunk.dtype)
+            units.mul_((codes >> 3).to(torch.int8).mul_(-2).add_(1))
+            chunk.add_(units.mul_(unit))
+    x[0].copy_(total.mul_(factor))
+
+
 _KERNELS: list[Callable[..., None]] = [
     _scaled_cast, _select_largest, _zero_at, _add_at, _pack_signs, _add_signs, _multiply,
-    _multiply_transposed, _subtract_product, _orthonormalise]
+    _multiply_transposed, _subtract_product, _orthonormalise, _pack_four_bits, _sum_four_bits]
 
 
 def run_kernel(request: library.Request, memory: Memory) -> None:

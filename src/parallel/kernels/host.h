@@ -15,6 +15,7 @@ namespace parajoule::kernels::host {
 void sparse(const Call& call);
 void signs(const Call& call);
 void low_rank(const Call& call);
+void four_bits(const Call& call);
 
 inline bool is_double(const Call& call) {
   return call.operands[0].memory.element() == base::Element::float64;

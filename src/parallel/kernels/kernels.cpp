@@ -64,6 +64,14 @@ void add_signs(Vector x, const Matrix& means, const Matrix& bits, double factor)
   dispatch({Kernel::add_signs, {{{x}, means, bits}}, (4 + bits.rows) * x.bytes() / 2, factor});
 }
 
+void pack_four_bits(Vector x, Vector bytes, double factor) {
+  dispatch({Kernel::pack_four_bits, {{{x}, {bytes}}}, 3 * x.bytes(), factor});
+}
+
+void sum_four_bits(Vector x, const Matrix& bytes, double factor) {
+  dispatch({Kernel::sum_four_bits, {{{x}, bytes}}, (2 + bytes.rows) * x.bytes(), factor});
+}
+
 void multiply(const Matrix& m, const Matrix& p, const Matrix& q) {
   dispatch({Kernel::multiply, {m, p, q}, (4 + p.rows) * m.bytes() / 4});
 }
@@ -81,6 +89,7 @@ void orthonormalise(const Matrix& basis, const Matrix& from) {
 }
 
 void run_on_host(const Call& call) {
+  if (call.kernel >= Kernel::pack_four_bits) return host::four_bits(call);
   if (call.kernel >= Kernel::multiply) return host::low_rank(call);
   if (call.kernel >= Kernel::pack_signs) return host::signs(call);
   if (call.kernel >= Kernel::select_largest) return host::sparse(call);

@@ -52,6 +52,20 @@ void pack_signs(base::Vector x, base::Vector means, base::Vector bits);
 /// Adds factor × the mean that its bit selects to each element, row after row.
 void add_signs(base::Vector x, const Matrix& means, const Matrix& bits, double factor);
 
+/// A chunk is one byte for its scale s, and four bits for each value: the sign, and one of the
+/// magnitudes 0, s/64, s/32 ... s. The low halves of the bytes have the first half of the values.
+inline constexpr std::size_t four_bit_chunk = 256;
+constexpr std::size_t four_bit_bytes(std::size_t count) {
+  return (count + 1) / 2 + (count + four_bit_chunk - 1) / four_bit_chunk;
+}
+/// Rounds factor × x to the nearest magnitude; a tie goes up. s is the least power of two above the
+/// chunk's largest magnitude, and at least 2^-119. If a value is not finite or reaches 2^127, its
+/// whole chunk stands for NaN. `x` may have 16 bits. On a device, this and the next kernel have
+/// temporaries of up to three times as many float32 values as `x`.
+void pack_four_bits(base::Vector x, base::Vector bytes, double factor);
+/// x = factor × the sum of the rows, which are added in order and in at least float32.
+void sum_four_bits(base::Vector x, const Matrix& bytes, double factor);
+
 // The thin matrices P and Q are stored transposed, so each of their columns is a row here.
 
 /// P = M Q
@@ -75,7 +89,9 @@ struct Call {
     multiply,
     multiply_transposed,
     subtract_product,
-    orthonormalise
+    orthonormalise,
+    pack_four_bits,
+    sum_four_bits
   };
   Kernel kernel;
   std::array<Matrix, 4> operands;

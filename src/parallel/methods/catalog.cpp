@@ -23,6 +23,7 @@
   METHOD(biased_local_sgd) \
   METHOD(daso) \
   METHOD(diloco) \
+  METHOD(streaming_diloco) \
   METHOD(bsp) \
   METHOD(asp) \
   METHOD(ssp) \

@@ -95,7 +95,8 @@ struct Traits {
   /// A step applies this rank's own gradients, which the method neither reads nor writes.
   bool own_gradients = false;
   /// A group may count as one rank (groups.h): the method works element by element, and decides
-  /// nothing by the values or by the order in which ranks arrive.
+  /// nothing by the values or by the order in which ranks arrive. A step changes the weights only
+  /// in and after its update.
   bool groups = false;
   /// A rank that trains keeps at least this many further vectors of the weights' size.
   int spares = 0;

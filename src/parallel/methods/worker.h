@@ -62,6 +62,8 @@ class Worker {
 
   /// One more vector like `weights()`, in the communicator's memory, for the whole run.
   virtual base::Vector spare() = 0;
+  /// Returns a vector that the method has allocated itself. A simulation counts it as a spare.
+  virtual base::Vector counted(base::Vector own) { return own; }
 
   /// Forward and backward on this rank's batch of this step. Leaves in `gradients()` the mean over
   /// its samples, zero if it has none. Once a step.

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -41,6 +42,28 @@ class Compressor {
   virtual void load(const base::Archive&) {}
 };
 
+/// The form in which a mean over the ranks can be under way while they train on. It has no state
+/// and reads no value on the host. Values go in and out in `pieces`, so nobody needs a copy of all.
+class Encoding {
+ public:
+  virtual ~Encoding() = default;
+
+  virtual base::Element element(base::Element of_values) const = 0;
+  /// The elements of a message for `count` values on each of so many ranks.
+  virtual std::size_t length(std::size_t count, int ranks) const = 0;
+  /// Writes this rank's values from number `first` on.
+  virtual void encode(base::Vector message, std::size_t first, base::Vector values) const = 0;
+  virtual comm::Request start(base::Vector message) const = 0;
+  /// Reads the mean from number `first` on, of a message that so many ranks have exchanged.
+  virtual void decode(base::Vector message, std::size_t first, base::Vector mean,
+                      int ranks) const = 0;
+};
+
+/// The length of a piece of `count` values: about 1/32 of them, in whole chunks of four bits.
+std::size_t piece_length(std::size_t count);
+/// Cuts 0 ... count - 1 into ranges of this length; the last may be shorter.
+std::vector<base::Range> pieces(std::size_t count, std::size_t length);
+
 /// An entry of the catalog. Its options join the method's, so their names must differ from those.
 struct Compression {
   std::string_view name;  ///< as in `compression = "topk"`
@@ -48,8 +71,11 @@ struct Compression {
   std::string_view paper;
   std::vector<base::Option> options = {};
   std::unique_ptr<Compressor> (*make)(comm::Communicator&, const base::Settings&);
-  bool overlaps = false;  ///< with the backward pass
-  bool shards = false;    ///< It can take a shard: it does not go by the shapes of parameters.
+  bool overlaps = false;      ///< with the backward pass
+  bool shards = false;        ///< It can take a shard: it does not go by the shapes of parameters.
+  bool has_residual = false;  ///< It uses error feedback.
+  /// Null if its exchange cannot be under way during further steps.
+  std::unique_ptr<Encoding> (*encoding)(comm::Communicator&, const base::Settings&) = nullptr;
   /// Whether it applies a momentum in place of the optimizer.
   bool (*has_momentum)(const base::Settings&) = [](const base::Settings&) { return false; };
   /// Its regimes in a run of so many exchanges; 0: not known.
@@ -76,10 +102,15 @@ void check_compression(const base::Settings& settings);
 /// are shorter than the worker's.
 std::unique_ptr<Compressor> downcast_to(std::string_view type, comm::Communicator& group);
 
+/// An all-reduce in this type, or without one in that of the values. Values of 16 bits keep theirs.
+std::unique_ptr<Encoding> cast_encoding(comm::Communicator& group,
+                                        std::optional<base::Element> type);
+
 Compression half_entry();
 Compression topk_entry();
 Compression one_bit_entry();
 Compression powersgd_entry();
+Compression four_bits_entry();
 
 /// The usual `make` of an entry.
 template <class Class>

@@ -82,6 +82,10 @@ Compression half_entry() {
   const auto make = [](comm::Communicator& group, const Settings& settings) {
     return downcast_to(settings.word("type"), group);
   };
+  const auto encoding = [](comm::Communicator& group, const Settings& settings) {
+    base::ensure(settings.word("type") == "bfloat16", "float16 is never under way during steps");
+    return cast_encoding(group, base::Element::bfloat16);
+  };
   return {.name = "half",
           .summary = "16 bits for each value, sent during the backward pass",
           .paper = "arXiv:1710.03740",
@@ -89,7 +93,8 @@ Compression half_entry() {
                            {"float16", "bfloat16"})},
           .make = make,
           .overlaps = true,
-          .shards = true};
+          .shards = true,
+          .encoding = encoding};
 }
 
 }  // namespace parajoule::methods

@@ -68,7 +68,8 @@ Compression one_bit_entry() {
   return {.name = "one_bit",
           .summary = "only the sign of each value, with error feedback",
           .paper = "Seide et al., Interspeech 2014",
-          .make = new_compressor<OneBit>};
+          .make = new_compressor<OneBit>,
+          .has_residual = true};
 }
 
 }  // namespace parajoule::methods

@@ -127,7 +127,8 @@ Compression powersgd_entry() {
           .summary = "two thin factors of each matrix, with error feedback",
           .paper = "arXiv:1905.13727",
           .options = {whole("rank", "2", "columns of the factors (r)", 1, 4096)},
-          .make = new_compressor<PowerSgd>};
+          .make = new_compressor<PowerSgd>,
+          .has_residual = true};
 }
 
 }  // namespace parajoule::methods

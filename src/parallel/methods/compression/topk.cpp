@@ -170,6 +170,7 @@ Compression topk_entry() {
                   "each rank clips its term of the mean to this norm / sqrt(ranks); 0: off", 0),
            whole("warmup_steps", "0", "exchanges over which the density falls from 0.25", 0)},
       .make = new_compressor<TopK>,
+      .has_residual = true,
       .has_momentum = [](const Settings& settings) { return settings.number("momentum") > 0; },
       .regimes = topk_regimes};
 }

@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "parallel/methods/compression/compressor.h"
+#include "parallel/methods/local/outer_optimizer.h"
 #include "parallel/methods/options.h"
 #include "parallel/methods/own_vector.h"
 #include "parallel/methods/replicated.h"
@@ -23,8 +24,7 @@ class Diloco final : public Replicated {
   Diloco(comm::Communicator& group, const Settings& settings)
       : Replicated(group),
         period_(settings.whole("period")),
-        outer_rate_(settings.number("outer_rate")),
-        outer_momentum_(settings.number("outer_momentum")),
+        outer_(settings),
         compressor_(compression_in(settings).make(group, settings)) {}
 
   void step(Worker& worker) override;
@@ -36,21 +36,14 @@ class Diloco final : public Replicated {
  private:
   void outer_step(Worker& worker);
 
-  std::int64_t period_;    ///< H
-  double outer_rate_;      ///< gamma
-  double outer_momentum_;  ///< mu
+  std::int64_t period_;  ///< H
+  OuterOptimizer outer_;
   std::unique_ptr<Compressor> compressor_;
   std::int64_t steps_ = 0;
-  OwnVector outer_;     ///< phi
-  OwnVector velocity_;  ///< v
 };
 
 void Diloco::step(Worker& worker) {
-  if (!outer_.made()) {
-    outer_.make(worker.spare());
-    velocity_.make(worker.spare());
-  }
-  if (steps_ == 0) outer_->copy(worker.weights());
+  outer_.prepare(worker, steps_);
   worker.compute_gradients();
   if (worker.progress().samples > 0) worker.update();
   if (++steps_ % period_ == 0) outer_step(worker);
@@ -59,27 +52,22 @@ void Diloco::step(Worker& worker) {
 void Diloco::outer_step(Worker& worker) {
   const base::Vector difference = worker.weights();
   difference.scale(-1);
-  difference.add(*outer_);
+  difference.add(outer_.weights());
   compressor_->all_reduce(worker, difference, 1.0 / group_.size());
-  velocity_->scale(outer_momentum_);
-  velocity_->add(difference);
-  difference.add(*velocity_, outer_momentum_);
-  outer_->add(difference, -outer_rate_);
-  worker.weights().copy(*outer_);
+  outer_.step({0, difference.count()}, difference);
+  worker.weights().copy(outer_.weights());
   group_.mean(worker.buffers());
 }
 
 void Diloco::save(base::Archive& archive) {
   archive.put("steps", steps_);
-  outer_.save(archive, "outer");
-  velocity_.save(archive, "velocity");
+  outer_.save(archive);
   compressor_->save(archive);
 }
 
 void Diloco::load(const base::Archive& archive) {
   steps_ = count_in(archive, "steps");
-  outer_.load(archive, "outer");
-  velocity_.load(archive, "velocity");
+  outer_.load(archive);
   compressor_->load(archive);
 }
 

@@ -58,7 +58,7 @@ Traits traits(const Settings& settings) {
           .gradients_only = !compresses(settings),
           .scratch_gradients = Cut(settings).kind == Cut::Kind::by_times,
           .one_model = true,
-          .spares = compresses(settings) && !compression_in(settings).overlaps ? 1 : 0};
+          .spares = compression_in(settings).has_residual ? 1 : 0};
 }
 
 }  // namespace
