@@ -77,7 +77,13 @@ def train(cuts: list[int], path: Path, batch_size: int) -> dict[str, nn.Paramete
         sys.exit(f"--batch-size must be a multiple of the {microbatches} microbatches, between "
                  f"{microbatches} and {SAMPLES}, not {batch_size}")
     stages = own_stages(make_model(), cuts, owners)
-    schedule = _PipelineScheduleRuntime(stages, microbatches, nn.CrossEntropyLoss())
+    counted = 1  # targets of the batch; those of -100, such as padding, are ignored
+
+    def loss_of(output: torch.Tensor, target: torch.Tensor) -> torch.Tensor:
+        """The schedule averages the microbatches, which may have different numbers of targets."""
+        return nn.functional.cross_entropy(output, target, reduction="sum") * microbatches / counted
+
+    schedule = _PipelineScheduleRuntime(stages, microbatches, loss_of)
     schedule._load_csv(str(path))  # PyTorch has no public way to load a schedule
 
     parameters = dict(named for stage in stages for named in stage.submod.named_parameters())
@@ -88,6 +94,7 @@ def train(cuts: list[int], path: Path, batch_size: int) -> dict[str, nn.Paramete
         total = 0.0
         for x, y in loader:
             optimizer.zero_grad()
+            counted = max(1, int((y != -100).sum()))
             losses: list[torch.Tensor] = []
             schedule.step(*([x] if first else []), target=y if last else None, losses=losses)
             optimizer.step()

@@ -36,8 +36,20 @@ def train(rank, cuts, rows, batch_size):
         return example.train(cuts, path, batch_size)
 
 
-def one_process():
-    model, loader = example.make_model(), example.make_loader(BATCH)
+def padded(batch_size):
+    """The first microbatch has one counted target, and the second none."""
+    x, y = next(iter(example.make_loader(batch_size)))
+    y[1:2 * batch_size // 3] = -100
+    return [(x, y)]
+
+
+def train_padded(rank):
+    example.train.__globals__["make_loader"] = padded
+    return train(rank, [3], ONE_F_ONE_B, BATCH)
+
+
+def one_process(make_loader=example.make_loader):
+    model, loader = example.make_model(), make_loader(BATCH)
     optimizer = torch.optim.SGD(model.parameters(), lr=0.02, momentum=0.9)
     for _ in range(example.EPOCHS):
         for x, y in loader:
@@ -55,6 +67,11 @@ class Example(unittest.TestCase):
                 parts = ranks.values(len(rows), train, cuts, rows, BATCH)
                 weights = dict(named for part in parts for named in part.items())
                 torch.testing.assert_close(weights, expected, rtol=0, atol=1e-12)
+
+    def test_ignored_targets_do_not_count(self):
+        expected, = ranks.values(1, lambda _: one_process(padded))
+        weights = dict(named for part in ranks.values(2, train_padded) for named in part.items())
+        torch.testing.assert_close(weights, expected, rtol=0, atol=1e-12)
 
     def test_cuts_are_the_first_blocks_of_the_later_stages(self):
         parts = ranks.values(2, train, *SCHEDULES["interleaved"], example.SAMPLES)
