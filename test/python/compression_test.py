@@ -161,7 +161,7 @@ class Compression(unittest.TestCase):
 
     def test_a_change_that_outer_momentum_would_spoil_is_told_once(self):
         self.assertEqual(ranks.values(2, all_warnings)[0],
-                         {"diloco": [1, 1, 0, 0], "noloco": [1, 1, 0, 0], "local_sgd": [0] * 4})
+                         {"diloco": [1, 0, 0, 0], "noloco": [1, 0, 0, 0], "local_sgd": [0] * 4})
 
     def test_half_takes_a_dtype(self):
         self.assertEqual(ranks.values(2, sent_as_bfloat16), [True] * 2)

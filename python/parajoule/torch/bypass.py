@@ -81,9 +81,9 @@ class Bypass:
 def _watcher(updates: Updates) -> Any:
     own = weakref.ref(updates)
 
-    def before_step(*_: Any) -> None:
+    def before_step(optimizer: Any, *_: Any) -> None:
         alive = own()
-        if alive is not None and not alive.applies:
+        if alive is not None and not alive.applies and not optimizers.stands_still(optimizer):
             alive.refuse_other_scalers()
             warn("optimizer.step() moves the weights of this rank alone, by its own gradient; call "
                  "method.step() in its place, or method.take_over() once")

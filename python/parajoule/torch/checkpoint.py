@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, Callable, ContextManager
 
 import torch
 
-from parajoule.torch import state, transfer, weights
-from parajoule.torch.start import throw_first
+from parajoule.torch import optimizers, shards, state, transfer, weights
+from parajoule.torch.copies import on_host
+from parajoule.torch.ranks import throw_first
 from parajoule.torch.state import Parts
+from parajoule.torch.telling import warn
 
 
 def gathered(parts: Parts, averaged: Callable[[], ContextManager[None]],
@@ -22,11 +25,43 @@ def gathered(parts: Parts, averaged: Callable[[], ContextManager[None]],
     with averaged():
         if parts.ranks.rank == 0:
             own["averaged"] = weights.saved(parts.training.replica.model, frozen=False)
+        whole = _whole(parts, frozen)
     found = transfer.gathered(parts.ranks, own)
     if found is None:
         return None
+    tensors = {"tensors": whole.pop("tensors")} if whole else {}
     return {"version": state.VERSION, "states": [each["state"] for each in found],
-            "averaged": found[0]["averaged"]}
+            "averaged": {**found[0]["averaged"], **tensors}, **({"whole": whole} if whole else {})}
+
+
+def _whole(parts: Parts, frozen: bool) -> dict[str, Any]:
+    """On rank 0: what the ranks of its group have in shards, put together tensor by tensor."""
+    group, model = parts.training.group, parts.training.replica.model
+    if group is None or 0 not in group.ranks or not model.is_sharded:
+        return {}
+
+    def kept(tensor: Any, _: Any = None) -> Any:
+        values = shards.whole(tensor)
+        return on_host(values) if parts.ranks.rank == 0 else None
+
+    optimizer = parts.others["optimizer"]
+    return {"tensors": list(map(kept, model.parameters)),
+            "frozen": list(map(kept, model.frozen.values())) if frozen else [],
+            "optimizer": on_host(optimizers.changed_state(optimizer, optimizer.state_dict(), kept))}
+
+
+def keyed(parts: Parts, own: dict[str, Any]) -> dict[str, Any]:
+    """A rank's state as torch.distributed.checkpoint needs it. That stores one value for each key,
+    whichever rank has it, and does not look into a tuple."""
+    return own if parts.training.group is None else {f"rank{parts.ranks.rank}": (own,)}
+
+
+def _unkeyed(saved: Any) -> Any:
+    if isinstance(saved, dict) and len(saved) == 1:
+        (key, value), = saved.items()
+        if re.fullmatch(r"rank\d+", str(key)) and isinstance(value, tuple) and len(value) == 1:
+            return value[0]
+    return saved
 
 
 def meet_to_load(parts: Parts) -> None:
@@ -42,23 +77,68 @@ def load(parts: Parts, saved: Any) -> None:
     ranks = parts.ranks
     parts.training.settle()
     meet_to_load(parts)
+    saved = _unkeyed(saved)
     whole = isinstance(saved, dict) and "states" in saved
-    told = ranks.told((_damage(saved) if whole else None,
-                       len(saved["states"]) if whole and not _damage(saved) else 0, saved is None))
+    why = _damage(saved) if whole else None
+    told = ranks.told((why, [each.get("group") for each in saved["states"]]
+                       if whole and not why else [], saved is None))
     throw_first([why for why, _, _ in told])
-    count = told[0][1]
-    if count == 0:
+    layouts = told[0][1]
+    if not layouts:
         throw_first([f"a checkpoint is given here, but not on rank 0; {_ADVICE}" if its else None
                      for _, its, _ in told])
-        state.load(parts, saved)
+        state.load(parts, saved if parts.training.group is None else _regrouped(parts, saved))
         return
-    throw_first([None if its == count or lacks else f"this is not rank 0's checkpoint; {_ADVICE}"
+    throw_first([None if its == layouts or lacks else f"this is not rank 0's checkpoint; {_ADVICE}"
                  for _, its, lacks in told])
-    sent = transfer.scattered(ranks, {rank: _part(saved, rank, ranks.count)
+    same = layouts == ranks.told(state.layout(parts))
+    sent = transfer.scattered(ranks, {rank: _part(saved, rank if same else None)
                                       for rank, (_, _, lacks) in enumerate(told)
                                       if lacks and ranks.rank == 0})
-    own = sent or _part(saved, ranks.rank, ranks.count)
-    state.load(parts, own if count == ranks.count else _restarted(parts, own))
+    own = sent or _part(saved, ranks.rank if same else None)
+    state.load(parts, own if same else _restarted(parts, _cut(parts, own)))
+
+
+def _cut(parts: Parts, then: dict[str, Any]) -> dict[str, Any]:
+    """A `_part` with this rank's shards in place of whole tensors."""
+    model, optimizer = parts.training.replica.model, parts.others["optimizer"]
+    throw_first(parts.ranks.told(
+        "the checkpoint has whole weights only of one stage, so a pipeline resumes only on the "
+        "same ranks and stages" if then.get("stages") or model.stages else None))
+    if not model.is_sharded:
+        return then
+
+    def cut() -> None:
+        for name, own in (("tensors", model.parameters), ("frozen", list(model.frozen.values()))):
+            if len(then[name]) == len(own):  # else it is refused as of another model
+                then[name] = list(map(shards.cut, then[name], own))
+        then["others"] = {**then["others"], "optimizer": optimizers.changed_state(
+            optimizer, then["others"]["optimizer"], shards.cut)}
+
+    throw_first(parts.ranks.told(state.failure({"model or optimizer": cut})))
+    return {**then, "other_sizes": {}}
+
+
+def _regrouped(parts: Parts, saved: Any) -> Any:
+    """`saved`, unless the ranks' states are of other groups. Those have no weights for this rank, so
+    the program must have loaded the averaged ones, and its optimizer stays as it is."""
+    ranks, training, then = parts.ranks, parts.training, None
+    assert training.group is not None, "only groups come here"
+    if ranks.rank == 0 and state.damage(saved) is None and (
+            saved["ranks"], saved.get("group")) != (ranks.count, state.layout(parts)):
+        then = {**saved, "tensors": [], "frozen": [], "others": {**saved["others"], "optimizer": {}},
+                "entries": saved["entries"] if training.traits.needs_rates else {}}
+    then = ranks.told(then)[0]
+    if then is None:
+        return saved
+    if all(ranks.told(training.group.has_first_weights(training.replica.model))):
+        raise ValueError("the states are of other groups, and lack the weights for these; load the "
+                         "averaged weights into the model between Method(...) and this call, or "
+                         "save method.checkpoint()")
+    now = state.saved(parts, frozen=False)
+    return _restarted(parts, {**then, "tensors": now["tensors"], "buffers": now["buffers"],
+                              "servers": [], "other_sizes": {},
+                              "others": {**then["others"], "optimizer": now["others"]["optimizer"]}})
 
 
 def is_outdated(parts: Parts, saved: Any) -> bool:
@@ -66,8 +146,10 @@ def is_outdated(parts: Parts, saved: Any) -> bool:
     when `saved` was made. What is damaged is not outdated: `load` refuses it."""
     if not isinstance(saved, dict) or _damage(saved):
         return False
+    # With groups, a framework's checkpoint may have any group's optimizer.
+    grouped = parts.training.group is not None or "group" in saved["states"][0]
     return not (weights.are_loaded(parts.training.replica.model, saved["averaged"])
-                and _has_state(parts.others["optimizer"], saved["states"]))
+                and (grouped or _has_state(parts.others["optimizer"], saved["states"])))
 
 
 def _has_state(optimizer: Any, states: list[dict[str, Any]]) -> bool:
@@ -108,16 +190,24 @@ def _damage(saved: dict[str, Any]) -> str | None:
     if (not isinstance(averaged, dict) or not {"tensors", "buffers"} <= set(averaged)
             or state.damage({**states[0], **averaged})):
         return "the checkpoint is damaged: 'averaged' is missing or malformed"
+    whole = saved.get("whole", {"frozen": [], "optimizer": {}})
+    if (not isinstance(whole, dict) or not isinstance(whole.get("optimizer"), dict)
+            or state.damage({**states[0], "frozen": whole.get("frozen")}) and "whole" in saved):
+        return "the checkpoint is damaged: 'whole' is malformed"
     return None
 
 
-def _part(saved: dict[str, Any], rank: int, count: int) -> Any:
-    """What this one of `count` ranks needs. For another count than was saved, it is rank 0's state
-    with the averaged weights, the steps of the slowest rank, and the optimizers of all servers."""
+def _part(saved: dict[str, Any], rank: int | None) -> Any:
+    """The state of this rank. For None, what other ranks than were saved need: rank 0's state with
+    the averaged weights, the steps of the slowest rank, and the optimizers of all servers."""
     states, averaged = saved["states"], saved["averaged"]
-    if len(states) == count:
+    if rank is not None:
         return states[rank]
-    return {**states[0], "tensors": averaged["tensors"], "buffers": averaged["buffers"],
+    first = states[0]
+    if "whole" in saved:
+        first = {**first, "frozen": saved["whole"]["frozen"], "other_sizes": {},
+                 "others": {**first["others"], "optimizer": saved["whole"]["optimizer"]}}
+    return {**first, "tensors": averaged["tensors"], "buffers": averaged["buffers"],
             "steps": min(each["steps"] for each in states),
             "servers": [each["others"]["server"]["optimizer"] for each in states
                         if "server" in each["others"]]}
@@ -129,6 +219,9 @@ def _restarted(parts: Parts, then: dict[str, Any]) -> dict[str, Any]:
     traits, model = parts.training.traits, parts.training.replica.model
     throw_first(parts.ranks.told(state.mismatch(parts, then) or _refusal(parts, then)))
     state.compare(parts, then)
+    if parts.ranks.rank == 0 and (then.get("group") or state.layout(parts)):
+        warn(f"the checkpoint is of other groups, so {parts.name} starts anew from the averaged "
+             "weights, without its outer momentum or an exchange that was under way")
     if any(p.requires_grad for p in model.frozen.values()):  # another Method averages and loads it
         then = {**then, "frozen": []}
     state.load_each(parts, {"model": lambda: weights.load(model, then)})
@@ -147,8 +240,10 @@ def _restarted(parts: Parts, then: dict[str, Any]) -> dict[str, Any]:
 
 def _refusal(parts: Parts, then: dict[str, Any]) -> str | None:
     if parts.meetings.stepped or parts.training._entered:
-        return (f"the checkpoint is of {then['ranks']} ranks, but this run has "
-                f"{parts.ranks.count}, so the method starts anew; load it right after Method(...)")
+        other = ("other groups" if then["ranks"] == parts.ranks.count
+                 else f"{then['ranks']} ranks, but this run has {parts.ranks.count}")
+        return (f"the checkpoint is of {other}, so the method starts anew; load it right after "
+                "Method(...)")
     if len(then["servers"]) != parts.training.traits.servers:
         return (f"the checkpoint has servers = {len(then['servers'])}, but this run has "
                 f"{parts.training.traits.servers}")

@@ -10,13 +10,16 @@ from parajoule.torch import fingerprints
 from parajoule.torch.buffers import SharedBuffers
 from parajoule.torch.consensus import Consensus
 from parajoule.torch.ddp import Wrappers
+from parajoule.torch.model import stages_of
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.rates import SAME_RATES
+from parajoule.torch.start import other_stages
 from parajoule.torch.telling import warn
 from parajoule.torch.training import Training
 
 _HOST = torch.device("cpu")
-# Ranks compare after these steps. Each comparison waits for a GPU.
+# Ranks compare after these steps or, from the third on, after the next that is not local. Each
+# comparison waits for a GPU.
 _CHECKED = (1, 2, *(16 ** power for power in range(1, 8)))
 
 
@@ -28,6 +31,7 @@ class _Seen(NamedTuple):
     gradients: int | None  # a hash of those of the first step
     weights: dict[str, fingerprints.Fingerprint]
     buffers: dict[str, fingerprints.Fingerprint]
+    stages: list[int]  # of a pipeline that the program has made after the Method
 
 
 class Checks:
@@ -41,7 +45,8 @@ class Checks:
         self._buffers = SharedBuffers(ranks, model,
                                       wrappers.broadcast_layers(model.module) if like_ddp else ())
         self._ranks, self._optimizer, self._wrappers = ranks, optimizer, wrappers
-        self._gradients = training.gradients
+        self._gradients, self._model = training.gradients, model
+        self._is_due = False
         self.steps, self._history, self._warned = 0, 0, False
         # Ranks that need not wait for each other meet only after the first step.
         free = traits.own_pace or traits.answers
@@ -56,11 +61,12 @@ class Checks:
         return [float(rate) for group in self._optimizer.param_groups for rate in [group["lr"]]
                 if rate is not None and getattr(rate, "device", _HOST) == _HOST]
 
-    def after_step(self, samples: int) -> None:
+    def after_step(self, samples: int, was_local: bool) -> None:
         self.steps += 1
         self._history = hash((self._history, *self._rates()))
         self.consensus.has_samples |= samples > 0
-        if self.steps in self._checked:
+        self._is_due |= self.steps in self._checked
+        if self._is_due and (self.steps <= _CHECKED[1] or not was_local):
             self.compare()
         # Without a wrapper, nothing tells which passes would be in no_sync().
         synced = self._wrappers.synced_passes() if self._wrappers.groups else self._gradients.passes
@@ -72,6 +78,7 @@ class Checks:
 
     def compare(self) -> None:
         """All ranks call it together."""
+        self._is_due = False
         if self._ranks.count == 1:
             return
         first = self._gradients.fingerprints if self.steps == 1 else None
@@ -81,7 +88,11 @@ class Checks:
         told = self._ranks.told(_Seen(
             self.steps, self._history, hash(tuple(sums)) if any(sums) else None,
             fingerprints.of(self.consensus.always_equal()),
-            fingerprints.of(self._buffers.unshared())))
+            fingerprints.of(self._buffers.unshared()),
+            list(stages_of(self._model.module)) if self.steps == 1 else []))
+        for rank, other in enumerate(told):
+            if other.stages != told[0].stages:
+                raise RuntimeError(other_stages(0, rank))
         self._compare_data([each.gradients for each in told])
         if not self._warned:  # ranks that are apart stay so
             self._warned = self._compare_rates(told) or self._compare_weights(told)
@@ -108,7 +119,8 @@ class Checks:
         """From equal weights, only equal samples give equal gradients."""
         alike = [rank for rank, each in enumerate(hashes)
                  if each is not None and hashes.count(each) > 1]
-        if alike and self._ranks.rank == 0:
-            warn(f"ranks {', '.join(map(str, alike))} have equal gradients in the first step, so "
+        if alike and self._ranks.all.rank == 0:
+            who = "ranks" if self._ranks.all is self._ranks else "groups"
+            warn(f"{who} {', '.join(map(str, alike))} have equal gradients in the first step, so "
                  "they train on the same data (parajoule.torch.Sampler gives each rank its own), "
                  "or the model was put into DistributedDataParallel after the Method was made")

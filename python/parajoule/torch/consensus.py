@@ -5,11 +5,11 @@ from __future__ import annotations
 import contextlib
 import gc
 import weakref
-from typing import Iterator
+from typing import Collection, Iterator
 
 import torch
 
-from parajoule.torch import fingerprints
+from parajoule.torch import fingerprints, shards
 from parajoule.torch.instances import instances
 from parajoule.torch.memory import batches, packed, unpacked
 from parajoule.torch.model import Model, buffers_of
@@ -73,13 +73,23 @@ class Consensus:
     def values(self, finite: bool) -> Values:
         """New values for the tensors that differ. All ranks call it together, with the method's
         result in the model. A rank whose own weights were not `finite` does not count."""
-        if self._ranks.count == 1:
+        if self._ranks.all.count == 1:
             return []
         buffers = [each for each in buffers_of(self._model.module)
                    if each.is_saved and id(each.now()) not in self._model.ignored]
-        statistics = {each.path for each in buffers if each.is_statistic}
-        tensors = {**self._parameters(), **{each.path: each.now() for each in buffers}}
-        told = self._ranks.told((finite, self.has_samples, fingerprints.of(tensors)))
+        statistics = {each.path: each.now() for each in buffers if each.is_statistic}
+        tensors = {**{name: shards.local(p) for name, p in self._parameters().items()},
+                   **{each.path: each.now() for each in buffers}}
+        if self._ranks.all is self._ranks or self._model.stages:
+            return self._values(self._ranks, tensors, statistics, finite)
+        # Running statistics differ within a group too.
+        others = {name: each for name, each in tensors.items() if name not in statistics}
+        return (self._values(self._ranks, others, (), finite)
+                + self._values(self._ranks.all, statistics, statistics, finite))
+
+    def _values(self, ranks: Ranks, tensors: dict[str, torch.Tensor], statistics: Collection[str],
+                finite: bool) -> Values:
+        told = ranks.told((finite, self.has_samples, fingerprints.of(tensors)))
         best = max(each[:2] for each in told)
         counted = [rank for rank, each in enumerate(told) if each[:2] == best]
         prints = [each[2] for each in told]
@@ -87,31 +97,32 @@ class Consensus:
         means = [name for name in names
                  if tensors[name].is_floating_point() and fingerprints.same_shape(prints, name)
                  and (name in statistics or not self._like_ddp)]
-        found = self._means([tensors[name] for name in means], counted)
+        found = self._means(ranks, [tensors[name] for name in means], counted)
         for name in sorted(set(names) - set(means)):
-            found.append(self._copied(tensors[name], prints[counted[0]][name][0], counted[0]))
+            found.append(_copied(ranks, tensors[name], prints[counted[0]][name][0], counted[0]))
         return found
 
-    def _means(self, tensors: list[torch.Tensor], counted: list[int]) -> Values:
+    def _means(self, ranks: Ranks, tensors: list[torch.Tensor], counted: list[int]) -> Values:
         found: Values = []
         for batch in batches(tensors):
             own = tensors[batch]
             flat = packed([each.data.to(self._model.device) for each in own])
             flat = flat.to(torch.promote_types(flat.dtype, torch.float32))
-            if self._ranks.rank not in counted:
+            if ranks.rank not in counted:
                 flat.zero_()
-            self._ranks.sum(flat.div_(len(counted)))
+            ranks.sum(flat.div_(len(counted)))
             found += [(each, torch.empty_like(each.data).copy_(mean))
                       for each, mean in zip(own, unpacked(flat, own))]
         return found
 
-    def _copied(self, tensor: torch.Tensor, shape: tuple[int, ...],
-                source: int) -> tuple[torch.Tensor, torch.Tensor]:
-        values = tensor.data.new_empty(shape)
-        if self._ranks.rank == source:
-            values.copy_(tensor.data)
-        self._ranks.broadcast(values, source)
-        return tensor, values
+
+def _copied(ranks: Ranks, tensor: torch.Tensor, shape: tuple[int, ...],
+            source: int) -> tuple[torch.Tensor, torch.Tensor]:
+    values = tensor.data.new_empty(shape)
+    if ranks.rank == source:
+        values.copy_(tensor.data)
+    ranks.broadcast(values, source)
+    return tensor, values
 
 
 def assign(values: Values) -> None:
@@ -134,3 +145,14 @@ def shown(values: Values) -> Iterator[None]:
     finally:
         for (tensor, _), data in zip(values, own):
             tensor.data = data
+
+
+@contextlib.contextmanager
+def written(values: Values) -> Iterator[None]:
+    """The same in their own memory, from which FSDP2 gathers."""
+    own = [(tensor, tensor.data.clone()) for tensor, _ in values]
+    assign(values)
+    try:
+        yield
+    finally:
+        assign(own)

@@ -11,6 +11,7 @@ from typing import Any, Iterator
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
+from parajoule.torch import groups
 from parajoule.torch.instances import instances
 from parajoule.torch.telling import warn
 
@@ -25,8 +26,11 @@ class Wrappers:
     def __init__(self, model: Any) -> None:
         self._all: list[Any] = []
         if isinstance(model, torch.nn.Module):  # anything else is refused later, on all ranks
+            _begin_replicating(model)
             self._all = [m for m in model.modules() if isinstance(m, DistributedDataParallel)]
             self._all = self._all or _around(model)
+        self._off: list[Any] = []
+        self._moved: list[tuple[Any, Any]] = []  # into a group, with their own process groups
         self._synced = 0
 
     @property
@@ -58,18 +62,48 @@ class Wrappers:
     @property
     def joined(self) -> bool:
         """Whether the program has entered `with ddp.join():` since they were switched off."""
-        return any(wrapper.reducer.joined for wrapper in self._all)
+        return any(wrapper.reducer.joined for wrapper in self._off)
 
     def switch_off(self, at_join: weakref.WeakMethod[Any]) -> None:
         """Stops their communication. `at_join` is called at the end of `with ddp.join():`."""
-        for wrapper in self._all:
+        self._off = self._all
+        for wrapper in self._off:
             if not isinstance(wrapper.reducer, _Idle):
                 _switch_off(wrapper)
             wrapper.reducer.users[self] = at_join
         self.synced_passes()
 
+    def joined_ranks(self, within: tuple[int, ...]) -> list[tuple[int, ...]]:
+        """The global ranks of each wrapper, once it is kept `within` a group."""
+        return [tuple(rank for rank in groups.members(each) if rank in within)
+                for each in self.groups]
+
+    def refusal_within(self, ranks: tuple[int, ...]) -> str | None:
+        for wrapper in self._wider_than(ranks):
+            own = groups.members(wrapper.process_group)
+            if not set(ranks) <= set(own) or wrapper._get_ddp_logging_data().get("comm_hook"):
+                return (f"DistributedDataParallel all-reduces over the ranks {list(own)}, but the "
+                        f"group is {list(ranks)}; give it the process_group within a group, such as "
+                        'mesh["shard"].get_group()')
+        return None
+
+    def _wider_than(self, ranks: tuple[int, ...]) -> list[Any]:
+        return [each for each in self._all
+                if not set(groups.members(each.process_group)) <= set(ranks)]
+
+    def keep_within(self, ranks: tuple[int, ...], process_group: Any) -> None:
+        """They go on all-reducing, but only among these ranks, until `switch_on`."""
+        for wrapper in self._wider_than(ranks):
+            self._moved.append((wrapper, wrapper.process_group))
+            wrapper.process_group = process_group
+            _rebuild(wrapper)
+
     def switch_on(self) -> None:
-        for wrapper in self._all:
+        while self._moved:
+            wrapper, own = self._moved.pop()
+            wrapper.process_group = own
+            _rebuild(wrapper)
+        for wrapper in self._off:
             if isinstance(wrapper.reducer, _Idle):
                 wrapper.reducer.users.pop(self, None)
                 if not wrapper.reducer.users:
@@ -78,8 +112,17 @@ class Wrappers:
     def synced_passes(self) -> int:
         """The number of passes outside of no_sync() since the last call."""
         before = self._synced
-        self._synced = max((each.reducer.passes for each in self._all), default=0)
+        self._synced = max((each.reducer.passes for each in self._off), default=0)
         return self._synced - before
+
+
+def _begin_replicating(model: torch.nn.Module) -> None:
+    """`replicate()` makes its DistributedDataParallel only in the first forward pass."""
+    for layer in model.modules():
+        for hook in list(layer._forward_pre_hooks.values()):
+            state: Any = getattr(hook, "__self__", None)
+            if type(state).__name__ == "_ReplicateState" and not state.has_initialized:
+                state.lazy_init() if hasattr(state, "lazy_init") else state.init_helper()
 
 
 def _around(model: torch.nn.Module) -> list[Any]:
@@ -159,9 +202,14 @@ def _switch_off(wrapper: Any) -> None:
 
 
 def _switch_on(wrapper: Any) -> None:
-    """Builds a new reducer, as DistributedDataParallel does when it is unpickled."""
     for name in _overrides(wrapper, wrapper.reducer):
         del vars(wrapper)[name]
+    _rebuild(wrapper)
+
+
+def _rebuild(wrapper: Any) -> None:
+    """Builds a new reducer, as DistributedDataParallel does when it is unpickled."""
+    wrapper.reducer = wrapper.logger = None  # frees the buckets of the old one first
     parameters, sparse = wrapper._build_params_for_reducer()
     names = wrapper._build_debug_param_to_name_mapping(parameters)
     wrapper._ddp_init_helper(parameters, sparse, names, wrapper.static_graph)

@@ -7,6 +7,8 @@ from typing import Sequence
 
 import torch
 
+from parajoule.torch.shards import local
+
 _INTEGERS = {1: torch.uint8, 2: torch.int16, 4: torch.int32, 8: torch.int64}
 _ROW = 4096  # elements
 _BASE = 0x2545F4914F6CDD1D  # odd, so that no power of it wraps around to 0
@@ -24,7 +26,7 @@ def start(tensor: torch.Tensor) -> torch.Tensor:
     A plain sum would be equal for histograms of equally many samples. Large tensors are first
     summed by rows and by columns, which needs no copy.
     """
-    values = tensor.detach()
+    values = local(tensor).detach()
     if values.is_sparse:
         return start(values._values()) + start(values._indices())
     if values.is_complex():
@@ -53,7 +55,7 @@ Fingerprint = tuple[tuple[int, ...], int]
 
 def of(tensors: dict[str, torch.Tensor]) -> dict[str, Fingerprint]:
     """Their shapes and hashes. Tensors without plain values are left out."""
-    plain = {name: tensor for name, tensor in tensors.items() if has_values(tensor)}
+    plain = {name: local(tensor) for name, tensor in tensors.items() if has_values(local(tensor))}
     sums = read([start(tensor) for tensor in plain.values()])
     return {name: (tuple(tensor.shape), sum_) for (name, tensor), sum_ in zip(plain.items(), sums)}
 

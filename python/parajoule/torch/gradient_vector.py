@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import sys
-from typing import Iterator, Sequence
+from typing import Any, Iterator, Sequence
 
 import torch
 
-from parajoule.torch import library
+from parajoule.torch import library, shards
 from parajoule.torch.memory import LARGE, copy_all, storage_of
 from parajoule.torch.model import Model
 from parajoule.torch.replica import Vectors, is_like, like
@@ -70,6 +70,49 @@ class GradientCopies:
         finally:
             for p, gradient in zip(parameters, own):
                 p.grad = gradient
+
+
+class GroupGradients(GradientCopies):
+    """Those that the ranks of a group have reduced among themselves. They stay where they are,
+    and only a method that all-reduces them gets a copy."""
+
+    may_be_late = False
+
+    def __init__(self, vectors: Vectors, copied: bool) -> None:
+        self.parameters, self._copied = vectors.model.parameters, copied
+        if copied:
+            super().__init__(vectors)
+
+    def put(self, numbers: Sequence[int]) -> bool:
+        found = False
+        for i in numbers:
+            p: Any = self.parameters[i]
+            found |= p.grad is not None
+            if not p.requires_grad:
+                p.grad = None
+            elif p.grad is None and self._copied:  # another group may have used it
+                p.grad = torch.zeros_like(p)
+            elif shards.is_distributed(p.grad) and p.grad.placements != p.placements:
+                p.grad = p.grad.redistribute(placements=p.placements)
+        if self._copied:
+            copy_all(*self._pairs())
+        return found
+
+    def put_zeros(self, numbers: Sequence[int]) -> None:
+        if self._copied:
+            self.put(numbers)
+            self.whole.zero_()
+
+    def _pairs(self) -> tuple[list[torch.Tensor], list[torch.Tensor]]:
+        used = [(part, p.grad) for part, p in zip(self._parts, self.parameters)
+                if p.grad is not None]
+        return [part for part, _ in used], [shards.local(gradient) for _, gradient in used]
+
+    @contextlib.contextmanager
+    def applying(self, address: int, begin: int, end: int) -> Iterator[None]:
+        if self._copied:
+            copy_all(*reversed(self._pairs()))
+        yield
 
 
 def usage_flags(model: Model) -> int:

@@ -7,7 +7,7 @@ from typing import Any, Iterable, Iterator
 
 import torch
 
-from parajoule.torch import fingerprints
+from parajoule.torch import fingerprints, shards
 from parajoule.torch.model import Model
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.telling import warn
@@ -24,7 +24,7 @@ class Loaded:
         self._resumed: dict[str, fingerprints.Fingerprint] = {}  # until the next step
 
     def _now(self) -> list[int]:
-        return [p._version for p in self._model.parameters]
+        return [p._version + shards.local(p)._version for p in self._model.parameters]
 
     def forget(self) -> None:
         """Called when the method has the weights as they are."""

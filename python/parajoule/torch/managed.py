@@ -13,7 +13,7 @@ import torch
 
 from parajoule.torch import checkpoint, folder
 from parajoule.torch.method import Method
-from parajoule.torch.start import throw_first
+from parajoule.torch.ranks import throw_first
 from parajoule.torch.telling import warn
 
 
@@ -26,7 +26,7 @@ class ManagedMethod(Method):
 
     def __init__(self, name: str, model: torch.nn.Module, optimizer: Any, **options: Any) -> None:
         super().__init__(name, model, optimizer, **options)
-        self.optimizer, self.ranks = optimizer, self._ranks
+        self.optimizer, self.ranks, self.group = optimizer, self._ranks.all, self._group
         self.on_server = bool(self._training.traits.servers_update)
         self.like_ddp = bool(self._training.traits.gradients_only)  # all ranks update alike
         self.losses: list[torch.Tensor] = []  # since the last step; shared by a model's methods
@@ -35,7 +35,7 @@ class ManagedMethod(Method):
         self._deferred: list[Callable[[], Any]] = []
         self._norm: float | None = None  # to which a server clips
         self._stepped = False  # since these two were asked for
-        self._updating = False
+        self._updating = self._was_apart = False
         if callable(getattr(optimizer, "eval", None)) and not self.like_ddp:
             self.finish()
             raise ValueError(f"{type(optimizer).__name__}.eval() changes the weights, but {name} "
@@ -56,6 +56,17 @@ class ManagedMethod(Method):
         self._stepped = True
         self.after_step()
         return loss
+
+    @property
+    def evaluates(self) -> bool:
+        return self._unfinished.evaluates
+
+    @property
+    def needs_no_waiting(self) -> bool:
+        """Whether the method has come to steps for which a rank need not wait for all others."""
+        self._was_apart |= (not self._training.traits.counts_samples or self.next_step_is_local
+                            or self._training.running.apart())
+        return self._was_apart and not self.like_ddp
 
     def _begin_step(self) -> None:
         """The calls of the last step are kept until now, for updates that finish() makes."""
@@ -92,6 +103,10 @@ class ManagedMethod(Method):
         else:
             self.defer(clip)
 
+    def clip_now(self, parameters: Sequence[torch.Tensor], norm: float, order: float) -> Any:
+        """As clip_grad_norm_, but over the whole group."""
+        return self._training.updates.clip(parameters, norm, order)
+
     def own(self, parameters: Sequence[torch.Tensor]) -> list[torch.Tensor]:
         """Those of them that this method trains."""
         trained = set(map(id, self._trained))
@@ -101,6 +116,7 @@ class ManagedMethod(Method):
         """Gives the optimizer its step back and DDP its reducer, without waiting for anybody."""
         self._training.updates.take_over.end()
         self._bypass.stop()
+        self._waits.stop()
         self._wrappers.switch_on()
 
     def salvage(self) -> None:
@@ -269,6 +285,11 @@ class Methods:
         for method in self.each:
             method.release()
         self.finished = True
+
+
+def has_groups(options: dict[str, Any]) -> bool:
+    """Whether these arguments of a Method ask for groups."""
+    return options.get("across") is not None or options.get("group_size") is not None
 
 
 def patch(owner: Any, name: str, function: Callable[..., Any]) -> None:

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 import functools
 import re
+import sys
 from typing import Any, Iterator, NamedTuple
 
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
-from parajoule.torch import optimizers
+from parajoule.torch import groups, optimizers, shards
+from parajoule.torch.instances import instances
 from parajoule.torch.memory import ELEMENTS
 
 FLOATS = ELEMENTS[:4]
 WITHOUT_VALUES = ("meta",)
-_SHARDED = ("FullyShardedDataParallel", "FSDPModule", "DTensor", "DeepSpeedEngine")
+_SHARDED = ("FSDPModule", "DTensor")
+_FLATTENED = ("FullyShardedDataParallel", "DeepSpeedEngine")
 
 
 class Buffer(NamedTuple):
@@ -63,10 +66,21 @@ class Model(NamedTuple):
     ignored: set[int]  # ids of the tensors that differ between ranks on purpose
     sparse: list[int]  # numbers of the parameters whose optimizer needs sparse gradients
     dtype: torch.dtype  # of the method's vectors: it can hold the values of all parameters
+    fsdp: list[Any]  # the modules that FSDP2 shards
+    stages: tuple[int, ...]  # those of a pipeline that it consists of
 
     @property
     def device(self) -> torch.device:
-        return self.parameters[0].device
+        return shards.local(self.parameters[0]).device
+
+    @property
+    def is_sharded(self) -> bool:
+        return any(map(shards.is_distributed, [*self.parameters, *self.frozen.values()]))
+
+    @property
+    def shards(self) -> list[torch.Tensor]:
+        """The tensors with this rank's values of the parameters."""
+        return list(map(shards.local, self.parameters))
 
 
 def model_of(module: torch.nn.Module, optimizer: Any, ignored: set[int]) -> Model:
@@ -78,7 +92,20 @@ def model_of(module: torch.nn.Module, optimizer: Any, ignored: set[int]) -> Mode
                  {name: p for name, p in module.named_parameters() if name not in training},
                  seen, [each for each in buffers if each not in seen], ignored,
                  [i for i, p in enumerate(training.values()) if id(p) in sparse],
-                 functools.reduce(torch.promote_types, (p.dtype for p in training.values())))
+                 functools.reduce(torch.promote_types, (p.dtype for p in training.values())),
+                 shards.fsdp_modules(module), tuple(stages_of(module)))
+
+
+def stages_of(module: torch.nn.Module) -> dict[int, tuple[int, ...]]:
+    """The stages of torch.distributed.pipelining that train it, and the ranks of their pipeline."""
+    known = sys.modules.get("torch.distributed.pipelining.stage")
+    if known is None:
+        return {}
+    own = set(map(id, module.parameters()))
+    return dict(sorted((each.stage_index, groups.members(each.group))
+                       for each in instances(known._PipelineStageBase)
+                       if "group" in vars(each)
+                       and not own.isdisjoint(map(id, each.submod.parameters()))))
 
 
 def _training(module: torch.nn.Module, optimizer: Any,
@@ -96,11 +123,11 @@ def buffers_of(module: torch.nn.Module) -> Iterator[Buffer]:
                 yield Buffer(layer, name, f"{path}.{name}".lstrip("."))
 
 
-def refusal(module: Any, optimizer: Any, ignored: set[int]) -> str | None:
+def refusal(module: Any, optimizer: Any, ignored: set[int], grouped: bool) -> str | None:
     """Why these cannot be trained, in one line; None if they can."""
     if not isinstance(module, torch.nn.Module):
         return f"model is a {type(module).__name__}, not a torch.nn.Module"
-    why = optimizers.refusal(optimizer) or _kind_refusal(module)
+    why = optimizers.refusal(optimizer) or _kind_refusal(module, grouped)
     if why is not None:
         return why
     optimizer = optimizers.as_one(optimizer)
@@ -110,11 +137,16 @@ def refusal(module: Any, optimizer: Any, ignored: set[int]) -> str | None:
     return _tensor_refusal(_training(module, optimizer, ignored))
 
 
-def _kind_refusal(module: torch.nn.Module) -> str | None:
+def _kind_refusal(module: torch.nn.Module, grouped: bool) -> str | None:
     for part in [*module.modules(), *module.parameters()]:
-        if any(kind.__name__ in _SHARDED for kind in type(part).__mro__):
-            return (f"the model is sharded ({type(part).__name__}), but a method needs all of it "
-                    "on each rank; do not apply FSDP, fully_shard, DeepSpeed or tensor parallelism")
+        kinds = {kind.__name__ for kind in type(part).__mro__}
+        if kinds.intersection(_FLATTENED):
+            return (f"the model is sharded by {type(part).__name__}, which hides its parameters; "
+                    "shard it with fully_shard, and give Method the argument across")
+        if kinds.intersection(_SHARDED) and not grouped:
+            return (f"the model is sharded ({type(part).__name__}); under FSDP2 or tensor "
+                    "parallelism, a method runs between groups of ranks that each have all of it: "
+                    'give Method across=mesh["replica"]')
         if isinstance(part, torch.nn.parameter.UninitializedTensorMixin):
             return "a lazy layer has no parameters yet; pass one batch through the model first"
     for name, p in module.named_parameters():
@@ -128,8 +160,11 @@ def _kind_refusal(module: torch.nn.Module) -> str | None:
 def _tensor_refusal(training: dict[str, torch.nn.Parameter]) -> str | None:
     if not training:
         return "no parameter of the optimizer requires a gradient"
-    first, device = next((name, p.device) for name, p in training.items())
-    for name, p in training.items():
+    first, device = next((name, shards.local(p).device) for name, p in training.items())
+    for name, given in training.items():
+        p = shards.local(given)
+        if p is not given and type(p) not in (torch.Tensor, torch.nn.Parameter):
+            return f"the shards of {name} are a {type(p).__name__}; only plain ones can be trained"
         if p.device != device:
             return (f"{name} is on {p.device}, but {first} on {device}: a rank trains on one "
                     "device; start a rank for each")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import collections
 import inspect
-from typing import Any, Iterator, Sequence
+from typing import Any, Callable, Iterator, Sequence
 
 import torch
 
@@ -58,6 +58,19 @@ def parameters_of(optimizer: Any) -> list[torch.nn.Parameter]:
     return [p for group in optimizer.param_groups for p in group["params"]]
 
 
+def changed_state(optimizer: Any, saved: dict[str, Any],
+                  change: Callable[[Any, Any], torch.Tensor]) -> dict[str, Any]:
+    """A state_dict of this optimizer with `change(tensor, parameter)` in place of each tensor."""
+    if isinstance(optimizer, Several):
+        return {"members": [changed_state(each, own, change)
+                            for each, own in zip(optimizer.members, saved["members"])]}
+    parameters = parameters_of(optimizer)
+    return {**saved, "state": {
+        key: {name: change(value, parameters[key]) if isinstance(value, torch.Tensor) else value
+              for name, value in state.items()} if isinstance(key, int) else state
+        for key, state in saved["state"].items()}}
+
+
 def _listed(given: Any) -> list[Any]:
     return list(given) if isinstance(given, (list, tuple)) and given else [given]
 
@@ -103,6 +116,12 @@ def momentum_of(optimizer: Any) -> float | None:
     usual = all(not group["nesterov"] and not group["dampening"] and not group.get("maximize")
                 for group in optimizer.param_groups)
     return float(momenta.pop()) if usual and len(momenta) == 1 else None
+
+
+def stands_still(optimizer: Any) -> bool:
+    """Whether all its rates are 0. With such a step, torch.distributed.checkpoint makes an
+    optimizer create its state."""
+    return all(group.get("lr") == 0 for group in optimizer.param_groups)
 
 
 def count_step(optimizer: Any) -> None:

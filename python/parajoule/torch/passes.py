@@ -18,12 +18,15 @@ class Passes:
 
     A method gives a rank one weight for the whole step. But the rank's part in an epoch's last
     batch may differ from its part in the others, and is 0 for a filler. So where a step accumulates
-    batches, that batch's gradient is scaled as it arrives.
+    batches, that batch's gradient is scaled as it arrives. In a group, whose ranks' gradients are
+    averaged within the pass, that of each batch is.
     """
 
     def __init__(self, tracker: Tracker) -> None:
         self.only_fillers = False  # the program gives the weights itself
+        self.group: list[int] = []  # the sampler's ranks in this one's group, if there are groups
         self._tracker = tracker
+        self._waiting: list[Any] = []  # the handles of hooks on FSDP modules
         self._methods: set[int] = set()
         self._watched: dict[int, tuple[torch.Tensor, Any]] = {}  # by id, with the hook's handle
         self._seen: set[int] = set()  # parameters, in the current pass
@@ -41,12 +44,28 @@ class Passes:
             if p.requires_grad and id(p) not in self._watched:
                 self._watched[id(p)] = p, p.register_hook(_hook(weakref.ref(self), id(p)))
 
+    def watch_gathered(self, method: int, modules: Sequence[torch.nn.Module]) -> None:
+        """FSDP2 computes gradients for parameters of its own, which these modules have only while
+        they are called. It keeps them from the first call on."""
+        own = weakref.ref(self)
+
+        def called(module: torch.nn.Module, _: Any) -> None:
+            passes = own()
+            if passes is not None and module in waiting:
+                waiting.discard(module)
+                passes.watch(method, list(module.parameters()))
+
+        waiting = weakref.WeakSet(modules)
+        self._waiting += [each.register_forward_pre_hook(called) for each in modules]
+
     def stop(self, method: int) -> None:
         self._methods.discard(method)
         if not self._methods:
             for _, handle in self._watched.values():
                 handle.remove()
-            self._watched = {}
+            for handle in self._waiting:
+                handle.remove()
+            self._watched, self._waiting, self.group = {}, [], []
             self._tracker.detach()
 
     def begin_step(self) -> None:
@@ -77,6 +96,9 @@ class Passes:
             batches = self._tracker.backward()
         else:
             batches = planned.pop(0) if len(planned) > 1 else planned[0]
+        if self.group and batches:
+            self._factor = self._tracker.shares.weight_within(self.group, batches[-1])
+            return
         self._factor = self._weight(batches[-1]) if len(batches) > 1 else 1.0
         if len(batches) > 1 and not self._first_scaled:
             self._first_scaled, factor = True, self._weight(batches[0])

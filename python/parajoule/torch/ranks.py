@@ -62,11 +62,13 @@ class Ranks:
     """Collectives and messages, each under a number until it has been waited for.
 
     With a process `group`, these are its ranks, numbered within it. All processes make their Ranks
-    together, each with the group that it is in.
+    together, each with the group that it is in. `everyone`: all ranks of the method, if it runs
+    across groups.
     """
 
-    def __init__(self, group: Any = None) -> None:
+    def __init__(self, group: Any = None, everyone: Ranks | None = None) -> None:
         self.rank, self.count = place(group)
+        self._everyone = everyone
         self.overdue: Callable[[], None] = lambda: None  # called while others are waited for
         self.ended: Callable[[], list[int]] = list  # called after a failure: who has caused it
         self.timeout = timeout(group)
@@ -83,7 +85,23 @@ class Ranks:
         self._looked = time.monotonic()
         if place()[1] > 1:
             self._join(None if group is dist.group.WORLD else group)
+        if everyone is not None:
+            members = self._members
+            self.overdue = lambda: everyone.overdue()  # which is set later
+            self.ended = lambda: [members.index(each) for each in everyone.ended() if each in members]
         _alive.add(self)
+
+    @property
+    def all(self) -> Ranks:
+        """The ranks of all groups; without groups, these."""
+        return self._everyone or self
+
+    @property
+    def global_ranks(self) -> tuple[int, ...]:
+        return self._members
+
+    def process_group(self, values: torch.Tensor) -> Any:
+        return self._groups[0].over(values)
 
     def _join(self, group: Any) -> None:
         self._members, self._backends = groups.members(group), groups.backends(group)
@@ -242,9 +260,16 @@ class Ranks:
         else:  # gloo's own minimum and maximum may lose what is not a number
             choose = torch.amin if request.kind == library.MINIMUM else torch.amax
             values.copy_(choose(torch.stack(self._rows(values, group)), 0))
-        if request.group and self._in_stream(values) and not _nccl_orders_launches():
+        if (request.group or self._everyone) and self._holds_device(values):
             _wait_for_all(work)  # the program's next collective is in another communicator
         return _Transfer(request.kind, work, values, group)
+
+    def _holds_device(self, values: torch.Tensor) -> bool:
+        return self._in_stream(values) and not _nccl_orders_launches()
+
+    def hold_device(self) -> bool:
+        """Whether a transfer is under way that another communicator must not overlap."""
+        return any(self._holds_device(each.values) for each in self._under_way.values())
 
     def _adds(self, values: torch.Tensor) -> bool:
         """Whether the back end has an all-reduce for this type."""
@@ -370,6 +395,14 @@ class Ranks:
             names = " and ".join(f"rank {self._members[rank]}" for rank in ended)
             raise Gone(f"waiting for the other ranks failed: {names} ended or lost the connection; "
                        "a rank without an error message of its own was killed") from error
+
+
+def throw_first(reasons: Sequence[str | None]) -> None:
+    """On all ranks alike, as each knows the reasons of all."""
+    for rank, reason in enumerate(reasons):
+        if reason is not None:
+            alone = any(each != reason for each in reasons)
+            raise ValueError(f"rank {rank}: {reason}" if alone else reason)
 
 
 class Gone(RuntimeError):

@@ -30,7 +30,7 @@ class Rates:
         if not self._training.traits.needs_rates:
             return 0
         rate = float(self._optimizer.param_groups[0]["lr"])
-        if step == 0 and self._ranks.rank == 0:
+        if step == 0 and self._ranks.all.rank == 0:
             self._warn_of_lost_decay(rate)
         if self._decides and self._ranks.count > 1:
             self._compare(rate)
@@ -58,6 +58,6 @@ class Rates:
     def after_step(self, progress: Progress) -> None:
         if self._decides and self._training.running.apart():
             self._decides = False
-            if self._ranks.rank == 0:
+            if self._ranks.all.rank == 0:
                 tell(f"{self._name} now takes local steps (step {progress.step + 1}, learning rate "
                      f"{progress.learning_rate:g})")

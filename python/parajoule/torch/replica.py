@@ -8,7 +8,8 @@ from typing import Callable, Iterator, Sequence
 
 import torch
 
-from parajoule.torch import library
+from parajoule.torch import library, shards
+from parajoule.torch.copies import on_host
 from parajoule.torch.memory import BYTES, ELEMENTS, LARGE, Memory, copy_all
 from parajoule.torch.model import Model
 
@@ -22,7 +23,7 @@ class Vectors:
                  first: int = 0) -> None:
         """`device` is where the vectors lie, and `first` where their first parameter begins."""
         self.model, self.memory, self.running = model, Memory(running, device), running
-        self._shapes = [p.shape for p in model.parameters]
+        self._shapes = [p.shape for p in model.shards]
         self.ends = list(itertools.accumulate(map(torch.Size.numel, self._shapes), initial=first))
         self._parts: dict[int, list[torch.Tensor]] = {}
 
@@ -57,15 +58,16 @@ class Replica:
 
     def __init__(self, vectors: Vectors) -> None:
         self.model, self.vectors = vectors.model, vectors
-        self._kinds = [(p.dtype, p.device, p.shape) for p in self.model.parameters]
-        self._addresses = _addresses(self.model.parameters)
+        self._kinds = [(p.dtype, p.device, p.shape) for p in self.model.shards]
+        self._addresses = _addresses(self.model.shards)
 
     def settle(self) -> None:
         """Raises an error if a parameter no longer fits its part of the vectors."""
-        addresses = _addresses(self.model.parameters)
+        shards.reshard(self.model.fsdp)
+        addresses = _addresses(self.model.shards)
         if addresses == self._addresses:
             return
-        for name, p, kind in zip(self.model.names, self.model.parameters, self._kinds):
+        for name, p, kind in zip(self.model.names, self.model.shards, self._kinds):
             if (p.dtype, p.device, p.shape) != kind:
                 raise RuntimeError(
                     f"{name} was {_described(*kind)} when the method was made, and is "
@@ -83,10 +85,6 @@ class Replica:
     def updating(self, address: int) -> Iterator[None]:
         """Within it, the parameters are the weights at this address."""
         yield
-
-    def evaluated(self) -> list[torch.Tensor]:
-        """The weights to show after the task EVALUATE."""
-        return [p.data for p in self.model.parameters]
 
 
 class SharedReplica(Replica):
@@ -111,15 +109,16 @@ class SharedReplica(Replica):
                          if not each.is_statistic and _can_hold(part, each.now())]
         kept = _sharing_memory(self.model)
         kept |= {id(each.now()) for each, part in self._buffers if part.numel() < LARGE}
-        for tensor, part in [*zip(self.model.parameters, self._weights),
+        for tensor, part in [*zip(self.model.shards, self._weights),
                              *((each.now(), part) for each, part in self._buffers)]:
             part.copy_(tensor.data)
             if id(tensor) not in kept and _fits(tensor, part):
                 tensor.data = part
+        shards.tell_fsdp_of_moves(self.model.fsdp)
 
     def _outside(self) -> tuple[list[torch.Tensor], list[torch.Tensor]]:
         """What has to be copied: the program's tensors, and their parts of the vectors."""
-        parameters = self.model.parameters
+        parameters = self.model.shards
         pairs = [(parameters[i].data, self._weights[i]) for i in self._away(self._inside)]
         for buffer, part in self._buffers:
             now = buffer.now() if buffer.exists else part
@@ -129,7 +128,7 @@ class SharedReplica(Replica):
 
     def _away(self, addresses: list[int]) -> list[int]:
         """The numbers of the parameters that are not at these addresses."""
-        now = _addresses(self.model.parameters)
+        now = _addresses(self.model.shards)
         return [] if now == addresses else [i for i, at in enumerate(now) if at != addresses[i]]
 
     def to_method(self, task: int) -> None:
@@ -143,7 +142,7 @@ class SharedReplica(Replica):
 
     @contextlib.contextmanager
     def updating(self, address: int) -> Iterator[None]:
-        parameters, parts = self.model.parameters, self.vectors.parts(address)
+        parameters, parts = self.model.shards, self.vectors.parts(address)
         away = self._away(self._inside)
         copy_all([parameters[i].data for i in away], [parts[i] for i in away])
         pointed = [] if address == self._address else set(range(len(parts))).difference(away)
@@ -158,8 +157,24 @@ class SharedReplica(Replica):
                 parameters[i].data = self._weights[i]
 
     def evaluated(self) -> list[torch.Tensor]:
+        """The weights to show after the task EVALUATE."""
         parts = self.vectors.parts(self.vectors.running.vector(library.EVALUATED_WEIGHTS))
         return like(self.model.parameters, parts, _fits)
+
+    @contextlib.contextmanager
+    def overwritten(self, evaluate: Callable[[], None], kept: set[int]) -> Iterator[None]:
+        """For groups, where `evaluate` writes over the weights, because FSDP2 would not follow them
+        to other memory. This rank's own wait on the host. Those in `kept` stay as they are."""
+        own = on_host(self.model.shards)
+        try:
+            evaluate()
+            copy_all(*self._outside())
+            for i in kept:
+                shards.local(self.model.parameters[i]).data.copy_(own[i])
+            yield
+        finally:
+            shards.reshard(self.model.fsdp)
+            copy_all([each.data for each in self.model.shards], own)
 
 
 def like(parameters: Sequence[torch.Tensor], parts: Sequence[torch.Tensor],
@@ -197,7 +212,7 @@ def _can_hold(part: torch.Tensor, buffer: torch.Tensor) -> bool:
 
 def _sharing_memory(model: Model) -> set[int]:
     """The ids of the model's tensors whose memory overlaps another's."""
-    tensors = [*model.module.parameters(), *model.module.buffers()]
+    tensors = [*map(shards.local, model.module.parameters()), *model.module.buffers()]
     spans = sorted((each.data_ptr(), _extent(each), id(each)) for each in tensors
                    if each.layout == torch.strided and each.device == model.device and each.numel())
     shared: set[int] = set()

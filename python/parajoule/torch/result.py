@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Any, Iterator, NamedTuple
+from typing import Any, ContextManager, Iterator, NamedTuple
 
 import torch
 
@@ -11,6 +11,7 @@ from parajoule.torch import consensus, library, optimizers
 from parajoule.torch.checks import Checks
 from parajoule.torch.copies import copied
 from parajoule.torch.ranks import Ranks
+from parajoule.torch.replica import SharedReplica
 from parajoule.torch.server_optimizer import ParameterStates
 from parajoule.torch.telling import warn
 from parajoule.torch.training import Training
@@ -28,26 +29,35 @@ class Result:
 
     @contextlib.contextmanager
     def shown(self) -> Iterator[None]:
-        training, weights = self._training, []
+        training = self._training
         finite, loaded = self._prepare()
         if not self._searched:
             self._search_copies()
-        if self._moves:
-            training.run(library.EVALUATE)
-            weights = [(p, p.data.clone() if i in loaded else value) for i, (p, value)
-                       in enumerate(zip(self._parameters, training.replica.evaluated()))]
-        with training.loaded.ignored(), consensus.shown(weights), \
-                consensus.shown(self._checks.consensus.values(finite)):
+        show = consensus.shown if training.group is None else consensus.written
+        with training.loaded.ignored(), self._weights(loaded), \
+                show(self._checks.consensus.values(finite)):
             own = _swap_states(self._optimizer, self._parameters, self._server_states())
             try:
                 yield
             finally:
                 _swap_states(self._optimizer, self._parameters, own)
 
+    def _weights(self, loaded: set[int]) -> ContextManager[None]:
+        """Shows those that the method evaluates."""
+        training, replica = self._training, self._training.replica
+        if not isinstance(replica, SharedReplica):
+            return contextlib.nullcontext()
+        if training.group is not None:
+            return replica.overwritten(lambda: training.run(library.EVALUATE), loaded)
+        training.run(library.EVALUATE)
+        return consensus.shown([(p, p.data.clone() if i in loaded else value) for i, (p, value)
+                                in enumerate(zip(self._parameters, replica.evaluated()))])
+
     def finish(self) -> None:
         finite, loaded = self._prepare()
         self._search_copies()
-        kept = [(self._parameters[i], self._parameters[i].data.clone()) for i in loaded]
+        own = self._training.replica.model.shards
+        kept = [(own[i], own[i].data.clone()) for i in loaded]
         self._training.finish()
         consensus.assign(kept)
         consensus.assign(self._checks.consensus.values(finite))

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import itertools
 import operator
-from typing import Any, Callable, Sequence
+from typing import Any, Callable
 
 import torch
 
+from parajoule.torch.across import Group
 from parajoule.torch.library import Progress
+from parajoule.torch.model import Model
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.sampler import Sampler
 
@@ -20,30 +22,33 @@ class Samples:
     """A sampler knows them. Without one, equal batches need no count, and others are added up in
     every step, so all ranks give theirs."""
 
-    def __init__(self, ranks: Ranks, sampler: Sampler | None, counted: bool) -> None:
-        """`counted`: the method needs the sum, for which the ranks have to wait for each other."""
-        self._ranks, self._sampler, self._counted = ranks, sampler, counted
+    def __init__(self, ranks: Ranks, sampler: Sampler | None, group: Group | None) -> None:
+        self._ranks, self._sampler, self._group = ranks, sampler, group
         self._given: bool | None = None  # in each step
         self._number, self._passes = next(_numbers), 1
         self._epoch: int | None = None  # of the last step
-        self._knows_all = _has_all_ranks(ranks, sampler)
+        self._knows_all = _has_all_ranks(ranks.all, sampler) and (group is None or sampler is None)
+        if group is not None and sampler is not None:
+            sampler._passes.group = sorted(set(group.members.told(sampler._shares.rank)))
 
-    def watch(self, parameters: Sequence[torch.Tensor], optimizer: Any, passes: int) -> None:
+    def watch(self, model: Model, optimizer: Any, passes: int) -> None:
         """From now on the sampler counts steps. A closure has `passes` backward passes."""
         self._passes = passes
         if self._sampler is not None:
             trained = getattr(optimizer, "state", None) or any(
-                p.grad is not None for p in parameters)
+                p.grad is not None for p in model.parameters)
             self._sampler._tracker.attach(trained=bool(trained))
-            self._sampler._passes.watch(self._number, parameters)
+            self._sampler._passes.watch(self._number, model.parameters)
+            self._sampler._passes.watch_gathered(self._number, model.fsdp)
 
     def stop(self) -> None:
         if self._sampler is not None:
             self._sampler._passes.stop(self._number)
 
-    def fill(self, progress: Progress, samples: int | None,
-             closure: Closure | None = None) -> Closure | None:
-        """Counts a step. Returns the closure to call in place of the program's."""
+    def fill(self, progress: Progress, samples: int | None, closure: Closure | None,
+             summed: bool) -> Closure | None:
+        """Counts a step. Returns the closure to call in place of the program's. `summed`: the step
+        needs the samples of all ranks, for which they have to wait for each other."""
         samples = None if samples is None else _count(samples)
         self._agree(samples)
         own, of_all = 1, self._ranks.count
@@ -52,7 +57,8 @@ class Samples:
         if samples is not None:
             own = samples if own else 0
         if self._given or not self._knows_all:
-            of_all = self._sum(own)
+            own = own if self._group is None else _sum(self._group.members, own)
+            of_all = _sum(self._ranks, own) if summed else own * self._ranks.count
         progress.samples, progress.samples_of_all, progress.batch = own, of_all, own
         return closure
 
@@ -61,7 +67,7 @@ class Samples:
         give 0 in any step."""
         gives = None if samples == 0 and self._sampler is not None else samples is not None
         if self._given is None:
-            given = self._ranks.told(gives)
+            given = self._ranks.all.told(gives)
             if True in given and False in given:
                 raise ValueError(f"rank {given.index(True)} gives samples to method.step and rank "
                                  f"{given.index(False)} does not; all do or none")
@@ -71,20 +77,13 @@ class Samples:
             raise ValueError(f"method.step was called {before} samples before; give it in every "
                              "step or in none")
 
-    def _sum(self, own: int) -> int:
-        if not self._counted:
-            return own * self._ranks.count
-        of_all = torch.tensor([own])
-        self._ranks.sum(of_all)
-        return int(of_all)
-
     def _consume(self, sampler: Sampler, samples: int | None,
                  closure: Closure | None) -> tuple[int, int, Closure | None]:
         tracker, passes = sampler._tracker, sampler._passes
         passes.only_fillers = bool(self._given)
         planned = [tracker.backward() for _ in range(self._passes if closure else 0)]
         if self._epoch is None:  # a rank that skips its first step cannot know how long one is
-            for _ in range(max(self._ranks.told(tracker.passes)) - tracker.passes):
+            for _ in range(max(self._ranks.all.told(tracker.passes)) - tracker.passes):
                 if samples == 0:
                     tracker.backward()
         step = tracker.step(self._number, skipped=samples == 0)
@@ -105,6 +104,12 @@ class Samples:
                 return closure()
 
         return own, of_all, counted
+
+
+def _sum(ranks: Ranks, own: int) -> int:
+    of_all = torch.tensor([own], device="cpu")
+    ranks.sum(of_all)
+    return int(of_all)
 
 
 def _has_all_ranks(ranks: Ranks, sampler: Sampler | None) -> bool:

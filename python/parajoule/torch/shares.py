@@ -70,6 +70,12 @@ class Shares:
         """
         return batch.own * self.size / (max(batch.samples, self.ranks) * self.own)
 
+    def weight_within(self, group: Sequence[int], batch: Batch) -> float:
+        """This rank's part in `batch`, relative to the mean of the ranks of its `group`."""
+        bounds = self._bounds(batch.samples)
+        of_group = sum(bounds[rank + 1] - bounds[rank] for rank in group)
+        return batch.own * len(group) / max(of_group, 1)
+
     def _share(self, samples: int) -> tuple[int, int]:
         begin, end = self._bounds(samples)[self.rank:self.rank + 2]
         return begin, end - begin

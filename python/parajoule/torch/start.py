@@ -4,18 +4,19 @@ from __future__ import annotations
 
 import numbers
 import secrets
-from typing import Any, NamedTuple, Sequence
+from typing import Any, NamedTuple
 
 import torch
 
-from parajoule.torch import fingerprints, library, optimizers, server_optimizer
+from parajoule.torch import fingerprints, library, optimizers, server_optimizer, shards
 from parajoule.torch import model as models
+from parajoule.torch.across import Group
 from parajoule.torch.ddp import Wrappers
 from parajoule.torch.epochs import Epochs
 from parajoule.torch.gradient_vector import usage_flags
 from parajoule.torch.library import Setup
 from parajoule.torch.memory import ELEMENTS
-from parajoule.torch.ranks import Ranks, node_name
+from parajoule.torch.ranks import Ranks, node_name, throw_first
 from parajoule.torch.sampler import Sampler
 from parajoule.torch.telling import tell
 
@@ -32,6 +33,7 @@ class Wanted(NamedTuple):
     shared_memory: bool
     ranks_per_node: int | None
     wrappers: Wrappers
+    group: Group | None
 
     def refusal(self) -> str | None:
         if not isinstance(self.method, str):
@@ -47,7 +49,7 @@ class Wanted(NamedTuple):
                     "give another one only to the DataLoader")
         if self.scaler is not None and not hasattr(self.scaler, "is_enabled"):
             return f"scaler is a {type(self.scaler).__name__}, not a torch.amp.GradScaler"
-        if len(self.wrappers.groups) > 1:
+        if len(self.wrappers.groups) > 1 and self.group is None:
             return ("parts of the model are in DistributedDataParallel with different process "
                     "groups; make a Method for each part")
         return self.epochs.refusal()
@@ -57,6 +59,7 @@ class Start(NamedTuple):
     model: models.Model
     optimizer: Any
     setup: Setup
+    group: Group | None
 
     def refusal(self, wanted: Wanted) -> str | None:
         why = library.refusal(self.setup)
@@ -77,24 +80,44 @@ def agreed(ranks: Ranks, wanted: Wanted, module: Any, optimizer: Any) -> Start:
     machines = ranks.told((node_name(), secrets.token_hex(8)))
     start = None
     ignored = wanted.wrappers.ignored
-    why = wanted.refusal() or models.refusal(module, optimizer, ignored)
+    why = wanted.refusal() or models.refusal(module, optimizer, ignored, wanted.group is not None)
+    if wanted.group is not None:
+        stages = models.stages_of(module) if why is None else {}
+        apart = wanted.group.refusal(module, [*wanted.wrappers.joined_ranks(wanted.group.ranks),
+                                              *stages.values()])
+        why = why or wanted.wrappers.refusal_within(wanted.group.ranks) or apart
     if why is None:
         optimizer = optimizers.as_one(optimizer)
         model = models.model_of(models.unwrapped(module), optimizer, ignored)
         place = Place(ranks.rank, machines, ranks.timeout.total_seconds())
         start = Start(model, optimizer,
-                      _setup(wanted, model, optimizers.momentum_of(optimizer), place))
+                      _setup(wanted, model, optimizers.momentum_of(optimizer), place),
+                      wanted.group)
         why = start.refusal(wanted)
-    alike = None if start is None else {**_common(start), **_more(wanted, start)}
-    told = ranks.told((why, alike))
-    throw_first([reason for reason, _ in told])
-    for rank, (_, common) in enumerate(told):
-        for what, value in common.items():
-            if value != told[0][1][what]:
-                raise ValueError(f"rank {rank} has another {what} than rank 0; all ranks make "
-                                 "the same Method for the same model")
+    throw_first(ranks.all.told(why))
     assert start is not None, "what is not refused has a start"
+    told = ranks.told((ranks.all.rank, {**_common(start), **_more(wanted, start)}))
+    for why in filter(None, ranks.all.told(_difference(told))):
+        raise ValueError(why)
     return start._replace(setup=_fitted(start.setup, start.model))
+
+
+def _difference(told: list[tuple[int, dict[str, Any]]]) -> str | None:
+    (first, usual), *others = told
+    for rank, common in others:
+        if common["pipeline stage"] != usual["pipeline stage"]:
+            return other_stages(first, rank)
+        for what, value in common.items():
+            if value != usual[what]:
+                return (f"rank {rank} has another {what} than rank {first}; all ranks make the "
+                        "same Method for the same model")
+    return None
+
+
+def other_stages(first: int, second: int) -> str:
+    return (f"ranks {first} and {second} have different stages of a pipeline, which a method would "
+            "average; it runs only between whole pipelines: give Method the ranks of one stage as "
+            'across=mesh["replica"]')
 
 
 def _fitted(setup: Setup, model: models.Model) -> Setup:
@@ -106,14 +129,6 @@ def _fitted(setup: Setup, model: models.Model) -> Setup:
                               ends=[first + end for end in [0, *setup.ends]])
     # These average buffers only for an evaluation, and would fence a rank for an infinite one.
     return setup._replace(buffers=0) if traits.fences or traits.answers else setup
-
-
-def throw_first(reasons: Sequence[str | None]) -> None:
-    """On all ranks alike, as each knows the reasons of all."""
-    for rank, reason in enumerate(reasons):
-        if reason is not None:
-            alone = any(each != reason for each in reasons)
-            raise ValueError(f"rank {rank}: {reason}" if alone else reason)
 
 
 class Place(NamedTuple):
@@ -136,7 +151,7 @@ class Place(NamedTuple):
 
 def _setup(wanted: Wanted, model: models.Model, momentum: float | None, place: Place) -> Setup:
     ends, end = [], 0
-    for p in model.parameters:
+    for p in model.shards:
         end += p.numel()
         ends.append(end)
     return Setup(
@@ -146,9 +161,10 @@ def _setup(wanted: Wanted, model: models.Model, momentum: float | None, place: P
         on_device=model.device.type != "cpu",
         knows_epochs=wanted.epochs.known, momentum=momentum,
         element=ELEMENTS.index(model.dtype), names=model.names, ends=ends,
-        rows=[next((size for size in p.shape if size > 1), 1) for p in model.parameters],
+        rows=[next((size for size in p.shape if size > 1), 1) for p in model.shards],
         buffers=sum(buffer.now().numel() for buffer in model.buffers),
-        timeout=place.timeout)
+        timeout=place.timeout, grouped=wanted.group is not None,
+        sharded=any(map(shards.place, model.parameters)))
 
 
 def _text(value: Any) -> str:
@@ -160,7 +176,7 @@ def _text(value: Any) -> str:
 
 def _common(start: Start) -> dict[str, Any]:
     setup = start.setup
-    shapes = [(tuple(p.shape), str(p.dtype)) for p in start.model.parameters]
+    shapes = [(tuple(p.shape), shards.place(p), str(p.dtype)) for p in start.model.parameters]
     return {"method": setup.method, "set of options": setup.options,
             "optimizer": setup.momentum, "type of parameters": str(start.model.dtype),
             "kind of device": start.model.device.type,
@@ -171,7 +187,8 @@ def _more(wanted: Wanted, start: Start) -> dict[str, Any]:
     """Without which ranks would wait for each other in different places."""
     frozen = [(name, tuple(p.shape)) for name, p in start.model.frozen.items()
               if id(p) not in start.model.ignored]
-    return {"set of frozen parameters": frozen, **wanted.epochs.given,
+    return {"pipeline stage": start.model.stages, "set of frozen parameters": frozen,
+            **wanted.epochs.given,
             "shared_memory": wanted.shared_memory, "ranks_per_node": wanted.ranks_per_node}
 
 
@@ -179,16 +196,19 @@ def begin_alike(ranks: Ranks, model: models.Model, buffers: bool) -> None:
     """All ranks take the weights of rank 0, frozen ones too, and its `buffers`. What has no plain
     values is a constant, such as a sparse graph, or is loaded when needed."""
     for tensor in [*model.module.parameters(), *(model.module.buffers() if buffers else [])]:
-        if id(tensor) not in model.ignored and fingerprints.has_values(tensor):
-            ranks.broadcast(tensor)
+        if id(tensor) not in model.ignored and fingerprints.has_values(shards.local(tensor)):
+            ranks.broadcast(shards.local(tensor))
 
 
-def announce(setup: Setup, running: library.Running) -> None:
+def announce(start: Start, running: library.Running) -> None:
     """Rank 0 says what runs, and how the ranks communicate."""
-    if setup.rank != 0:
+    setup, group = start.setup, start.group
+    if (setup.rank if group is None else group.everyone.rank) != 0:
         return
     count, options, traits = len(setup.node), library.options(setup), library.traits(setup)
-    tell(f"{setup.method}{f' ({options})' if options else ''} on {count} rank{'s' * (count > 1)}")
+    size = count if group is None else len(group.ranks)
+    where = "on" if group is None else f"across {count} group{'s' * (count > 1)} of"
+    tell(f"{setup.method}{f' ({options})' if options else ''} {where} {size} rank{'s' * (size > 1)}")
     if traits.servers == 1:
         tell("the server is a thread of rank 0 and shares its cores")
     elif traits.servers > 1:

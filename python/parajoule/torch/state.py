@@ -7,12 +7,11 @@ from typing import Any, Callable, NamedTuple
 
 import torch
 
-from parajoule.torch import entries, library, weights
+from parajoule.torch import entries, library, optimizers, shards, weights
 from parajoule.torch.copies import copied, on_host
 from parajoule.torch.epochs import Epochs
 from parajoule.torch.meetings import Meetings
-from parajoule.torch.ranks import Ranks
-from parajoule.torch.start import throw_first
+from parajoule.torch.ranks import Ranks, throw_first
 from parajoule.torch.training import Training
 
 VERSION = 2
@@ -27,7 +26,7 @@ class Parts(NamedTuple):
     """Of a method in use."""
 
     name: str
-    ranks: Ranks
+    ranks: Ranks  # of all groups
     meetings: Meetings
     epochs: Epochs
     training: Training
@@ -46,14 +45,36 @@ def saved(parts: Parts, frozen: bool = True) -> dict[str, Any]:
         steps = parts.meetings.meet("state_dict()")
     training.run(library.SAVE)
     own = entries.saved(training.running)
-    others = {name: on_host(other.state_dict()) for name, other in parts.others.items()}
+    others = {name: on_host(_state_of(parts, name)) for name in parts.others}
     return {"version": VERSION, "method": parts.name, "options": parts.options,
             "rank": parts.ranks.rank, "ranks": parts.ranks.count, "steps": parts.meetings.steps,
             "all_steps": steps, "run": parts.ranks.key, "steps_per_epoch": _steps_per_epoch(parts),
             "optimizer": type(parts.others["optimizer"]).__name__, "epochs": parts.epochs.state(),
             "entries": own, "entry_sizes": entries.sizes(own),
             **weights.saved(training.replica.model, frozen),
+            **({} if training.group is None else {
+                "group": layout(parts), "stages": list(training.replica.model.stages)}),
             "others": others, "other_sizes": {name: _size(each) for name, each in others.items()}}
+
+
+def layout(parts: Parts) -> str | None:
+    """This rank's group, and which part of the model it has there. None without groups."""
+    group, model = parts.training.group, parts.training.replica.model
+    if group is None:
+        return None
+    places = sorted({shards.place(p) for p in model.module.parameters()})
+    return f"ranks {list(group.ranks)}, stages {list(model.stages)}, shards {places}"
+
+
+def _is_sharded(parts: Parts, name: str) -> bool:
+    return name == "optimizer" and parts.training.replica.model.is_sharded
+
+
+def _state_of(parts: Parts, name: str) -> Any:
+    other = parts.others[name]
+    if _is_sharded(parts, name):
+        return optimizers.changed_state(other, other.state_dict(), shards.parted)
+    return other.state_dict()
 
 
 def _size(value: Any) -> int:
@@ -75,8 +96,7 @@ def load(parts: Parts, state: Any) -> None:
     training.enter()
     throw_first(parts.ranks.told(damage(state) or _refusal(parts, state)))
     compare(parts, state)
-    loads = {name: functools.partial(_load_other, other, state, name)
-             for name, other in parts.others.items()}
+    loads = {name: functools.partial(_load_other, parts, state, name) for name in parts.others}
     load_each(parts, {
         **loads, "epochs": lambda: parts.epochs.load(copied(state["epochs"])),
         "model": lambda: weights.load(training.replica.model, state)})
@@ -97,9 +117,11 @@ def compare(parts: Parts, state: dict[str, Any]) -> None:
                              f"{other}; load states that the ranks have saved together")
 
 
-def _load_other(other: Any, state: dict[str, Any], name: str) -> None:
+def _load_other(parts: Parts, state: dict[str, Any], name: str) -> None:
     """An optimizer would take a lost tensor for one that it has not made yet."""
-    other.load_state_dict(copied(state["others"][name]))
+    other, own = parts.others[name], copied(state["others"][name])
+    other.load_state_dict(optimizers.changed_state(other, own, shards.joined)
+                          if _is_sharded(parts, name) else own)
     lost = state.get("other_sizes", {}).get(name, 0) - _size(state["others"][name])
     if lost > 0:
         raise ValueError(f"it is damaged, and lacks {lost} of the values that were saved")
@@ -108,12 +130,13 @@ def _load_other(other: Any, state: dict[str, Any], name: str) -> None:
 def load_each(parts: Parts, loads: dict[str, Callable[[], Any]]) -> None:
     """Calls them in turn. If one fails on any rank, all ranks raise and cannot train on."""
     parts.training.barred = "a state was loaded only in part; make a new Method on all ranks"
-    throw_first(parts.ranks.told(_failure(loads)))
+    throw_first(parts.ranks.told(failure(loads)))
     parts.training.barred = ""
     parts.training.settle()  # buffers may have other shapes now
 
 
-def _failure(loads: dict[str, Callable[[], Any]]) -> str | None:
+def failure(loads: dict[str, Callable[[], Any]]) -> str | None:
+    """Calls them in turn, and says why the first has failed, if one does."""
     for name, call in loads.items():
         try:
             call()
@@ -150,6 +173,9 @@ def mismatch(parts: Parts, state: dict[str, Any]) -> str | None:
 
 def _refusal(parts: Parts, state: dict[str, Any]) -> str | None:
     """Why this rank cannot resume from there, in one line; None if it can."""
+    if state.get("group") != layout(parts):
+        return (f"the state is of {state.get('group') or 'no group'}, but this rank has "
+                f"{layout(parts) or 'no group'}; save method.checkpoint() to resume in other groups")
     why = mismatch(parts, state)
     if why is not None:
         return why

@@ -7,6 +7,8 @@ import functools
 import types
 from typing import Any, Callable, Iterator
 
+from parajoule.torch.optimizers import stands_still
+
 _OWN = "parajoule_own_step"  # of a step that was taken over: the one that it hides
 
 
@@ -34,6 +36,8 @@ class TakeOver:
 
             @functools.wraps(own)  # schedulers leave marks there
             def instead(_: Any, closure: Any = None, *, number: int = number, **__: Any) -> Any:
+                if closure is None and not fresh() and stands_still(self._optimizers[number]):
+                    return self._own[number]()
                 due = self._is_due(number, closure is not None or fresh())
                 return step(closure) if due else None
 

@@ -7,9 +7,14 @@ from typing import Any, Callable
 
 import torch
 
-from parajoule.torch import library
+from parajoule.torch import library, shards
 from parajoule.torch.background import Background
-from parajoule.torch.gradient_vector import GradientCopies, MeanGradients, usage_flags
+from parajoule.torch.gradient_vector import (
+    GradientCopies,
+    GroupGradients,
+    MeanGradients,
+    usage_flags,
+)
 from parajoule.torch.gradients import Gradients
 from parajoule.torch.kernels import run_kernel
 from parajoule.torch.loaded import Loaded
@@ -34,6 +39,7 @@ class Training:
         self.barred = ""  # why nothing more can be done
         self.running = library.Running(start.setup)
         self.traits = traits = library.traits(start.setup)
+        self.group = start.group
         self._ranks, self._name = ranks, start.setup.method
         self._closure: Closure | None = None
         self._loss: Any = None
@@ -55,8 +61,10 @@ class Training:
             self._vector = MeanGradients(vectors, early=not traits.scratch_gradients)
         else:
             self.replica = SharedReplica(vectors, start.setup.buffers)
-            self._vector = GradientCopies(vectors)
+            self._vector = (GradientCopies(vectors) if self.group is None
+                            else GroupGradients(vectors, copied=not traits.own_gradients))
         self.updates = Updates(self.replica, self._vector, start.optimizer, scaler)
+        self.updates.group = self.group
         self.loaded = Loaded(ranks, start.model, start.optimizer)
         if traits.server >= 0:
             self.background.server = Server(self.running, start.model, start.optimizer,
@@ -84,13 +92,14 @@ class Training:
     def step(self, progress: library.Progress, closure: Closure | None) -> Any:
         """Returns the loss of the closure."""
         self._closure, self._loss, self._samples = closure, None, progress.samples
-        if closure is None and not self.traits.gradients_only:
+        watched = self.group is None  # a group reduces its gradients after the hooks have seen them
+        if closure is None and watched and not self.traits.gradients_only:
             for i in self.gradients.dropped()[:1]:
                 warn(f"the gradient of {self.replica.model.names[i]} was set to None, which "
                      f"{self._name} takes for zero, so momentum and weight decay still move it; "
                      "to hold it still, use requires_grad_(False)")
         changed = self.gradients.changed()  # before a closure, the program has only zeroed them
-        self._changed = closure is None and (changed or self.gradients.changed_values())
+        self._changed = closure is None and watched and (changed or self.gradients.changed_values())
         resumed = self.loaded.check_resumed()
         if self._guards_outer_step and progress.step > 0 and not resumed:
             self._guard_outer_step()
@@ -103,22 +112,30 @@ class Training:
         if self.background.server is not None:
             self.background.server.note_frozen()
         self.updates.begin_step(self._changed)
+        frozen = self._frozen()
         self.run(library.STEP, progress)
+        for p, values in frozen:
+            if not p.requires_grad:
+                shards.local(p).data.copy_(values)
         self.updates.end_step()
         loss, self._loss, self._closure = self._loss, None, None  # which hold on to the batch
         return loss
 
+    def _frozen(self) -> list[tuple[torch.Tensor, torch.Tensor]]:
+        """The parameters that the next step would move by the outer momentum although they are
+        frozen by now, and their values."""
+        if not self.traits.outer_optimizer or self.running.next_is_local():
+            return []
+        return [(p, shards.local(p).data.clone()) for p in self.replica.model.parameters
+                if not p.requires_grad]
+
     def _guard_outer_step(self) -> None:
-        """Warns once of a change to the model that the outer step would amplify or undo."""
-        model = self.replica.model
-        found = [f"the program changed {model.names[i]} between two steps, which the outer "
-                 f"momentum of {self._name} repeats" for i in self.loaded.own()]
-        found += [f"{name} was frozen, but the outer momentum of {self._name} goes on moving it"
-                  for name, p in zip(model.names, model.parameters) if not p.requires_grad]
-        if found:
+        """Warns once of a change to the model that the outer step would amplify."""
+        for i in self.loaded.own()[:1]:
             self._guards_outer_step = False
-            warn(f"{found[0]}; call method.finish() before such a change, and make a new Method "
-                 "after it")
+            warn(f"the program changed {self.replica.model.names[i]} between two steps, which the "
+                 f"outer momentum of {self._name} repeats; call method.finish() before such a "
+                 "change, and make a new Method after it")
 
     def finish(self) -> None:
         self.run(library.FINISH)
@@ -213,7 +230,13 @@ class Training:
         self._ranks.send_queued()
         parameters = range(len(self.replica.model.parameters))
         left = list(parameters)
-        if self._closure is not None:
+        if self._closure is not None and self.group is not None:
+            self.replica.to_program(None)
+            self._loss = self._closure()
+            self.gradients.changed()
+            self.replica.settle()
+            self.replica.to_method(library.STEP)
+        elif self._closure is not None:
             self.replica.to_program(None)
             self.gradients.begin_pass()
             try:

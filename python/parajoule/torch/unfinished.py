@@ -69,7 +69,7 @@ class Unfinished:
     def ends(self) -> None:
         """The method goes, or the program."""
         failed = getattr(sys, "last_type", None) is not None  # and has told why
-        here = os.getpid() == self._process and self._ranks.rank == 0
+        here = os.getpid() == self._process and self._ranks.all.rank == 0
         if here and not failed and self.kept < self.steps and self._apart():
             warn(f"{self._name} has taken {self.steps} steps, but method.finish() was not called: "
                   "each rank has kept weights of its own, and none has the trained ones",

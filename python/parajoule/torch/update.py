@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any, Callable, NamedTuple
+from typing import Any, Callable, NamedTuple, Sequence
 
 import torch
 
 from parajoule.torch import library, optimizers
+from parajoule.torch.across import Group
 from parajoule.torch.gradient_vector import GradientCopies
 from parajoule.torch.instances import instances
 from parajoule.torch.replica import Replica
@@ -38,6 +39,7 @@ class Updates:
 
     def __init__(self, replica: Replica, vector: GradientCopies, optimizer: Any,
                  scaler: Any) -> None:
+        self.group: Group | None = None  # over which norms and overflows count
         self.before: list[Callable[[], Any]] = []
         self.longest: float | None = None  # norm of what is applied
         self.applies = False  # the optimizer is stepped by the method
@@ -145,13 +147,16 @@ class Updates:
             for p in self._model.parameters:
                 if p.grad is not None:
                     p.grad.mul_(scale)
-        if scaler is not None and (self._vector.may_be_late or self.before or self.longest):
+        if scaler is not None and self.group is not None:
+            for each in members:
+                self.group.unscale(scaler, each, optimizers.parameters_of(each))
+        elif scaler is not None and (self._vector.may_be_late or self.before or self.longest):
             for each in members:
                 scaler.unscale_(each)
         for function in self.before:
             function()
         if self.longest is not None:
-            torch.nn.utils.clip_grad_norm_(self._clipped, self.longest)
+            self.clip(self._clipped, self.longest)
         for each in members:
             if scaler is None:
                 each.step()
@@ -159,6 +164,11 @@ class Updates:
                 scaler.step(each)
         if scaler is not None and any(p.grad is not None for p in self._clipped):
             scaler.update()
+
+    def clip(self, parameters: Sequence[torch.Tensor], longest: float, order: float = 2) -> Any:
+        """Returns the norm before."""
+        clip = torch.nn.utils.clip_grad_norm_ if self.group is None else self.group.clip
+        return clip(parameters, longest, order)
 
     def _move_part(self, request: library.Request) -> None:
         """The optimizer moves whole parameters: what it must not move is put back."""

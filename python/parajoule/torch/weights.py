@@ -7,15 +7,17 @@ from typing import Any, Callable
 import torch
 from torch.nn.parallel import DistributedDataParallel
 
+from parajoule.torch import shards
 from parajoule.torch.copies import on_host
 from parajoule.torch.model import Model
 
 
 def saved(model: Model, frozen: bool) -> dict[str, Any]:
-    """Copies on the CPU. Like a state_dict, they leave out buffers that are not persistent."""
+    """Copies on the CPU. Like a state_dict, they leave out buffers that are not persistent. Of
+    a sharded model, they are this rank's shards."""
     buffers = {path: layer._buffers[name] for path, (layer, name) in _places(model).items()}
-    return {"names": _names(model), "tensors": on_host(list(model.parameters)),
-            "frozen": on_host(list(model.frozen.values())) if frozen else [],
+    return {"names": _names(model), "tensors": on_host(model.shards),
+            "frozen": on_host(list(map(shards.local, model.frozen.values()))) if frozen else [],
             "buffers": on_host({path: each for path, each in buffers.items() if each is not None})}
 
 
@@ -61,7 +63,9 @@ def load(model: Model, state: dict[str, Any]) -> None:
 def are_loaded(model: Model, state: dict[str, Any]) -> bool:
     """Whether the trained parameters and the buffers have the values from `saved`."""
     values, buffers = state["tensors"], state["buffers"]
-    return (len(values) == len(model.parameters) and all(map(has_value, model.parameters, values))
+    return (len(values) == len(model.parameters)
+            and all(has_value(shards.local(p), shards.cut(value, p))
+                    for p, value in zip(model.parameters, values))
             and all(has_value(layer._buffers[name], buffers[path])
                     for path, (layer, name) in _places(model).items() if path in buffers))
 
@@ -115,9 +119,9 @@ def _plain(model: Model) -> Callable[[str], str]:
     return plain
 
 
-def _parameters(model: Model, state: dict[str, Any]) -> list[torch.nn.Parameter]:
+def _parameters(model: Model, state: dict[str, Any]) -> list[torch.Tensor]:
     has_frozen = state["version"] == 1 or state["frozen"]
-    return [*model.parameters, *(model.frozen.values() if has_frozen else [])]
+    return [*model.shards, *map(shards.local, model.frozen.values() if has_frozen else [])]
 
 
 def _members(model: Model, state: dict[str, Any]) -> tuple[list[torch.Tensor], dict[str, Any]]:

@@ -20,10 +20,7 @@ def fault(program: Program, name: str, ours: list[Result], ddp: list[Result]) ->
             return None
         return "error: " + " | ".join(dict.fromkeys(result.error or "none" for result in ours))
     usual = {line for result in ddp for line in result.warnings}
-    moves_frozen = name in ("diloco", "noloco") and program.has("frozen_later")
     for line in (line for result in ours for line in result.warnings):
-        if moves_frozen and "was frozen, but the outer momentum" in line:
-            continue
         # PyTorch's C++ gives some warnings only once in a process, so DDP's run may lack them.
         if line not in usual and "Triggered internally" not in line and not _told(causes, [[line]]):
             return f"needless warning: {line}"
