@@ -11,10 +11,10 @@ from typing import Any, Callable
 
 import torch
 
-from parajoule.torch import folder
-from parajoule.torch.managed import ManagedMethod, Methods
+from parajoule.torch import folder, shards
+from parajoule.torch.managed import ManagedMethod, Methods, has_groups, patch
 
-__all__ = ["attach"]
+__all__ = ["attach", "shard_within_groups"]
 
 _ATTACHED = "_parajoule_attached"  # of an accelerator, until its methods finish
 _UNSUPPORTED = ("DEEPSPEED", "FSDP", "MEGATRON_LM", "XLA")
@@ -54,12 +54,32 @@ def attach(accelerator: Any, name: str, **options: Any) -> Methods:
     return methods
 
 
-def check(accelerator: Any, name: str) -> None:
-    """Raises ValueError unless each rank has the whole model and its own gradients."""
+def shard_within_groups(accelerator: Any) -> None:
+    """Call it before `prepare`, to give `attach` a `group_size` with FSDP2. Accelerate then shards
+    the model within each of its `dp_replicate_size` replicas, and all-reduces nothing between them."""
+    config = accelerator.parallelism_config
+    if not accelerator.is_fsdp2 or config is None or config.dp_replicate_size < 2:
+        raise ValueError("FSDP2 would shard the model over all ranks; give Accelerate fsdp_version 2 "
+                         "and ParallelismConfig(dp_replicate_size=GROUPS, dp_shard_size=GROUP_SIZE)")
+
+    def prepare(original: Callable[..., Any], *values: Any) -> Any:
+        usual, within = type(config), [each for each in config.fsdp_dim_names if each != "dp_replicate"]
+        config.__class__ = type(usual.__name__, (usual,), {"fsdp_dim_names": within})
+        try:
+            return original(*values)
+        finally:  # the Trainer pickles it
+            config.__class__ = usual
+
+    patch(accelerator, "_prepare_fsdp2", prepare)
+
+
+def check(accelerator: Any, name: str, options: dict[str, Any]) -> None:
+    """Raises ValueError unless each rank, or each group, has the whole model and its gradients."""
     kind = accelerator.distributed_type.value
-    if kind in _UNSUPPORTED:
+    if kind in _UNSUPPORTED and not (getattr(accelerator, "is_fsdp2", False) and has_groups(options)):
         raise ValueError(f"{kind} is not supported: {name} needs the whole model and its own "
-                         "gradients on each rank; use Accelerate's default, DDP")
+                         "gradients on each rank; use Accelerate's default, DDP, or FSDP2 within "
+                         "groups of group_size ranks")
     if getattr(accelerator, "has_lomo_optimizer", False):
         raise ValueError("LOMO updates the weights within the backward pass, by this rank's "
                          "gradient alone; use another optimizer")
@@ -68,7 +88,7 @@ def check(accelerator: Any, name: str) -> None:
 def take_over(accelerator: Any, models: list[torch.nn.Module], name: str,
               options: dict[str, Any]) -> Methods:
     """The steps, the clipping and the loss scale of `accelerator`."""
-    check(accelerator, name)
+    check(accelerator, name, options)
     if not accelerator._optimizers or not models:
         raise ValueError("the accelerator has no model or no optimizer; call accelerator.prepare() "
                          "with both first")
@@ -147,16 +167,17 @@ def _clip_norm(methods: Methods, accelerator: Any, clip: Callable[..., Any], par
     if len(owners) > 1:
         raise ValueError("the parameters to clip belong to several optimizers, whose gradients are "
                          "averaged in different steps; clip those of each optimizer separately")
-    norm = _norm([p.grad for p in parameters if p.grad is not None], float(norm_type))
+    norm = _norm([shards.local(p.grad) for p in parameters if p.grad is not None], float(norm_type))
     if accelerator.scaler is not None:
         norm = norm / accelerator.scaler.scale(torch.ones_like(norm, dtype=torch.float32))
     for method in owners:
         method.clip_norm(parameters, max_norm, norm_type, lambda: norm.copy_(
-            torch.nn.utils.clip_grad_norm_(parameters, max_norm, norm_type)))
+            owners[0].clip_now(parameters, max_norm, float(norm_type))))
     return norm
 
 
 def _norm(gradients: list[torch.Tensor], order: float) -> Any:
+    gradients = [each for each in gradients if each.numel() > 0]
     if not gradients:
         return torch.zeros(())
     return torch.linalg.vector_norm(torch.stack(torch._foreach_norm(gradients, order)), order)

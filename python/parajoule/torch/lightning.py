@@ -14,7 +14,7 @@ try:
 except ImportError:
     from pytorch_lightning import Callback
 
-from parajoule.torch.managed import ManagedMethod, Methods
+from parajoule.torch.managed import ManagedMethod, Methods, has_groups
 
 __all__ = ["MethodCallback"]
 
@@ -40,9 +40,11 @@ class MethodCallback(Callback):
     def setup(self, trainer: Any, pl_module: Any, stage: str) -> None:
         self._resumes, self._saved = False, None
         kinds = [kind.__name__ for kind in type(trainer.strategy).__mro__]
-        if stage == "fit" and (_SUPPORTED.isdisjoint(kinds) or _EXCEPT.intersection(kinds)):
+        supported = _SUPPORTED | ({"ModelParallelStrategy"} if has_groups(self._options) else set())
+        if stage == "fit" and (supported.isdisjoint(kinds) or _EXCEPT.intersection(kinds)):
             raise ValueError(f"{kinds[0]} is not supported: {self._name} needs the whole model and "
-                             'its own gradients on each rank; use strategy="ddp"')
+                             'its own gradients on each rank; use strategy="ddp", or '
+                             "ModelParallelStrategy within groups of group_size ranks")
 
     def on_load_checkpoint(self, trainer: Any, pl_module: Any, checkpoint: dict[str, Any]) -> None:
         if trainer.state.fn == "fit":
@@ -62,6 +64,9 @@ class MethodCallback(Callback):
         methods.patch(plugin, "clip_gradients", functools.partial(_clip, methods, plugin))
         methods.patch(trainer.strategy, "pre_backward", functools.partial(_backward, methods))
         methods.patch(trainer, "save_checkpoint", functools.partial(self._save, methods))
+        loop = trainer.fit_loop.epoch_loop
+        if hasattr(loop, "_broadcast_sigterm_tensor"):
+            methods.patch(loop, "_broadcast_sigterm_tensor", functools.partial(_signal, methods))
 
     def _save(self, methods: Methods, save: Callable[..., None], filepath: Any,
               weights_only: bool | None = None, *more: Any, **named: Any) -> None:
@@ -135,6 +140,12 @@ def _clip(methods: Methods, plugin: Any, clip: Callable[..., None], optimizer: A
         method.clip_norm(list(plugin.main_params(optimizer)), clip_val, 2, call)
     else:
         method.defer(call)
+
+
+def _signal(methods: Methods, broadcast: Callable[[], None]) -> None:
+    """Rank 0 tells the others of a SIGTERM only when they wait for it anyway."""
+    if not all(method.next_step_is_local for method in methods.each):
+        broadcast()
 
 
 def _backward(methods: Methods, pre_backward: Callable[..., None], closure_loss: Any) -> None:

@@ -10,8 +10,9 @@ from typing import Any, Callable
 
 from transformers import TrainerCallback
 
-from parajoule.torch import accelerate, folder, managed
+from parajoule.torch import accelerate, folder, managed, shards
 from parajoule.torch.managed import Methods
+from parajoule.torch.trainer_counts import keep_steps_local
 
 __all__ = ["attach"]
 
@@ -23,9 +24,11 @@ def attach(trainer: Any, name: str, **options: Any) -> None:
     Evaluations and checkpoints have the averaged weights, and `resume_from_checkpoint` resumes the
     method.
     """
-    accelerate.check(trainer.accelerator, name)
+    accelerate.check(trainer.accelerator, name, options)
     if any(isinstance(each, MethodCallback) for each in trainer.callback_handler.callbacks):
         raise ValueError("the trainer has a method already; make a new Trainer for another one")
+    if getattr(trainer.accelerator, "is_fsdp2", False) and not shards.fsdp_modules(trainer.model):
+        accelerate.shard_within_groups(trainer.accelerator)
     callback = MethodCallback(trainer, name, options)
     trainer.add_callback(callback)
     managed.patch(trainer, "train", callback.train)
@@ -66,6 +69,7 @@ class MethodCallback(TrainerCallback):
             trainer.accelerator, [trainer.model_wrapped], self._name, self._options)
         if self._folder is not None:
             methods.load_folder(self._folder)
+        keep_steps_local(trainer, methods)
         methods.patch(trainer, "evaluate", methods.call_averaged)
         methods.patch(trainer, "predict", methods.call_averaged)
         methods.patch(trainer, "_save_checkpoint", self._save)
