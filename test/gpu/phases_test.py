@@ -49,6 +49,39 @@ for rank in ranks: rank.join()
 assert [rank.exitcode for rank in ranks] == [0, 0]
 """
 
+# Each wait of the training's stream for another one takes 10 ms, and is counted.
+SHARDED = """
+import multiprocessing, os, sys, time, torch, torch._dynamo, torch.distributed as dist
+from torch import nn
+from torch.distributed.fsdp import fully_shard
+from torch.distributed.tensor import parallel
+sys.path.append(sys.argv[2])
+import standin
+naps, wait = [], torch.cuda.Event.wait
+def slowly(event, stream):
+    if stream == torch.cuda.default_stream(): naps.append(time.sleep(0.01))
+    wait(event, stream)
+torch.cuda.Event.wait = slowly
+def train(rank):
+    os.environ["RANK"] = str(rank)
+    torch.cuda.set_device(rank)
+    dist.init_process_group("nccl", f"file://{os.environ['STANDIN']}/store", rank=rank, world_size=2)
+    model = nn.Sequential(nn.Embedding(9, 8), nn.Linear(8, 16), nn.Linear(16, 8)).cuda()
+    if sys.argv[1] == "fsdp2":
+        for part in (*model, model): fully_shard(part)
+    else:
+        parallel.parallelize_module(model, dist.init_device_mesh("cuda", (2,)), {
+            "1": parallel.ColwiseParallel(), "2": parallel.RowwiseParallel()}, src_data_rank=None)
+    optimizer = torch.optim.SGD(model.parameters(), 0.1, foreach=False)
+    ids = torch.ones(3, 5, dtype=torch.long).cuda()
+    for step in range(10):
+        if step == 1: waits = standin.waits()
+        model(ids).sum().backward()
+        optimizer.step()
+    assert standin.waits() == waits
+    if rank == 0: print(len(naps), flush=True)
+""" + ALL_REDUCE[ALL_REDUCE.index("    dist.destroy"):]
+
 # Runs the program, and then prints the line in which each rank's marks name its GPU.
 SHELL = '"$@" && head -qn1 "$PARAJOULE_REGIONS"/*torch*'
 
@@ -79,3 +112,17 @@ class Phases(unittest.TestCase):
         self.assertEqual(len(training["ranks"]), 2)
         for rank in training["ranks"]:
             self.assertGreater(rank["phase_seconds"].get("exposed_communication", 0), 0.8)
+
+    def test_fsdp2_waits_where_its_stream_waits_for_another(self) -> None:
+        output, training = self.measured(SHARDED, "fsdp2", os.path.dirname(__file__))
+        self.assertEqual((training["samples"], training["tokens"]), (60, 300))
+        naps = int(output.split()[0])
+        self.assertGreater(naps, 60)
+        self.assertGreater(training["ranks"][0]["phase_seconds"]["exposed_communication"],
+                           0.0099 * naps)
+
+    def test_tensor_parallelism_counts_once_and_waits_in_both_passes(self) -> None:
+        _, training = self.measured(SHARDED, "tensor", os.path.dirname(__file__),
+                                    STANDIN_SUM_SECONDS="0.1")
+        self.assertEqual((training["samples"], training["tokens"]), (30, 150))
+        self.assertGreater(training["ranks"][0]["phase_seconds"]["exposed_communication"], 1.9)

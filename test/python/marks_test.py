@@ -57,7 +57,7 @@ def recorded(program, count=1):
                 told.tokens.append(int(words[3]))
             elif kind == "R":
                 told.stage = words[3]
-            else:
+            elif kind != "F":
                 told.said.append(" ".join(words))
         return told
 
@@ -424,17 +424,6 @@ class Newest(Case):
         for told in recorded(program, 2):
             self.assertEqual(told.samples, [4] * 5)
             self.assertGreaterEqual(told.times["forward"], 10 * NAP)
-
-    def test_tensor_parallelism(self):
-        from torch.distributed.tensor import parallel
-
-        def program():
-            mesh = dist.init_device_mesh("cpu", (2,))
-            train(loader(), parallel.parallelize_module(nn.Linear(4, 2), mesh,
-                                                        parallel.ColwiseParallel()))
-
-        for told in recorded(program, 2):
-            self.assertEqual((told.samples, told.said), ([None] * 5, [steps.SHARED]))
 
 
 if __name__ == "__main__":

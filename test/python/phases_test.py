@@ -121,6 +121,20 @@ with open(os.environ["PARAJOULE_REGIONS"] + "/rank", "w") as file:
 time.sleep(0.2)
 """
 
+# The same of two ranks that wait for the network, with a fact about them.
+WAITING = """
+import os, sys, time
+begin = time.monotonic()
+for rank in range(2):
+    with open(f"{os.environ['PARAJOULE_REGIONS']}/{rank}", "w") as file:
+        print(f"R {rank} - 2\\nF inputs 1\\nF {sys.argv[1]}", file=file)
+        for at in (begin + step * 0.005 for step in range(60)):
+            print(f"P {at:.6f} {at + 0.001:.6f} forward", file=file)
+            print(f"P {at + 0.001:.6f} {at + 0.005:.6f} exposed_communication", file=file)
+            print(f"S {at + 0.005:.6f} 4 0.004", file=file)
+time.sleep(0.3)
+"""
+
 
 class PhasesTest(unittest.TestCase):
     def setUp(self) -> None:
@@ -212,6 +226,16 @@ class PhasesTest(unittest.TestCase):
         self.assertNotIn("unknown", ending)
         self.assertLessEqual(len(ending.splitlines()), 15)
         self.assertLessEqual(max(map(len, ending.splitlines())), 80)
+
+    def test_advice_is_in_the_terms_of_the_program(self) -> None:
+        for fact, term in (("library ddp", "no_sync()"), ("sums group", "tensor parallelism"),
+                           ("library fsdp2", "reshard_after_forward")):
+            ending = self.parajoule("measure", "--torch", "--", sys.executable, "-S", "-c", WAITING,
+                                    fact)
+            self.assertIn(term, ending)
+            self.assertEqual("no_sync()" in ending, "ddp" in fact)
+        self.parajoule("report", "last", "-o", "page")
+        self.assertIn(term, (self.folder / "page/index.html").read_text())
 
     def test_steps_of_unknown_size_are_planned_and_validated(self) -> None:
         self.assertIn("for a reason; --samples-per-step sets them", self.made_up("?"))

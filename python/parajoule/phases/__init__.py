@@ -25,8 +25,7 @@ SAVERS = {
 
 _awaited = {"torch", "torch._dynamo.trace_rules", "torch._dynamo.skipfiles",
             "torch._dynamo.eval_frame", "torch.distributed.pipelining.schedules",
-            "torch.distributed.pipelining.stage", "torch.distributed.tensor.parallel.api",
-            "parajoule.torch.method", *SAVERS}
+            "torch.distributed.pipelining.stage", "parajoule.torch.method", *SAVERS}
 
 
 def begin() -> None:

@@ -84,6 +84,8 @@ class Course:
         self._calls: list[Input] = []  # of the first model since the last backward pass
         self._called = begin  # when the first of them began
         self._inputs: list[list[Input]] = []  # such calls, for each backward pass of this step
+        self.in_microbatches = False  # as in a pipeline, calls may be ahead of backward passes
+        self._microbatches: list[Input] = []  # all calls of the first model in this step
         self._model = 0  # the last one that led to gradients
         self._differentiated = False  # by autograd.grad, in this step
         self._searches = False  # in this step
@@ -143,13 +145,15 @@ class Course:
         if len(self._open) > len(self._updating) or self.steps.stage is not None:
             return  # by a loader, a stage, or a backward pass that computes activations again
         self._begin_forward(at)
-        calls = self._calls
+        calls, all_calls = self._calls, self._microbatches
+        if not all_calls or all_calls[0].model == given.model and len(all_calls) <= ACCUMULATED:
+            all_calls.append(given)
         if not calls:
             self._called = at
         elif calls[0].model != given.model:
             return
         elif len(calls) > 1:  # a program that only infers may go on for ever
-            calls[0].tokens += calls.pop().tokens
+            calls[0] = Input(given.model, 0, calls[0].tokens + calls.pop().tokens)
         calls.append(given)
 
     def infer(self, at: float, model: int) -> None:
@@ -181,10 +185,6 @@ class Course:
         """The marks come from another thread from now on, so open phases will not be left."""
         self._open.clear()
         self._updating.clear()
-
-    def share(self, at: float, _: Any) -> None:
-        """The model's layers are divided among ranks, which all get the same samples."""
-        self.steps.shared = True
 
     def replay(self, at: float, _: Any) -> None:
         """A CUDA graph is replayed outside a model."""
@@ -252,6 +252,10 @@ class Course:
         step = self._ended(at, 0)
         if self._alone is not None:
             self._accumulate(step)
+        by_hand = self.in_microbatches and self.steps.stage is None
+        if by_hand and 0 < len(self._microbatches) <= len(step.passes):
+            step.passes = [[given] for given in self._microbatches]
+        self._microbatches.clear()
         # Another optimizer's update without a new batch belongs to the same step.
         if self._step is None or self._batches or optimizer in self._updated:
             if self._step is not None:

@@ -31,7 +31,7 @@ class Device:
     def follow(self) -> None:
         """The current stream is the one on which the program trains. What it does on other streams
         takes time only where this one waits for them."""
-        self._stream = self._cuda.current_stream(self.index)
+        self.stream = self._cuda.current_stream(self.index)
 
     def event(self) -> Any:
         """Of what the program does now. None: its own time will do."""
@@ -43,7 +43,7 @@ class Device:
         else:
             event = self._cuda.Event(enable_timing=True)
             self._events.append(event)
-        event.record(self._stream)
+        event.record(self.stream)
         return event
 
     def moments(self, marks: list[Any], last: bool) -> tuple[list[Any], list[Any]]:

@@ -15,17 +15,11 @@ from types import ModuleType
 from typing import Any, Callable
 
 from . import SAVERS, calls
-from .course import WAITING, Course
+from .communication import Communication
+from .course import Course
 from .models import Models
 from .recorder import Recorder
 from .steps import Pass
-
-# The methods of ProcessGroup behind the functions of torch.distributed, in any version.
-COLLECTIVES = ("allreduce", "allreduce_coalesced", "allgather", "_allgather_base",
-               "all_gather_single", "allgather_coalesced", "alltoall", "alltoall_base",
-               "all_to_all_single", "barrier", "broadcast", "gather", "gather_single", "reduce",
-               "reduce_scatter", "_reduce_scatter_base", "reduce_scatter_single", "scatter", "send",
-               "recv")
 
 _recorder: Recorder | None = None  # of this process, since PyTorch is there
 _models: Models | None = None
@@ -55,7 +49,7 @@ def _attach_torch(torch: Any) -> None:
     _recorder = Recorder(torch, os.environ["PARAJOULE_REGIONS"])
     _models = Models(torch, _recorder)
     _attach_models(torch, _models)
-    _attach_loader(torch, _recorder)
+    _attach_loader(torch, _recorder, _models)
     _attach_backward(torch, _recorder)
     _attach_grad(torch, _recorder, _models)
     _attach_optimizers(torch, _recorder)
@@ -65,7 +59,7 @@ def _attach_torch(torch: Any) -> None:
     _attach_exit(_recorder)
     torch.save = torch.serialization.save = _in_phase("checkpoint", torch.save)
     if torch.distributed.is_available():
-        _attach_communication(torch)
+        Communication(torch, _recorder, _models.inside)
 
 
 def _attach_exit(recorder: Recorder) -> None:
@@ -91,36 +85,6 @@ def _attach_models(torch: Any, models: Models) -> None:
     module.__call__ = calls.wrap(module.__call__, compiling, models.inside, models.call)
 
 
-def _attach_communication(torch: Any) -> None:
-    c10d = torch._C._distributed_c10d
-    c10d.Work.wait = _in_phase(WAITING, c10d.Work.wait)
-    # DistributedDataParallel broadcasts its buffers with this, before the forward pass.
-    torch.distributed._broadcast_coalesced = _in_phase(WAITING, c10d._broadcast_coalesced)
-    if not (torch.version.cuda or torch.version.hip):
-        return
-    # NCCL puts a call without async_op on the program's own stream, before any wait for it.
-    for name in COLLECTIVES:
-        if hasattr(c10d.ProcessGroup, name):
-            _attach_collective(c10d.ProcessGroup, name)
-
-
-def _attach_collective(group: Any, name: str) -> None:
-    inner, add = getattr(group, name), _there()[0].add
-
-    def method(self: Any, *arguments: Any, **named: Any) -> Any:
-        add((monotonic(), get_ident(), Course.enter, WAITING))
-        try:
-            return inner(self, *arguments, **named)
-        finally:
-            add((monotonic(), get_ident(), Course.leave, WAITING))
-
-    # For a subclass in Python, pybind11 takes this for an override and calls it again, unless the
-    # calling frame has the method's name. Code cannot be renamed before Python 3.8.
-    if hasattr(method.__code__, "replace"):
-        method.__code__ = method.__code__.replace(co_name=name)
-        setattr(group, name, functools.wraps(inner)(method))
-
-
 def _attach_graphs(graph: Any, recorder: Recorder, models: Models) -> None:
     """Replays within a model, such as those of torch.compile, are a part of its passes."""
     inner = graph.replay
@@ -137,7 +101,7 @@ def _attach_graphs(graph: Any, recorder: Recorder, models: Models) -> None:
     graph.replay = replay
 
 
-def _attach_loader(torch: Any, recorder: Recorder) -> None:
+def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
     from torch.utils.data import dataloader
     iterator, add = dataloader._BaseDataLoaderIter, recorder.add
     begin, inner = dataloader.DataLoader.__iter__, iterator.__next__
@@ -166,6 +130,8 @@ def _attach_loader(torch: Any, recorder: Recorder) -> None:
             batch = inner(self)
             sizes = own.get("_parajoule_sizes")
             samples = sizes.popleft() if sizes else 0
+            if not recorder.trains and samples and way.gradients and recorder.has_peers():
+                recorder.sharing.load(models.tensors_in(batch))
             return batch
         finally:
             now = monotonic()
@@ -209,9 +175,11 @@ def _attach_backward(torch: Any, recorder: Recorder) -> None:
                 recorder.begin_training()
         add((monotonic(), get_ident(), begin, None))
         hook = recorder.hook(root) if recorder.peers else None
+        recorder.begin_backward()
         try:
             return inner(tensors, *arguments, **named)
         finally:
+            recorder.sharing.depth -= 1
             if hook is not None:
                 hook.remove()
             add((monotonic(), get_ident(), end, None))
@@ -228,9 +196,11 @@ def _attach_grad(torch: Any, recorder: Recorder, models: Models) -> None:
             return inner(*arguments, **named)
         recorder.differentiated = True
         add((monotonic(), get_ident(), Course.differentiate, None))
+        recorder.begin_backward()
         try:
             return inner(*arguments, **named)
         finally:
+            recorder.sharing.depth -= 1
             add((monotonic(), get_ident(), Course.leave, "backward"))
 
     torch.autograd.grad = grad
@@ -263,6 +233,7 @@ def _update_marks(torch: Any, recorder: Recorder) -> tuple[Callable[..., None], 
     def after(optimizer: Any, *_: Any) -> None:
         if recorder.differentiated and not recorder.trains:
             recorder.begin_training()
+        recorder.sharing.updated()
         now = monotonic()
         add((now, get_ident(), end, id(optimizer)))
         if now > recorder.due:
@@ -331,7 +302,8 @@ def _attach_modes(module: Any, recorder: Recorder) -> None:
 
 def _attach_compiler(rules: Any) -> None:
     """torch.compile leaves our files out of what it compiles, as it does those of PyTorch."""
-    for name in ("course", "device", "marks", "models", "recorder", "steps"):
+    for name in ("communication", "course", "device", "layers", "marks", "models", "recorder",
+                 "sharing", "steps"):
         rules.add(f"{__package__}.{name}")
 
 
@@ -372,19 +344,6 @@ def _attach_savers(module: Any) -> None:
             setattr(owner, name, _in_phase("checkpoint", getattr(owner, name)))
 
 
-def _attach_tensor_parallel(module: Any) -> None:
-    inner, add = module.parallelize_module, _there()[0].add
-
-    @functools.wraps(inner)
-    def parallelize_module(module: Any, device_mesh: Any = None, *more: Any, **named: Any) -> Any:
-        found = inner(module, device_mesh, *more, **named)
-        if device_mesh is None or device_mesh.mesh.numel() > 1:
-            add((monotonic(), get_ident(), Course.share, None))
-        return found
-
-    module.parallelize_module = parallelize_module
-
-
 def _attach_schedules(module: Any) -> None:
     """A schedule's `step` is the call of the whole model, with the waits for other stages."""
     add = _there()[0].add
@@ -411,7 +370,7 @@ def _attach_pipeline(module: Any) -> None:
     def forward_one_chunk(self: Any, fwd_chunk_id: int, args: Any, kwargs: Any = None, *more: Any,
                           **named: Any) -> Any:
         if self.has_backward:
-            given = models.input_of(id(self), args or (), kwargs or {})[0]
+            given = models.input_of(self.submod, args or (), kwargs or {})[0]
             add((monotonic(), get_ident(), Course.microbatch, (self.stage_index, given)))
         else:
             add((monotonic(), get_ident(), Course.infer, id(self)))
@@ -441,6 +400,7 @@ def _attach_method(module: Any) -> None:
     recorder = _there()[0]
 
     def before(method: Any) -> None:
+        recorder.facts["library"] = "parajoule"
         mark = Course.exchange if recorder.has_peers() else Course.update
         recorder.add((monotonic(), get_ident(), mark, id(method)))
 
@@ -459,6 +419,5 @@ ATTACH: dict[str, Callable[[ModuleType], None]] = {
     "torch._dynamo.eval_frame": _attach_frames,
     "torch.distributed.pipelining.schedules": _attach_schedules,
     "torch.distributed.pipelining.stage": _attach_pipeline,
-    "torch.distributed.tensor.parallel.api": _attach_tensor_parallel,
     "parajoule.torch.method": _attach_method,
     **dict.fromkeys(SAVERS, _attach_savers)}

@@ -10,9 +10,10 @@ import weakref
 from collections.abc import Mapping
 from threading import get_ident
 from time import monotonic
-from typing import Any
+from typing import Any, Iterator
 
 from .course import Course
+from .layers import reads_tokens
 from .recorder import Recorder
 from .steps import Input
 
@@ -23,13 +24,14 @@ _NUMBERS = frozenset([int])
 class _Module:
     """What is known of a module that the program calls."""
 
-    __slots__ = ("axis", "has_weights", "reference", "undecided")
+    __slots__ = ("axis", "has_weights", "reads_tokens", "reference", "undecided")
 
     def __init__(self, reference: Any, has_weights: bool, sequence_first: bool) -> None:
         self.reference = reference
         self.has_weights = has_weights
         self.axis: int | None = 0  # of the input, along which the samples lie; None: not known
         self.undecided = sequence_first  # the input may be (sequence, batch)
+        self.reads_tokens: bool | None = None  # in a vector of integers; None: it has got none yet
 
 
 class Models:
@@ -66,8 +68,17 @@ class Models:
                 return self._inner(module, *arguments, **named)
             if recorder.follows:
                 recorder.follow(None if recorder.trains else self._weight(module))
-            given, shape = self.input_of(id(module), arguments, named)
+            given, tensor = self.input_of(module, arguments, named)
+            shape = () if tensor is None else tuple(tensor.shape)
             recorder.add((now, thread, Course.call, given))
+            if recorder.sharing.active:
+                recorder.models[id(module)] = module
+                recorder.safely(recorder.sharing.call, given, tensor, recorder.has_peers())
+            if len(shape) == 1 and not given.tokens and tensor.dtype in self._indices:
+                found = self._inner(module, *arguments, **named)
+                if getattr(found, "shape", None) in (shape, (*shape, 1)):  # a score for each sample
+                    given.rows = shape[0]
+                return found
             if (known.undecided or known.axis != 0) and len(shape) in (2, 3):
                 given.rows = 0
                 found = self._with_axis(known, shape, module, (arguments, named))
@@ -79,37 +90,42 @@ class Models:
             if not learns:
                 recorder.add((monotonic(), thread, Course.leave, "forward"))
 
-    def input_of(self, model: int, arguments: Any, named: Any) -> tuple[Input, tuple[int, ...]]:
-        """The size of a call's first tensor, and its shape. A matrix of integers holds tokens."""
+    def input_of(self, module: Any, arguments: Any, named: Any) -> tuple[Input, Any]:
+        """The size of a call's first tensor, and that tensor. A matrix of integers holds tokens."""
+        model = id(module)
         try:
             tensor: Any = arguments[0] if arguments else None
             if named or type(tensor) is not self._torch.Tensor or tensor.dim() == 0:
-                tensor = self._tensor_in((named.get("input_ids"), *arguments, named), DEPTH + 1)
+                given = named.get("input_ids"), *arguments, named
+                tensor = next(self.tensors_in(given, DEPTH + 1), None)
             shape = () if tensor is None else tuple(tensor.shape)
         except Exception:  # noqa: BLE001 - nested tensors have no shape, and containers may throw
             shape = ()
         # Sizes are symbols or tensors while a model is exported, and must not be evaluated.
         if not shape or not _NUMBERS.issuperset(map(type, shape)):
-            return Input(model, 0, 0), ()
-        if tensor.dtype in self._indices:
-            return Input(model, shape[0], _product(shape) if len(shape) > 1 else 0), shape
-        # A vector of numbers may be one sample as well as many.
-        return Input(model, shape[0] if len(shape) > 1 else 0, 0), shape
+            return Input(model, 0, 0), None
+        if tensor.dtype not in self._indices:
+            # A vector of numbers may be one sample as well as many.
+            rows = shape[0] if len(shape) > 1 else 0
+            in_list = bool(rows and arguments) and type(arguments[0]) in (list, tuple)
+            return Input(model, rows, 0, in_list), tensor
+        if len(shape) > 1:
+            packed = shape[0] == 1 and "position_ids" in named
+            return Input(model, shape[0], _product(shape), packed), tensor
+        known = self._known.get(model) or self._examine(module)
+        if known.reads_tokens is None:
+            known.reads_tokens = "input_ids" in named or reads_tokens(module)
+        return Input(model, 0, shape[0] if known.reads_tokens else 0, packed=True), tensor
 
-    def _tensor_in(self, value: Any, depth: int) -> Any:
+    def tensors_in(self, value: Any, depth: int = DEPTH) -> Iterator[Any]:
         if isinstance(value, self._torch.Tensor):
-            return value if value.dim() > 0 else None
-        if depth == 0:
-            return None
-        if not isinstance(value, (tuple, list)):
-            if not isinstance(value, Mapping):
-                return None
-            value = [value.get("input_ids"), *value.values()]
-        for each in value:
-            found = self._tensor_in(each, depth - 1)
-            if found is not None:
-                return found
-        return None
+            if value.dim() > 0:
+                yield value
+        elif depth and isinstance(value, (tuple, list, Mapping)):
+            if not isinstance(value, (tuple, list)):
+                value = [value.get("input_ids"), *value.values()]
+            for each in value:
+                yield from self.tensors_in(each, depth - 1)
 
     def _weight(self, module: Any) -> Any:
         return next(self._torch.nn.Module.parameters(module), None)
@@ -153,7 +169,7 @@ class Models:
         if not self._is_sequence_first(layer):
             return
         self.inside.add(thread)
-        tensor = self._tensor_in(given, DEPTH)
+        tensor = next(self.tensors_in(given), None)
         if tensor is not None and tensor.dim() == 3 and type(tensor.shape[1]) is int:
             self._watched[thread].append(tensor.shape[1])
 

@@ -8,12 +8,15 @@ import ctypes
 import os
 import sys
 import tempfile
+import weakref
 from threading import Lock, get_ident
 from time import monotonic
 from typing import Any, Callable, Iterable
 
+from . import layers
 from .course import TOGETHER, Course
 from .device import Device
+from .sharing import Sharing
 
 FIELDS = 4  # of a mark: the moment, the thread, a function of `Course`, and what it is about; where
 # there may be a GPU, also its event
@@ -33,7 +36,9 @@ class Recorder:
 
         R <rank> <GPU> <ranks> <stage>       the GPU's UUID, the stage of a pipeline; -: none
 
-    and goes on with the lines of `Course`.
+    and goes on with the lines of `Course`, and with
+
+        F <key> <value>                      a fact about the model, or one of `Sharing`
     """
 
     def __init__(self, torch: Any, folder: str) -> None:
@@ -54,6 +59,11 @@ class Recorder:
         self.differentiated = False  # autograd.grad was called, which may stand for one
         self._place: tuple[Any, Any] = (0, 1)  # the rank, and the number of ranks
         self._file = -1
+        self.models: Any = weakref.WeakValueDictionary()  # that were called with gradients, by id
+        self.sharing = Sharing(self._torch, self._weights)
+        self.facts: dict[str, Any] = {}
+        self._written: dict[str, Any] = {}  # of the facts
+        self._described = 0  # of the models
         self._works = True
         self._lock = Lock()
         self.thread = get_ident()  # the one that trains
@@ -65,7 +75,7 @@ class Recorder:
     def _forked(self) -> None:
         if self._device is not None:
             # CUDA does not work after a fork, and destroying an event would abort the process.
-            ctypes.pythonapi.Py_IncRef(ctypes.py_object(self._device))
+            ctypes.pythonapi.Py_IncRef(ctypes.py_object((self._device, self.sharing)))
             self._device = None
         self._begin()
 
@@ -101,11 +111,49 @@ class Recorder:
         if self.peers:
             distributed = self._torch.distributed
             self._place = (distributed.get_rank(), distributed.get_world_size())
+            self._course.steps.ranks = self._place[1]
         else:
             self._place = (os.environ.get("RANK", "0"), os.environ.get("WORLD_SIZE", "1"))
         # A process of multiprocessing ends without what atexit knows.
         if "multiprocessing.util" in sys.modules:
             sys.modules["multiprocessing.util"].Finalize(None, self.finish, exitpriority=100)
+
+    def begin_backward(self) -> None:
+        """The caller lowers `sharing.depth` when the pass is over."""
+        sharing = self.sharing
+        if sharing.active and not sharing.depth and sharing.backward():
+            self.safely(self._describe)
+        sharing.depth += 1
+
+    def _layers(self) -> list[Any]:
+        modules = self._torch.nn.Module.modules
+        return [*{id(each): each for model in self.models.values()
+                  for each in modules(model)}.values()]
+
+    def _weights(self) -> list[Any]:
+        return [each for layer in self._layers() for each in layer._parameters.values()
+                if each is not None and not self._torch.nn.parameter.is_lazy(each)]
+
+    def _describe(self) -> None:
+        self._course.in_microbatches = self.sharing.sends
+        if self._described == len(self.models):
+            return
+        self._described, links, parts = len(self.models), self.sharing.links, self._layers()
+        self.facts.setdefault("library", layers.library_of(parts))
+        flops = None
+        if "activations" not in links or "sums" in links or "sequence" in links:
+            with contextlib.suppress(Exception):  # the utilisation of an odd model is unknown
+                flops = layers.flops_of(parts, links.get("sums", ()))
+        self.facts["flops"], self.facts["attention_flops"] = flops or "??"
+
+    def trains_on(self, stream: Any) -> bool:
+        return self._device is not None and stream == self._device.stream
+
+    def safely(self, call: Callable[..., None], *arguments: Any) -> None:
+        try:
+            call(*arguments)
+        except Exception as error:  # noqa: BLE001 - the program must not suffer
+            self._give_up(error)
 
     def finish(self) -> None:
         """What is told after it is lost."""
@@ -198,10 +246,12 @@ class Recorder:
             self._file, _ = tempfile.mkstemp(prefix=f"{os.getpid()}-torch-", dir=self._folder)
             stage = self._course.steps.stage
             rank, ranks = self._place
-            lines = f"R {rank} {self._gpu()} {ranks} {'-' if stage is None else stage}\n{lines}"
+            gpu = self._device and self._cuda.get_device_properties(self._device.index)
+            self.facts["peak_flops"] = layers.peak_of(getattr(gpu, "name", ""))
+            lines = (f"R {rank} {getattr(gpu, 'uuid', '-')} {ranks} "
+                     f"{'-' if stage is None else stage}\n{lines}")
+        for key, value in {**self.facts, **self.sharing.facts(self._course.steps.as_loaded)}.items():
+            if value != self._written.get(key):
+                self._written[key] = value
+                lines += f"F {key} {value}\n"
         os.write(self._file, lines.encode())
-
-    def _gpu(self) -> str:
-        if self._device is None:
-            return "-"
-        return str(getattr(self._cuda.get_device_properties(self._device.index), "uuid", "-"))

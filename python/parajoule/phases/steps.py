@@ -16,7 +16,9 @@ NO_FIT = "samples are unknown: the model's input does not fit the DataLoader's b
 OTHER_ROWS = "samples are those of the DataLoader: the model's input has another number of rows"
 MAY_SKIP = ("samples are those of the DataLoader: several batches lead to one backward pass, and "
             "those that the program skips count too")
-SHARED = "samples are unknown: with tensor parallelism, ranks share them"
+PACKED = "samples are unknown: the model gets one vector of packed tokens"
+INTEGERS = ("samples are unknown: the model gets a vector of integers (if these are tokens, give "
+            "--tokens-per-step)")
 
 
 class Pass:
@@ -57,10 +59,11 @@ class Pass:
 class Input:
     """What a model was called with. A size is 0 if it is not known."""
 
-    __slots__ = ("model", "rows", "tokens")
+    __slots__ = ("model", "packed", "rows", "tokens")
 
-    def __init__(self, model: int, rows: int, tokens: int) -> None:
+    def __init__(self, model: int, rows: int, tokens: int, packed: bool = False) -> None:
         self.model, self.rows, self.tokens = model, rows, tokens
+        self.packed = packed  # the samples may lie in one row, or in a list of tensors
 
 
 class Step:
@@ -87,7 +90,8 @@ class Steps:
     def __init__(self, lines: list[str]) -> None:
         self.sizes: set[int] = set()  # of the loaders' batches
         self.in_background = False  # another thread reads a loader
-        self.shared = False  # other ranks have the same samples
+        self.as_loaded = False  # some step counted the whole batch of a loader
+        self.ranks = 1  # of the program
         self.stage: int | None = None  # of a pipeline: the first one on this rank
         self._lines = lines
         self._said: set[str] = set()
@@ -97,13 +101,11 @@ class Steps:
 
     def write(self, step: Step) -> None:
         samples, tokens = (0, 0) if self.stage else self._count(step)
+        self.as_loaded = self.as_loaded or samples == step.loaded > 0
         self._lines.append(
             f"S {step.end:.6f} {'?' if samples is None else samples} {step.waited:.6f} {tokens}\n")
 
     def _count(self, step: Step) -> tuple[int | None, int]:
-        if self.shared:
-            self._say(SHARED)
-            return None, 0
         self._with_passes += 1 if step.passes else -1
         if not step.passes and self._with_passes >= 0:
             return step.loaded, 0  # such as the step of a rank for which no samples were left
@@ -129,11 +131,15 @@ class Steps:
             if step.loaded > every > 0:
                 self._say(MAY_SKIP)
             return self._by_loader(step, SEVERAL_CALLS), tokens + surplus + before
+        packed = passes[0][-1].packed
         if not rows:
-            return self._by_loader(step, NO_INPUT), tokens
+            why = NO_INPUT if not packed else PACKED if tokens else INTEGERS
+            return self._by_loader(step, why), tokens
         if step.loaded and step.loaded in (rows, every):
             self._agreement += 1
             return step.loaded, tokens
+        if step.loaded > rows and rows * self.ranks % step.loaded == 0 and not packed:
+            return rows, tokens  # each rank loads the batch of several, and takes its own part
         return self._by_input(step, rows, passes[0][-1].rows), tokens
 
     def _by_input(self, step: Step, rows: int, first: int) -> int | None:

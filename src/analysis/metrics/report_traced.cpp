@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "analysis/metrics/torch_program.h"
 #include "metering/energy/points.h"
 #include "metering/store/stages.h"
 
@@ -196,6 +197,8 @@ std::optional<report::RunUses> uses_in(const store::Reader& record, const RunAcc
       .steps = std::move(steps),
       .evaluation_of_training_set = evaluation_of_training_set(record),
       .of_pytorch = measured_program,
+      .network_advice =
+          std::string(advice_on_network(measure::training_ranks(record.rows<store::Setting>()))),
       .evaluates_within_epochs = record.setting("evaluate_every_steps").value_or("0") != "0",
       .could_overlap = record.setting("overlap") == "none",
       .unused_speeds = unused_speeds(record),

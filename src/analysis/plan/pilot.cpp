@@ -493,7 +493,8 @@ std::optional<std::string> describe_program(const measure::Account& account,
   if (auto why = place_program(ranks, pilot)) return why;
   // Ranks that share their samples have no local batch.
   const auto given = measure::number_in<std::size_t>(account.settings, "samples_per_step");
-  pilot.counted = account.training->samples() > 0 && given.value_or(0) % ranks.size() == 0;
+  pilot.counted = account.training->samples() > 0 && given.value_or(0) % ranks.size() == 0 &&
+                  (given || std::ranges::all_of(ranks, &measure::TrainingRank::counts_samples));
   if (!pilot.counted)
     for (store::Step& step : steps) step.samples = 1;
   pilot.batch = median_samples(steps);

@@ -118,8 +118,7 @@ std::string change_in_pytorch(const std::string& use, const Traced& run) {
     return "Evaluation takes long; try a larger batch size for it, or evaluate less often.";
   if (use == "data wait") return "The ranks wait for data; try more num_workers in the DataLoader.";
   if (use == "exposed communication")
-    return "The ranks wait for communication; try several batches for each update within "
-           "no_sync(), or a method that exchanges less often.";
+    return fmt::format("The ranks wait for communication; {}.", run.network_advice);
   if (use == "checkpoints") return "Writing checkpoints takes long; try to write them less often.";
   return change_for(use, run);
 }

@@ -31,6 +31,7 @@ struct Traced {
   /// evaluated.
   std::optional<double> evaluation_of_training_set = {};
   bool of_pytorch = false;  ///< a program of somebody's own, whose settings have other names
+  std::string network_advice = {};  ///< for such a program, in the terms of its library
   bool evaluates_within_epochs = false;
   bool could_overlap = false;  ///< its method can overlap communication, but did not
   std::string unused_speeds =

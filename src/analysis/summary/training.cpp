@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "analysis/metrics/torch_program.h"
 #include "analysis/summary/energy_text.h"
 #include "metering/measure/training.h"
 #include "runs/terminal/json_output.h"
@@ -42,8 +43,7 @@ struct Wording {
 };
 
 constexpr std::array<Wording, 6> waits = {{
-    {Cause::network, "waiting for the network",
-     "accumulate gradients in no_sync(), or exchange them less often"},
+    {Cause::network, "waiting for the network", ""},
     {Cause::slow_rank, "waiting for slower ranks",
      "no single rank is shown to be slow; try batches of equal cost"},
     {Cause::evaluation, "waiting for a rank's evaluation",
@@ -56,6 +56,7 @@ constexpr std::array<Wording, 6> waits = {{
 const Wording& wording_of(Cause cause) { return *std::ranges::find(waits, cause, &Wording::cause); }
 
 std::string advice_on_waiting(Cause cause, const measure::Training& training) {
+  if (cause == Cause::network) return std::string(metrics::advice_on_network(training.ranks));
   if (cause != Cause::slow_rank || !training.slow) return std::string(wording_of(cause).advice);
   if (training.slow->phase == "data_wait")
     return fmt::format("load the data of rank {} faster", training.slow->rank);
@@ -196,6 +197,17 @@ std::string speed_text(const Training& training) {
   return text + terminal::step_time(step) + " per step";
 }
 
+std::string utilisation_text(const metrics::Utilisation& utilisation) {
+  if (!utilisation.share) return "unknown for this model; --flops-per-token sets its FLOPs";
+  const auto flops = [](double value) {
+    const terminal::Prefix prefix = terminal::prefix_of(value);
+    return fmt::format("{} {}FLOP", terminal::rounded(value / prefix.factor), prefix.sign);
+  };
+  return fmt::format("{:.1f} % of {}/s (MFU), at {} per token{}", 100 * *utilisation.share,
+                     flops(utilisation.peak), flops(utilisation.flops_per_token),
+                     utilisation.lacks_attention ? " without attention" : "");
+}
+
 std::string waste_text(const std::optional<Waste>& waste, const Training& training) {
   const std::string loop = terminal::spoken(training.loop());
   if (!waste) return fmt::format("none above {:.0f} % of the loop's {}", 100 * least_waste, loop);
@@ -261,6 +273,8 @@ std::vector<NamedLine> training_lines(const measure::Account& account) {
   for (const auto& [name, count] :
        {std::pair("per sample", training.samples()), std::pair("per token", training.tokens())})
     if (count > 0) lines.push_back({name, energies_text(one_of(count, training), account.totals)});
+  if (const auto utilisation = metrics::utilisation_of(account); utilisation.peak > 0)
+    lines.push_back({"utilisation", utilisation_text(utilisation)});
   lines.push_back({"waste", waste_text(waste, training)});
   if (waste) lines.push_back({"advice", waste->advice});
   if (training.slow) lines.push_back({"slow rank", slowest_text(*training.slow)});
@@ -286,8 +300,9 @@ void add_training_rows(terminal::Ending& ending, const measure::Account& account
   if (!add("per token") && !add("per sample")) add("per step");
   add("waste");
   add("advice");
-  if (account.training && account.training->slow)
-    ending.extras.push_back({"slow rank", slowest_text(*account.training->slow)});
+  for (const char* name : {"slow rank", "utilisation"})
+    if (const auto line = std::ranges::find(lines, name, &NamedLine::name); line != lines.end())
+      ending.extras.push_back({line->name, line->text});
   if (!account.training || int(account.nodes.size()) < account.expected_nodes) return;
   if (const auto doubt = measure::doubt_about(account.training->ranks))
     ending.warnings.push_back("the record " + *doubt);
@@ -310,12 +325,16 @@ json training_json(const measure::Account& account) {
   const auto each = [&](std::int64_t count) {
     return count > 0 ? use_json(one_of(count, training)) : json(nullptr);
   };
+  const metrics::Utilisation utilisation = metrics::utilisation_of(account);
   return {{"steps", training.steps()},
           {"samples", count_or_null(training.samples())},
           {"tokens", count_or_null(training.tokens())},
           {"step", use_json(training.step())},
           {"sample", each(training.samples())},
           {"token", each(training.tokens())},
+          {"flops_per_token",
+           utilisation.flops_per_token > 0 ? json(utilisation.flops_per_token) : json(nullptr)},
+          {"utilisation", utilisation.share},
           {"phases", std::move(phases)},
           {"waiting", std::move(waiting)},
           {"ranks", std::move(ranks)},

@@ -70,6 +70,12 @@ void add_torch_options(CLI::App& app, MeasureArguments& arguments) {
       ->needs(torch);
   add_typed(app, "--tokens-per-step", arguments.tokens_per_step, "N", "the same for tokens")
       ->needs(torch);
+  add_typed(app, "--flops-per-token", arguments.flops_per_token, "N",
+            "the model's FLOPs for training on a token, for the utilisation (MFU)")
+      ->needs(torch);
+  add_typed(app, "--peak-flops", arguments.peak_flops, "N",
+            "the peak FLOP/s of a rank's device, such as 989e12, if it is not known")
+      ->needs(torch);
   add_typed(app, "--prediction", arguments.prediction, "FILE",
             "keep this prediction of `plan --write` in the record, for `validate`")
       ->needs(torch);
@@ -86,6 +92,13 @@ void add_torch_settings(const MeasureArguments& arguments, std::vector<store::Se
     add("samples_per_step", std::to_string(*samples));
   if (const auto tokens = arguments.tokens_per_step)
     add("tokens_per_step", std::to_string(*tokens));
+  const auto add_flops = [&](const char* option, const char* key, std::optional<double> flops) {
+    if (flops && !(*flops >= 1e4 && *flops < 1e20))
+      throw refused(option, fmt::to_string(*flops), "must be a number from 1e4 to 1e20");
+    if (flops) add(key, fmt::to_string(*flops));
+  };
+  add_flops("--flops-per-token", "flops_per_token", arguments.flops_per_token);
+  add_flops("--peak-flops", "peak_flops", arguments.peak_flops);
   if (!arguments.prediction.empty()) add("prediction", plan::prediction_file(arguments.prediction));
 }
 

@@ -35,6 +35,8 @@ struct MeasureArguments {
   bool torch = false;
   std::optional<std::int64_t> samples_per_step = {};
   std::optional<std::int64_t> tokens_per_step = {};
+  std::optional<double> flops_per_token = {};
+  std::optional<double> peak_flops = {};
   std::string prediction = {};  ///< a file of `plan --write`
   std::optional<double> pue = {};
   plan::TariffOptions tariffs;

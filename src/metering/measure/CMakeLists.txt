@@ -3,6 +3,7 @@ set(phases ${PROJECT_SOURCE_DIR}/python/parajoule/phases)
 set(python_files "")
 foreach(name sitecustomize parajoule_phases/__init__ parajoule_phases/calls parajoule_phases/course
     parajoule_phases/device parajoule_phases/marks parajoule_phases/models parajoule_phases/recorder
+    parajoule_phases/communication parajoule_phases/layers parajoule_phases/sharing
     parajoule_phases/steps)
   get_filename_component(file ${name} NAME)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${phases}/${file}.py)
@@ -15,10 +16,10 @@ part(measure
   FILES account.cpp command.cpp gathering.cpp inherited.cpp job.cpp join.cpp keeper.cpp left.cpp
         global_steps.cpp measurement.cpp merge.cpp node_meter.cpp
         region_files.cpp rows.cpp series.cpp signals.cpp slurm_energy.cpp spans.cpp together.cpp
-        training.cpp witness.cpp cap_guard.cpp
+        sharing.cpp training.cpp witness.cpp cap_guard.cpp
   USES base energy meter store tables
   TESTS account_test.cpp gathering_test.cpp inherited_test.cpp job_test.cpp join_test.cpp left_test.cpp
-        merge_test.cpp region_files_test.cpp training_test.cpp
-  NO_THREADS inherited_test.cpp job_test.cpp left_test.cpp region_files_test.cpp)
+        merge_test.cpp region_files_test.cpp sharing_test.cpp training_test.cpp
+  NO_THREADS inherited_test.cpp job_test.cpp left_test.cpp region_files_test.cpp sharing_test.cpp)
 target_include_directories(measure PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/python)
 fuzz(regions FILE ../testing/regions_fuzz.cpp USES measure)

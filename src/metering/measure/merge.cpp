@@ -20,6 +20,7 @@
 #include "metering/measure/rows.h"
 #include "metering/measure/series.h"
 #include "metering/measure/settings.h"
+#include "metering/measure/sharing.h"
 #include "metering/measure/spans.h"
 #include "metering/measure/training.h"
 #include "metering/store/database.h"
@@ -244,6 +245,7 @@ struct Whole {
   std::vector<store::Phase> phases = {};
   std::vector<store::Step> steps = {};
   std::vector<store::Note> notes = {};
+  std::vector<TrainingRank> ranks = {};
 };
 
 std::vector<Part> opened(std::span<const path> files) {
@@ -282,13 +284,9 @@ void add_settings(const Part& part, Whole& whole) {
 
 /// What a part says of its processes that train, with their numbers in the whole.
 void add_training(const Part& part, int next, Whole& whole) {
-  for (const TrainingRank& rank : training_ranks(part.settings)) {
-    const std::string process = fmt::format("process.{}", rank.process + next);
-    set(whole.settings, process + ".rank", std::to_string(rank.rank));
-    if (rank.ranks > 0) set(whole.settings, process + ".ranks", std::to_string(rank.ranks));
-    if (!rank.gpu.empty()) set(whole.settings, process + ".gpu", rank.gpu);
-    if (rank.stage) set(whole.settings, process + ".stage", std::to_string(*rank.stage));
-    if (rank.tokens > 0) set(whole.settings, process + ".tokens", std::to_string(rank.tokens));
+  for (TrainingRank& rank : training_ranks(part.settings)) {
+    rank.process += next;
+    whole.ranks.push_back(std::move(rank));
   }
   for (store::Step step : part.steps) {
     step.rank += next;
@@ -341,6 +339,15 @@ void add_totals(const std::vector<Part>& parts, Whole& whole) {
       whole.settings.push_back(std::move(setting));
 }
 
+/// Ranks of different nodes may share their samples too.
+void count_across_nodes(Whole& whole) {
+  for (std::string& text : count_once(whole.ranks, whole.steps, per_step_in(whole.settings)))
+    if (std::ranges::count(whole.notes, text, &store::Note::text) == 0)
+      whole.notes.push_back(
+          {.seconds = Seconds(0), .severity = store::Severity::warning, .text = std::move(text)});
+  for (const TrainingRank& rank : whole.ranks) add_rank_settings(rank, "merged", whole.settings);
+}
+
 Whole joined(std::vector<Part> parts) {
   Whole whole{.run = parts.front().run};
   for (Part& part : parts) {
@@ -353,6 +360,7 @@ Whole joined(std::vector<Part> parts) {
   }
   if (whole.run.id.empty()) whole.run.id = store::random_id();
   whole.run.kind = store::Kind::measure;
+  count_across_nodes(whole);
   add_totals(parts, whole);
   return whole;
 }

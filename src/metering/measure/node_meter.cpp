@@ -11,7 +11,6 @@
 #include "metering/measure/job.h"
 #include "metering/measure/join.h"
 #include "metering/measure/rows.h"
-#include "metering/measure/settings.h"
 #include "metering/measure/slurm_energy.h"
 #include "metering/store/spare_folder.h"
 
@@ -27,9 +26,7 @@ constexpr int own_node = 0;  // a record of several nodes is merged of those of 
 }  // namespace
 
 NodeMeter::NodeMeter(Options options)
-    : wall_(std::move(options.wall)),
-      per_step_{.samples = number_in<std::int64_t>(options.settings, "samples_per_step"),
-                .tokens = number_in<std::int64_t>(options.settings, "tokens_per_step")} {
+    : wall_(std::move(options.wall)), per_step_(per_step_in(options.settings)) {
   // A counter that stands still is waited for, and a disk too: both at once.
   auto opening =
       std::async(std::launch::async, [&options] { return meter::open_sources(options.sources); });

@@ -14,6 +14,7 @@
 
 #include "base/error.h"
 #include "base/plain_file.h"
+#include "metering/measure/sharing.h"
 #include "metering/store/file_name.h"
 #include "metering/store/file_system.h"
 
@@ -72,8 +73,13 @@ class Lines {
       told_.misread += training(kind, line) ? 0 : 1;
       return;
     }
+    constexpr std::size_t most = 20;
+    if (kind == "F") {
+      const std::string key(word(line));
+      if (told_.facts.size() < most) told_.facts[key] = line;
+      return;
+    }
     if (kind == "U" || kind == "W") {
-      constexpr std::size_t most = 20;
       auto& texts = kind == "U" ? told_.doubts : told_.warnings;
       if (texts.size() < most) texts.emplace_back(line);
       return;
@@ -266,26 +272,34 @@ std::vector<store::Phase> RegionFiles::phases(std::chrono::steady_clock::time_po
       step.seconds -= origin;
       steps_.push_back(step);
     }
-    if (told.trains) add_rank(told, process);
   }
+  add_ranks(all, given);
   return phases;
 }
 
-void RegionFiles::add_rank(const ToldRegions& told, std::size_t process) {
-  const auto set = [&](std::string_view key, const auto& value) {
-    settings_.push_back(
-        {fmt::format("process.{}.{}", process, key), fmt::format("{}", value), "found"});
-  };
-  set("rank", told.trains.value_or(0));
-  if (told.ranks > 0) set("ranks", told.ranks);
-  if (told.gpu != "-") set("gpu", told.gpu);
-  if (told.stage) set("stage", *told.stage);
-  if (told.tokens > 0) set("tokens", told.tokens);
+void RegionFiles::add_ranks(const std::vector<ToldRegions>& all, const PerStep& given) {
+  std::vector<TrainingRank> ranks;
+  for (const ToldRegions& told : all)
+    if (told.trains)
+      ranks.push_back({.process = int(ranks.size()),
+                       .rank = *told.trains,
+                       .node = 0,
+                       .ranks = told.ranks,
+                       .gpu = told.gpu == "-" ? "" : told.gpu,
+                       .tokens = told.tokens,
+                       .stage = told.stage,
+                       .facts = told.facts});
   const auto warn = [&](const std::string& text) {
     if (std::ranges::count(troubles_, text) == 0) troubles_.push_back(text);
   };
-  for (const std::string& text : told.warnings) warn(text);
-  for (const std::string& text : told.doubts) warn(text + "; --samples-per-step sets them");
+  for (const std::string& text : count_once(ranks, steps_, given)) warn(text);
+  for (const TrainingRank& rank : ranks) {
+    add_rank_settings(rank, "found", settings_);
+    const ToldRegions& told = all[std::size_t(rank.process)];
+    for (const std::string& text : told.warnings) warn(text);
+    if (rank.counts_samples)
+      for (const std::string& text : told.doubts) warn(text + "; --samples-per-step sets them");
+  }
 }
 
 /// Of one process; nothing of a file that cannot be read.

@@ -15,6 +15,7 @@
 //   P <begin> <end> <phase>                a phase of training that is over
 //   S <end> <samples> <waited> [<tokens>]  a step, and the seconds in it that were waited for other
 //                                          ranks. Samples ?: unknown, and so is their sum
+//   F <key> <value>                        one of its `Facts`; the last value counts
 //   U <text>                               why the samples are in doubt
 //   W <text>                               any other warning
 
@@ -29,6 +30,7 @@
 
 #include "base/descriptor.h"
 #include "base/quantity.h"
+#include "metering/measure/training.h"
 #include "metering/store/rows.h"
 
 namespace parajoule::measure {
@@ -47,14 +49,9 @@ struct ToldRegions {
   std::int64_t tokens = 0;               ///< of all steps; 0: not known
   std::vector<std::string> doubts = {};  ///< about the samples
   std::vector<std::string> warnings = {};
+  Facts facts = {};
 };
 ToldRegions regions_in(std::string_view text, int rank, base::Seconds last);
-
-/// What all ranks together train on in a step, if the user says so. It replaces what they count.
-struct PerStep {
-  std::optional<std::int64_t> samples = {};
-  std::optional<std::int64_t> tokens = {};
-};
 
 /// The folder, which is gone with its owner; one whose owner was killed goes with the next one.
 class RegionFiles {
@@ -85,7 +82,7 @@ class RegionFiles {
 
  private:
   ToldRegions told_in(const std::filesystem::path& file, base::Seconds last);
-  void add_rank(const ToldRegions& told, std::size_t process);
+  void add_ranks(const std::vector<ToldRegions>& all, const PerStep& given);
 
   std::filesystem::path folder_;
   base::Descriptor lock_;  ///< of the folder

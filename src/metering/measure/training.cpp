@@ -8,6 +8,9 @@
 
 #include <fmt/format.h>
 
+#include "metering/measure/settings.h"
+#include "metering/measure/sharing.h"
+
 namespace parajoule::measure {
 namespace {
 
@@ -289,10 +292,11 @@ std::vector<PhaseUse> in_order(std::map<std::string, PhaseUse> uses) {
 }
 
 /// The sum over the ranks; 0 if one that has to count does not know its own.
-std::int64_t sum_of(std::span<const TrainingRank> ranks, std::int64_t TrainingRank::*count) {
+std::int64_t sum_of(std::span<const TrainingRank> ranks, std::int64_t TrainingRank::*count,
+                    bool TrainingRank::*has_to) {
   std::int64_t all = 0;
   for (const TrainingRank& rank : ranks) {
-    if (rank.*count == 0 && rank.stage.value_or(0) == 0) return 0;
+    if (rank.*count == 0 && rank.*has_to) return 0;
     all += rank.*count;
   }
   return all;
@@ -308,15 +312,31 @@ std::map<int, std::vector<const Row*>> by_process(std::span<const Row> rows, Sec
   return all;
 }
 
+constexpr std::string_view fact_key = ".seen.";
+
 }  // namespace
+
+PerStep per_step_in(const std::vector<store::Setting>& settings) {
+  return {.samples = number_in<std::int64_t>(settings, "samples_per_step"),
+          .tokens = number_in<std::int64_t>(settings, "tokens_per_step")};
+}
+
+std::string_view TrainingRank::fact(std::string_view key) const {
+  const auto found = facts.find(key);
+  return found == facts.end() ? std::string_view() : found->second;
+}
 
 std::int64_t Training::steps() const {
   return std::ranges::max(ranks, {}, &TrainingRank::steps).steps;
 }
 
-std::int64_t Training::samples() const { return sum_of(ranks, &TrainingRank::samples); }
+std::int64_t Training::samples() const {
+  return sum_of(ranks, &TrainingRank::samples, &TrainingRank::counts_samples);
+}
 
-std::int64_t Training::tokens() const { return sum_of(ranks, &TrainingRank::tokens); }
+std::int64_t Training::tokens() const {
+  return sum_of(ranks, &TrainingRank::tokens, &TrainingRank::counts_tokens);
+}
 
 PhaseUse Training::step() const {
   PhaseUse step{.phase = "step"};
@@ -376,6 +396,7 @@ std::vector<TrainingRank> training_ranks(std::span<const store::Setting> setting
     if (what == ".stage") rank.stage = int(value);
     if (what == ".tokens") rank.tokens = value;
     if (what == ".gpu") rank.gpu = setting.value;
+    if (what.starts_with(fact_key)) rank.facts.emplace(what.substr(fact_key.size()), setting.value);
   }
   std::vector<TrainingRank> all;
   all.reserve(training.size());
@@ -383,11 +404,26 @@ std::vector<TrainingRank> training_ranks(std::span<const store::Setting> setting
   return all;
 }
 
+void add_rank_settings(const TrainingRank& rank, const std::string& origin,
+                       std::vector<store::Setting>& settings) {
+  const auto set = [&](std::string_view key, const auto& value) {
+    settings.push_back(
+        {fmt::format("process.{}{}", rank.process, key), fmt::format("{}", value), origin});
+  };
+  set(".rank", rank.rank);
+  if (rank.ranks > 0) set(".ranks", rank.ranks);
+  if (!rank.gpu.empty()) set(".gpu", rank.gpu);
+  if (rank.stage) set(".stage", *rank.stage);
+  if (rank.tokens > 0) set(".tokens", rank.tokens);
+  for (const auto& [key, value] : rank.facts) set(std::string(fact_key) + key, value);
+}
+
 std::optional<Training> training_of(std::vector<TrainingRank> ranks,
                                     std::span<const store::Phase> phases,
                                     std::span<const store::Step> steps,
                                     const std::map<int, std::vector<energy::Series>>& series,
                                     const std::map<int, const energy::NodeAccount*>& nodes) {
+  find_sharing(ranks);
   add_steps(steps, ranks);
   std::erase_if(ranks, [&](const TrainingRank& rank) {
     return rank.steps == 0 || !series.contains(rank.node) || !nodes.contains(rank.node);

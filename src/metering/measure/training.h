@@ -33,6 +33,16 @@ constexpr bool is_of_step(std::string_view phase) {
 /// Why a rank waits for others. The evaluation or checkpoint is another rank's.
 enum class Cause : std::uint8_t { network, slow_rank, evaluation, checkpoint, pipeline, unknown };
 
+/// What all ranks together train on in a step, if the user says so. It replaces what they count.
+struct PerStep {
+  std::optional<std::int64_t> samples = {};
+  std::optional<std::int64_t> tokens = {};
+};
+PerStep per_step_in(const std::vector<store::Setting>& settings);
+
+/// What a rank has seen of its model and its communication; docs/record.md lists the keys.
+using Facts = std::map<std::string, std::string, std::less<>>;
+
 struct TrainingRank {
   int process;                                      ///< its number in the record
   int rank;                                         ///< in the program
@@ -45,6 +55,12 @@ struct TrainingRank {
   std::int64_t tokens = 0;                          ///< 0: not known
   std::optional<int> stage = {};  ///< of a pipeline; only stage 0 counts samples and tokens
   std::map<Cause, base::Seconds> waits = {};  ///< the parts of `waiting_phase`
+  Facts facts = {};
+  bool counts_samples = true;  ///< false: another rank has the same ones, and counts them
+  bool counts_tokens = true;
+
+  /// A fact that is missing is empty.
+  std::string_view fact(std::string_view key) const;
 };
 
 /// What a phase took, on all ranks together.
@@ -85,6 +101,10 @@ std::optional<std::string> doubt_about(std::span<const TrainingRank> ranks);
 
 /// The ranks of a record by its settings, without what they did.
 std::vector<TrainingRank> training_ranks(std::span<const store::Setting> settings);
+
+/// Adds the settings from which `training_ranks` reads this rank, except its node.
+void add_rank_settings(const TrainingRank& rank, const std::string& origin,
+                       std::vector<store::Setting>& settings);
 
 /// The energy of a GPU is that of the rank that computes on it; everything else on a node is shared
 /// by its ranks. `series` and `nodes`: by node, and alike in their order of sources. None without a

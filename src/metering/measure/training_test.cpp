@@ -256,5 +256,24 @@ TEST(Training, IsKeptWhenNodesAreMerged) {
   EXPECT_NEAR(account.training->step().measured->value, 160, 1e-3) << "of two nodes";
 }
 
+TEST(Training, CountsOnceWhatMergedNodesShare) {
+  const store::TemporaryFolder folder;
+  MadeUpNode first = two_ranks(), second = two_ranks();
+  second.boot_id += "another";
+  second.settings = {{"process.0.rank", "2", "found"}, {"process.1.rank", "3", "found"}};
+  for (MadeUpNode* node : {&first, &second})
+    for (const std::string process : {"process.0", "process.1"}) {
+      node->settings.push_back({process + ".tokens", "500", "found"});
+      for (const char* fact : {".seen.inputs", ".seen.sums"})
+        node->settings.push_back({process + fact, process, "found"});
+    }
+  const auto file = merge(std::vector{made_record(folder, first), made_record(folder, second)},
+                          folder.path() / "merged");
+  const Account account = account_of(store::Reader(*file));
+  ASSERT_TRUE(account.training);
+  EXPECT_EQ(account.training->samples(), 2 * steps * 32);
+  EXPECT_EQ(account.training->tokens(), 1000);
+}
+
 }  // namespace training_test
 }  // namespace parajoule::measure

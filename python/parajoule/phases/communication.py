@@ -1,0 +1,141 @@
+"""Marks where a rank waits for others, and shows what it sends to `Sharing`.
+
+Whatever a library calls ends in a method of ProcessGroup, or in an operator of the functional
+collectives, which DTensor and compiled code use.
+"""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import sys
+from threading import get_ident
+from time import monotonic
+from typing import Any, Callable
+
+from .course import WAITING, Course
+from .recorder import ANY_THREAD, Recorder
+
+# The methods of ProcessGroup in any version: what each does, and the argument that it sends.
+METHODS = {
+    **dict.fromkeys(("allreduce", "allreduce_coalesced", "reduce"), ("sum", 0)),
+    **dict.fromkeys(("reduce_scatter", "_reduce_scatter_base", "reduce_scatter_single"),
+                    ("sum", 1)),
+    **dict.fromkeys(("allgather", "_allgather_base", "all_gather_single", "allgather_coalesced",
+                     "gather", "gather_single"), ("gather", 1)),
+    **dict.fromkeys(("alltoall", "alltoall_base", "all_to_all_single"), ("all_to_all", 1)),
+    **dict.fromkeys(("barrier", "broadcast", "scatter"), ("", 0)),
+    "send": ("send", 0), "recv": ("recv", 0)}
+# The operators have their input first, and their group last.
+OPERATORS = {"all_reduce": "sum", "reduce_scatter": "sum", "all_gather": "gather",
+             "all_to_all": "all_to_all", "wait_tensor": ""}
+
+
+class Communication:
+    def __init__(self, torch: Any, recorder: Recorder, inside: set[int]) -> None:
+        """`inside`: the threads that are within a model."""
+        self._torch, self._recorder, self._inside = torch, recorder, inside
+        self._task = getattr(torch._C, "_current_graph_task_id", lambda: -1)
+        c10d = torch._C._distributed_c10d
+        c10d.Work.wait = self._waiting(c10d.Work.wait)
+        # DistributedDataParallel broadcasts its buffers with this, before the forward pass.
+        torch.distributed._broadcast_coalesced = self._waiting(c10d._broadcast_coalesced)
+        for name in METHODS:
+            if hasattr(c10d.ProcessGroup, name):
+                self._attach_method(c10d.ProcessGroup, name)
+        self._attach_streams(torch.cuda.Stream)
+        if "with_keyset" in inspect.signature(torch.library.Library.impl).parameters:
+            self._attach_operators()
+
+    def _mark(self, mark: Any) -> None:
+        # On a GPU, a thread of autograd runs the backward pass.
+        thread = get_ident() if self._task() < 0 else ANY_THREAD
+        self._recorder.add((monotonic(), thread, mark, WAITING))
+
+    def _waiting(self, inner: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(inner)
+        def wait(*arguments: Any, **named: Any) -> Any:
+            self._mark(Course.enter)
+            try:
+                return inner(*arguments, **named)
+            finally:
+                self._mark(Course.leave)
+
+        return wait
+
+    def _attach_method(self, kind: Any, name: str) -> None:
+        inner, recorder, see, mark = getattr(kind, name), self._recorder, self._see, self._mark
+        what, sent = METHODS[name]
+
+        def method(self: Any, *arguments: Any, **named: Any) -> Any:
+            if what and recorder.sharing.active and len(arguments) > sent:
+                recorder.safely(see, what, self, arguments[sent:])
+            # NCCL puts a call without async_op on the program's own stream, before any wait for it.
+            mark(Course.enter)
+            try:
+                return inner(self, *arguments, **named)
+            finally:
+                mark(Course.leave)
+
+        # For a subclass in Python, pybind11 takes this for an override and calls it again, unless
+        # the calling frame has the method's name. Code cannot be renamed before Python 3.8.
+        if hasattr(method.__code__, "replace"):
+            method.__code__ = method.__code__.replace(co_name=name)
+            setattr(kind, name, functools.wraps(inner)(method))
+
+    def _attach_streams(self, kind: Any) -> None:
+        """FSDP communicates on streams of its own, for whose events the training's stream waits."""
+        inner = kind.wait_event
+        waiting = self._waiting(inner)
+
+        @functools.wraps(inner)
+        def wait_event(stream: Any, event: Any) -> Any:
+            caller: Any = sys._getframe(1)
+            if caller.f_code.co_name == "wait_stream":
+                caller = caller.f_back
+            marked = str(caller.f_globals.get("__name__")).startswith("torch.distributed.")
+            return (waiting if marked and self._recorder.trains_on(stream) else inner)(stream, event)
+
+        kind.wait_event = wait_event
+
+    def _attach_operators(self) -> None:
+        """A kernel for BackendSelect sees each real call, below autograd and the compiler."""
+        torch = self._torch
+        self._library = torch.library.Library("_c10d_functional", "IMPL")
+        for each in torch._C._dispatch_get_all_op_names():
+            space, _, name = each.partition("::")
+            if space == "_c10d_functional" and name.startswith((*OPERATORS,)) and "." not in name:
+                self._library.impl(name, self._kernel(name), "BackendSelect", with_keyset=True)
+
+    def _kernel(self, name: str) -> Callable[..., Any]:
+        torch, recorder = self._torch, self._recorder
+        what = next(what for begin, what in OPERATORS.items() if name.startswith(begin))
+        below = torch._C._dispatch_keyset_full_after(torch._C.DispatchKey.BackendSelect)
+        # Gloo does some of them at once, and not in their wait.
+        inner = self._waiting(getattr(torch.ops._c10d_functional, name).default.redispatch)
+
+        def kernel(keys: Any, *arguments: Any, **named: Any) -> Any:
+            if what and recorder.sharing.active:
+                recorder.safely(self._see, what, arguments[-1], arguments, True)
+            return inner(keys & below, *arguments, **named)
+
+        return kernel
+
+    def _see(self, what: str, group: Any, arguments: Any, functional: bool = False) -> None:
+        torch, sharing, tensor = self._torch, self._recorder.sharing, arguments[0]
+        while isinstance(tensor, (list, tuple)) and tensor:
+            tensor = tensor[0]
+        if not torch.is_tensor(tensor) or not tensor.is_floating_point() or tensor.is_meta:
+            return
+        c10d = torch.distributed.distributed_c10d
+        if isinstance(group, str):
+            group = c10d._resolve_process_group(group)
+        ranks = tuple(c10d._pg_group_ranks.get(group, ()))  # a private group has no global ranks
+        if len(ranks) < 2 or tensor.layout != torch.strided:
+            return
+        if what not in ("send", "recv"):
+            sharing.collective(what, tensor, tuple(sorted(ranks)), get_ident() in self._inside)
+        elif len(arguments) > 1 and arguments[1] in range(len(ranks)):
+            sharing.message(what, tensor, ranks[group.rank()], ranks[arguments[1]])
+        if functional:
+            sharing.functional(tensor, tuple(sorted(ranks)))

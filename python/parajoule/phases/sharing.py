@@ -1,0 +1,221 @@
+"""The evidence on whether this rank shares its samples with others.
+
+A few forward passes are watched for two things: a checksum of the model's input, and the process
+groups over which activations travel. Weights and gradients travel between replicas too, so they
+say nothing. No rank talks to another for this: `measure` compares their facts (sharing.cpp).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+import zlib
+from itertools import islice
+from typing import Any, Callable, Iterable
+
+from .layers import ATTENTION, mesh_of, shard_of
+from .steps import Input
+
+WATCHED = 256  # backward passes; the forward passes after 0, 1, 2, 4 ... of them are watched
+MOST_CALLS = 1024  # in watched passes, because a program may never come to a backward pass
+SAMPLED = 16384  # elements of an input in its checksum
+
+
+def _checksum(value: Any) -> str:
+    return f"{zlib.crc32(repr(value).encode()):08x}"
+
+
+class Sharing:
+    """`links` has the groups by what they carry:
+
+        sums          partial activations that are added up: tensor parallelism
+        sequence      the keys or heads of attention: context parallelism
+        features      one vector for each sample, as for a contrastive loss
+        activations   any others
+    """
+
+    def __init__(self, torch: Any, weights: Callable[[], Iterable[Any]]) -> None:
+        self.active = True
+        self.links: dict[str, set[tuple[int, ...]]] = {}
+        self.follows: int | None = None  # the rank with the stage before this one
+        self.sends = False  # activations to a later stage
+        self.depth = 0  # of backward passes within each other
+        self._torch, self._weights = torch, weights
+        self._passes = self._due = self._calls = 0
+        self._first: int | None = None  # the model that this step has called first
+        self._input: Input | None = None  # of the forward pass that is being watched
+        self._shape: tuple[int, ...] = ()
+        self._copy: tuple[Any, Any] | None = None  # of that input, and its event on a GPU
+        self._copies: list[tuple[Any, Any]] = []
+        self._inputs: list[str] = []
+        self._batch: list[Any] = []  # such copies of the loader's last batch before the training
+        self._loaded: str | None = None
+        self._blind: set[tuple[int, ...]] = set()  # groups that were used outside of any model
+        self._received: dict[tuple[int, int], Any] = {}  # by sender and size
+        self._has_sent = False
+        self._by_shape: dict[tuple[int, ...], set[tuple[Any, int]]] | None = None  # the weights
+
+    # ---- the loop ----
+
+    def load(self, tensors: Iterable[Any]) -> None:
+        with contextlib.suppress(Exception):  # a batch may have any form
+            self._batch = [*filter(None, map(self._copied, islice(tensors, 8)))]
+
+    def call(self, given: Input, tensor: Any, peers: bool) -> None:
+        """A model is called with gradients. `tensor` is its input, if that has a shape."""
+        if self._first is None and not self.depth:
+            self._first = given.model
+        if self.depth or given.model != self._first or self._passes < self._due:
+            return
+        self._calls += 1
+        self.active = self._calls < MOST_CALLS
+        self._input, self._shape = given, () if tensor is None else tuple(tensor.shape)
+        mesh = mesh_of(tensor)
+        if len(mesh) > 1:  # a DTensor has the shape of the whole batch on each of these ranks
+            self._link("sums", mesh)
+            self._copy = self._torch.tensor(mesh, device="cpu"), None
+        elif peers and tensor is not None:
+            self._copy = self._copied(shard_of(tensor))
+
+    def backward(self) -> bool:
+        """A backward pass begins. Returns whether its forward pass was watched."""
+        self._passes += 1
+        watched = self._input is not None
+        if watched:
+            self._due = max(1, 2 * (self._passes - 1))
+        if self._copy is not None:
+            self._copies.append(self._copy)
+        if self._passes > 1 and not self._shape:
+            for group in self._blind:
+                self._link("activations", group)
+        self._blind.clear()
+        self._input = self._copy = self._by_shape = None
+        if self._passes > WATCHED:
+            self.active = False
+            self._received.clear()
+        return watched
+
+    def updated(self) -> None:
+        self._first = None
+        self._blind.clear()
+
+    def facts(self, as_loaded: bool) -> dict[str, Any]:
+        """Inputs that a GPU has yet to copy are left for a later call. `as_loaded`: the samples are
+        those of the loader, so it matters whether other ranks load the same."""
+        while self._copies and self._has_arrived(self._copies[0][1]):
+            self._inputs.append(_checksum(self._copies.pop(0)[0].tolist()))
+        if as_loaded and self._batch and all(self._has_arrived(event) for _, event in self._batch):
+            self._loaded, self._batch = _checksum([copy.tolist() for copy, _ in self._batch]), []
+        links = {kind: " ".join(sorted(map(_checksum, groups)))
+                 for kind, groups in self.links.copy().items()}
+        return {"inputs": " ".join(self._inputs) or None, "loaded": self._loaded,
+                "follows": self.follows, **links}
+
+    def _has_arrived(self, event: Any) -> bool:
+        return event is None or (not self._torch.cuda.is_current_stream_capturing()
+                                 and event.query())
+
+    def _copied(self, tensor: Any) -> tuple[Any, Any] | None:
+        """Copies a grid of the input's elements to the host, without waiting for a GPU."""
+        from torch.utils._mode_utils import no_dispatch
+        cuda = self._torch.cuda
+        if tensor.is_cuda and cuda.is_current_stream_capturing():
+            return None
+        most = int(SAMPLED ** (1 / tensor.dim()))
+        try:
+            tensor.data_ptr()
+            with no_dispatch():  # recomputation may count operators
+                grid = tensor.detach()[tuple(slice(0, n, n // most + 1) for n in tensor.shape)]
+                copy = grid.to("cpu", non_blocking=tensor.is_cuda, copy=True)
+        except RuntimeError:  # sparse tensors, and those of `meta` or `vmap`, have no such grid
+            return None
+        return copy, cuda.current_stream(tensor.device).record_event() if tensor.is_cuda else None
+
+    # ---- communication ----
+
+    def collective(self, what: str, tensor: Any, group: tuple[int, ...], within: bool) -> None:
+        """`what` is sum, gather or all_to_all. `within`: it is called by a model."""
+        kind = self._carried(what, tensor)
+        if kind and (within or kind in ("sums", "sequence")):  # others may be gathered for a log
+            self._link(kind, group)
+
+    def functional(self, tensor: Any, group: tuple[int, ...]) -> None:
+        """A functional collective may come from a compiled function, which hides its model."""
+        if not self._shape and not self.depth and tensor.numel() > 1:
+            self._blind.add(group)
+
+    def message(self, what: str, tensor: Any, own: int, peer: int) -> None:
+        """`what` is send or recv. A later stage of a pipeline receives before it sends anything,
+        and returns a gradient of the same size."""
+        key = peer, tensor.numel()
+        kind = self._carried(what, tensor)
+        if kind == "sequence":
+            self._link(kind, (min(own, peer), max(own, peer)))
+        elif isinstance(tensor, self._torch.nn.Parameter) or not (tensor.dim() > 1 or key[1] > 16):
+            return
+        elif what == "recv":
+            if not self._passes and not self._has_sent:
+                self._received[key] = tensor
+        else:
+            self._has_sent = True
+            self.sends = self.sends or (self._input is not None and not self._is_weight(tensor))
+            first = self._received.pop(key, None)
+            if first is not None and not self._passes:
+                self._received[key] = first
+            elif first is not None and (first.requires_grad or tuple(first.shape) == self._shape):
+                self.follows = peer
+
+    def _link(self, kind: str, group: tuple[int, ...]) -> None:
+        self.links.setdefault(kind, set()).add(group)
+
+    def _carried(self, what: str, tensor: Any) -> str | None:
+        """The kind of activations in a tensor of a watched forward pass; None if it has none."""
+        given, batch, shape = self._input, self._shape, tuple(tensor.shape)
+        if given is None or not batch or not all(batch) or self._is_weight(tensor):
+            return None
+        # Activations have a vector for each token, or for each vector of the input.
+        lengths = batch if given.tokens else batch[:-1] or batch
+        places = self._torch.Size(lengths).numel()
+        whole = tensor.numel() > places and tensor.numel() % places == 0
+        by_sample = len(shape) > 1 and (shape[0] == places or batch[0] in shape[:-1][:2])
+        if what == "sum":
+            return "sums" if by_sample and (whole or not given.tokens) else None
+        is_flat_weights, in_attention = _callers()
+        if len(shape) < 2 and (is_flat_weights or not whole):
+            return None
+        fits = len(shape) == 1 or places in shape or set(lengths) <= {1, *shape}
+        is_sequence = given.tokens or len(batch) == 3
+        if is_sequence and whole and fits and (len(shape) > 3 or in_attention):
+            return "sequence"
+        if len(shape) == 2 and what == "all_to_all":
+            return None  # tokens go to their experts, and come back
+        return "features" if shape == batch or shape[:-1] == (given.rows,) else "activations"
+
+    def _is_weight(self, tensor: Any) -> bool:
+        """Whether it is a parameter's shard, or could be one in another precision."""
+        if self._by_shape is None:
+            self._by_shape = {}
+            for shard in map(shard_of, self._weights()):
+                self._by_shape.setdefault(tuple(shard.shape), set()).add(
+                    (shard.dtype, shard.data_ptr()))
+        return any(dtype != tensor.dtype or address == tensor.data_ptr()
+                   for dtype, address in self._by_shape.get(tuple(tensor.shape), ()))
+
+
+def _callers() -> tuple[bool, bool]:
+    """From the frames below the innermost call of a module: whether a flat tensor holds weights,
+    which FSDP and hooks gather, and whether attention is being computed."""
+    frame: Any = sys._getframe()
+    in_forward = in_fsdp = in_attention = False
+    while frame is not None and frame.f_globals.get("__name__") != "torch.nn.modules.module":
+        code, module = frame.f_code, str(frame.f_globals.get("__name__"))
+        # The forward method of an autograd function has no `self`.
+        is_forward = code.co_name == "forward" and code.co_varnames[:1] == ("self",)
+        in_forward = in_forward or is_forward
+        in_fsdp = in_fsdp or "fsdp" in module or "fully_shard" in module
+        in_attention = in_attention or bool(ATTENTION.search(module + code.co_name))
+        frame = frame.f_back
+    if frame is None:
+        return True, in_attention
+    layer = type(frame.f_locals.get("self")).__name__
+    return in_fsdp or not in_forward, in_attention or bool(ATTENTION.search(layer))
