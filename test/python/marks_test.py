@@ -253,6 +253,26 @@ class Loops(Case):
         self.check(lambda: program(loader()), [4] * 5)
         self.check(lambda: program([torch.ones(4, 4)] * 5), [4] * 5)
 
+    def test_a_dry_run_on_meta_does_not_count(self):
+        def program():
+            nn.Linear(4, 1, device="meta")(torch.ones(9, 4, device="meta")).sum().backward()
+            train([torch.ones(6, 4)] * 2)
+
+        self.check(program, [6] * 2)
+
+    def test_groups_of_parameters_that_are_updated_in_turn_are_one_step(self):
+        def program():
+            model = nn.Linear(4, 1)
+            optimizer = torch.optim.SGD([{"params": [each]} for each in model.parameters()], 0.1)
+            groups = optimizer.param_groups
+            for _ in range(3):
+                model(torch.ones(6, 4)).sum().backward()
+                for group in groups:
+                    optimizer.param_groups = [group]
+                    optimizer.step()
+
+        self.check(program, [6] * 3)
+
     def test_a_line_search_uses_its_samples_once(self):
         def program():
             model = nn.Linear(4, 1)

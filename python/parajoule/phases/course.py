@@ -79,6 +79,7 @@ class Course:
         self._updating: dict[int, int] = {}  # optimizers within their steps: phases around them
         self._updated: set[int] = set()  # optimizers, in this step
         self._batches = 0  # since the last step
+        self._went_on = False  # since the last update, in a way that needs no backward pass
         self._loading = begin  # when another thread asked a loader for a batch
         self._loaded = (begin, begin)  # the same of the last batch that came, and when it did
         self._calls: list[Input] = []  # of the first model since the last backward pass
@@ -159,6 +160,7 @@ class Course:
     def infer(self, at: float, model: int) -> None:
         """A model is called without gradients, until `leave`: as a teacher, or to be evaluated."""
         self._until_call(at)
+        self._went_on = True
         between_steps = self._after == "update" and not self._open
         if self._held is None and between_steps and model == self._model:
             self._held = Spans(at)
@@ -188,6 +190,7 @@ class Course:
 
     def replay(self, at: float, _: Any) -> None:
         """A CUDA graph is replayed outside a model."""
+        self._went_on = True
         if not self._open and REPLAYED not in self._warned:
             self._warn(REPLAYED)
             self._flush(at)  # no later step may be seen
@@ -242,6 +245,7 @@ class Course:
 
     def exchange(self, at: float, method: int) -> None:
         """What makes the optimizer's step when the ranks have exchanged what they need for it."""
+        self._went_on = True
         self.update(at, method, WAITING)
 
     def updated(self, at: float, optimizer: int) -> None:
@@ -256,8 +260,11 @@ class Course:
         if by_hand and 0 < len(self._microbatches) <= len(step.passes):
             step.passes = [[given] for given in self._microbatches]
         self._microbatches.clear()
-        # Another optimizer's update without a new batch belongs to the same step.
-        if self._step is None or self._batches or optimizer in self._updated:
+        # Another optimizer's update without a new batch belongs to the same step. So does a second
+        # one with nothing before it: ZeRO updates each group of parameters by itself.
+        again = optimizer in self._updated and (bool(step.passes) or self._went_on)
+        self._went_on = False
+        if self._step is None or self._batches or again:
             if self._step is not None:
                 self.steps.write(self._step)
             self._updated = {optimizer}

@@ -169,6 +169,8 @@ def _attach_backward(torch: Any, recorder: Recorder) -> None:
     @functools.wraps(inner)
     def backward(tensors: Any, *arguments: Any, **named: Any) -> Any:
         root = tensors[0] if isinstance(tensors, (list, tuple)) and tensors else tensors
+        if getattr(root, "is_meta", False):
+            return inner(tensors, *arguments, **named)
         if recorder.follows:
             recorder.follow(root)
             if not recorder.trains:

@@ -70,6 +70,8 @@ class Models:
                 recorder.follow(None if recorder.trains else self._weight(module))
             given, tensor = self.input_of(module, arguments, named)
             shape = () if tensor is None else tuple(tensor.shape)
+            if shape and tensor.is_meta:  # a dry run, for example to count FLOPs
+                return self._inner(module, *arguments, **named)
             recorder.add((now, thread, Course.call, given))
             if recorder.sharing.active:
                 recorder.models[id(module)] = module

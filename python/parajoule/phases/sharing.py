@@ -119,7 +119,9 @@ class Sharing:
         """Copies a grid of the input's elements to the host, without waiting for a GPU."""
         from torch.utils._mode_utils import no_dispatch
         cuda = self._torch.cuda
-        if tensor.is_cuda and cuda.is_current_stream_capturing():
+        has_values = tensor.device.type in ("cpu", "cuda") and (
+            type(tensor).__torch_dispatch__ is self._torch.Tensor.__torch_dispatch__)
+        if not has_values or tensor.is_cuda and cuda.is_current_stream_capturing():
             return None
         most = int(SAMPLED ** (1 / tensor.dim()))
         try:
@@ -127,7 +129,7 @@ class Sharing:
             with no_dispatch():  # recomputation may count operators
                 grid = tensor.detach()[tuple(slice(0, n, n // most + 1) for n in tensor.shape)]
                 copy = grid.to("cpu", non_blocking=tensor.is_cuda, copy=True)
-        except RuntimeError:  # sparse tensors, and those of `meta` or `vmap`, have no such grid
+        except RuntimeError:  # sparse tensors and those of `vmap` have no such grid
             return None
         return copy, cuda.current_stream(tensor.device).record_event() if tensor.is_cuda else None
 
