@@ -143,6 +143,13 @@ class Loops(Case):
 
         self.check(program, [8] * 12)
 
+    def test_all_microbatches_of_a_step_are_loaded_first(self):
+        def accumulated(model, parts):
+            model(parts[0]).sum().backward()
+            return model(parts[1]).sum()
+
+        self.check(lambda: train(zip(*[iter(loader(24))] * 2), loss=accumulated), [8] * 3)
+
     def test_the_last_batch_of_an_iterable(self):
         class Stream(torch.utils.data.IterableDataset):
             def __iter__(self):

@@ -238,7 +238,7 @@ class PhasesTest(unittest.TestCase):
         self.assertIn(term, (self.folder / "page/index.html").read_text())
 
     def test_steps_of_unknown_size_are_planned_and_validated(self) -> None:
-        self.assertIn("for a reason; --samples-per-step sets them", self.made_up("?"))
+        self.assertIn("(--samples-per-step sets them): for a reason", self.made_up("?"))
         self.assertIn("plan with --steps", self.parajoule("plan", "--samples", 1000, status=7))
         run, = json.loads(self.parajoule("plan", "--steps", 4000, "--json"))["choices"]
         self.assertEqual((run["steps"], run["local_batch_size"]), (4000, 0))

@@ -46,7 +46,10 @@ def measured(program, *options, count=2):
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
             text=True) as measure:
         ranks.values(count, body, measure.stdout.readline().strip())
-        text = " ".join(measure.communicate()[0].split())
+        measure.communicate()
+        record, = pathlib.Path(folder).glob("*.db")
+        text = " ".join(subprocess.check_output([ARGUMENTS.parajoule, "runs", "show", record],
+                                                text=True).split())
         training = json.loads(pathlib.Path(folder, "json").read_text())["training"]
     return types.SimpleNamespace(**training, text=text,
                                  counts=(training["samples"], training["tokens"]))
@@ -107,12 +110,13 @@ class ByHand(Case):
         self.assertNotIn("-per-step", self.check(Program(tensor="collectives", data="ddp")).text)
 
     def test_stages_and_parts_of_a_sequence_make_one_model(self):
-        program = Program(pipeline="send", context="ring", microbatches=3)
+        program = Program(pipeline="send", context="ring", microbatches=3,
+                          extras=("loader", "loaded_in_microbatches"))
         found = self.check(program, "--peak-flops", "1e8")
         self.assertEqual(list(found.waiting), ["pipeline"])
         self.assertEqual(found.flops_per_token, flops_of(program))
         self.assertAlmostEqual(found.utilisation, flops_of(program) / found.token["seconds"] / 4e8)
-        self.assertIn(f"{100 * found.utilisation:.1f} % of 100.0 MFLOP/s (MFU)", found.text)
+        self.assertIn(f"MFU {100 * found.utilisation:.1f} % of 100.0 MFLOP/s;", found.text)
 
     def test_replicas_with_equal_batches_all_count(self):
         found = self.check(Program(data="ddp", extras=("equal_batches",)))
@@ -123,7 +127,7 @@ class ByHand(Case):
         self.check(Program(extras=("packed", "loader")))
         found = measured(Program(extras=("packed",)))
         self.assertEqual(found.counts, (None, 96))
-        self.assertIn("packed tokens; --samples-per-step", found.text)
+        self.assertRegex(found.text, "--samples-per-step.*packed tokens")
 
     def test_the_integers_of_a_recommender_are_samples(self):
         users = torch.zeros(3, 7, dtype=torch.long)
@@ -139,7 +143,7 @@ class ByHand(Case):
 
             found = measured(program)
             self.assertIsNone(found.samples)
-            self.assertIn(f"{why}; --samples-per-step", found.text)
+            self.assertRegex(found.text, f"--samples-per-step.*{why}")
         found = measured(program, "--samples-per-step", "2")
         self.assertEqual(found.samples, 6)
         self.assertNotIn("unknown", found.text)

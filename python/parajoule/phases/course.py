@@ -358,7 +358,8 @@ class Course:
         if self._held is not None or not self.trained:
             self._begin_training()
         for way in self._passes:
-            if way.early:
+            # A pass through another model, such as a GAN's second, needs no batch of its own.
+            if way.early and len({each.model for each in self._calls + self._microbatches[:1]}) < 2:
                 way.backward += 1
         if self._calls:
             self._model = self._calls[0].model
@@ -444,8 +445,9 @@ class Course:
 
     def _begin_training(self) -> None:
         """There is a backward pass: what was held led to it."""
+        in_flight = self._microbatches if self.steps.stage is None else self._inputs
         for way in self._undecided:
-            way.train()
+            way.train(max(1, len(in_flight)) if self.in_microbatches else 1)
         # A way that is over has given its last batches to the step before.
         self._passes = [way for way in self._passes if not way.over] + self._undecided
         if not self.trained:

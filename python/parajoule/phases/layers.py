@@ -19,7 +19,7 @@ PEAKS = {r"A100[- ](SXM4-\d+GB|PCIE-40GB|80GB PCIe)": 312e12,
          r"GeForce RTX 4090": 165.2e12,
          r"Instinct MI300X": 1307e12}
 
-# The modules that a library puts among the classes of layers or the callers of the backward pass.
+# The modules that a library puts among the classes of layers or the callers of the optimizer.
 # The first that is found names the program's library.
 LIBRARIES = (("replicate", "torch.distributed._composable.replicate"),
              ("fsdp2", "torch.distributed.fsdp._fully_shard"),

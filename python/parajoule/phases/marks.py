@@ -235,7 +235,7 @@ def _update_marks(torch: Any, recorder: Recorder) -> tuple[Callable[..., None], 
     def after(optimizer: Any, *_: Any) -> None:
         if recorder.differentiated and not recorder.trains:
             recorder.begin_training()
-        recorder.sharing.updated()
+        recorder.updated()
         now = monotonic()
         add((now, get_ident(), end, id(optimizer)))
         if now > recorder.due:

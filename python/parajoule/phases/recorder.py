@@ -59,6 +59,7 @@ class Recorder:
         self.differentiated = False  # autograd.grad was called, which may stand for one
         self._place: tuple[Any, Any] = (0, 1)  # the rank, and the number of ranks
         self._file = -1
+        self._head = self._gpu = ""
         self.models: Any = weakref.WeakValueDictionary()  # that were called with gradients, by id
         self.sharing = Sharing(self._torch, self._weights)
         self.facts: dict[str, Any] = {}
@@ -121,9 +122,16 @@ class Recorder:
     def begin_backward(self) -> None:
         """The caller lowers `sharing.depth` when the pass is over."""
         sharing = self.sharing
-        if sharing.active and not sharing.depth and sharing.backward():
-            self.safely(self._describe)
+        if sharing.active and not sharing.depth:
+            sharing.backward()
+            self._course.in_microbatches = sharing.sends
         sharing.depth += 1
+
+    def updated(self) -> None:
+        """An optimizer has taken its step, so FSDP has no gathered weights in the model."""
+        self.sharing.updated()
+        if self.sharing.active and self._described < len(self.models):
+            self.safely(self._describe)
 
     def _layers(self) -> list[Any]:
         modules = self._torch.nn.Module.modules
@@ -135,9 +143,6 @@ class Recorder:
                 if each is not None and not self._torch.nn.parameter.is_lazy(each)]
 
     def _describe(self) -> None:
-        self._course.in_microbatches = self.sharing.sends
-        if self._described == len(self.models):
-            return
         self._described, links, parts = len(self.models), self.sharing.links, self._layers()
         self.facts.setdefault("library", layers.library_of(parts))
         flops = None
@@ -244,12 +249,13 @@ class Recorder:
     def _write(self, lines: str) -> None:
         if self._file < 0:
             self._file, _ = tempfile.mkstemp(prefix=f"{os.getpid()}-torch-", dir=self._folder)
-            stage = self._course.steps.stage
-            rank, ranks = self._place
             gpu = self._device and self._cuda.get_device_properties(self._device.index)
             self.facts["peak_flops"] = layers.peak_of(getattr(gpu, "name", ""))
-            lines = (f"R {rank} {getattr(gpu, 'uuid', '-')} {ranks} "
-                     f"{'-' if stage is None else stage}\n{lines}")
+            self._gpu = str(getattr(gpu, "uuid", "-"))
+        (rank, ranks), stage = self._place, self._course.steps.stage
+        head = f"R {rank} {self._gpu} {ranks} {'-' if stage is None else stage}\n"
+        if head != self._head:  # a pipeline may try its model before it begins
+            self._head, lines = head, head + lines
         for key, value in {**self.facts, **self.sharing.facts(self._course.steps.as_loaded)}.items():
             if value != self._written.get(key):
                 self._written[key] = value

@@ -77,11 +77,10 @@ class Sharing:
         elif peers and tensor is not None:
             self._copy = self._copied(shard_of(tensor))
 
-    def backward(self) -> bool:
-        """A backward pass begins. Returns whether its forward pass was watched."""
+    def backward(self) -> None:
+        """A backward pass begins."""
         self._passes += 1
-        watched = self._input is not None
-        if watched:
+        if self._input is not None:
             self._due = max(1, 2 * (self._passes - 1))
         if self._copy is not None:
             self._copies.append(self._copy)
@@ -93,7 +92,6 @@ class Sharing:
         if self._passes > WATCHED:
             self.active = False
             self._received.clear()
-        return watched
 
     def updated(self) -> None:
         self._first = None

@@ -35,11 +35,12 @@ class Pass:
         self.ahead = 0  # batches that are taken before they are needed
         self.batches: deque[int] = deque()  # their samples, until a step has used them
 
-    def train(self) -> None:
+    def train(self, in_flight: int = 1) -> None:
+        """`in_flight`: the microbatches that have passed forward, which are not ahead."""
         if not self.trains:
             self.trains = True
-            self.ahead = int(len(self.batches) > 1)
-            self.early = len(self.batches)
+            self.early = max(0, len(self.batches) - in_flight + 1)
+            self.ahead = int(self.early > 1)
 
     def used(self) -> int:
         """Samples of the step that ends now."""
@@ -49,6 +50,8 @@ class Pass:
             for _ in range(min(self.early - 2, len(self.batches) - self.backward - 1)):
                 self.batches.popleft()
             self.early = 0
+            if len(self.batches) == self.backward:  # each had its pass
+                self.ahead = 0
         left = 0 if self.over or len(self.batches) == 1 else self.ahead
         samples = 0
         while len(self.batches) > left:

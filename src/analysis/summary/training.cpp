@@ -203,9 +203,9 @@ std::string utilisation_text(const metrics::Utilisation& utilisation) {
     const terminal::Prefix prefix = terminal::prefix_of(value);
     return fmt::format("{} {}FLOP", terminal::rounded(value / prefix.factor), prefix.sign);
   };
-  return fmt::format("{:.1f} % of {}/s (MFU), at {} per token{}", 100 * *utilisation.share,
-                     flops(utilisation.peak), flops(utilisation.flops_per_token),
-                     utilisation.lacks_attention ? " without attention" : "");
+  return fmt::format(
+      "MFU {:.1f} % of {}/s{}; {}/token", 100 * *utilisation.share, flops(utilisation.peak),
+      utilisation.lacks_attention ? " without attention" : "", flops(utilisation.flops_per_token));
 }
 
 std::string waste_text(const std::optional<Waste>& waste, const Training& training) {

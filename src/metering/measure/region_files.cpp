@@ -298,7 +298,8 @@ void RegionFiles::add_ranks(const std::vector<ToldRegions>& all, const PerStep& 
     const ToldRegions& told = all[std::size_t(rank.process)];
     for (const std::string& text : told.warnings) warn(text);
     if (rank.counts_samples)
-      for (const std::string& text : told.doubts) warn(text + "; --samples-per-step sets them");
+      for (std::string text : told.doubts)  // The reason comes last, because a summary may cut it.
+        warn(text.insert(std::min(text.find(':'), text.size()), " (--samples-per-step sets them)"));
   }
 }
 

@@ -144,14 +144,14 @@ std::vector<std::string> count_once(std::span<TrainingRank> ranks, std::span<sto
   std::vector<std::string> warnings;
   if (!given.samples && !why.samples.empty())
     warnings.push_back(
-        fmt::format("samples are unknown: {}; --samples-per-step sets them", why.samples));
+        fmt::format("samples are unknown (--samples-per-step sets them): {}", why.samples));
   if (!given.tokens && !why.tokens.empty() && std::ranges::any_of(ranks, &TrainingRank::tokens))
     warnings.push_back(
-        fmt::format("tokens are unknown: {}; --tokens-per-step sets them", why.tokens));
+        fmt::format("tokens are unknown (--tokens-per-step sets them): {}", why.tokens));
   if (!given.samples && why.samples.empty() && repeats_batches(ranks))
     warnings.emplace_back(
-        "ranks get equal batches but exchange no activations, so each counts as a replica; if "
-        "they are one model, give --samples-per-step and --tokens-per-step");
+        "ranks get equal batches, and each counts as a replica, because they exchange no "
+        "activations; if they are one model, give --samples-per-step and --tokens-per-step");
   std::set<int> without_samples;
   for (TrainingRank& rank : ranks) {
     if (!given.tokens && !(rank.counts_tokens && why.tokens.empty())) rank.tokens = 0;

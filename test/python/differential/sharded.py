@@ -30,7 +30,7 @@ WAYS = {"pipeline": ["send"] + ["pipelining"] * NEWEST,
         "context": ["all_gather", "ring", "all_to_all"] + ["flat"] * NEWEST,
         "tensor": ["collectives"] + ["dtensor", "parallelize_module"] * NEWEST}
 EXTRAS = ("loader", "global_loader", "packed", "recomputed", "evaluated", "experts", "contrastive",
-          "gathered_for_log")
+          "gathered_for_log", "loaded_in_microbatches")
 
 
 @dataclasses.dataclass
@@ -207,6 +207,9 @@ def batches(program, axes):
     if "global_loader" in program.extras:
         steps = (each.chunk(data.size)[data.index]
                  for each in DataLoader(text.flatten(0, 2), data.size * own))
+    elif "loaded_in_microbatches" in program.extras:
+        loaded = iter(DataLoader(steps.flatten(0, 1), program.rows))
+        steps = map(torch.cat, zip(*[loaded] * program.microbatches))
     elif "loader" in program.extras:
         steps = DataLoader(steps.flatten(0, 1), own)
     for batch in steps:
