@@ -230,11 +230,11 @@ class PhasesTest(unittest.TestCase):
     def test_advice_is_in_the_terms_of_the_program(self) -> None:
         for fact, term in (("library ddp", "no_sync()"), ("sums group", "tensor parallelism"),
                            ("library fsdp2", "reshard_after_forward")):
-            ending = self.parajoule("measure", "--torch", "--", sys.executable, "-S", "-c", WAITING,
-                                    fact)
+            ending = self.parajoule("measure", "--torch", "--records", fact, "--", sys.executable,
+                                    "-S", "-c", WAITING, fact)
             self.assertIn(term, ending)
             self.assertEqual("no_sync()" in ending, "ddp" in fact)
-        self.parajoule("report", "last", "-o", "page")
+        self.parajoule("report", fact, "-o", "page")
         self.assertIn(term, (self.folder / "page/index.html").read_text())
 
     def test_steps_of_unknown_size_are_planned_and_validated(self) -> None:
