@@ -101,7 +101,7 @@ def flops_of(layers: list[Any], summing: Iterable[tuple[int, ...]]) -> tuple[flo
     applied once to each token, which experts, convolutions and a second sequence are not."""
     matrices = attention = 0
     backward = False  # gradients flow from the first trained layer on
-    meshes = {}
+    meshes: dict[int, Any] = {}  # a parameter of each
     for layer in layers:
         own = [each for each in layer._parameters.values() if each is not None]
         meshes.update((id(getattr(each, "device_mesh", None)), each) for each in own)
