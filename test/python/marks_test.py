@@ -280,6 +280,10 @@ class Loops(Case):
 
         self.check(program, [6] * 3)
 
+    def test_one_training_after_another(self):
+        self.check(lambda: [train([torch.ones(rows, 4)] * 3) for rows in (2, 5, 7)],
+                   [2] * 3 + [5] * 3 + [7] * 3)
+
     def test_a_line_search_uses_its_samples_once(self):
         def program():
             model = nn.Linear(4, 1)

@@ -25,7 +25,7 @@ import torch
 import torch.distributed as dist
 from differential import sharded
 from differential.sharded import VOCABULARY, WIDTH, Exchanged, Program
-from parajoule.phases import layers, marks
+from parajoule.phases import flops, marks
 from torch import nn
 
 
@@ -112,11 +112,11 @@ class ByHand(Case):
     def test_stages_and_parts_of_a_sequence_make_one_model(self):
         program = Program(pipeline="send", context="ring", microbatches=3,
                           extras=("loader", "loaded_in_microbatches"))
-        found = self.check(program, "--peak-flops", "1e8")
+        found = self.check(program, "--peak-flops", "1e9")
         self.assertEqual(list(found.waiting), ["pipeline"])
         self.assertEqual(found.flops_per_token, flops_of(program))
-        self.assertAlmostEqual(found.utilisation, flops_of(program) / found.token["seconds"] / 4e8)
-        self.assertIn(f"MFU {100 * found.utilisation:.1f} % of 100.0 MFLOP/s;", found.text)
+        self.assertAlmostEqual(found.utilisation, flops_of(program) / found.token["seconds"] / 4e9)
+        self.assertIn(f"MFU {100 * found.utilisation:.1f} % of 1.000 GFLOP/s;", found.text)
 
     def test_replicas_with_equal_batches_all_count(self):
         found = self.check(Program(data="ddp", extras=("equal_batches",)))
@@ -137,7 +137,8 @@ class ByHand(Case):
         self.assertIn("--tokens-per-step", found.text)
 
     def test_what_the_evidence_leaves_open_is_unknown_until_an_option_sets_it(self):
-        for how, why in (("all_reduce", "of different inputs"), ("all_gather", "the same samples")):
+        for how, why in (("all_reduce", "of different inputs"), ("ring", "the same samples"),
+                         ("all_gather", "the same samples")):
             def program(how=how):
                 train(own_batches(2, 5, 4), Exchanging(how))
 
@@ -148,17 +149,36 @@ class ByHand(Case):
         self.assertEqual(found.samples, 6)
         self.assertNotIn("unknown", found.text)
 
+    def test_layers_count_as_often_as_they_are_applied(self):
+        class Routed(nn.ModuleList):
+            def forward(self, x):
+                return torch.cat([self[0](x[:1]), self[1](x[1:])])
+
+        def counted(*layers):
+            def program():
+                for _ in range(2):
+                    train(loader, nn.Sequential(nn.Embedding(9, WIDTH), *layers),
+                          lambda model, x: (model(x) - model(x)).sum())
+
+            return measured(program, count=1).flops_per_token
+
+        loader = torch.utils.data.DataLoader(torch.zeros(12, 5, dtype=torch.long), 4)
+        shared, routed = sharded.Attention(None), Routed(nn.Linear(WIDTH, 9) for _ in range(3))
+        self.assertEqual(counted(shared, shared, routed),
+                         6 * (4 * WIDTH + 9) * WIDTH + 2 * 12 * WIDTH * 5)
+        self.assertIsNone(counted(shared), "the output layer is not in sight")
+
     def test_peaks_are_those_of_the_machines(self):
         for machine, device in {"a100-hdr": "NVIDIA A100-SXM4-80GB", "b200-nvlink": "NVIDIA B200",
                                 "gh200": "NVIDIA GH200 480GB", "mi300x": "AMD Instinct MI300X",
                                 "h100-nvlink": "NVIDIA H100 80GB HBM3", "h200-nvlink": "NVIDIA H200",
                                 "rtx4090-1gbit": "NVIDIA GeForce RTX 4090"}.items():
             file = pathlib.Path(__file__).resolve().parents[2] / f"machines/{machine}.toml"
-            self.assertEqual(layers.peak_of(device),
+            self.assertEqual(flops.peak_of(device),
                              tomllib.loads(file.read_text())["kernels"]["peak_flops_per_second"])
         for device in ("NVIDIA RTX A1000", "NVIDIA GeForce RTX 4090 Laptop GPU",
                        "NVIDIA GH200 480GB MIG 1g.12gb"):
-            self.assertIsNone(layers.peak_of(device))
+            self.assertIsNone(flops.peak_of(device))
 
 
 def llama():
@@ -188,6 +208,10 @@ class Newest(Case):
 
     def test_dtensors_count_once_with_the_flops_of_one_model(self):
         program = Program(tensor="dtensor", data="fsdp2")
+        self.assertEqual(self.check(program).flops_per_token, flops_of(program))
+
+    def test_sequence_parallelism_is_tensor_parallelism(self):
+        program = Program(tensor="sequence_parallel")
         self.assertEqual(self.check(program).flops_per_token, flops_of(program))
 
     def test_a_slow_rank_is_named_behind_functional_collectives(self):

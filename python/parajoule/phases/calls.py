@@ -12,16 +12,21 @@ from typing import Any, Callable
 
 
 def wrap(inner: Callable[..., Any], compiling: Callable[[], bool], inside: set[int],
-         outermost: Callable[[Any, Any, Any], Any]) -> Callable[..., Any]:
-    """Calls of threads that are not `inside` a model go to `outermost`, all others to `inner`."""
+         outermost: Callable[[Any, Any, Any], Any],
+         observers: list[Callable[[Any, Any], None]]) -> Callable[..., Any]:
+    """Calls of threads that are not `inside` a model go to `outermost`, all others to `inner`.
+    The `observers` see the latter."""
 
     @functools.wraps(inner)
     def __call__(self: Any, *arguments: Any, **named: Any) -> Any:
-        if compiling() or get_ident() in inside:
-            return inner(self, *arguments, **named)
-        return outermost(self, arguments, named)
+        if not compiling():
+            if get_ident() not in inside:
+                return outermost(self, arguments, named)
+            for observe in observers:
+                observe(self, arguments)
+        return inner(self, *arguments, **named)
 
     return __call__
 
 
-CODE = wrap(bool, bool, set(), max).__code__  # which all such replacements share
+CODE = wrap(bool, bool, set(), max, []).__code__  # which all such replacements share

@@ -133,9 +133,10 @@ class Communication:
         ranks = tuple(c10d._pg_group_ranks.get(group, ()))  # a private group has no global ranks
         if len(ranks) < 2 or tensor.layout != torch.strided:
             return
+        within = get_ident() in self._inside
         if what not in ("send", "recv"):
-            sharing.collective(what, tensor, tuple(sorted(ranks)), get_ident() in self._inside)
+            sharing.collective(what, tensor, tuple(sorted(ranks)), within)
         elif len(arguments) > 1 and arguments[1] in range(len(ranks)):
-            sharing.message(what, tensor, ranks[group.rank()], ranks[arguments[1]])
+            sharing.message(what, tensor, (ranks[group.rank()], ranks[arguments[1]]), within)
         if functional:
             sharing.functional(tensor, tuple(sorted(ranks)))

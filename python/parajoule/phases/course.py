@@ -78,6 +78,10 @@ class Course:
         self._computed = 0.0  # when the backward pass had nothing more to compute
         self._updating: dict[int, int] = {}  # optimizers within their steps: phases around them
         self._updated: set[int] = set()  # optimizers, in this step
+        self._earlier: set[int] = set()  # the same of the step before
+        # A new optimizer that also begins the next step has replaced the others, and then the last
+        # step was these two.
+        self._apart: dict[int, list[Step]] = {}
         self._batches = 0  # since the last step
         self._went_on = False  # since the last update, in a way that needs no backward pass
         self._loading = begin  # when another thread asked a loader for a batch
@@ -154,7 +158,8 @@ class Course:
         elif calls[0].model != given.model:
             return
         elif len(calls) > 1:  # a program that only infers may go on for ever
-            calls[0] = Input(given.model, 0, calls[0].tokens + calls.pop().tokens)
+            last = calls.pop()
+            calls[0] = Input(given.model, calls[0].rows + last.rows, calls[0].tokens + last.tokens)
         calls.append(given)
 
     def infer(self, at: float, model: int) -> None:
@@ -260,21 +265,7 @@ class Course:
         if by_hand and 0 < len(self._microbatches) <= len(step.passes):
             step.passes = [[given] for given in self._microbatches]
         self._microbatches.clear()
-        # Another optimizer's update without a new batch belongs to the same step. So does a second
-        # one with nothing before it: ZeRO updates each group of parameters by itself.
-        again = optimizer in self._updated and (bool(step.passes) or self._went_on)
-        self._went_on = False
-        if self._step is None or self._batches or again:
-            if self._step is not None:
-                self.steps.write(self._step)
-            self._updated = {optimizer}
-            self._batches = 0
-            step.loaded += self._used()
-            self._step = step
-        else:
-            self._step.end = at
-            self._step.waited += step.waited
-            self._updated.add(optimizer)
+        self._add_update(step, optimizer)
         self._after = "update"
         if at - self._written >= TOGETHER:
             self._flush(at)
@@ -366,6 +357,26 @@ class Course:
         if not (self._searches and self._inputs):
             self._inputs.append(self._calls)
         self._calls = []
+
+    def _add_update(self, step: Step, optimizer: int) -> None:
+        """Another optimizer's update without a new batch belongs to the same step. So does a second
+        one with nothing before it: ZeRO updates each group of parameters by itself."""
+        again = optimizer in self._updated and (bool(step.passes) or self._went_on)
+        self._went_on = False
+        if self._step is None or self._batches or again:
+            if self._step is not None:
+                for each in self._apart.get(optimizer, [self._step]):
+                    self.steps.write(each)
+            self._earlier, self._updated, self._apart = self._updated, {optimizer}, {}
+            self._batches = 0
+            step.loaded += self._used()
+            self._step = step
+            return
+        last = self._step
+        if step.passes and self._earlier and optimizer not in self._earlier:
+            self._apart[optimizer] = [last, step]
+        self._step = Step(step.end, last.waited + step.waited, last.loaded, last.passes)
+        self._updated.add(optimizer)
 
     def _ended(self, at: float, loaded: int) -> Step:
         step = Step(at, self._waited, loaded, self._inputs)

@@ -82,7 +82,8 @@ def _attach_models(torch: Any, models: Models) -> None:
     compiling = (getattr(getattr(torch, "compiler", None), "is_dynamo_compiling", None)
                  or getattr(torch._utils, "is_compiling", bool))
     module = torch.nn.Module
-    module.__call__ = calls.wrap(module.__call__, compiling, models.inside, models.call)
+    module.__call__ = calls.wrap(module.__call__, compiling, models.inside, models.call,
+                                 models.observers)
 
 
 def _attach_graphs(graph: Any, recorder: Recorder, models: Models) -> None:
@@ -304,8 +305,8 @@ def _attach_modes(module: Any, recorder: Recorder) -> None:
 
 def _attach_compiler(rules: Any) -> None:
     """torch.compile leaves our files out of what it compiles, as it does those of PyTorch."""
-    for name in ("communication", "course", "device", "layers", "marks", "models", "recorder",
-                 "sharing", "steps"):
+    for name in ("communication", "course", "device", "flops", "layers", "marks", "models",
+                 "recorder", "sharing", "steps"):
         rules.add(f"{__package__}.{name}")
 
 

@@ -13,6 +13,7 @@ from time import monotonic
 from typing import Any, Iterator
 
 from .course import Course
+from .flops import Uses
 from .layers import reads_tokens
 from .recorder import Recorder
 from .steps import Input
@@ -24,7 +25,7 @@ _NUMBERS = frozenset([int])
 class _Module:
     """What is known of a module that the program calls."""
 
-    __slots__ = ("axis", "has_weights", "reads_tokens", "reference", "undecided")
+    __slots__ = ("axis", "has_weights", "reads_tokens", "reference", "undecided", "uses")
 
     def __init__(self, reference: Any, has_weights: bool, sequence_first: bool) -> None:
         self.reference = reference
@@ -32,11 +33,13 @@ class _Module:
         self.axis: int | None = 0  # of the input, along which the samples lie; None: not known
         self.undecided = sequence_first  # the input may be (sequence, batch)
         self.reads_tokens: bool | None = None  # in a vector of integers; None: it has got none yet
+        self.uses: Uses | None = None  # of its layers, in its first call
 
 
 class Models:
     def __init__(self, torch: Any, recorder: Recorder) -> None:
         self.inside: set[int] = set()  # threads that are within a model
+        self.observers: list[Any] = []  # of the layers that a model calls
         self._torch, self._recorder = torch, recorder
         self._inner = torch.nn.Module.__call__
         self._indices = (torch.int64, torch.int32)
@@ -74,7 +77,10 @@ class Models:
                 return self._inner(module, *arguments, **named)
             recorder.add((now, thread, Course.call, given))
             if recorder.sharing.active:
-                recorder.models[id(module)] = module
+                if known.uses is None:
+                    known.uses = Uses()
+                    self.observers.append(known.uses.note)
+                recorder.models[id(module)] = known.reference, known.uses
                 recorder.safely(recorder.sharing.call, given, tensor, recorder.has_peers())
             if len(shape) == 1 and not given.tokens and tensor.dtype in self._indices:
                 found = self._inner(module, *arguments, **named)
@@ -89,6 +95,7 @@ class Models:
             return self._inner(module, *arguments, **named)
         finally:
             self.inside.discard(thread)
+            self.observers.clear()
             if not learns:
                 recorder.add((monotonic(), thread, Course.leave, "forward"))
 

@@ -8,18 +8,18 @@ import ctypes
 import os
 import sys
 import tempfile
-import weakref
 from threading import Lock, get_ident
 from time import monotonic
 from typing import Any, Callable, Iterable
 
-from . import layers
+from . import flops, layers
 from .course import TOGETHER, Course
 from .device import Device
 from .sharing import Sharing
 
 FIELDS = 4  # of a mark: the moment, the thread, a function of `Course`, and what it is about; where
 # there may be a GPU, also its event
+MODELS = 16  # that are examined, if a program trains one after another
 ANY_THREAD = 0  # in place of the thread: one of autograd's, while that of the training waits
 # Of other threads only the loaders count, and only as something for which the training may wait.
 IN_BACKGROUND = {Course.take: Course.loading, Course.taken: Course.loaded}
@@ -60,11 +60,11 @@ class Recorder:
         self._place: tuple[Any, Any] = (0, 1)  # the rank, and the number of ranks
         self._file = -1
         self._head = self._gpu = ""
-        self.models: Any = weakref.WeakValueDictionary()  # that were called with gradients, by id
+        self.models: dict[int, Any] = {}  # of this step, by id: a weak reference, and the `Uses`
         self.sharing = Sharing(self._torch, self._weights)
         self.facts: dict[str, Any] = {}
         self._written: dict[str, Any] = {}  # of the facts
-        self._described = 0  # of the models
+        self._described: list[dict[int, Any]] = []  # such models, each time that they changed
         self._works = True
         self._lock = Lock()
         self.thread = get_ident()  # the one that trains
@@ -130,26 +130,31 @@ class Recorder:
     def updated(self) -> None:
         """An optimizer has taken its step, so FSDP has no gathered weights in the model."""
         self.sharing.updated()
-        if self.sharing.active and self._described < len(self.models):
+        if self.models and self.models not in self._described and len(self._described) < MODELS:
             self.safely(self._describe)
+        self.models = {}
 
-    def _layers(self) -> list[Any]:
-        modules = self._torch.nn.Module.modules
-        return [*{id(each): each for model in self.models.values()
-                  for each in modules(model)}.values()]
+    def _layers(self) -> list[tuple[Any, flops.Uses]]:
+        found: dict[int, Any] = {}
+        for reference, uses in [*self.models.values()]:
+            model = reference()
+            for each in () if model is None else self._torch.nn.Module.modules(model):
+                found.setdefault(id(each), (each, uses))
+        return [*found.values()]
 
     def _weights(self) -> list[Any]:
-        return [each for layer in self._layers() for each in layer._parameters.values()
+        return [each for layer, _ in self._layers() for each in layer._parameters.values()
                 if each is not None and not self._torch.nn.parameter.is_lazy(each)]
 
     def _describe(self) -> None:
-        self._described, links, parts = len(self.models), self.sharing.links, self._layers()
-        self.facts.setdefault("library", layers.library_of(parts))
-        flops = None
-        if "activations" not in links or "sums" in links or "sequence" in links:
-            with contextlib.suppress(Exception):  # the utilisation of an odd model is unknown
-                flops = layers.flops_of(parts, links.get("sums", ()))
-        self.facts["flops"], self.facts["attention_flops"] = flops or "??"
+        self._described.append(self.models)
+        parts, counted = self._layers(), None
+        self.facts.setdefault("library", layers.library_of([layer for layer, _ in parts]))
+        with contextlib.suppress(Exception):  # the utilisation of an odd model is unknown
+            counted = flops.flops_of(parts, self.sharing.links.get("sums", ()), self.sharing.sends)
+        for key, value in zip(("flops", "attention_flops"), counted or "??"):
+            if self.facts.setdefault(key, value) != value:  # the program trains another model now
+                self.facts[key] = "?"
 
     def trains_on(self, stream: Any) -> bool:
         return self._device is not None and stream == self._device.stream
@@ -250,12 +255,13 @@ class Recorder:
         if self._file < 0:
             self._file, _ = tempfile.mkstemp(prefix=f"{os.getpid()}-torch-", dir=self._folder)
             gpu = self._device and self._cuda.get_device_properties(self._device.index)
-            self.facts["peak_flops"] = layers.peak_of(getattr(gpu, "name", ""))
+            self.facts["peak_flops"] = flops.peak_of(getattr(gpu, "name", ""))
             self._gpu = str(getattr(gpu, "uuid", "-"))
         (rank, ranks), stage = self._place, self._course.steps.stage
         head = f"R {rank} {self._gpu} {ranks} {'-' if stage is None else stage}\n"
         if head != self._head:  # a pipeline may try its model before it begins
             self._head, lines = head, head + lines
+        self.facts["views"] = self._course.steps.views
         for key, value in {**self.facts, **self.sharing.facts(self._course.steps.as_loaded)}.items():
             if value != self._written.get(key):
                 self._written[key] = value

@@ -144,26 +144,28 @@ class Sharing:
         if not self._shape and not self.depth and tensor.numel() > 1:
             self._blind.add(group)
 
-    def message(self, what: str, tensor: Any, own: int, peer: int) -> None:
-        """`what` is send or recv. A later stage of a pipeline receives before it sends anything,
-        and returns a gradient of the same size."""
+    def message(self, what: str, tensor: Any, pair: tuple[int, int], within: bool) -> None:
+        """`what` is send or recv, and `pair` this rank and the other. A later stage of a pipeline
+        receives before it sends anything, and returns a gradient of the same size."""
+        peer, kind = pair[1], self._carried(what, tensor)
         key = peer, tensor.numel()
-        kind = self._carried(what, tensor)
-        if kind == "sequence":
-            self._link(kind, (min(own, peer), max(own, peer)))
-        elif isinstance(tensor, self._torch.nn.Parameter) or not (tensor.dim() > 1 or key[1] > 16):
+        if kind == "sequence" or kind and within:
+            self._link(str(kind), tuple(sorted(pair)))
+        is_note = tensor.dim() < 2 and tensor.numel() <= 16  # such as a loss, or a test of the link
+        if kind == "sequence" or is_note or isinstance(tensor, self._torch.nn.Parameter):
             return
-        elif what == "recv":
+        if what == "recv":
             if not self._passes and not self._has_sent:
                 self._received[key] = tensor
-        else:
-            self._has_sent = True
-            self.sends = self.sends or (self._input is not None and not self._is_weight(tensor))
-            first = self._received.pop(key, None)
-            if first is not None and not self._passes:
-                self._received[key] = first
-            elif first is not None and (first.requires_grad or tuple(first.shape) == self._shape):
+            return
+        self._has_sent, given = True, self._input
+        self.sends = self.sends or (given is not None and not self._is_weight(tensor))
+        if self._passes and key in self._received:
+            first = self._received.pop(key)
+            if first.requires_grad or tuple(first.shape) == self._shape:
                 self.follows = peer
+        elif not self._passes and within and (key in self._received or given and given.tokens):
+            self._received.clear()  # a ring
 
     def _link(self, kind: str, group: tuple[int, ...]) -> None:
         self.links.setdefault(kind, set()).add(group)
@@ -177,11 +179,12 @@ class Sharing:
         lengths = batch if given.tokens else batch[:-1] or batch
         places = self._torch.Size(lengths).numel()
         whole = tensor.numel() > places and tensor.numel() % places == 0
-        by_sample = len(shape) > 1 and (shape[0] == places or batch[0] in shape[:-1][:2])
+        by_sample = len(shape) > 1 and (tensor.numel() == places * shape[-1]
+                                        or batch[0] in shape[:-1][:2])
         if what == "sum":
             return "sums" if by_sample and (whole or not given.tokens) else None
         is_flat_weights, in_attention = _callers()
-        if len(shape) < 2 and (is_flat_weights or not whole):
+        if len(shape) < 2 and (is_flat_weights and what == "gather" or not whole):
             return None
         fits = len(shape) == 1 or places in shape or set(lengths) <= {1, *shape}
         is_sequence = given.tokens or len(batch) == 3
@@ -206,16 +209,14 @@ def _callers() -> tuple[bool, bool]:
     """From the frames below the innermost call of a module: whether a flat tensor holds weights,
     which FSDP and hooks gather, and whether attention is being computed."""
     frame: Any = sys._getframe()
-    in_forward = in_fsdp = in_attention = False
+    in_fsdp = in_attention = False
     while frame is not None and frame.f_globals.get("__name__") != "torch.nn.modules.module":
         code, module = frame.f_code, str(frame.f_globals.get("__name__"))
-        # The forward method of an autograd function has no `self`.
-        is_forward = code.co_name == "forward" and code.co_varnames[:1] == ("self",)
-        in_forward = in_forward or is_forward
         in_fsdp = in_fsdp or "fsdp" in module or "fully_shard" in module
         in_attention = in_attention or bool(ATTENTION.search(module + code.co_name))
         frame = frame.f_back
-    if frame is None:
+    if frame is None or "self" not in frame.f_locals:
         return True, in_attention
-    layer = type(frame.f_locals.get("self")).__name__
-    return in_fsdp or not in_forward, in_attention or bool(ATTENTION.search(layer))
+    layer = frame.f_locals["self"]
+    in_forward = code.co_name == "forward" or code is getattr(layer.forward, "__code__", None)
+    return in_fsdp or not in_forward, in_attention or bool(ATTENTION.search(type(layer).__name__))

@@ -79,7 +79,7 @@ class Step:
         self.waited = waited  # seconds, for other ranks
         self.loaded = loaded  # samples, by the loaders of the training thread
         # For each backward pass, the last call of the first model. If that model was called several
-        # times, one input with the tokens of the earlier calls precedes it.
+        # times, one input with the sums of the earlier calls precedes it.
         self.passes = passes
 
 
@@ -94,6 +94,7 @@ class Steps:
         self.sizes: set[int] = set()  # of the loaders' batches
         self.in_background = False  # another thread reads a loader
         self.as_loaded = False  # some step counted the whole batch of a loader
+        self.views: int | None = None  # the rows of each sample, if it has several
         self.ranks = 1  # of the program
         self.stage: int | None = None  # of a pipeline: the first one on this rank
         self._lines = lines
@@ -105,6 +106,9 @@ class Steps:
     def write(self, step: Step) -> None:
         samples, tokens = (0, 0) if self.stage else self._count(step)
         self.as_loaded = self.as_loaded or samples == step.loaded > 0
+        if tokens and samples and samples == step.loaded:
+            rows = sum(each.rows for calls in step.passes for each in calls if each.tokens)
+            self.views = rows // samples if rows >= 2 * samples else self.views
         self._lines.append(
             f"S {step.end:.6f} {'?' if samples is None else samples} {step.waited:.6f} {tokens}\n")
 

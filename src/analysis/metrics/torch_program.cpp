@@ -13,7 +13,7 @@ namespace {
 using measure::TrainingRank;
 
 constexpr auto advice_by_library = std::to_array<std::pair<std::string_view, std::string_view>>({
-    {"parajoule", "give Method a compression, or local steps with a longer period"},
+    {"parajoule", "use larger batches, or let Method exchange less, or less often"},
     {"fsdp2", "use larger batches, reshard_after_forward=False, or HSDP"},
     {"fsdp", "use larger batches, SHARD_GRAD_OP, or HYBRID_SHARD"},
     {"deepspeed", "raise train_micro_batch_size_per_gpu, or lower the ZeRO stage"},
@@ -34,17 +34,23 @@ double sum_of_fact(std::span<const TrainingRank> ranks, std::string_view key) {
   return sum;
 }
 
+/// Only under tensor parallelism is it known how ranks with the same tokens divide the FLOPs.
+bool has_known_share(const TrainingRank& rank) {
+  return rank.counts_tokens || rank.stage > 0 || !rank.fact("sums").empty();
+}
+
 }  // namespace
 
 std::string_view advice_on_network(std::span<const TrainingRank> ranks) {
   for (const TrainingRank& rank : ranks) {
-    if (!rank.fact("sums").empty()) return "keep tensor parallelism within a node, or use less";
+    if (!rank.fact("sums").empty()) return "use less tensor parallelism, and none between nodes";
     if (!rank.fact("sequence").empty())
-      return "keep context parallelism within a node, or use less";
+      return "use less context parallelism, and none between nodes";
+    if (!rank.fact("activations").empty()) return "exchange activations among fewer ranks";
     for (const auto& [library, advice] : advice_by_library)
       if (rank.fact("library") == library) return advice;
   }
-  return "accumulate the gradients of several batches for each exchange";
+  return "use larger batches, or communicate less often";
 }
 
 Utilisation utilisation_of(const measure::Account& account) {
@@ -58,8 +64,12 @@ Utilisation utilisation_of(const measure::Account& account) {
                                 .value_or(sum_of_fact(ranks, "peak_flops") / double(ranks.size()))};
   if (const auto given = measure::number_in<double>(account.settings, "flops_per_token")) {
     found.flops_per_token = *given;
-  } else if (const double matrices = sum_of_fact(ranks, "flops"); matrices > 0) {
-    const double context = samples > 0 ? tokens / samples : 0;
+  } else if (const double matrices = sum_of_fact(ranks, "flops");
+             matrices > 0 && std::ranges::all_of(ranks, has_known_share)) {
+    double views = 1;
+    for (const TrainingRank& rank : ranks)
+      views = std::max(views, base::parse_number<double>(rank.fact("views")).value_or(1));
+    const double context = samples > 0 ? tokens / samples / views : 0;
     const double attention = sum_of_fact(ranks, "attention_flops") * context;
     found.flops_per_token = (matrices + attention) / copies;
     found.lacks_attention = attention == 0;

@@ -198,7 +198,11 @@ std::string speed_text(const Training& training) {
 }
 
 std::string utilisation_text(const metrics::Utilisation& utilisation) {
-  if (!utilisation.share) return "unknown for this model; --flops-per-token sets its FLOPs";
+  if (!utilisation.share)
+    return "unknown: the layers do not tell their FLOPs; give --flops-per-token";
+  if (*utilisation.share > 1)
+    return fmt::format("MFU {:.0f} %; check --peak-flops and --flops-per-token",
+                       100 * *utilisation.share);
   const auto flops = [](double value) {
     const terminal::Prefix prefix = terminal::prefix_of(value);
     return fmt::format("{} {}FLOP", terminal::rounded(value / prefix.factor), prefix.sign);

@@ -4,7 +4,7 @@ set(python_files "")
 foreach(name sitecustomize parajoule_phases/__init__ parajoule_phases/calls parajoule_phases/course
     parajoule_phases/device parajoule_phases/marks parajoule_phases/models parajoule_phases/recorder
     parajoule_phases/communication parajoule_phases/layers parajoule_phases/sharing
-    parajoule_phases/steps)
+    parajoule_phases/flops parajoule_phases/steps)
   get_filename_component(file ${name} NAME)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${phases}/${file}.py)
   file(READ ${phases}/${file}.py text)

@@ -28,7 +28,7 @@ if NEWEST:
 WAYS = {"pipeline": ["send"] + ["pipelining"] * NEWEST,
         "data": ["ddp", "all_reduce"] + ["fsdp2", "hsdp", "replicate"] * NEWEST,
         "context": ["all_gather", "ring", "all_to_all"] + ["flat"] * NEWEST,
-        "tensor": ["collectives"] + ["dtensor", "parallelize_module"] * NEWEST}
+        "tensor": ["collectives"] + ["dtensor", "parallelize_module", "sequence_parallel"] * NEWEST}
 EXTRAS = ("loader", "global_loader", "packed", "recomputed", "evaluated", "experts", "contrastive",
           "gathered_for_log", "loaded_in_microbatches")
 
@@ -151,7 +151,7 @@ class Mlp(nn.Module):
         y = self.down(self.up(y).relu())
         if way == "collectives":
             y = Exchanged.apply(y, self.axes["tensor"].all_reduce)
-        return x + (y.full_tensor() if way == "dtensor" else y)
+        return x + (y.full_tensor() if way in ("dtensor", "sequence_parallel") else y)
 
 
 class Decoder(nn.Module):
@@ -180,9 +180,11 @@ def divided(program, axes):
     model = Decoder(program, axes)
     if program.tensor not in ("", "collectives") or program.data == "fsdp2":
         mesh = dist.init_device_mesh("cpu", (*program.sizes.values(),), mesh_dim_names=(*WAYS,))
-    if program.tensor == "parallelize_module":
-        parallel.parallelize_module(model.mlp, mesh["tensor"], {"up": parallel.ColwiseParallel(),
-                                                                "down": parallel.RowwiseParallel()})
+    if program.tensor in ("parallelize_module", "sequence_parallel"):
+        scattered = {"output_layouts": Shard(-2), "use_local_output": False}
+        down = parallel.RowwiseParallel(**scattered if program.tensor == "sequence_parallel" else {})
+        parallel.parallelize_module(model.mlp, mesh["tensor"],
+                                    {"up": parallel.ColwiseParallel(), "down": down})
     if program.tensor == "dtensor":
         for axis, layer in enumerate((model.mlp.up, model.mlp.down)):
             layer.weight = nn.Parameter(distribute_tensor(layer.weight, mesh["tensor"], [Shard(axis)]))
