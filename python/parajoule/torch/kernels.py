@@ -128,9 +128,9 @@ def _pack_four_bits(factor: float, x: Tensor, packed: Tensor) -> None:
         values = chunk.to(wide, copy=True).mul_(factor)
         codes = (values < 0).to(torch.uint8).mul_(8)
         bits = values.abs_().view(whole)
-        scale = (bits.amax(1, keepdim=True) >> mantissa) + (128 - bias)
+        scale = bits.amax(1, keepdim=True).bitwise_right_shift(mantissa) + (128 - bias)
         row[:, :1].copy_(scale.clamp_(_LEAST_SCALE, _NOT_FINITE))
-        vanishes = bits.sub_((scale + (bias - 134)) << mantissa) < 0
+        vanishes = bits.sub_((scale + (bias - 134)).bitwise_left_shift(mantissa)) < 0
         bits.add_(1 << (mantissa - 1)).bitwise_right_shift_(mantissa)
         codes.add_(bits.clamp_(1, 7).masked_fill_(vanishes, 0).to(torch.uint8))
         half = row.shape[1] - 1
@@ -143,12 +143,12 @@ def _sum_four_bits(factor: float, x: Tensor, packed: Tensor) -> None:
     total = torch.zeros_like(x[0], dtype=torch.float32) if narrow else x[0].zero_()
     for of_rank in packed:
         for chunk, row in _chunks(total, of_rank):
-            scale = row[:, :1].to(torch.int32)
-            unit = ((scale - 7) << 23).view(torch.float32)  # s/128
+            scale, pairs = row[:, :1].to(torch.int32), row[:, 1:]
+            unit = (scale - 7).bitwise_left_shift(23).view(torch.float32)  # s/128
             unit.masked_fill_(scale == _NOT_FINITE, float("nan"))
-            codes = torch.cat([row[:, 1:] & 15, row[:, 1:] >> 4], 1)[:, :chunk.shape[1]]
-            units = (torch.ones_like(codes) << (codes & 7)).bitwise_and_(254).to(chunk.dtype)
-            units.mul_((codes >> 3).to(torch.int8).mul_(-2).add_(1))
+            codes = torch.cat([pairs & 15, pairs.bitwise_right_shift(4)], 1)[:, :chunk.shape[1]]
+            units = torch.ones_like(codes).bitwise_left_shift(codes & 7).bitwise_and_(254).to(chunk.dtype)
+            units.mul_(codes.bitwise_right_shift(3).to(torch.int8).mul_(-2).add_(1))
             chunk.add_(units.mul_(unit))
     x[0].copy_(total.mul_(factor))
 

@@ -67,6 +67,32 @@ TEST(Kernels, ReplaceAnElementByTheMeanOfItsSignInItsBlock) {
   }
 }
 
+Floats through_four_bits(Floats x) {
+  std::vector<std::byte> memory(four_bit_bytes(x.size()));
+  const base::Vector bytes{std::span(memory)};
+  pack_four_bits(of(x), bytes, 1);
+  sum_four_bits(of(x), {bytes}, 1);
+  return x;
+}
+
+TEST(Kernels, RoundToTheNearestOfFourBits) {
+  EXPECT_EQ(through_four_bits({1.5F, 1.4F, 0.74F, -0.3F, 0.1F, 0.016F, -0.015F, 0}),
+            (Floats{2, 1, 0.5F, -0.25F, 0.125F, 0.03125F, 0, 0}));
+  EXPECT_EQ(through_four_bits({64, -3, 1, -1, 0.99F}), (Floats{64, -4, 2, -2, 0})) << "s is 128";
+  EXPECT_EQ(through_four_bits({0x1.8p126F}), Floats{0x1p127F});
+  EXPECT_EQ(through_four_bits({0x1p-125F, 0x1p-140F}), (Floats{0x1p-125F, 0}));
+}
+
+TEST(Kernels, SpoilOnlyTheChunkOfAValueBeyondFourBits) {
+  for (const float bad : {NAN, -INFINITY, 0x1p127F}) {
+    Floats x(257, 1);
+    x[3] = bad;
+    x = through_four_bits(x);
+    EXPECT_EQ(std::ranges::count_if(x, [](float value) { return std::isnan(value); }), 256);
+    EXPECT_EQ(x.back(), 1);
+  }
+}
+
 TEST(Kernels, MultiplyThinMatrices) {
   constexpr std::size_t rows = 7, rank = 3;
   for (const std::size_t columns : lengths) {

@@ -226,6 +226,19 @@ TEST(DeviceKernels, PackAndAddSigns) {
   });
 }
 
+TEST(DeviceKernels, PackAndSumFourBits) {
+  compare_lengths(float_types, [](Side& side, std::size_t n) {
+    const auto bytes = gathered(side, kernels::four_bit_bytes(n), Element::byte);
+    for (std::size_t row = 0; row < bytes.rows; ++row) {
+      const Vector x = side.drawn(n);
+      on_host(x)[{0, n / 2}].fill(0.5 * double(row));  // Some chunks have only zeros, or ties.
+      if (row == 1 && n > 1000) on_host(x)[{700, 701}].fill(-endless);
+      kernels::pack_four_bits(x, bytes.row(row), 1.5);
+    }
+    kernels::sum_four_bits(side.drawn(n), bytes, -0.3);
+  });
+}
+
 TEST(DeviceKernels, MultiplyThinMatrices) {
   compare(wide_types, [](Side& side) {
     const auto drawn = [&](std::size_t rows, std::size_t columns) {
