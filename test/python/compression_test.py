@@ -10,7 +10,7 @@ import torch.distributed as dist
 from parajoule.torch import Method
 from torch import nn
 
-COMPRESSIONS = ("half", "topk", "one_bit", "powersgd")
+COMPRESSIONS = ("half", "topk", "one_bit", "powersgd", "four_bits")
 
 
 def applied(compression, gradients, **options):
@@ -34,7 +34,7 @@ def drawn(seed):
 
 def after_extremes(rank, shared):
     first, last = drawn(rank), drawn(rank + 2)
-    for name in COMPRESSIONS:
+    for name in COMPRESSIONS[:-1]:  # four bits end at 2^127, and round much more
         spoilt = first / rank
         seen = applied(name, [0 * first, first, spoilt, 3e38 * first, last], shared_memory=shared)
         assert not seen[0].any() and not seen[2].isfinite().all(), name
@@ -100,6 +100,30 @@ def all_warnings(rank):
             for name in ("diloco", "noloco", "local_sgd")}
 
 
+def rows_without_gradient(rank, compression, frozen=False):
+    """Whether the padding row and an unused row have moved, and the warnings about that."""
+    model = nn.Sequential(nn.Embedding(9, 8, padding_idx=0), nn.Linear(8, 1))
+    model[0].requires_grad_(not frozen)
+    with warnings.catch_warnings(record=True) as seen:
+        warnings.simplefilter("always")
+        method = Method("synchronous", model, torch.optim.SGD(model.parameters(), 0.1),
+                        compression=compression)
+    before = model[0].weight.clone()
+    for _ in range(3):
+        model.zero_grad()
+        model(torch.tensor([0, 1 + rank, 3])).square().sum().backward()
+        method.step()
+    method.finish()
+    moved = (model[0].weight != before).any(1)[[0, 8]].tolist()
+    return moved, sum("the rows of 0 that get no gradient" in str(each.message) for each in seen)
+
+
+def all_rows_without_gradient(rank):
+    torch.manual_seed(0)
+    return {"frozen": rows_without_gradient(rank, "one_bit", frozen=True),
+            **{name: rows_without_gradient(rank, name) for name in COMPRESSIONS}}
+
+
 def all_reduced(rank):
     with mock.patch.object(dist, "all_reduce", wraps=dist.all_reduce) as spy:
         applied("half", [drawn(rank)] * 2, shared_memory=False)
@@ -163,6 +187,11 @@ class Compression(unittest.TestCase):
         self.assertEqual(ranks.values(2, all_warnings)[0],
                          {"diloco": [1, 0, 0, 0], "noloco": [1, 0, 0, 0], "local_sgd": [0] * 4})
 
+    def test_rows_of_an_embedding_without_a_gradient_stay_or_that_is_said(self):
+        stay = dict.fromkeys(("frozen", *COMPRESSIONS), ([False, False], 0))
+        self.assertEqual(ranks.values(2, all_rows_without_gradient)[0],
+                         {**stay, "one_bit": ([True, True], 1)})
+
     def test_half_takes_a_dtype(self):
         self.assertEqual(ranks.values(2, sent_as_bfloat16), [True] * 2)
 
@@ -171,7 +200,7 @@ class Compression(unittest.TestCase):
 
     def test_other_methods_say_why_they_do_not_compress(self):
         ranks.values(1, with_another_method, None)
-        self.assertIn("works with synchronous and diloco",
+        self.assertIn("works with synchronous, diloco and streaming_diloco",
                       ranks.run(1, with_another_method, "topk")[0].error)
 
     def test_resumes_bit_for_bit_with_equal_weights_on_all_ranks(self):

@@ -18,7 +18,7 @@ from parajoule.torch.library import Setup
 from parajoule.torch.memory import ELEMENTS
 from parajoule.torch.ranks import Ranks, node_name, throw_first
 from parajoule.torch.sampler import Sampler
-from parajoule.torch.telling import tell
+from parajoule.torch.telling import tell, warn
 
 
 class Wanted(NamedTuple):
@@ -200,6 +200,18 @@ def begin_alike(ranks: Ranks, model: models.Model, buffers: bool) -> None:
             ranks.broadcast(shards.local(tensor))
 
 
+def _warn_of_embeddings(start: Start) -> None:
+    """One bit cannot say that a gradient is zero."""
+    if start.setup.options.get("compression") != "one_bit":
+        return
+    trained = set(map(id, start.model.parameters))
+    for name, layer in start.model.module.named_modules():
+        if isinstance(layer, (torch.nn.Embedding, torch.nn.EmbeddingBag)) and id(layer.weight) in trained:
+            warn(f"one_bit cannot send a zero, so it also moves the rows of {name or 'the embedding'} "
+                 "that get no gradient, such as a padding row; four_bits and topk leave them alone")
+            return
+
+
 def announce(start: Start, running: library.Running) -> None:
     """Rank 0 says what runs, and how the ranks communicate."""
     setup, group = start.setup, start.group
@@ -209,6 +221,7 @@ def announce(start: Start, running: library.Running) -> None:
     size = count if group is None else len(group.ranks)
     where = "on" if group is None else f"across {count} group{'s' * (count > 1)} of"
     tell(f"{setup.method}{f' ({options})' if options else ''} {where} {size} rank{'s' * (size > 1)}")
+    _warn_of_embeddings(start)
     if traits.servers == 1:
         tell("the server is a thread of rank 0 and shares its cores")
     elif traits.servers > 1:
