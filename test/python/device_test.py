@@ -19,7 +19,7 @@ import ranks
 import torch
 from compression_test import COMPRESSIONS, applied, drawn
 from parajoule.torch import Method, fingerprints, library
-from parajoule.torch.__main__ import usual_setup
+from parajoule.torch.library import usual_setup
 from slow_group import SlowGroup
 from traces import CASES, RANKS, TOLERANCE, Case, Weights, traced, trained
 
@@ -48,6 +48,18 @@ def compressed_there_and_here(rank: int) -> None:
             there = applied(name, [each.to(NAME) for each in gradients])[-1].cpu()
         torch.testing.assert_close(there, applied(name, gradients)[-1], rtol=0,
                                    atol=2e-3 if name == "half" else TOLERANCE)
+
+
+def four_bits_there_and_here(rank: int) -> None:
+    """With ties, a chunk of zeros and one that is not finite."""
+    gradient = drawn(rank)
+    gradient[:4], gradient[10], gradient[20, 0] = 0, -0.75, float("inf") if rank else 1
+    for dtype in (torch.float64, torch.float32, torch.bfloat16):
+        with mock.patch.object(parajoule.torch.ranks, "dist", SlowGroup()):
+            there = applied("four_bits", [gradient.to(dtype).to(NAME)])[0].cpu()
+        here, = applied("four_bits", [gradient.to(dtype)])
+        assert int(here.isnan().sum()) == 256
+        torch.testing.assert_close(there, here, rtol=0, atol=0, equal_nan=True)
 
 
 def all_learnt(rank: int) -> list[list[float]]:
@@ -140,7 +152,8 @@ class Device(unittest.TestCase):
         waiting = set()
         for case in CASES:
             told = ranks.values(2, waits_for_the_device, case._replace(ranks_per_node=None))
-            if "compression" in case.options:  # error feedback looks for an overflow
+            # Error feedback looks for an overflow.
+            if case.options.get("compression") in ("topk", "one_bit", "powersgd"):
                 self.assertTrue(all(told), case)
             elif any(told):
                 waiting.add((case.method, "merge_by" in case.options))
@@ -150,6 +163,7 @@ class Device(unittest.TestCase):
 
     def test_compresses_as_the_host_does(self) -> None:
         ranks.values(2, compressed_there_and_here)
+        ranks.values(2, four_bits_there_and_here)
 
     def test_goes_on_from_what_was_saved(self) -> None:
         for name, options in (("cocod_sgd", {"period": 4}), ("pipe_sgd", {"width": 3}),

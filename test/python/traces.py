@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import torch
 from parajoule.torch import Method, gradients, library
-from parajoule.torch.__main__ import refusal, usual_setup
+from parajoule.torch.__main__ import refusal
 from parajoule.torch.ranks import place
 
 RANKS, STEPS, STEPS_PER_EPOCH = 4, 13, 4
@@ -40,6 +40,9 @@ CASES = [
     Case("synchronous", {"compression": "one_bit"}),
     Case("synchronous", {"compression": "powersgd"}),
     Case("diloco", {"period": 3, "compression": "topk", "density": 0.3}),
+    Case("diloco", {"period": 3, "compression": "four_bits"}),
+    Case("streaming_diloco", {"period": 4, "fragments": 2}),
+    Case("streaming_diloco", {"period": 6, "fragments": 2, "delay": 2, "compression": "four_bits"}),
     Case("local_sgd", {"period": 4}),
     Case("pipe_sgd", {"width": 3}), Case("pipe_sgd", {"start": "repeat", "warmup_steps": 2}),
     Case("hierarchical_parallel_sgd", {"period": 3}, momentum=0.0),
@@ -57,13 +60,13 @@ CASES = [
          ranks_per_node=2),
     Case("gossip_pull", {"period": 2}), Case("gossip_push"),
     Case("dpsgd", {"topology": "shuffled_ring"}), Case("sgp", {"late": 1}),
-    Case("noloco", {"period": 3}), Case("prague", {"generator": "static"})]
+    Case("noloco", {"period": 3}), Case("prague", {"generator": "static", "group_size": 2})]
 # A method that is not listed runs with its defaults. gossip_test.py and servers_test.py have the
 # methods whose ranks answer each other.
 CASES += [Case(name, momentum=0.0 if refusal(name, 0.9) else 0.9, epochs=True)
           for name in library.names()
           if all(case.method != name for case in CASES) and refusal(name, 0.0) is None
-          and not library.traits(usual_setup(name)).answers]
+          and not library.traits(library.usual_setup(name)).answers]
 
 
 def rates() -> list[float]:

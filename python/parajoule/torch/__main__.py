@@ -11,17 +11,8 @@ from parajoule.torch import library
 _OPTIMIZERS = {None: "any optimizer", 0.9: "SGD", 0.0: "SGD without momentum"}  # by their momentum
 
 
-def usual_setup(method: str, momentum: float | None = None,
-                on_device: bool = False) -> library.Setup:
-    """On four ranks of two nodes, with the method's usual options."""
-    return library.Setup(
-        method=method, options={}, rank=0, node=[0, 0, 1, 1], machine=[0, 0, 1, 1], shared=None,
-        on_device=on_device, knows_epochs=True, momentum=momentum, element=0, names=["weight"],
-        ends=[8], rows=[1], buffers=0, timeout=1)
-
-
 def refusal(method: str, momentum: float | None, on_device: bool = False) -> str | None:
-    return library.refusal(usual_setup(method, momentum, on_device))
+    return library.refusal(library.usual_setup(method, momentum, on_device))
 
 
 def _optimizers(method: str, on_device: bool) -> str | None:

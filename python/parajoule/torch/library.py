@@ -152,6 +152,14 @@ def names() -> Iterator[str]:
         number += 1
 
 
+def usual_setup(method: str, momentum: float | None = None, on_device: bool = False) -> Setup:
+    """On four ranks of two nodes, with the method's usual options."""
+    return Setup(
+        method=method, options={}, rank=0, node=[0, 0, 1, 1], machine=[0, 0, 1, 1], shared=None,
+        on_device=on_device, knows_epochs=True, momentum=momentum, element=0, names=["weight"],
+        ends=[8], rows=[1], buffers=0, timeout=1)
+
+
 def refusal(setup: Setup) -> str | None:
     """Why the method does not run so, the same on all ranks; None if it does."""
     why = _library.parajoule_method_refusal(ctypes.byref(setup.in_c()))
@@ -161,6 +169,10 @@ def refusal(setup: Setup) -> str | None:
 def options(setup: Setup) -> str:
     """The method's own options and others that are not at their defaults, such as `period=8`."""
     return str(_library.parajoule_method_options(ctypes.byref(setup.in_c())).decode())
+
+
+def has_option(method: Any, option: str) -> bool:
+    return method in names() and f" {option}=" in f" {options(usual_setup(method))}"
 
 
 def changed_options(setup: Setup) -> str:

@@ -37,7 +37,8 @@ class Method:
     across           groups of ranks train synchronously, under FSDP2, DDP or tensor parallelism, and
                      each counts as one rank of the method. This is the dimension of a DeviceMesh, or
                      the process group, that leads from group to group
-    group_size       the same for groups of so many consecutive ranks
+    group_size       the same for groups of so many consecutive ranks, unless the method has an
+                     option of this name
     sampler          the parajoule.torch.Sampler of the training data: ranks are weighted by their
                      samples, and state_dict has its state
     scaler           the torch.amp.GradScaler that scales the loss; `step` calls its step and update
@@ -53,6 +54,8 @@ class Method:
                  epochs: int | None = None, shared_memory: bool = True,
                  ranks_per_node: int | None = None, across: Any = None,
                  group_size: int | None = None, **options: Any) -> None:
+        if group_size is not None and library.has_option(name, "group_size"):
+            options["group_size"], group_size = group_size, None
         self._epochs = Epochs(steps_per_epoch, epochs)
         self._wrappers = Wrappers(model)
         self._group = group = group_of(across, group_size)
