@@ -154,10 +154,11 @@ Worker::Worker(virtual_time::World& world, comm::Communicator& group, const Plan
   begin_step(0);
 }
 
-base::Vector Worker::spare() {
-  const base::Vector vector = group_.allocate(plan_.element, weights().count());
-  spare_bytes_ += double(vector.bytes());
-  return vector;
+base::Vector Worker::spare() { return counted(group_.allocate(plan_.element, weights().count())); }
+
+base::Vector Worker::counted(base::Vector own) {
+  spare_bytes_ += double(own.bytes());
+  return own;
 }
 
 base::Vector Worker::losses() {

@@ -26,6 +26,7 @@ class Worker final : public methods::Worker {
   base::Vector buffers() override { return buffers_; }
   const layout::Layout& layout() const override { return plan_.layout; }
   base::Vector spare() override;
+  base::Vector counted(base::Vector own) override;
   using methods::Worker::compute_gradients;
   using methods::Worker::update;
   void compute_gradients(methods::PassHooks& watch) override;
