@@ -211,13 +211,21 @@ INSTANTIATE_TEST_SUITE_P(OnGpus, Method, testing::ValuesIn(methods_on_gpus()),
 TEST_F(OnGpus, OverlapsAndCompressions) {
   expect_like_cpus(small("synchronous", {{"merge_bytes", 200L}}), 4);
   expect_like_cpus(small("synchronous", {{"overlap", "lazy"s}, {"threshold_bytes", 200L}}), 4);
-  for (const std::string name : {"half", "topk", "one_bit", "powersgd"}) {
+  for (const std::string name : {"half", "topk", "one_bit", "powersgd", "four_bits"}) {
     Experiment made = small("synchronous", {{"compression", name}});
     made.precision = "float64";
     expect_like_cpus(made, 1);
     // NCCL rounds a sum of 16 bits after each addition, which is the same only for two ranks.
     if (name != "half") expect_like_cpus(made, 4);
   }
+}
+
+TEST_F(OnGpus, Groups) {
+  Experiment made =
+      small("streaming_diloco", {{"period", 4L}, {"fragments", 2L}, {"compression", "four_bits"s}});
+  made.precision = "float64";
+  made.group_size = 2;
+  expect_like_cpus(made, 4);
 }
 
 TEST_F(OnGpus, SlowRanksAndOtherTopologies) {

@@ -23,6 +23,7 @@ struct Setting {
             .steps = wanted.steps,
             .sum = sum,
             .sum_settings = base::Settings(sum.name, sum.options, {}),
+            .group_size = wanted.group_size,
             .optimizer = wanted.optimizer,
             .resume_after = wanted.resume_after} {}
 
@@ -181,7 +182,15 @@ Problem varied(int ranks, std::size_t parameters) {
   return Problem::quadratic(curvature, target);
 }
 
-Problem toy4() { return Problem::quadratic({{1}, {2}, {3}, {4}}, {{1}, {-1}, {2}, {0.5}}); }
+Problem toy4(int parameters) {
+  std::vector<Row> curvature, target;
+  for (const double b : {1.0, -1.0, 2.0, 0.5}) {
+    Row& row = target.emplace_back();
+    for (int k = 0; k < parameters; ++k) row.push_back(b + k / 10.0);
+    curvature.emplace_back(row.size(), double(target.size()));
+  }
+  return Problem::quadratic(curvature, target);
+}
 
 Problem toy1(int ranks) {
   const std::vector<Row> inputs{{1, 1, 1}};

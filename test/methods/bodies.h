@@ -40,6 +40,7 @@ struct Case {
   std::optional<int> ranks_per_node = {};
   /// Asks for the weights to evaluate after the last step.
   bool evaluate = false;
+  int group_size = 1;
 };
 
 struct Outcome {
@@ -87,7 +88,8 @@ comm::Nodes nodes_of(const Case& wanted);
 Problem varied(int ranks, std::size_t parameters);
 
 /// Four ranks and one parameter: a = 1, 2, 3, 4 and b = 1, -1, 2, 0.5, from 0 with a rate of 0.1.
-Problem toy4();
+/// Of more parameters, number k has b + k / 10.
+Problem toy4(int parameters = 1);
 
 /// Each rank has the sample x = (1, 1, 1), y = 2, from (1, 1, 1) with a rate of 0.01.
 Problem toy1(int ranks);

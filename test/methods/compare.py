@@ -28,6 +28,7 @@ EQUAL = {"synchronous", "lsgd", "bsp", "zero", "hybrid", "pipeline"}
 MARGIN_EQUAL, MARGIN = 0.5, 1.5  # points of top-1 error
 # What a method needs here that its defaults do not give: DASO is synchronous within one node.
 OPTIONS = {"diloco": {"diloco.period": 20, "diloco.outer_momentum": 0.5},
+           "streaming_diloco": {"streaming_diloco.period": 20, "streaming_diloco.outer_momentum": 0.5},
            "hierarchical_parallel_sgd": {"sgd.momentum": 0, "sgd.nesterov": "false"},
            "pipeline": {"pipeline.replicas": [3, 1], "pipeline.microbatches": 2},
            "pipelined_backpropagation": {"ranks": 2, "sgd.nesterov": "false"},
@@ -47,6 +48,8 @@ GOOD_FOR = {
     "biased_local_sgd": "fast and slow devices together",
     "daso": "fast links within nodes, slow ones between them",
     "diloco": "very slow links, such as between sites",
+    "streaming_diloco": "the same, without waiting for them",
+    "four_bits": "the outer steps of DiLoCo between a few sites",
     "half": "links on which the all-reduce takes longer than the pass",
     "topk": "slow links between a few ranks",
     "one_bit": "the same, with nothing to tune",

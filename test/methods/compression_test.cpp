@@ -57,6 +57,7 @@ TEST(Compression, SendsTheBytesOfItsFormula) {
   constexpr int largest = 8;
   for (const auto& [name, bytes] : {std::pair{"none"s, 8256 * 8},
                                     {"half"s, 8256 * 2},
+                                    {"four_bits"s, 8256 / 2 + 33},
                                     {"topk"s, (82 + 1) * (8 + 4) + largest},
                                     {"one_bit"s, 8256 / 8 + (16 + 1) * 2 * 8 + largest},
                                     {"powersgd"s, (2 * (64 + 128) + 64) * 8 + largest}}) {

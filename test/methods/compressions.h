@@ -1,6 +1,6 @@
 #pragma once
 
-// Sequential simulations of the compressions with error feedback, from their papers' formulas.
+// Sequential simulations of the compressions, from their papers' formulas.
 
 #include <algorithm>
 #include <cmath>
@@ -15,6 +15,24 @@ inline double dot_of(const Row& x, const Row& y) {
   return std::inner_product(x.begin(), x.end(), y.begin(), 0.0);
 }
 
+/// Each value becomes the nearest of 0, s/64 ... s, with the s of its chunk; a tie goes up.
+inline Row in_four_bits(Row values) {
+  for (std::size_t begin = 0; begin < values.size(); begin += 256) {
+    const auto chunk = std::span(values).subspan(begin, std::min(256UL, values.size() - begin));
+    double s = 0x1p-119;
+    for (const double value : chunk)
+      while (s <= std::fabs(value)) s *= 2;
+    for (double& value : chunk) {
+      const double size = std::fabs(value);
+      double nearest = 0;
+      for (const int part : {64, 32, 16, 8, 4, 2, 1})
+        if (std::fabs(size - s / part) <= std::fabs(size - nearest)) nearest = s / part;
+      value = std::copysign(nearest, value);
+    }
+  }
+  return values;
+}
+
 /// All ranks of a `layered` problem. Residuals are terms of a sum here, and not of a mean.
 class CompressedSum {
  public:
@@ -24,6 +42,12 @@ class CompressedSum {
         u_(e_) {}
 
   Row operator()(const std::vector<Row>& values, const Row& factors) {
+    if (settings_.word("compression") == "four_bits") {
+      std::vector<Row> sent = values;
+      for (std::size_t r = 0; r < sent.size(); ++r)
+        sent[r] = in_four_bits(weighted({sent[r]}, {factors[r] * double(sent.size())}));
+      return mean(sent);
+    }
     const double limit = settings_.number("clip_norm") / std::sqrt(double(e_.size()));
     for (std::size_t r = 0; r < e_.size(); ++r) {
       const double norm = factors[r] * std::sqrt(dot_of(values[r], values[r]));

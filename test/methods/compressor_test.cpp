@@ -77,6 +77,15 @@ TEST(PowerSgd, IsExactForAMeanOfRankOneAlsoAfterZeros) {
   });
 }
 
+TEST(FourBits, SendsALargeVectorInSeveralMessages) {
+  on_two_ranks({{"compression", std::string("four_bits")}}, still({Row(600'001)}), [](Rank& rank) {
+    const Row own = rank.drawn();
+    Row wanted = in_four_bits(own);
+    rank.group.mean(base::Vector(std::span(wanted)));
+    EXPECT_TRUE(rank.compressed(own) == wanted);
+  });
+}
+
 TEST(Compressor, KeepsInItsResidualWhatItHasNotSent) {
   for (const std::string name : {"topk", "one_bit", "powersgd"})
     on_two_ranks({{"compression", name}}, without_ties(2), [](Rank& rank) {

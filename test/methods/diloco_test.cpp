@@ -23,7 +23,7 @@ TEST(Diloco, GivesTheValuesOfToy4) {
 
 TEST(Diloco, EqualsItsSequentialSimulation) {
   for (const int ranks : rank_counts)
-    for (const std::string name : {"none", "topk", "one_bit", "powersgd"}) {
+    for (const std::string name : {"none", "topk", "one_bit", "powersgd", "four_bits"}) {
       SCOPED_TRACE(name);
       const Problem problem = without_ties(ranks);
       const Outcome found = run(every_second_step({{"compression", name}}, problem, ranks));

@@ -43,6 +43,7 @@ inline std::vector<Given> every_compression() {
                         {"clip_norm", 3.0},
                         {"warmup_steps", std::int64_t(3)}}),
           with("one_bit"),
+          with("four_bits"),
           with("powersgd"),
           with("powersgd", {{"rank", std::int64_t(1)}})};
 }
@@ -57,6 +58,7 @@ inline std::vector<Case> methods_of_equals(int ranks) {
     all.push_back({.method = "synchronous", .settings = compression});
   for (const std::string name : {"none", "powersgd"})
     all.push_back({.method = "diloco", .settings = {{"period", three}, {"compression", name}}});
+  all.push_back({.method = "streaming_diloco", .settings = {{"period", four}, {"fragments", two}}});
   all.push_back({.method = "coarse_sparse",
                  .settings = {{"chunk", three}, {"downcast", std::string("float16")}}});
   all.push_back(
@@ -89,6 +91,18 @@ inline std::vector<Case> methods_of_equals(int ranks) {
                               {"wait", two},
                               {"warmup_epochs", std::int64_t(0)},
                               {"cooldown_epochs", one}}});
+  return all;
+}
+
+/// The methods that run across groups, here of two ranks.
+inline std::vector<Case> methods_in_groups() {
+  std::vector<Case> all{
+      {"local_sgd", {{"period", 3L}}},
+      {"post_local_sgd", {{"period", 3L}, {"from_epoch", 1L}}},
+      {"diloco", {{"period", 3L}, {"compression", std::string("half")}}},
+      {"streaming_diloco",
+       {{"period", 4L}, {"fragments", 2L}, {"compression", std::string("four_bits")}}}};
+  for (Case& each : all) each.group_size = 2;
   return all;
 }
 
@@ -183,6 +197,7 @@ inline std::optional<Case> with_defaults(const methods::Entry& method, int ranks
 /// serve are there where there are ranks enough.
 inline std::vector<Case> every_method(int ranks) {
   std::vector<Case> all = methods_of_equals(ranks);
+  if (ranks == 4) std::ranges::move(methods_in_groups(), std::back_inserter(all));
   for (Case& each : all) each.problem = layered(uneven(ranks, 37));
   for (const int per_group : {ranks, ranks / 2}) {
     if (per_group < 2 || ranks % per_group != 0) continue;

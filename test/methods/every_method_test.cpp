@@ -10,6 +10,7 @@
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/driver.h"
+#include "parallel/methods/groups.h"
 #include "passing.h"
 
 namespace parajoule::method_tests {
@@ -18,7 +19,7 @@ namespace every_method_test {
 std::string told(const Case& each) {
   std::string text = std::string(each.method) + " on " + std::to_string(each.ranks);
   for (const auto& [name, value] : each.settings) text += ", " + name + " " + base::written(value);
-  return text;
+  return text + ", group_size " + std::to_string(each.group_size);
 }
 
 TEST(EveryMethod, IsAmongThoseTried) {
@@ -71,7 +72,7 @@ void run_rank(const Case& each, comm::Communicator& everyone, const trace::Clock
                        {.clock = clock,
                         .epochs = 2,
                         .holding = trace::holding_of(method, settings, each.problem, role)});
-  methods::Driver driver(method.make(group, settings), worker, own);
+  methods::Driver driver(make_in_groups(method, group, settings, each.group_size), worker, own);
   driver.train([&] {
     double largest = 0;
     for (const methods::Role& part : parts) largest = std::max(largest, part.share);
@@ -116,7 +117,8 @@ TEST(Averaging, ConservesTheSumOfTheWeights) {
       for (Row& row = start.emplace_back(); row.size() < 37;)
         row.push_back(1 + r * r - 0.1 * double(row.size()));
     for (Case each : every_method(ranks)) {
-      if (!averages.contains(each.method)) continue;
+      // The ranks of a group cannot start apart.
+      if (!averages.contains(each.method) || each.group_size > 1) continue;
       SCOPED_TRACE(told(each));
       each.problem = still(start);
       if (each.method == "post_local_sgd") each.settings["from_epoch"] = std::int64_t(0);

@@ -20,6 +20,7 @@
 #include "parallel/methods/blocks.h"
 #include "parallel/methods/driver.h"
 #include "parallel/methods/gpus.h"
+#include "parallel/methods/groups.h"
 #include "parallel/methods/rounds.h"
 #include "parallel/schedule/catalog.h"
 
@@ -285,7 +286,8 @@ void train(comm::Communicator& world, const Case& made, const layout::Layout& mo
     worker.at.samples = stages.empty() || stages[stage].ranks.contains(rank) ? below(random, 8) : 0;
     worker.batch.resize(worker.at.samples);
   };
-  methods::Driver driver(method.make(world, settings), worker, roles[rank]);
+  methods::Driver driver(make_in_groups(method, world, settings, made.group_size), worker,
+                         roles[rank]);
   const std::int64_t in_round = methods::rounds_of(roles).steps[rank];
   for (const std::int64_t rounds : {made.steps, std::int64_t(1)}) {
     for (std::int64_t step = 1; step <= rounds * in_round; ++step, ++worker.at.step) {
@@ -379,7 +381,7 @@ TEST(GpuOrder, HoldsForEveryMethodThatClaimsGpus) {
       expect_one_order(each, random);
       names.insert(methods::method(each.method).name);
     }
-  EXPECT_GE(names.size(), 23);
+  EXPECT_GE(names.size(), 24);
   const std::vector<std::pair<std::string_view, Given>> more{
       {"synchronous", {{"overlap", std::string("merged")}, {"merge_by", std::string("times")}}},
       {"biased_local_sgd", {{"slow_ranks", Wholes{1}}, {"fast_steps", std::int64_t(2)}}},

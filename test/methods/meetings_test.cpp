@@ -13,6 +13,7 @@
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/comm/threads.h"
 #include "parallel/methods/driver.h"
+#include "parallel/methods/groups.h"
 #include "parallel/methods/rounds.h"
 #include "parallel/trace/worker.h"
 #include "training/train/agreement.h"
@@ -29,6 +30,7 @@ class Rank {
       : world_(world),
         entry_(methods::method(made.method)),
         settings_(entry_.name, entry_.options, made.settings),
+        group_size_(made.group_size),
         calls_(seed > 0),
         random_{seed, std::uint64_t(world.rank())} {
     std::vector<int> trainers;
@@ -41,10 +43,12 @@ class Rank {
                     trace::Worker::Options{
                         .epochs = all_steps / 4,
                         .holding = trace::holding_of(entry_, settings_, made.problem, place)});
-    driver_.emplace(entry_.make(world, settings_), *worker_, role());
+    driver_.emplace(make_in_groups(entry_, world, settings_, group_size_), *worker_, role());
     if (!role().trains) return;
     together_ = world.group(trainers);
-    agreement_.emplace(*together_, entry_.traits(settings_).drift,
+    const auto lead =
+        group_size_ > 1 ? train::Agreement::most_lead : entry_.traits(settings_).drift;
+    agreement_.emplace(*together_, lead,
                        train::Agreement::Rank{
                            .unsummed = unsummed_,
                            .summed =
@@ -60,7 +64,7 @@ class Rank {
       base::Archive state;
       driver_->save(state);
       world_.barrier();
-      driver_.emplace(entry_.make(world_, settings_), *worker_, role());
+      driver_.emplace(make_in_groups(entry_, world_, settings_, group_size_), *worker_, role());
       driver_->load(state);
     }
     driver_->finish();
@@ -88,6 +92,7 @@ class Rank {
   comm::Communicator& world_;
   const methods::Entry& entry_;
   base::Settings settings_;
+  int group_size_;
   bool calls_;
   base::Stream random_;
   std::vector<methods::Role> roles_;

@@ -102,5 +102,21 @@ TEST(Timing, OfLocalSgdHasItsSumOnTop) {
   EXPECT_NEAR(found.with - found.without, 9, 1) << "36 ms in four steps";
 }
 
+// A period waits for max(0, X - P tau t). Here t is 1 s, and the weights take 32 s in float32.
+TEST(Timing, OfDilocoHasWhatItsDelaysDoNotHide) {
+  const auto waits = [](std::string_view method, const Given& given) {
+    // Uncompressed weights have float64 here, so they get a link that is twice as fast.
+    const Problem problem = problem_of(1000, given.contains("compression") ? 64'000 : 32'000);
+    return (end_of(method, given, problem, 100) - end_of(method, given, problem, 0)).count() - 100;
+  };
+  const Given four_bits{{"compression", std::string("four_bits")}};
+  EXPECT_NEAR(waits("diloco", {}), 32, 1e-6);
+  EXPECT_NEAR(waits("diloco", {{"compression", std::string("half")}}), 16, 1e-6);
+  EXPECT_NEAR(waits("diloco", four_bits), 4.032, 1e-6);
+  EXPECT_NEAR(waits("streaming_diloco", {}), 32 - 4, 1e-6);
+  EXPECT_NEAR(waits("streaming_diloco", {{"delay", 9L}}), 0, 1e-6);
+  EXPECT_NEAR(waits("streaming_diloco", four_bits), 4.032 - 4, 1e-6);
+}
+
 }  // namespace timing_test
 }  // namespace parajoule::method_tests

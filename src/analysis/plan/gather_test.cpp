@@ -105,6 +105,14 @@ TEST(Gathered, RunsOnAnotherDeviceAreLeftOut) {
               HasSubstr("device_used"));
 }
 
+TEST(Gathered, RunsWithOtherGroupsAreLeftOut) {
+  const MadeUpRun pairs{.settings = {{"group_size", "2"}}}, older{.settings = {{"seed", "1"}}};
+  EXPECT_THAT(known(of({pairs, older}), {.settings = {{"group_size", "2"}}}).left_out,
+              testing::ElementsAre(HasSubstr("had no groups")));
+  EXPECT_THAT(known(of({pairs, older}), {.settings = {{"group_size", "1"}}}).left_out,
+              testing::ElementsAre(HasSubstr("had group_size = 2")));
+}
+
 TEST(Gathered, RunsOfAnotherExperimentAreLeftOut) {
   const Wanted wanted{.settings = {{"model", "mlp"}, {"mlp.hidden", "[8]"}, {"seed", "1"}}};
   const MadeUpRun fits{.settings = {{"model", "mlp"}, {"mlp.hidden", "[8]"}, {"seed", "2"}}};

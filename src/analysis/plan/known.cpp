@@ -217,6 +217,9 @@ std::optional<std::string> unlike(const Pilot& pilot,
   for (const auto& [key, value] : settings) {
     // `device` says what was asked for, and `device_used` what came of it.
     if (key == "device" && value == "auto") continue;
+    if (key == "group_size" && value != "1" && !pilot.settings.empty() &&
+        !pilot.settings.contains(key))
+      return fmt::format("had no groups, {} has group_size = {}", whose, value);
     const auto own = pilot.settings.find(key == "device" ? "device_used" : key);
     if (own != pilot.settings.end() && own->second != value &&
         is(key == "device_used" ? "device" : key, experiment::Key::step, settings))

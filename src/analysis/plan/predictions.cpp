@@ -60,6 +60,10 @@ bool same_step(const Settings& rehearsal, const Settings& run) {
     return settings.contains("compression") && settings.at("compression") != "none";
   };
   if (compresses(rehearsal) != compresses(run)) return false;
+  const auto has_groups = [](const Settings& settings) {
+    return settings.contains("group_size") && settings.at("group_size") != "1";
+  };
+  if (has_groups(rehearsal) != has_groups(run)) return false;
   return std::ranges::none_of(rehearsal, [&](const auto& setting) {
     using experiment::Key;
     const Key* const key = experiment::key_of(setting.first, rehearsal);

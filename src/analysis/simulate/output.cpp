@@ -172,8 +172,8 @@ std::vector<store::Setting> settings_of(const Simulation& simulation, const Outc
 std::string method_text(const Rehearsal& r) {
   const bool compressed =
       methods::method(r.strategy).offers("compression") && methods::compresses(r.options);
-  return compressed ? fmt::format("{} and {}", r.strategy, r.options.word("compression"))
-                    : r.strategy;
+  return r.strategy + (compressed ? " and " + r.options.word("compression") : "") +
+         (r.group_size > 1 ? fmt::format(" in groups of {}", r.group_size) : "");
 }
 
 std::string cuts_text(const Rehearsal& r) {

@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/driver.h"
+#include "parallel/methods/groups.h"
 #include "parallel/methods/own_pace.h"
 #include "parallel/methods/rounds.h"
 #include "parallel/virtual_time/account.h"
@@ -127,8 +128,9 @@ class Run {
                                        /*simulated=*/true};
     Worker worker(world_, group, plan,
                   methods::holding_of(method_, rehearsal_.options, plan.layout, placement));
-    methods::Driver driver(method_.make(group, rehearsal_.options), worker,
-                           roles_[std::size_t(group.rank())]);
+    methods::Driver driver(
+        make_in_groups(method_, group, rehearsal_.options, rehearsal_.group_size), worker,
+        roles_[std::size_t(group.rank())]);
     driver.train([&] { take_steps(driver, worker, group.rank()); });
     // A server counts no steps: those that count have their part of all it does.
     if (!trains(group.rank()))

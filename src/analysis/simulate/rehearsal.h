@@ -21,6 +21,7 @@ struct Rehearsal {
   int ranks_per_node = 1;
   std::string strategy;
   base::Settings options;  ///< of the strategy
+  int group_size = 1;
   virtual_time::Sum sum = virtual_time::Sum::automatic;
   bool expand = false;  ///< sums run their messages
   Machine machine;

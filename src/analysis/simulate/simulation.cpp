@@ -324,6 +324,7 @@ Simulation Inputs::simulation(const Given& given, std::optional<std::int64_t> ti
        .ranks_per_node = e.ranks_per_node.value_or(machine_.devices),
        .strategy = e.strategy.name,
        .options = e.strategy.settings,
+       .group_size = e.group_size,
        .sum = simulated_sum(e.sum),
        .expand = request_.expand,
        .machine = machine_,

@@ -103,7 +103,7 @@ class Simulations : public testing::Test {
         {{"method=local_sgd", "data=cifar10"}, "cpu"},
         {{"method=post_local_sgd", "epochs=9"}, "gpu"}};
     Words values(key.choices.begin(), key.choices.end());
-    if (values.empty()) values = {"true", "false", "0.4", "8", "other"};
+    if (values.empty()) values = {"true", "false", "0.4", "8", "2", "other"};
     std::erase(values, std::string(key.fallback));
     Varied found{.accepted = values.empty() || (key.least && key.least == key.most)};
     for (const auto& [set, kind] : experiments) {
@@ -217,6 +217,15 @@ TEST_F(Simulations, KeepTheRescueCopyOfAGpuOnItsHost) {
   constexpr double weights = 8e6;
   EXPECT_NEAR(more_than_synchronous("gpu"), weights, 1) << "only those to evaluate";
   EXPECT_NEAR(more_than_synchronous("cpu"), weights + 3 * weights, 1);
+}
+
+TEST_F(Simulations, DivideTheOuterStateAndItsMessagesWithinAGroup) {
+  const double plain = outcome({"method=local_sgd"}).peak_bytes, weights = 8e6;
+  EXPECT_NEAR(outcome({"method=diloco"}).peak_bytes - plain, 2 * weights, 1);
+  EXPECT_NEAR(outcome({"method=diloco", "group_size=2"}).peak_bytes - plain, weights, 1);
+  const double fragment = weights / 2 / 4, piece = 4 * 65536;
+  EXPECT_NEAR(outcome({"method=streaming_diloco", "group_size=2"}).peak_bytes - plain,
+              weights + fragment + piece, 1);
 }
 
 TEST_F(Simulations, SendEightBytesForEachWeightInFloat64) {

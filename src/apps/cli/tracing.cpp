@@ -10,12 +10,13 @@
 #include "base/error.h"
 #include "base/public_names.h"
 #include "parallel/methods/compression/compressor.h"
+#include "parallel/methods/groups.h"
 #include "runs/experiment/wishes.h"
 
 namespace parajoule::cli {
 namespace {
 
-constexpr std::string_view per_node = "ranks_per_node";
+constexpr std::string_view per_node = "ranks_per_node", per_group = "group_size";
 
 const methods::Entry& method_called(const std::string& name) {
   if (name.empty())
@@ -63,18 +64,19 @@ std::optional<std::string> top(const std::vector<experiment::Assignment>& assign
   return value;
 }
 
-std::optional<int> ranks_per_node_in(const std::vector<experiment::Assignment>& assignments) {
-  const auto text = top(assignments, per_node);
+std::optional<int> ranks_in(const std::vector<experiment::Assignment>& assignments,
+                            std::string_view key) {
+  const auto text = top(assignments, key);
   if (!text) return {};
-  const base::Option option{.name = per_node,
+  const base::Option option{.name = key,
                             .kind = base::Option::Kind::whole,
                             .fallback = "1",
                             .help = "",
                             .least = 1,
                             .most = most_ranks};
   const base::Settings checked("trace", std::span(&option, 1),
-                               {{std::string(per_node), base::parse(option, "trace", *text)}});
-  return int(checked.whole(per_node));
+                               {{std::string(key), base::parse(option, "trace", *text)}});
+  return int(checked.whole(key));
 }
 
 /// Throws if the compression that it names has no such option, or refuses the value.
@@ -91,9 +93,11 @@ bool is_of_a_compression(const experiment::Assignment& assignment) {
 /// Sorts the rest into the choices that it is about; a bare key is an option of the strategy.
 void sort(const std::vector<experiment::Assignment>& assignments, Options& strategy, Options& sum) {
   const bool compresses = methods::method(strategy.name).offers("compression");
+  const bool own_groups = has_own_group_size(methods::method(strategy.name));
   for (const experiment::Assignment& assignment : assignments) {
     const bool bare = assignment.table.empty();
     if (bare && (assignment.key == "sum" || assignment.key == per_node)) continue;
+    if (bare && assignment.key == per_group && !own_groups) continue;
     if (bare && assignment.key == "compression" && !compresses) {
       if (assignment.value == "none") continue;
       throw base::Error(base::Fault::usage,
@@ -144,7 +148,8 @@ Tracing::Tracing(const TraceWords& words)
       ranks_(words.ranks.value_or(trace::trainers_in(problem_).value_or(1))) {
   const auto assignments = assignments_in(words.set);
   sum_ = &comm::sum(top(assignments, "sum").value_or("auto"));
-  ranks_per_node_ = ranks_per_node_in(assignments);
+  ranks_per_node_ = ranks_in(assignments, per_node);
+  if (!has_own_group_size(method_)) group_size_ = ranks_in(assignments, per_group).value_or(1);
   Options strategy{method_.name, method_.options}, sum{sum_->name, sum_->options};
   sort(assignments, strategy, sum);
   settings_ = strategy.settings();
@@ -160,7 +165,8 @@ trace::Run Tracing::run() const {
           .settings = settings_,
           .steps = steps_,
           .sum = *sum_,
-          .sum_settings = sum_settings_};
+          .sum_settings = sum_settings_,
+          .group_size = group_size_};
 }
 
 std::vector<trace::Line> Tracing::take_part(comm::Communicator& world,

@@ -49,6 +49,7 @@ class Tracing {
   base::Settings settings_, sum_settings_;
   std::int64_t steps_;
   int ranks_;
+  int group_size_ = 1;
   std::optional<int> ranks_per_node_;
 };
 

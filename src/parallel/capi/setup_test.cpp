@@ -61,7 +61,7 @@ std::string refusal(const Wanted& wanted) {
 }
 
 TEST(Setup, GroupsTakeOnlyMethodsWhoseShardsDecideAlike) {
-  for (const char* method : {"local_sgd", "post_local_sgd", "diloco"})
+  for (const char* method : {"local_sgd", "post_local_sgd", "diloco", "streaming_diloco"})
     EXPECT_EQ(refusal({.method = method, .grouped = true, .sharded = true}), "") << method;
   for (const char* method : {"synchronous", "noloco", "ssp"})
     EXPECT_THAT(refusal({.method = method, .grouped = true}), HasSubstr("does not run across"));

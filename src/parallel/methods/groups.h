@@ -4,6 +4,7 @@
 // the method on its own part of the weights, with its peers in the other groups.
 
 #include <cstdint>
+#include <memory>
 
 #include "base/settings.h"
 #include "parallel/methods/catalog.h"
@@ -15,5 +16,17 @@ enum class InGroup : std::uint8_t { replicas, shards };
 
 /// Throws Error{usage} with the reason if the method cannot run across such groups.
 void check_groups(const Entry& method, const base::Settings& settings, InGroup members);
+
+/// Whether the method has an option `group_size` of its own, which a bare `--set` then means.
+bool has_own_group_size(const Entry& method);
+
+/// Throws Error{usage} with the reason if `make_in_groups` cannot run with so many ranks.
+void check_group_size(const Entry& method, const base::Settings& settings, int group_size,
+                      int ranks);
+
+/// The method across groups of so many consecutive ranks, each of which holds the whole model. A
+/// size of 1 gives the method itself. With another, no step is local.
+std::unique_ptr<Method> make_in_groups(const Entry& method, comm::Communicator& world,
+                                       const base::Settings& settings, int group_size);
 
 }  // namespace parajoule::methods

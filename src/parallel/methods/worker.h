@@ -77,7 +77,7 @@ class Worker {
   virtual Blocks& blocks();
 
   /// The optimizer's step: moves `weights()` by `gradients()`.
-  void update() { update(weights(), gradients()); }
+  virtual void update() { update(weights(), gradients()); }
   /// The same on any vectors of this layout.
   void update(base::Vector weights, base::Vector gradients) {
     update(weights, gradients, {0, weights.count()});

@@ -9,6 +9,7 @@
 
 #include "base/error.h"
 #include "parallel/comm/everyone.h"
+#include "parallel/methods/groups.h"
 #include "parallel/methods/own_pace.h"
 #include "parallel/methods/rounds.h"
 #include "parallel/trace/turns.h"
@@ -74,7 +75,7 @@ class Tracing {
   const methods::Role& part() const { return parts_.of[std::size_t(world_.rank())]; }
 
   void make() {
-    auto method = run_.method.make(world_, run_.settings);
+    auto method = make_in_groups(run_.method, world_, run_.settings, run_.group_size);
     const Role role{.trainer = part().trains, .trainers = parts_.trainers};
     worker_ = std::make_unique<Worker>(
         world_, run_.problem, role,
@@ -185,6 +186,7 @@ void check(const Run& run, const comm::Nodes& nodes) {
   const int ranks = int(nodes.node.size());
   const Parts all = parts(run, nodes);
   const methods::Rounds rounds = methods::rounds_of(all.of);
+  check_group_size(run.method, run.settings, run.group_size, ranks);
   check_ranks(run.problem, all.trainers, ranks);
   holding_of(run.method, run.settings, run.problem, {0, all.trainers});
   run.method.check_optimizer(run.settings,

@@ -36,6 +36,7 @@ struct Run {
   std::int64_t steps;
   const comm::Sum& sum = comm::sum("auto");  ///< how values of all ranks are added up
   base::Settings sum_settings = {};
+  int group_size = 1;            ///< methods/groups.h
   MakeOptimizer optimizer = {};  ///< for tests; none: SGD with the problem's momentum
   /// For tests: after so many of those, fewer than all, every rank saves, and goes on with a
   /// method and a worker made anew.

@@ -95,10 +95,11 @@ void Collected::add(const std::vector<Wish>& file) {
 
 void Collected::add(const std::vector<std::string>& assignments) {
   // A bare key may mean the chosen strategy's option: first what is chosen, then the rest.
+  // `group_size` is both a key and an option, and the option wins.
   std::vector<Assignment> others;
   for (const std::string& argument : assignments) {
     Assignment assignment = assignment_in(argument);
-    if (assignment.table.empty() && top_option(assignment.key)) {
+    if (assignment.table.empty() && top_option(assignment.key) && assignment.key != "group_size") {
       assign(assignment, Origin::command_line, "--set");
       give_way(assignment.key);
     } else {

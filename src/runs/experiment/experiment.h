@@ -50,7 +50,7 @@ struct Experiment {
   std::int64_t epochs{};
   std::optional<std::int64_t> steps;
 
-  int ranks{};
+  int ranks{}, group_size{};
   bool elastic{};
   std::string transport;
   std::optional<int> ranks_per_node;

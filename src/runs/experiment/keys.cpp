@@ -133,6 +133,11 @@ std::vector<Key> ranks() {
       key("ranks", &E::ranks, "1", "number of ranks (processes)")
           .range(1, 1e6)
           .is(simulated, column),
+      key("group_size", &E::group_size, "1",
+          "so many consecutive ranks train synchronously, and count as one rank of a method with "
+          "local steps (docs/methods.md); must divide ranks")
+          .range(1, 1e6)
+          .is(simulated, step),
       key("elastic", &E::elastic, "false",
           "go on if a rank other than rank 0 dies, and let new ranks join with `parajoule train "
           "--join`; global_batch_size stays the same; only some methods allow it")

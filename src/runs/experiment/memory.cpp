@@ -21,7 +21,7 @@ MemoryNeed memory_need(const MemoryInput& input, const layout::Layout& model,
       .weights = 2 * weights,
       .buffers = element * (double(held.buffered) + (traits.one_model ? 0 : whole)),
       .optimizer = optimizer,
-      .spares = input.spare_bytes.value_or(traits.spares * weights) +
+      .spares = input.spare_bytes.value_or(traits.spares * weights / input.group_size) +
                 element * gathered_activations(held, model, 0, evaluated_by(held.model_parallel)),
       .gathered = element * gathered_activations(held, model, input.local_batch_size, 0),
       .rescue = copies * (weights + optimizer),

@@ -44,6 +44,7 @@ struct MemoryInput {
   double validation_samples = std::numeric_limits<double>::infinity();
   /// A simulation counts the method's vectors; without one, its traits say how many it has.
   std::optional<double> spare_bytes = {};
+  int group_size = 1;  ///< The ranks of a group divide the vectors that the traits state.
 };
 
 MemoryNeed memory_need(const MemoryInput& input, const layout::Layout& model,

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/compression/compressor.h"
+#include "parallel/methods/groups.h"
 #include "parallel/methods/own_pace.h"
 #include "parallel/optimize/catalog.h"
 
@@ -91,6 +92,7 @@ base::Settings method_settings(const Collected& collected, const std::string& st
 
 void check_method(const Experiment& e) {
   check_optimizer(e.strategy.name, e.strategy.settings, e.optimizer.name, e.optimizer.settings);
+  check_group_size(methods::method(e.strategy.name), e.strategy.settings, e.group_size, e.ranks);
   if ((e.clip_norm || e.precision == "float16") &&
       methods::method(e.strategy.name).traits(e.strategy.settings).drains)
     throw wrong(
@@ -106,6 +108,11 @@ void check_trainable(const Experiment& e) {
         fmt::format("precision = float16: with {} a server updates the weights, and cannot adapt "
                     "the loss scale of the ranks that train; use bfloat16 or float32",
                     e.strategy.name));
+  if (e.elastic && e.group_size > 1)
+    throw wrong(
+        fmt::format("elastic = true: a rank that leaves or joins would break the groups of "
+                    "group_size = {}; leave out one of the two keys",
+                    e.group_size));
   if (e.elastic) check_elastic(e.strategy.name, e.strategy.settings, e.ranks);
 }
 

@@ -11,8 +11,8 @@ namespace parajoule::experiment {
 /// Error{usage} if one of these was asked of a method that does not offer it.
 base::Settings method_settings(const Collected& collected, const std::string& strategy);
 
-/// Throws Error{usage} if the method's rule does not hold with the optimizer, or if clipping or
-/// float16 need a gradient of the whole model that the method never has.
+/// Throws Error{usage} if the method's rule does not hold with the optimizer or the groups, or if
+/// clipping or float16 need a gradient of the whole model that the method never has.
 void check_method(const Experiment& experiment);
 
 /// Throws Error{usage} for what could be simulated but not trained: float16 with servers that

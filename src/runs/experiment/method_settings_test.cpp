@@ -26,7 +26,8 @@ TEST(Elastic, NeedsAMethodAndOptionsThatFitAnyNumberOfRanks) {
   const auto measured = [] { check("adpsgd", {{"speeds", std::string("auto")}}); };
   EXPECT_THAT(measured, ThrowsMessage<base::Error>(HasSubstr("adpsgd.speeds = auto: the ranks")));
   EXPECT_THAT([] { check("synchronous", {}); },
-              ThrowsMessage<base::Error>(HasSubstr("one of: local_sgd, diloco, gossip_pull")));
+              ThrowsMessage<base::Error>(
+                  HasSubstr("one of: local_sgd, diloco, streaming_diloco, gossip_pull")));
 }
 
 }  // namespace method_settings_test

@@ -49,6 +49,19 @@ TEST(Experiment, OverlapAndSumAreChoicesOfTheirOwn) {
   EXPECT_EQ(origin_of(e, "hierarchical.leaders"), "tree by file");
 }
 
+TEST(Experiment, ABareGroupSizeIsTheOptionOfAMethodThatHasOne) {
+  EXPECT_EQ(made("ranks = 4", {.set = {"group_size=2", "method=diloco"}}).group_size, 2);
+  for (const char* set : {"group_size=2", "prague.group_size=2"}) {
+    const auto e = made("ranks = 4\ngroup_size = 1", {.set = {set, "method=prague"}});
+    EXPECT_EQ(e.group_size, 1);
+    EXPECT_EQ(e.strategy.settings.whole("group_size"), 2);
+  }
+  const std::string file = "ranks = 4\ngroup_size = 2\n";
+  EXPECT_THAT(refusal(file + "method = 'prague'"), EndsWith("write prague.group_size"));
+  EXPECT_THAT(refusal(file), StartsWith("group_size = 2: synchronous does not run across groups"));
+  EXPECT_THAT(refusal(file + "method = 'diloco'\nelastic = true"), HasSubstr("break the groups"));
+}
+
 TEST(Experiment, SlowDevicesOfRehearsalsArePassedOver) {
   const std::string file = "[slow]\nrank = 3\nrandom = {probability = 0.5}\n";
   EXPECT_EQ(made(file, {.set = {"slow.factor=2", "slow.random.seed=3"}}).ranks, 1);

@@ -145,6 +145,8 @@ Checkpoint gather(Job& job, const Position& position) {
     job.fill_evaluated();
     checkpoint.shared.nest("evaluated", job.model.lend_evaluated());
   }
+  if (const std::int64_t size = job.experiment.group_size; size > 1)
+    checkpoint.shared.put("group_size", size);
   job.model.save_shard(checkpoint.shared, own);
   save_ahead(own, position);
   if (job.group.maximum(double(!own.entries().empty())) > 0) checkpoint.own = std::move(own);
@@ -232,6 +234,22 @@ std::string take_up_rescued(Job& job, const base::Archive& all) {
       job.traits.gradients_only ? "" : "; the result may differ from that of an uninterrupted run");
 }
 
+/// Groups of another size divide the state of an outer optimizer in another way.
+std::string take_up_regrouped(Job& job, const base::Archive& shared, std::int64_t group_size) {
+  const std::string differing = shared.text("differing");
+  const bool outer = job.traits.outer_optimizer;
+  for (const std::string_view part : Job::parts) {
+    if (differing.find(part) == std::string::npos && !(outer && part == "strategy"))
+      job.load(part, shared.part(part));
+    else if (part == "model")
+      job.load(part, shared.part("evaluated"));
+  }
+  return fmt::format(
+      "the checkpoint was written with group_size = {}, this run has {}: training continues from "
+      "the weights that an evaluation would use, without each group's own state{}",
+      group_size, job.experiment.group_size, outer ? " and the outer momentum" : "");
+}
+
 }  // namespace
 
 std::vector<std::string> take_up(Job& job, Position& position,
@@ -241,6 +259,8 @@ std::vector<std::string> take_up(Job& job, Position& position,
   position = load_position(shared);
   job.model.convolutions = stored_convolutions(shared);
   if (shared.holds("rescue.rank")) return {take_up_rescued(job, shared)};
+  const std::int64_t group_size = shared.holds("group_size") ? shared.whole("group_size") : 1;
+  if (group_size != job.experiment.group_size) return {take_up_regrouped(job, shared, group_size)};
   base::Archive all = shared;
   if (is_split(shared)) all.entries().merge(whole_vectors(shared, restored.files).entries());
   const auto load = [&](std::string_view part, std::string_view from) {

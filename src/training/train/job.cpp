@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "parallel/methods/groups.h"
 #include "parallel/methods/own_pace.h"
 #include "training/data/subset.h"
 #include "training/nn/archived.h"
@@ -132,7 +133,8 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world,
               .samples = training->size(),
               .clips_own_gradient =
                   traits.accumulates || traits.serving == methods::Serving::updates}),
-      driver(methods::method(experiment.strategy.name).make(group, experiment.strategy.settings),
+      driver(make_in_groups(methods::method(experiment.strategy.name), group,
+                            experiment.strategy.settings, experiment.group_size),
              worker, part) {
   base::ensure(trainers.front() == 0, "rank 0 tells what is shared: it trains");
   data::need_alike(*training, *validation);

@@ -55,7 +55,8 @@ MemoryNeed MemoryPlan::estimate(const experiment::Choice& method, int rank, int 
        .sample = sample,
        .local_batch_size = batch_,
        .evaluation_batch_size = experiment_.evaluation_batch_size,
-       .validation_samples = double(validation_samples_)},
+       .validation_samples = double(validation_samples_),
+       .group_size = experiment_.group_size},
       layout_, methods::method(method.name).traits(method.settings), held,
       {rank, ranks, experiment_.global_batch_size});
 }

@@ -73,8 +73,9 @@ class StoredSplit : public Train {
   }
 
   /// It has a million parameters in 100 blocks: 16 MB with gradients and optimizer.
-  MemoryPlan plan(const experiment::Choice& method, int ranks) const {
+  MemoryPlan plan(const experiment::Choice& method, int ranks, int group_size = 1) const {
     experiment::Experiment made = small("plan", method);
+    made.group_size = group_size;
     made.model = choice(nn::model("mlp"), {{"hidden", std::vector<std::int64_t>(99, 100)}});
     made.precision = "float32";
     made.ranks = ranks;
@@ -238,6 +239,7 @@ TEST_F(StoredSplit, TellsTheMemoryOfEachRank) {
   EXPECT_THAT(plan(hybrid(2), 4).text(), testing::EndsWith("; hybrid.groups = 2"));
   EXPECT_THAT(plan(choice(methods::method("diloco")), 4).text(),
               HasSubstr("method 12.0 MB, rescue copy 12.0 MB"));
+  EXPECT_THAT(plan(choice(methods::method("diloco")), 4, 2).text(), HasSubstr("method 7.97 MB"));
 }
 
 TEST_F(StoredSplit, RefusesOnlyWhatCannotFitAndSaysWhatWould) {

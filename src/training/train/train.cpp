@@ -133,7 +133,10 @@ class Steps {
 Steps::Steps(Training& run, Elasticity& elasticity)
     : run_(run),
       elasticity_(elasticity),
-      agreement_(*job_.together, elasticity.on() ? Agreement::most_lead : job_.traits.drift,
+      // These runs couple the method's local steps too, which should not wait for distant ranks.
+      agreement_(*job_.together,
+                 elasticity.on() || run.experiment.group_size > 1 ? Agreement::most_lead
+                                                                  : job_.traits.drift,
                  {.unsummed = at_.ahead,
                   .summed = [this](const Standing& sum) { absorb(sum); },
                   .wants_meeting = [this] { return wants_meeting(); }}) {}
@@ -247,7 +250,7 @@ methods::Progress Steps::progress(std::int64_t samples) {
   // every step count what was planned even then.
   auto of_all = std::int64_t(shares_.whole(own_step()).size());
   if (experiment.on_bad_sample == data::OnBadSample::skip && job_.one_pace() &&
-      job_.traits.pace == methods::Pace::common && is_coupled()) {
+      job_.traits.pace == methods::Pace::common && !job_.traits.own_gradients && is_coupled()) {
     const auto waiting = job_.phases.enter(Phase::exposed_communication);
     of_all = std::int64_t(job_.together->all_reduce(double(samples)));
   }
