@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import os
 import tempfile
 import unittest
 import warnings
@@ -222,6 +223,7 @@ def refusals(rank):
     crosswise = [dist.new_group([first, first + 2]) for first in (0, 1)][rank % 2]
     return {"divides 4 ranks": refusal(group_size=3),
             "give only one of them": refusal(group_size=2, across=crosswise),
+            "only some ranks give": refusal(group_size=2 if rank else None),
             "across is a str": refusal(across="replica"),
             "rank 1: across is a int": refusal(across=2 if rank == 1 else crosswise),
             "asp does not run across groups": refusal("asp", group_size=2),
@@ -302,6 +304,18 @@ class Groups:
 class Ddp(Groups, unittest.TestCase):
     def test_the_program_may_make_the_groups(self):
         self.assert_trains("local_sgd", {}, spread=with_own_ddp, period=3, outer=(1, 0))
+
+    def test_a_dead_peer_is_named_by_its_global_rank(self):
+        def body(rank):
+            method, model, part = begun(with_ddp)
+            steps(method, model, range(5), part)
+            loss_of(model, batch(5, part)).backward()
+            dist.barrier()
+            if rank == 3:
+                os._exit(1)
+            method.step()
+
+        self.assertIn("rank 3 died", ranks.run(4, body)[1].error)
 
     def test_groups_of_one_are_ranks(self):
         self.assert_trains("diloco", {}, of_parts([0], [1]), lambda model: with_own_ddp(model, 1), 2,

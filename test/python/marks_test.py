@@ -284,6 +284,15 @@ class Loops(Case):
         self.check(lambda: [train([torch.ones(rows, 4)] * 3) for rows in (2, 5, 7)],
                    [2] * 3 + [5] * 3 + [7] * 3)
 
+    def test_a_list_of_images_has_no_rows_and_images_of_integers_no_tokens(self):
+        class Images(nn.Linear):
+            def forward(self, images):
+                return super().forward(torch.stack([*images]).float())
+
+        images = torch.ones(2, 5, 3, 4, 4)
+        self.check(lambda: train(map(list, images), Images(4, 1)), [None] * 2, said=[steps.NO_INPUT])
+        self.check(lambda: train(images.long(), Images(4, 1)), [5] * 2)
+
     def test_a_line_search_uses_its_samples_once(self):
         def program():
             model = nn.Linear(4, 1)

@@ -73,7 +73,7 @@ class Models:
                 recorder.follow(None if recorder.trains else self._weight(module))
             given, tensor = self.input_of(module, arguments, named)
             shape = () if tensor is None else tuple(tensor.shape)
-            if shape and tensor.is_meta:  # a dry run, for example to count FLOPs
+            if type(tensor) is self._torch.Tensor and tensor.is_meta:  # a dry run
                 return self._inner(module, *arguments, **named)
             recorder.add((now, thread, Course.call, given))
             if recorder.sharing.active:
@@ -82,7 +82,7 @@ class Models:
                     self.observers.append(known.uses.note)
                 recorder.models[id(module)] = known.reference, known.uses
                 recorder.safely(recorder.sharing.call, given, tensor, recorder.has_peers())
-            if len(shape) == 1 and not given.tokens and tensor.dtype in self._indices:
+            if given.packed and len(shape) == 1 and not given.tokens:
                 found = self._inner(module, *arguments, **named)
                 if getattr(found, "shape", None) in (shape, (*shape, 1)):  # a score for each sample
                     given.rows = shape[0]
@@ -113,11 +113,14 @@ class Models:
         # Sizes are symbols or tensors while a model is exported, and must not be evaluated.
         if not shape or not _NUMBERS.issuperset(map(type, shape)):
             return Input(model, 0, 0), None
-        if tensor.dtype not in self._indices:
+        kind = tensor.dtype
+        if arguments and type(arguments[0]) is list and len(shape) < 4 and all(
+                self._torch.is_tensor(each) and each.dim() == len(shape) and each.dtype == kind
+                for each in arguments[0]) and (len(shape) == 1 or kind not in self._indices):
+            return Input(model, 0, 0), tensor  # each may be one sample, as in object detection
+        if kind not in self._indices or len(shape) > 3:
             # A vector of numbers may be one sample as well as many.
-            rows = shape[0] if len(shape) > 1 else 0
-            in_list = bool(rows and arguments) and type(arguments[0]) in (list, tuple)
-            return Input(model, rows, 0, in_list), tensor
+            return Input(model, shape[0] if len(shape) > 1 else 0, 0), tensor
         if len(shape) > 1:
             packed = shape[0] == 1 and "position_ids" in named
             return Input(model, shape[0], _product(shape), packed), tensor

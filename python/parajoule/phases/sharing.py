@@ -117,17 +117,17 @@ class Sharing:
         """Copies a grid of the input's elements to the host, without waiting for a GPU."""
         from torch.utils._mode_utils import no_dispatch
         cuda = self._torch.cuda
-        has_values = tensor.device.type in ("cpu", "cuda") and (
-            type(tensor).__torch_dispatch__ is self._torch.Tensor.__torch_dispatch__)
-        if not has_values or tensor.is_cuda and cuda.is_current_stream_capturing():
-            return None
-        most = int(SAMPLED ** (1 / tensor.dim()))
         try:
+            has_values = tensor.device.type in ("cpu", "cuda") and (
+                type(tensor).__torch_dispatch__ is self._torch.Tensor.__torch_dispatch__)
+            if not has_values or tensor.is_cuda and cuda.is_current_stream_capturing():
+                return None
+            most = int(SAMPLED ** (1 / tensor.dim()))
             tensor.data_ptr()
             with no_dispatch():  # recomputation may count operators
                 grid = tensor.detach()[tuple(slice(0, n, n // most + 1) for n in tensor.shape)]
                 copy = grid.to("cpu", non_blocking=tensor.is_cuda, copy=True)
-        except RuntimeError:  # sparse tensors and those of `vmap` have no such grid
+        except Exception:  # noqa: BLE001 - sparse tensors, `vmap` and subclasses may refuse
             return None
         return copy, cuda.current_stream(tensor.device).record_event() if tensor.is_cuda else None
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import deque
 
-NO_INPUT = "samples are unknown: no model got a batch of tensors, and no DataLoader formed one"
+NO_INPUT = "samples are unknown: in some step, neither a model's input nor a DataLoader shows them"
 SEVERAL_CALLS = "samples are unknown: the model is called several times for one backward pass"
 NO_FIT = "samples are unknown: the model's input does not fit the DataLoader's batches"
 OTHER_ROWS = "samples are those of the DataLoader: the model's input has another number of rows"
@@ -66,7 +66,7 @@ class Input:
 
     def __init__(self, model: int, rows: int, tokens: int, packed: bool = False) -> None:
         self.model, self.rows, self.tokens = model, rows, tokens
-        self.packed = packed  # the samples may lie in one row, or in a list of tensors
+        self.packed = packed  # several samples may lie in one row
 
 
 class Step:

@@ -14,6 +14,8 @@ from parajoule.torch import fingerprints, groups, shards
 from parajoule.torch.model import Model
 from parajoule.torch.ranks import Ranks, throw_first
 
+ON_SOME_RANKS = "only some ranks give across or group_size; all ranks must make the same Method"
+
 
 def group_of(across: Any, group_size: Any) -> Group | None:
     """The group of this rank, if the program has asked for groups. All ranks call it together."""
@@ -22,7 +24,10 @@ def group_of(across: Any, group_size: Any) -> Group | None:
         return None
     everyone = Ranks()
     try:
-        throw_first(everyone.told(_refusal(across, group_size, everyone.count)))
+        told = everyone.told(_refusal(across, group_size, everyone.count))
+        if any(isinstance(each, tuple) for each in told):  # the first message of start.agreed
+            raise ValueError(ON_SOME_RANKS)
+        throw_first(told)
         return Group(everyone, across, group_size)
     except ValueError:
         everyone.close()

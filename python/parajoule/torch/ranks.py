@@ -100,6 +100,12 @@ class Ranks:
     def global_ranks(self) -> tuple[int, ...]:
         return self._members
 
+    def with_global_ranks(self, message: str) -> str:
+        """The library numbers the ranks that it knows, which across groups are only the peers."""
+        names = {str(own): str(rank) for own, rank in enumerate(self._members)}
+        return re.sub(r"\branks? \d+((, | and )\d+)*", lambda listed: re.sub(
+            r"\d+", lambda own: names.get(own[0], own[0]), listed[0]), message)
+
     def process_group(self, values: torch.Tensor) -> Any:
         return self._groups[0].over(values)
 

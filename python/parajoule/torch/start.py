@@ -10,7 +10,7 @@ import torch
 
 from parajoule.torch import fingerprints, library, optimizers, server_optimizer, shards
 from parajoule.torch import model as models
-from parajoule.torch.across import Group
+from parajoule.torch.across import ON_SOME_RANKS, Group
 from parajoule.torch.ddp import Wrappers
 from parajoule.torch.epochs import Epochs
 from parajoule.torch.gradient_vector import usage_flags
@@ -78,6 +78,9 @@ class Start(NamedTuple):
 def agreed(ranks: Ranks, wanted: Wanted, module: Any, optimizer: Any) -> Start:
     """Throws ValueError on all ranks alike if one of them cannot train this, or another model."""
     machines = ranks.told((node_name(), secrets.token_hex(8)))
+    if not all(isinstance(each, tuple) for each in machines):
+        ranks.close()  # as the others do
+        raise ValueError(ON_SOME_RANKS)
     start = None
     ignored = wanted.wrappers.ignored
     why = wanted.refusal() or models.refusal(module, optimizer, ignored, wanted.group is not None)

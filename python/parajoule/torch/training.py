@@ -178,7 +178,7 @@ class Training:
     def _served(self, request: library.Request) -> library.Request:
         """The next request."""
         if request.kind == library.FAILED:
-            raise RuntimeError(request.text.decode("utf-8", "replace"))
+            raise RuntimeError(self._ranks.with_global_ranks(request.text.decode("utf-8", "replace")))
         return self.running.answer(self._answer(request))
 
     def _answer(self, request: library.Request) -> int:

@@ -93,7 +93,7 @@ void add_torch_settings(const MeasureArguments& arguments, std::vector<store::Se
   if (const auto tokens = arguments.tokens_per_step)
     add("tokens_per_step", std::to_string(*tokens));
   const auto add_flops = [&](const char* option, const char* key, std::optional<double> flops) {
-    if (flops && !(*flops >= 1e4 && *flops < 1e20))
+    if (flops && !(*flops >= 1e4 && *flops <= 1e20))
       throw refused(option, fmt::to_string(*flops), "must be a number from 1e4 to 1e20");
     if (flops) add(key, fmt::to_string(*flops));
   };

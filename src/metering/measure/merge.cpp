@@ -6,6 +6,7 @@
 #include <cstring>
 #include <filesystem>
 #include <iterator>
+#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -246,6 +247,7 @@ struct Whole {
   std::vector<store::Step> steps = {};
   std::vector<store::Note> notes = {};
   std::vector<TrainingRank> ranks = {};
+  std::map<std::pair<int, int>, Seconds> first_steps = {};  ///< by node and rank
 };
 
 std::vector<Part> opened(std::span<const path> files) {
@@ -285,6 +287,16 @@ void add_settings(const Part& part, Whole& whole) {
 /// What a part says of its processes that train, with their numbers in the whole.
 void add_training(const Part& part, int next, Whole& whole) {
   for (TrainingRank& rank : training_ranks(part.settings)) {
+    if (const auto step = std::ranges::find(part.steps, rank.process, &store::Step::rank);
+        step != part.steps.end()) {
+      const Seconds end = step->seconds + part.shift;
+      const auto [known, fresh] = whole.first_steps.try_emplace({part.place, rank.rank}, end);
+      if (!fresh && std::chrono::abs(known->second - end) < Seconds(1e-7))
+        throw unmergeable(
+            part.file,
+            fmt::format("has the same steps of rank {} as another record; give each rank once",
+                        rank.rank));
+    }
     rank.process += next;
     whole.ranks.push_back(std::move(rank));
   }

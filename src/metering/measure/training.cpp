@@ -370,7 +370,8 @@ std::optional<std::string> doubt_about(std::span<const TrainingRank> ranks) {
   }
   if (int(ranks.size()) >= all) return {};
   return fmt::format(
-      "has only {} of {} ranks; `parajoule runs merge` joins the records of all nodes",
+      "has only {} of {} ranks; unless the others died early, `parajoule runs merge` joins the "
+      "records of all nodes",
       ranks.size(), all);
 }
 

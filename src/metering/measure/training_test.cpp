@@ -7,6 +7,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/error.h"
 #include "metering/measure/account.h"
 #include "metering/measure/merge.h"
 #include "metering/measure/region_files.h"
@@ -254,6 +255,16 @@ TEST(Training, IsKeptWhenNodesAreMerged) {
   EXPECT_EQ(account.training->samples(), 4 * steps * 32);
   EXPECT_EQ(account.training->tokens(), 20'000'000'000);
   EXPECT_NEAR(account.training->step().measured->value, 160, 1e-3) << "of two nodes";
+}
+
+TEST(Training, IsNotMergedWithACopyOfItself) {
+  const store::TemporaryFolder folder;
+  const auto file = made_record(folder, two_ranks());
+  EXPECT_THAT(
+      [&] {
+        merge(std::vector{file, file}, folder.path() / "merged");
+      },
+      testing::ThrowsMessage<base::Error>(testing::HasSubstr("same steps of rank 0")));
 }
 
 TEST(Training, CountsOnceWhatMergedNodesShare) {
