@@ -173,7 +173,7 @@ class Sharing:
     def _carried(self, what: str, tensor: Any) -> str | None:
         """The kind of activations in a tensor of a watched forward pass; None if it has none."""
         given, batch, shape = self._input, self._shape, tuple(tensor.shape)
-        if given is None or not batch or not all(batch) or self._is_weight(tensor):
+        if given is None or not batch or not all(batch):
             return None
         # Activations have a vector for each token, or for each vector of the input.
         lengths = batch if given.tokens else batch[:-1] or batch
@@ -183,6 +183,8 @@ class Sharing:
                                         or batch[0] in shape[:-1][:2])
         if what == "sum":
             return "sums" if by_sample and (whole or not given.tokens) else None
+        if self._is_weight(tensor):
+            return None
         is_flat_weights, in_attention = _callers()
         if len(shape) < 2 and (is_flat_weights and what == "gather" or not whole):
             return None
