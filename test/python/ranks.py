@@ -96,8 +96,13 @@ def _be(rank: int, count: int, ports: tuple[int, int], folder: pathlib.Path,
     gc.freeze()  # or a collection would copy most of the parent's memory
     try:
         torch.set_num_threads(1)
-        dist.init_process_group("gloo", store=_store(rank, count, ports), rank=rank,
-                                world_size=count, timeout=datetime.timedelta(seconds=PATIENCE))
+        store = _store(rank, count, ports)
+        dist.init_process_group("gloo", store=store, rank=rank, world_size=count,
+                                timeout=datetime.timedelta(seconds=PATIENCE))
+        store.set(f"joined{rank}", "yes")
+        if rank == 0:  # which takes the store with it if it ends at once
+            store.wait([f"joined{each}" for each in range(count)])
+        del store
         outcome = Outcome(body(), "")
     except BaseException as error:  # noqa: BLE001 - whatever it is, the test wants to know
         if os.environ.get("PARAJOULE_TRACEBACK"):
