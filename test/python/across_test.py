@@ -12,6 +12,7 @@ import ranks
 import torch
 import torch.distributed as dist
 from grouped import (
+    STREAMING_TRACES,
     TRACE,
     Toy,
     adamw,
@@ -113,8 +114,20 @@ def reloaded(state):
 def traced(rank, spread):
     model, groups, _ = spread(Toy())
     method = Method("diloco", model, torch.optim.SGD(model.parameters(), 0.1), period=2, **groups)
+    return trace_of(method, model, rank, 5)
+
+
+def streamed(rank, compression):
+    """Each shard is a copy of the toy's two parameters."""
+    model, groups, _ = with_fsdp(Toy((2, 2)))
+    method = Method("streaming_diloco", model, torch.optim.SGD(model.parameters(), 0.1), period=4,
+                    fragments=2, compression=compression, **groups)
+    return trace_of(method, model, rank // 2, 9)
+
+
+def trace_of(method, model, rank, count):
     found = {}
-    for step in range(1, 6):
+    for step in range(1, count + 1):
         model.zero_grad()
         model(rank).backward()
         method.step()
@@ -401,6 +414,12 @@ class Fsdp(Groups, unittest.TestCase):
             for rank, (scale, weights) in enumerate(ranks.values(4, overflows_once, spread)):
                 self.assertEqual(scale, 4 if rank < 2 else 2)
                 assert_close(weights, simulated(PAIRS, 7, 3, skipped={(1, 1)}))
+
+    def test_the_traces_of_streaming_diloco_hold(self):
+        for compression, trace in STREAMING_TRACES.items():
+            for rank, found in enumerate(ranks.values(8, streamed, compression)):
+                for step, rows in trace.items():
+                    assert_close(found[step], rows[rank // 2] * 2, 1e-9)
 
     def test_one_group_is_fsdp_alone(self):
         for found, wanted in ranks.values(2, one_group):

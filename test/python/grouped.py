@@ -16,18 +16,26 @@ TRACE = {1: [[-0.05, -0.035, -0.02], [0.4, 0.435, 0.47]],
          4: [[0.701088152, 0.806714649, 0.912341146]] * 2,
          5: [[0.545924929, 0.650707452, 0.755489974], [0.855707299, 0.959364522, 1.063021745]],
          "end": [[0.700816114, 0.805035987, 0.909255860]] * 2}
+# Four replicas of two parameters: streaming_diloco with a period of 4 and two fragments.
+STREAMING_TRACES = {
+    "none": {2: [[0.1615, 0.209], [-0.1135, -0.324], [0.5765, 1.071], [0.2265, 0.384]],
+             "end": [[0.552809556, 0.661597210]] * 4},
+    "four_bits": {2: [[0.154375, 0.209], [-0.120625, -0.324], [0.569375, 1.071], [0.219375, 0.384]],
+                  4: [[0.31504375, 0.307895], [-0.4372, -0.14693], [1.29899375, 0.916645],
+                      [0.398975, 0.37987]],
+                  "end": [[0.536269958, 0.570535264]] * 4}}
 
 
 class Toy(nn.Module):
     """Rank r has the gradient a_r (w_k - b_r - k / 10) for parameter k."""
 
-    def __init__(self, count=3):
+    def __init__(self, shape=3):
         super().__init__()
-        self.w = nn.Parameter(torch.zeros(count))
+        self.w = nn.Parameter(torch.zeros(shape))
 
     def forward(self, rank):
         a, b = (1, 2, 3, 4)[rank], (1, -1, 2, 0.5)[rank]
-        return (a / 2 * (self.w - b - torch.arange(len(self.w)) / 10).square()).sum()
+        return (a / 2 * (self.w - b - torch.arange(self.w.shape[-1]) / 10).square()).sum()
 
 
 def whole(tensor):
