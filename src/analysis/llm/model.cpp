@@ -4,14 +4,13 @@
 #include <array>
 #include <cmath>
 #include <filesystem>
-#include <set>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "base/encoding.h"
-#include "base/environment.h"
 #include "base/error.h"
+#include "base/hub.h"
 #include "base/json.h"
 #include "base/parse.h"
 #include "base/plain_file.h"
@@ -302,37 +301,13 @@ const Family& family_of(const Config& config) {
       base::shown(type), fmt::join(known, ", ")));
 }
 
-/// The variables and their order are those of huggingface_hub's constants.py.
-fs::path hub_cache() {
-  for (const auto& [variable, below] : {std::pair{"HF_HUB_CACHE", ""},
-                                        {"HUGGINGFACE_HUB_CACHE", ""},
-                                        {"HF_HOME", "hub"},
-                                        {"XDG_CACHE_HOME", "huggingface/hub"},
-                                        {"HOME", ".cache/huggingface/hub"}})
-    if (const auto folder = base::environment(variable); folder && !folder->empty())
-      return fs::path(base::from_home(*folder)) / below;
-  return {};
-}
-
-/// The file of the branch `main`, or of any revision if that was not downloaded.
 fs::path cached_config(const std::string& name) {
-  std::string folder = "models--";
-  for (const char letter : name) folder += letter == '/' ? "--" : std::string(1, letter);
-  const fs::path repository = hub_cache() / folder;
-  std::error_code error;
-  const std::string main(base::trimmed(base::text_if_any(repository / "refs/main")));
-  if (fs::path file = repository / "snapshots" / main / "config.json"; fs::exists(file, error))
-    return file;
-  std::set<fs::path> files;
-  for (const auto& snapshot : fs::directory_iterator(repository / "snapshots", error))
-    if (fs::exists(snapshot.path() / "config.json", error))
-      files.insert(snapshot.path() / "config.json");
-  if (!files.empty()) return *files.begin();
+  if (const auto folder = base::hub_snapshot(name, "config.json")) return *folder / "config.json";
   throw base::Error(
       base::Fault::input,
       fmt::format("--model {0}: is no file or folder, and is not in the cache {1}; give a "
                   "config.json, or download one with `hf download ORGANISATION/NAME config.json`",
-                  base::shown(name, 300), base::shown(hub_cache().string(), 300)));
+                  base::shown(name, 300), base::shown(base::hub_cache().string(), 300)));
 }
 
 }  // namespace

@@ -2,7 +2,7 @@ part(data
   FILES catalog.cpp check.cpp cifar.cpp crop.cpp devkit.cpp fashion_mnist.cpp following.cpp ground_truth.cpp
     idx.cpp image_folder.cpp image_index.cpp images.cpp loader.cpp matlab.cpp
     order.cpp packed_file.cpp picture_file.cpp picture_list.cpp prepare.cpp
-    read_file.cpp subset.cpp tar.cpp weather_sets.cpp
+    read_file.cpp safetensors.cpp subset.cpp tar.cpp weather_sets.cpp
     file_names.cpp image_files.cpp text.cpp text_sets.cpp
   FAST appearance.cpp jpeg.cpp normalise.cpp orientation.cpp png.cpp resize.cpp small_pictures.cpp
   USES base tables weather
