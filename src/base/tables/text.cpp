@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "base/disguise.h"
 #include "base/encoding.h"
 #include "base/error.h"
+#include "base/file_kind.h"
 #include "base/tables/workbook.h"
 #include "base/text.h"
 
@@ -16,7 +16,12 @@ Text::Text(std::string_view bytes, const std::string& file,
     take_sheet(bytes, file, fits);
     return;
   }
-  if (const std::string_view disguise = base::disguise_of(bytes); !disguise.empty())
+  const base::FileFormat format = base::file_format(bytes);
+  const std::string_view disguise =
+      format.kind == base::FileKind::zip
+          ? "is an archive or a workbook: unpack it, or save the sheet as CSV"
+          : format.obstacle;
+  if (!disguise.empty())
     throw base::Error(base::Fault::input, fmt::format("'{}' {}", file, disguise));
   view_ = base::as_utf8(bytes, own_);
 }
