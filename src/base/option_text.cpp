@@ -1,5 +1,6 @@
 #include "base/option_text.h"
 
+#include <algorithm>
 #include <cmath>
 #include <type_traits>
 
@@ -16,8 +17,8 @@ using Kind = Option::Kind;
 using Wholes = std::vector<std::int64_t>;
 using Numbers = std::vector<double>;
 
-std::string_view unquoted(std::string_view text) {
-  const bool quoted = text.size() >= 2 && text.front() == '"' && text.back() == '"';
+std::string_view unquoted(std::string_view text, char quote = '"') {
+  const bool quoted = text.size() >= 2 && text.front() == quote && text.back() == quote;
   return quoted ? text.substr(1, text.size() - 2) : text;
 }
 
@@ -44,6 +45,18 @@ std::optional<std::vector<T>> list_in(std::string_view text) {
     if (comma == std::string_view::npos) return list;
     text.remove_prefix(comma + 1);
     if (text.empty()) return std::nullopt;
+  }
+  return list;
+}
+
+/// A shell may have removed the quotes, and a word may have brackets of its own.
+std::vector<std::string> words_in(std::string_view text) {
+  if (text.starts_with('[') && text.ends_with(']')) text = trimmed(text.substr(1, text.size() - 2));
+  std::vector<std::string> list;
+  while (!text.empty()) {
+    const std::string_view word = text.substr(0, text.find(','));
+    list.emplace_back(unquoted(unquoted(trimmed(word)), '\''));
+    text.remove_prefix(std::min(word.size() + 1, text.size()));
   }
   return list;
 }
@@ -79,6 +92,8 @@ std::string_view wanted(Kind kind) {
       return "a list of whole numbers such as [30, 60]";
     case Kind::numbers:
       return "a list of numbers such as [0.1, 0.01]";
+    case Kind::words:
+      return R"(a list of strings such as ["a", "b"])";
   }
   return "";
 }
@@ -95,6 +110,8 @@ std::optional<Value> value_in(Kind kind, std::string_view text) {
       return list_in<std::int64_t>(trimmed(text));
     case Kind::numbers:
       return list_in<double>(trimmed(text));
+    case Kind::words:
+      return words_in(trimmed(text));
     case Kind::word:
       return std::string(unquoted(text));
   }
@@ -106,6 +123,8 @@ std::string written(const Value& value) {
       []<class T>(const T& held) {
         if constexpr (std::is_same_v<T, Wholes> || std::is_same_v<T, Numbers>)
           return fmt::format("[{}]", fmt::join(held, ", "));
+        else if constexpr (std::is_same_v<T, std::vector<std::string>>)
+          return held.empty() ? "[]" : fmt::format(R"(["{}"])", fmt::join(held, R"(", ")"));
         else
           return fmt::format("{}", held);
       },

@@ -19,6 +19,7 @@ namespace {
 using Kind = Option::Kind;
 using Wholes = std::vector<std::int64_t>;
 using Numbers = std::vector<double>;
+using Words = std::vector<std::string>;
 
 /// An option together with the table it stands in: what an error names.
 struct Entry {
@@ -57,6 +58,8 @@ bool holds(const Value& value, Kind kind) {
       return std::holds_alternative<Wholes>(value);
     case Kind::numbers:
       return std::holds_alternative<Numbers>(value);
+    case Kind::words:
+      return std::holds_alternative<Words>(value);
   }
   return false;
 }
@@ -86,8 +89,11 @@ void check_word(const Entry& entry, const std::string& word) {
   entry.refuse(word, reason);
 }
 
-/// Whole numbers will do for numbers, and an empty list for either kind of list.
+/// Whole numbers will do for numbers, a string for a list of one, and an empty list for any list.
 Value widened(Value value, Kind kind) {
+  if (kind == Kind::words && value == Value(Wholes{})) return Words{};
+  if (const auto* word = std::get_if<std::string>(&value); word && kind == Kind::words)
+    return Words{*word};
   if (const auto* whole = std::get_if<std::int64_t>(&value); whole && kind == Kind::number)
     return double(*whole);
   if (const auto* wholes = std::get_if<Wholes>(&value); wholes && kind == Kind::numbers)
@@ -127,6 +133,10 @@ Value checked(const Entry& entry, Value value) {
     for (std::int64_t whole : *list) check_number(entry, double(whole), value);
   if (const auto* list = std::get_if<Numbers>(&value))
     for (double number : *list) check_number(entry, number, value);
+  if (const auto* list = std::get_if<Words>(&value))
+    for (const std::string& word : *list)
+      if (word.find_first_of(",\"'\\") != word.npos || word != without_controls(word))
+        entry.refuse(written(value), "an entry has a comma, quote, backslash or control character");
   return value;
 }
 

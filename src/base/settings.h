@@ -17,7 +17,7 @@ namespace parajoule::base {
 /// One option. `fallback` is written as in the experiment file: `8`, `0.9`, `true`, `ring`,
 /// `[30, 60]`, `[0.8, 1.0]`. `least` and `most` hold for every entry of a list.
 struct Option {
-  enum class Kind { whole, number, word, flag, wholes, numbers };
+  enum class Kind { whole, number, word, flag, wholes, numbers, words };
   std::string_view name;
   Kind kind;
   std::string_view fallback;
@@ -29,7 +29,7 @@ struct Option {
 
 /// What a user wrote for one option.
 using Value = std::variant<std::int64_t, double, bool, std::string, std::vector<std::int64_t>,
-                           std::vector<double>>;
+                           std::vector<double>, std::vector<std::string>>;
 
 /// As written in an experiment file: `8`, `0.9`, `true`, `"ring"` without quotes, `[30, 60]`.
 std::string written(const Value& value);

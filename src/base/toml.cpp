@@ -92,6 +92,7 @@ std::optional<Value> value_in(const toml::node& node) {
   if (const auto* word = node.as_string()) return word->get();
   const auto* array = node.as_array();
   if (!array) return {};
+  if (!array->empty() && array->front().is_string()) return list_of<std::string>(*array);
   const bool whole =
       std::ranges::all_of(*array, [](const auto& entry) { return entry.is_integer(); });
   return whole ? list_of<std::int64_t>(*array) : list_of<double>(*array);

@@ -40,9 +40,9 @@ const experiment::Vocabulary& vocabulary() {
       factor,
       {"seed", whole, "0", "seed of the random numbers", {}, 0, any}};
   static const experiment::Vocabulary all = [] {
-    experiment::Vocabulary words = experiment::vocabulary();
-    words.tables = {{"slow", "", "", always}, {"slow.random", "", "", random}};
-    return words;
+    experiment::Vocabulary known = experiment::vocabulary();
+    known.tables = {{"slow", "", "", always}, {"slow.random", "", "", random}};
+    return known;
   }();
   return all;
 }

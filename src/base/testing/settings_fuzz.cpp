@@ -26,7 +26,8 @@ void check(const Option& option, std::string_view text) {
 
 extern "C" int LLVMFuzzerTestOneInput(const char* letters, std::size_t count) {
   const std::string_view text(letters, count);
-  for (Kind kind : {Kind::whole, Kind::number, Kind::flag, Kind::wholes, Kind::numbers})
+  for (Kind kind :
+       {Kind::whole, Kind::number, Kind::flag, Kind::wholes, Kind::numbers, Kind::words})
     check({.name = "option", .kind = kind, .fallback = "", .help = ""}, text);
   return 0;
 }

@@ -33,18 +33,24 @@ struct Buffer {
 /// A part of the model with one input, one output and at least one parameter. The model is a chain
 /// of them.
 struct Block {
-  base::Range range;  ///< of its parameters
+  base::Range range;  ///< of its trained parameters; empty if all are frozen
   bool tied = false;  ///< The last block uses these parameters too.
   /// A linear block has only a matrix of outputs x inputs and perhaps a bias after it, and each
   /// output depends on one row. Both numbers are 0 for other blocks.
   std::size_t inputs = 0, outputs = 0;
   base::Range buffers = {};
+  base::Range frozen = {};  ///< in a count of all frozen weights, which lie in no vector
 
   // Only pipelines need the following, all for one sample.
   std::vector<std::int64_t> shape = {};  ///< of the output
   double flops = 0;                      ///< of both passes
   double kept = 0;                       ///< elements that the backward pass needs
 
+  /// The backward pass ends with the first block that trains, whose input needs no gradient.
+  bool has_backward() const { return range.end > 0; }
+  bool has_input_gradient() const { return range.begin > 0; }
+  /// The trained and frozen weights of this block and of those before it.
+  std::size_t weights_so_far() const { return range.end + frozen.end; }
   bool linear() const { return outputs > 0; }
   /// The rows of a linear block's strip that has so many parameters.
   std::size_t rows_in(std::size_t parameters) const {
@@ -52,7 +58,7 @@ struct Block {
   }
 };
 
-/// Parameters lie in the order of their ranges, without gaps.
+/// Parameters lie in the order of their ranges, without gaps. Frozen ones are not among them.
 struct Layout {
   std::vector<Parameter> parameters;
   std::vector<Buffer> buffers;
@@ -69,6 +75,7 @@ struct Layout {
   std::size_t parameter_count() const {
     return parameters.empty() ? 0 : parameters.back().range.end;
   }
+  std::size_t frozen_count() const { return blocks.empty() ? 0 : blocks.back().frozen.end; }
   std::size_t buffer_count() const { return buffers.empty() ? 0 : buffers.back().range.end; }
 };
 

@@ -1,6 +1,7 @@
 #include "runs/experiment/collected.h"
 
 #include <algorithm>
+#include <array>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -69,7 +70,7 @@ Choice Collected::choice(std::string_view key) const {
   if (const Alternative* known = vocabulary_.alternative(name))
     return {name, base::Settings(name, known->options, given)};
   using enum base::Option::Kind;
-  constexpr base::Option::Kind kinds[] = {whole, number, flag, word, wholes, numbers};  // of Value
+  constexpr std::array kinds{whole, number, flag, word, wholes, numbers, words};  // of Value
   std::vector<base::Option> options;
   for (const auto& [option, value] : given)
     options.push_back({option, kinds[value.index()], "", ""});

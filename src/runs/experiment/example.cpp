@@ -288,7 +288,7 @@ as in any TOML file; after `--set` they don't. Tables of anything that is not ch
 but have no effect. The record of a run keeps every value with its origin: default, recipe,
 file, command line, or the key that it was computed from.
 
-A value has the type of its default: a string, true or false, a number, or a list of numbers.
+A value has the type of its default: a string, true or false, a number, or a list.
 Numbers may have a fraction unless marked "integer". A line that begins with "As for" lists further
 options with their defaults; they are explained in the section that it names.
 )";

@@ -44,6 +44,7 @@ struct Experiment {
   Choice strategy;  ///< Its settings hold those of the overlap and the compression.
 
   std::string name, start_from;
+  std::vector<std::string> freeze;
   std::uint64_t seed{};
   bool keep_best{};
   double data_fraction{};

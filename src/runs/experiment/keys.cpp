@@ -39,6 +39,7 @@ T unwrapped(const std::optional<T>&);
 
 template <class T>
 constexpr Kind kind_of = std::is_same_v<T, bool>                               ? Kind::flag
+                         : std::is_same_v<T, std::vector<std::string>>         ? Kind::words
                          : std::is_integral_v<T>                               ? Kind::whole
                          : std::is_enum_v<T> || std::is_same_v<T, std::string> ? Kind::word
                                                                                : Kind::number;
@@ -115,6 +116,10 @@ std::vector<Key> training() {
               "initial weights: a checkpoint, a run's folder, or an experiment's name for its last "
               "run; a run's best weights are preferred; empty: random weights")
               .is(none, result),
+          key("freeze", &E::freeze, "[]",
+              "parameters or modules that are not trained, as shell patterns; a leading ! takes "
+              "some out again (docs/fine-tuning.md)")
+              .is(simulated, result | step),
           key("keep_best", &E::keep_best, "false",
               "keep the epoch with the lowest validation loss as best.ckpt")
               .is(not_simulated, result),

@@ -64,7 +64,8 @@ class Reader {
     if (!value) {
       const std::string dot = table.empty() ? "" : ".";
       throw wrong(
-          fmt::format("{}: {}{}{}: must be a number, a string, true or false, or a list of numbers",
+          fmt::format("{}: {}{}{}: must be a number, a string, true or false, or a list of numbers "
+                      "or of strings",
                       place, base::shown(table), dot, base::shown(key)));
     }
     const std::string stored = base::stored_name(key);

@@ -172,9 +172,10 @@ base::Settings Reader::settings(const toml::table& table, const std::string& nam
 
 base::Value Reader::value(const toml::node& node, const std::string& key) const {
   if (auto value = base::value_in(node)) return std::move(*value);
-  throw wrong(node,
-              fmt::format("{}: must be a number, a string, true or false, or a list of numbers",
-                          base::shown(key)));
+  throw wrong(
+      node, fmt::format(
+                "{}: must be a number, a string, true or false, or a list of numbers or of strings",
+                base::shown(key)));
 }
 
 const toml::table& Reader::table(const toml::node& node, std::string_view key) const {
