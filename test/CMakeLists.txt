@@ -120,10 +120,12 @@ if(PARAJOULE_TRAIN AND NOT PARAJOULE_SANITIZE)
     $<TARGET_FILE:parajoule>)
   add_test(NAME text COMMAND ${PARAJOULE_TORCH_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/text.py
     $<TARGET_FILE:parajoule> Text)
+  add_test(NAME fine_tuning COMMAND ${PARAJOULE_TORCH_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/fine_tuning.py
+    $<TARGET_FILE:parajoule> Tiny)
   add_test(NAME quickstart.text COMMAND ${PARAJOULE_TORCH_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/trigram.py
     $<TARGET_FILE:parajoule> ${PROJECT_SOURCE_DIR}/examples/text.toml)
   set_tests_properties(quickstart.text PROPERTIES LABELS epoch RUN_SERIAL ON TIMEOUT 900
     ENVIRONMENT SHARE=${PARAJOULE_PACKAGES}/share)
-  set_tests_properties(inference text PROPERTIES LABELS torch TIMEOUT 300
+  set_tests_properties(inference text fine_tuning PROPERTIES LABELS torch TIMEOUT 300
     ENVIRONMENT "PYTHONPATH=${PROJECT_SOURCE_DIR}/examples:${PROJECT_SOURCE_DIR}/bench;OMP_NUM_THREADS=1")
 endif()

@@ -10,21 +10,29 @@
 namespace parajoule::base {
 namespace {
 
-/// `entry` is a sequence of matrices of this size.
+/// `entry` is a sequence of matrices of this size. Of a large one, only the columns that are asked
+/// for are read, a megabyte at a time.
 Archive::Entry transposed(const Archive::Entry& entry, std::size_t rows, std::size_t columns) {
   if (rows == 1 || columns == 1) return entry;
   const auto source = [=](std::size_t offset, std::span<std::byte> to) {
-    const std::size_t width = bytes_of(entry.element);
-    std::vector<std::byte> matrix(rows * columns * width), turned(matrix.size());
+    const std::size_t width = bytes_of(entry.element), line = rows * width;
+    const bool small = columns * line <= Archive::chunk_bytes;
+    std::vector<std::byte> strip, turned;
     while (!to.empty()) {
-      const std::size_t within = offset % matrix.size();
-      entry.read(offset - within, matrix);
-      for (std::size_t row = 0; row < rows; ++row)
-        for (std::size_t column = 0; column < columns; ++column)
-          std::memcpy(&turned[(column * rows + row) * width],
-                      &matrix[(row * columns + column) * width], width);
-      const std::size_t bytes = std::min(to.size(), matrix.size() - within);
-      std::memcpy(to.data(), &turned[within], bytes);
+      const std::size_t within = offset % (columns * line), first = small ? 0 : within / line;
+      const std::size_t last = (within + std::min(to.size(), 4 * Archive::chunk_bytes) - 1) / line;
+      const std::size_t count = small ? columns : std::min(last + 1, columns) - first;
+      strip.resize(count * line);
+      turned.resize(strip.size());
+      if (count == columns) entry.read(offset - within, strip);
+      for (std::size_t row = 0; row < rows; ++row) {
+        const std::span piece = std::span(strip).subspan(row * count * width, count * width);
+        if (count < columns) entry.read(offset - within + (row * columns + first) * width, piece);
+        for (std::size_t column = 0; column < count; ++column)
+          std::memcpy(&turned[column * line + row * width], &piece[column * width], width);
+      }
+      const std::size_t bytes = std::min(to.size(), (first + count) * line - within);
+      std::memcpy(to.data(), &turned[within - first * line], bytes);
       to = to.subspan(bytes);
       offset += bytes;
     }
@@ -61,6 +69,28 @@ Archive::Entry selected(const Archive::Entry& entry, const std::vector<Range>& r
     count += range.size();
   }
   return assembled(entry.element, count, std::move(excerpts));
+}
+
+Archive::Entry transposed(const Archive::Entry& matrix) {
+  Archive::Entry turned =
+      transposed(matrix, std::size_t(matrix.shape.at(0)), std::size_t(matrix.shape.at(1)));
+  std::ranges::reverse(turned.shape);
+  return turned;
+}
+
+Archive::Entry converted(const Archive::Entry& entry, Element element) {
+  if (entry.element == element) return entry;
+  const auto source = [=](std::size_t offset, std::span<std::byte> to) {
+    const std::size_t width = bytes_of(element), stored_width = bytes_of(entry.element);
+    std::vector<std::byte> stored;
+    for (std::size_t done = 0; done < to.size(); done += Archive::chunk_bytes) {
+      const std::size_t count = std::min(to.size() - done, Archive::chunk_bytes) / width;
+      stored.resize(count * stored_width);
+      entry.read((offset + done) / width * stored_width, stored);
+      Vector(&to[done], count, element).cast({stored.data(), count, entry.element});
+    }
+  };
+  return {element, entry.shape, {}, source};
 }
 
 Archive::Entry to_channels_last(const Archive::Entry& entry) {

@@ -1,7 +1,7 @@
 #pragma once
 
-// Entries that show the elements of other entries in another order. They read only what is asked
-// for.
+// Entries that show the elements of other entries in another order or type. They read only what is
+// asked for.
 
 #include <cstddef>
 #include <vector>
@@ -23,6 +23,9 @@ Archive::Entry assembled(Element element, std::size_t count, std::vector<Excerpt
 
 /// These ranges of the elements, end to end.
 Archive::Entry selected(const Archive::Entry& entry, const std::vector<Range>& ranges);
+
+Archive::Entry transposed(const Archive::Entry& matrix);
+Archive::Entry converted(const Archive::Entry& entry, Element element);
 
 /// The elements of an entry of shape (N, C, H, W) in the order N, H, W, C, and back. The shape
 /// stays, and so do entries with other dimensions.

@@ -1,7 +1,10 @@
 #include "base/hub.h"
 
+#include <algorithm>
+
 #include "base/environment.h"
 #include "base/plain_file.h"
+#include "base/shell.h"
 #include "base/text.h"
 
 namespace parajoule::base {
@@ -18,6 +21,13 @@ fs::path hub_cache() {
     if (const auto folder = environment(variable); folder && !folder->empty())
       return fs::path(from_home(*folder)) / below;
   return {};
+}
+
+bool is_hub_name(const std::string& name) {
+  std::error_code error;
+  return std::ranges::count(name, '/') == 1 && shell_word(name) == name && !name.ends_with('/') &&
+         !name.ends_with(".ckpt") && !name.ends_with(".safetensors") &&
+         !fs::exists(fs::path(name).parent_path(), error);
 }
 
 std::optional<fs::path> hub_snapshot(const std::string& name, std::string_view file) {

@@ -11,6 +11,9 @@ namespace parajoule::base {
 
 std::filesystem::path hub_cache();
 
+/// Whether `name` has the form "ORGANISATION/NAME", and is no path in an existing folder.
+bool is_hub_name(const std::string& name);
+
 /// The folder in which the model "ORGANISATION/NAME" has `file`: that of the branch `main`, or of
 /// any revision if that was not downloaded.
 std::optional<std::filesystem::path> hub_snapshot(const std::string& name, std::string_view file);

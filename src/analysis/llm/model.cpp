@@ -8,10 +8,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/encoding.h"
 #include "base/error.h"
 #include "base/hub.h"
-#include "base/json.h"
+#include "base/model_config.h"
 #include "base/parse.h"
 #include "base/plain_file.h"
 #include "base/text.h"
@@ -20,57 +19,11 @@ namespace parajoule::llm {
 namespace {
 
 namespace fs = std::filesystem;
+using Config = base::ModelConfig;
 using nlohmann::json;
 using enum Linear::Role;
 
 constexpr std::int64_t most_layers = 4096, most_width = 1 << 20, most_tokens = 1 << 30;
-
-/// The keys of a file, and behind them those that Transformers assumes for its family.
-class Config {
- public:
-  Config(const json& given, std::string_view defaults, const std::string& file)
-      : given_(given), defaults_(base::parse_json(defaults)), file_(file) {}
-
-  /// A missing key is null.
-  const json& operator[](const char* key) const {
-    static const json none;
-    return given_.contains(key) ? given_[key] : defaults_.contains(key) ? defaults_[key] : none;
-  }
-
-  std::int64_t whole(const char* key, std::int64_t most = most_width) const {
-    const json& value = (*this)[key];
-    if (value.is_null()) refuse(fmt::format("{} is missing", key));
-    const double number = value.is_number() ? value.get<double>() : 0;
-    if (number < 1 || number > double(most) || number != std::floor(number))
-      refuse_value(key, fmt::format("a whole number from 1 to {}", most));
-    return std::int64_t(number);
-  }
-  std::int64_t whole_or(const char* key, std::int64_t fallback) const {
-    const json& value = (*this)[key];
-    return value.is_null() || value == fallback ? fallback : whole(key, most_tokens);
-  }
-  bool flag(const char* key) const {
-    const json& value = (*this)[key];
-    if (!value.is_null() && !value.is_boolean()) refuse_value(key, "true or false");
-    return value == true;
-  }
-  bool positive(const char* key) const { return (*this)[key].is_number() && (*this)[key] > 0; }
-
-  [[noreturn]] void refuse(const std::string& why) const {
-    throw base::Error(base::Fault::input, fmt::format("{}: {}", base::shown(file_, 300), why));
-  }
-
- private:
-  [[noreturn]] void refuse_value(const char* key, std::string_view wanted) const {
-    const json& value = (*this)[key];
-    const std::string text = value.is_structured() ? value.type_name() : base::json_text(value);
-    refuse(fmt::format("{} = {}: must be {}", key, base::shown(text), wanted));
-  }
-
-  const json& given_;
-  json defaults_;
-  const std::string& file_;
-};
 
 /// `keys` name the depth, the width, the heads and the context.
 void read_sizes(Model& m, const Config& c, std::array<const char*, 4> keys) {
@@ -328,17 +281,8 @@ std::int64_t Model::parameters() const {
 }
 
 Model model_in(std::string_view text, const std::string& file) {
-  std::string converted;
-  json whole;
+  const json whole = base::config_in(text, file);
   const Config outer(whole, "{}", file);
-  if (text.starts_with("version https://git-lfs"))
-    outer.refuse("is a pointer of Git LFS; run `git lfs pull`");
-  try {
-    whole = base::parse_json_or_throw(base::as_utf8(text, converted));
-  } catch (const json::exception& error) {
-    const std::string_view why = error.what();
-    outer.refuse("is not JSON:" + base::shown(why.substr(why.find(']') + 1), 200));
-  }
   const bool nested = outer["text_config"].is_object();
   const json& given = nested ? outer["text_config"] : whole;
   const Family& family = family_of(Config(given, "{}", file));

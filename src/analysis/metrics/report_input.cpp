@@ -52,7 +52,8 @@ std::vector<std::string> series_names(const store::Reader& record) {
 /// What somebody could have set otherwise, of a run of ours. Ranks and local batch are left to
 /// the columns, because servers and generations change them.
 std::map<std::string, std::string> settings_of(const store::Reader& record) {
-  constexpr std::string_view told[] = {"default", "recipe", "file", "command line", "given"};
+  constexpr std::string_view told[] = {"default", "recipe",       "config.json",
+                                       "file",    "command line", "given"};
   const auto apart = [](const std::string& key) {
     using experiment::Key;
     return key == "seed" || is(key, Key::label) || (is(key, Key::column) && !is(key, Key::result));

@@ -11,6 +11,7 @@
 
 #include "analysis/simulate/profile_file.h"
 #include "base/error.h"
+#include "base/hub.h"
 #include "base/public_names.h"
 #include "base/text.h"
 #include "metering/store/folder.h"
@@ -190,9 +191,11 @@ std::set<std::string> ignored(const Simulation& s, const Collected& collected) {
       const bool used =
           table.empty() || table == e.model.name || vocabulary().alternative(table) ||
           (table == e.data.name && (key == "size" || (table == "images" && key == "folder")));
-      if (!used && given.origin != experiment::Origin::recipe)
+      if (!used && given.origin >= experiment::Origin::file)
         names.insert(fmt::format("{}.{}", base::shown(table), base::shown(key)));
     }
+  if (base::is_hub_name(e.start_from) && !base::hub_snapshot(e.start_from, "config.json"))
+    names.insert("start_from (its config.json is not downloaded)");
   const experiment::KnownData known = experiment::known_data(e.data.name);
   if (known.samples == 0 && known.outputs == 0 && s.length.samples == 0) names.insert("data");
   return names;
@@ -203,7 +206,7 @@ std::vector<std::string> shaping_options(const Experiment& e, const Collected& c
   std::vector<std::string> names;
   for (const std::string& table : {e.model.name, e.data.name})
     for (const auto& [key, given] : collected.table(table))
-      if (given.origin != experiment::Origin::recipe && (table == e.model.name || key == "size"))
+      if (given.origin >= experiment::Origin::file && (table == e.model.name || key == "size"))
         names.push_back(fmt::format("{}.{}", base::shown(table), base::shown(key)));
   return names;
 }
@@ -239,7 +242,7 @@ Inputs::Inputs(const Request& request) : request_(request) {
   for (const auto& [table, keys] : collected.tables())
     for (const auto& [key, said] : keys) given_.push_back({table, key, said.value, said.place});
   machine_ = read_machine(file_of_machine(request.machine));
-  collected.add_recipe();
+  collected.add_presets();
   if (request.profile) {
     costs_.profile = read_profile(*request.profile);
     costs_.settings = {{"rehearsal.profile", *request.profile, "rehearsal"}};
@@ -310,7 +313,7 @@ Plan Inputs::plan_of(const Simulation& s, std::int64_t timed_batch) const {
 
 Simulation Inputs::simulation(const Given& given, std::optional<std::int64_t> timed_batch) const {
   Collected collected = experiment::collect(given, {}, vocabulary());
-  collected.add_recipe();
+  collected.add_presets();
   // `--steps` is not about the run, but about how much of it is simulated.
   std::optional<std::int64_t> steps_of_run;
   if (collected.table("").contains("steps"))

@@ -112,8 +112,8 @@ void add_commands(CLI::App& app, Chosen& chosen, const std::vector<std::string>&
   };
   add_measure(app, chosen, measured);
   group("Measure", {add_sensors, add_doctor, add_serve});
-  group("Train",
-        {add_train, add_sweep, add_data, add_evaluate, add_predict, add_generate, add_forecast});
+  group("Train", {add_train, add_sweep, add_data, add_evaluate, add_predict, add_generate,
+                  add_forecast, add_export});
   group("Predict", {add_plan, add_validate, add_simulate, add_calibrate});
   group("Results", {add_runs, add_report, add_import});
   group("Look up", {add_listings, add_models, add_pipelines, add_trace});

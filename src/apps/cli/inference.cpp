@@ -1,4 +1,5 @@
-// parajoule evaluate, predict and generate: trained weights in use. They live in parajoule-train.
+// parajoule evaluate, predict, generate and export: trained weights in use. They live in
+// parajoule-train.
 
 #include <cstdint>
 #include <memory>
@@ -17,7 +18,7 @@ struct InferenceArguments {
   std::string file;
   std::vector<std::string> images;
   std::vector<std::string> set;
-  std::string from;
+  std::string from, folder, format;
   int top = 3;
   bool json = false;
   std::string prompt;
@@ -38,21 +39,23 @@ struct InferenceArguments {
   if (arguments.logits) words.emplace_back("--logits");
   if (arguments.json) words.emplace_back("--json");
   if (!arguments.from.empty()) words.push_back("--from=" + arguments.from);
+  if (!arguments.folder.empty()) words.push_back("--to=" + arguments.folder);
+  if (!arguments.format.empty()) words.push_back("--format=" + arguments.format);
   for (const std::string& assignment : arguments.set) words.push_back("--set=" + assignment);
   words.insert(words.end(), {"--", arguments.file});
   words.insert(words.end(), arguments.images.begin(), arguments.images.end());
   launch::become({.words = words});
 }
 
-/// Adds what all three commands have.
+/// Adds what all these commands have.
 std::shared_ptr<InferenceArguments> add_inference(CLI::App& command, Chosen& chosen) {
   auto arguments = std::make_shared<InferenceArguments>();
   add_typed(command, "experiment", arguments->file, "FILE",
             "experiment file that the model was trained with")
       ->required();
   add_typed(command, "--from", arguments->from, "RUN",
-            "take the weights from this checkpoint, run folder or experiment name (default: "
-            "the last run of this experiment)");
+            "take the weights from this checkpoint, run folder, experiment name or pretrained "
+            "model (default: the last run of this experiment)");
   add_typed(command, "--set", arguments->set, "KEY=VALUE",
             "change a setting of the experiment: resnet18.width=16")
       ->allow_extra_args(false);
@@ -80,6 +83,20 @@ void add_predict(CLI::App& app, Chosen& chosen) {
   add_typed(*command, "--top", arguments->top, "N",
             "number of classes to print for each image (default: 3)")
       ->check(CLI::Range(1, 1'000'000).description(""));
+}
+
+void add_export(CLI::App& app, Chosen& chosen) {
+  auto* command = app.add_subcommand("export", "write a trained model for Transformers or timm");
+  const auto arguments = add_inference(*command, chosen);
+  add_typed(*command, "folder", arguments->folder, "FOLDER", "where to write it")
+      ->required()
+      ->check([](const std::string& name) { return name.empty() ? "must not be empty" : ""; });
+  add_typed(*command, "--format", arguments->format, "NAME",
+            "transformers, timm, or pytorch for the tensors alone (default: that of start_from, "
+            "else of a library that has the model)")
+      ->transform(
+          CLI::IsMember({"transformers", "timm", "pytorch"}, CLI::ignore_case).description(""));
+  command->get_option("--json")->description("print JSON instead of text");
 }
 
 void add_generate(CLI::App& app, Chosen& chosen) {

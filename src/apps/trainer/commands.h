@@ -67,6 +67,7 @@ int forecast_run(const experiment::Request& request, const ForecastWords& words)
 struct InferenceWords {
   std::string from;  ///< whose weights; none: the last run of the experiment
   bool json = false;
+  std::string folder, format;       ///< of an export
   std::vector<std::string> images;  ///< files and folders
   std::int64_t top = 1;
   train::Sampling sampling;
@@ -75,6 +76,9 @@ struct InferenceWords {
 
 /// Prints the metrics of a run's last weights on the validation set.
 int evaluate_run(const experiment::Request& request, const InferenceWords& words);
+
+/// Writes a run's best weights as a folder for another library, and says how to load it.
+int export_run(const experiment::Request& request, const InferenceWords& words);
 
 /// Prints the most probable classes of images, by the best weights if the run kept them. If an
 /// image cannot be read, the others are printed and the status is that of a wrong input.

@@ -37,6 +37,7 @@ class Made {
     experiment::part_of(data.validation->size(), experiment.data_fraction);
     nn::Net net = once(models_, name_of(experiment.model) + of_data,
                        [&] { return make_model(experiment.model, *data.training); });
+    check_pretrained(experiment, net, *data.training);
     if (methods::method(experiment.strategy.name).splits())
       train::holding_of(experiment, net, train::layout_for(experiment, net, *data.training),
                         *data.training, 0, experiment.ranks);
@@ -98,7 +99,8 @@ study::Examined examine(experiment::Request request, const std::string& point, M
 }  // namespace
 
 study::Settings settings_of_run(const experiment::Experiment& experiment) {
-  constexpr std::array<std::string_view, 3> asked = {"file", "command line", "recipe"};
+  constexpr std::array<std::string_view, 4> asked = {"file", "command line", "recipe",
+                                                     "config.json"};
   study::Settings settings;
   for (const experiment::Setting& setting : experiment.settings) {
     const bool usual = std::ranges::find(asked, setting.origin) == asked.end();

@@ -10,6 +10,7 @@
 #include "apps/trainer/reporting.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "runs/experiment/pretrained.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/table.h"
@@ -28,6 +29,14 @@ void print_warning(const std::string& line) {
 }
 
 void print_json(const Json& json) { std::cout << base::json_text(json, 1) << '\n'; }
+
+/// A pretrained model in `--from` brings its options, as it does in `start_from`.
+experiment::Experiment experiment_for(experiment::Request request, const InferenceWords& words) {
+  experiment::Experiment experiment = read_experiment(request, vocabulary());
+  if (!experiment::find_pretrained(words.from, experiment.checkpoints)) return experiment;
+  request.set.push_back("start_from=" + words.from);
+  return read_experiment(request, vocabulary());
+}
 
 /// One process takes the threads of all ranks.
 train::Inference begin_inference(const experiment::Experiment& experiment, int cores,
@@ -84,8 +93,8 @@ std::string printable(const std::string& bytes) {
 }  // namespace
 
 int evaluate_run(const experiment::Request& request, const InferenceWords& words) {
-  const train::Inference inference = begin_inference(
-      read_experiment(request, vocabulary()), request.cores, words.from, train::Wanted::last);
+  const train::Inference inference = begin_inference(experiment_for(request, words), request.cores,
+                                                     words.from, train::Wanted::last);
   const train::Validated found = train::evaluate(inference);
   if (words.json) {
     Json metrics = Json::object();
@@ -108,7 +117,7 @@ int evaluate_run(const experiment::Request& request, const InferenceWords& words
 }
 
 int predict_run(const experiment::Request& request, const InferenceWords& words) {
-  const experiment::Experiment experiment = read_experiment(request, vocabulary());
+  const experiment::Experiment experiment = experiment_for(request, words);
   train::need_classifier(experiment);
   const train::Inference inference =
       begin_inference(experiment, request.cores, words.from, train::Wanted::best);
@@ -130,8 +139,35 @@ int predict_run(const experiment::Request& request, const InferenceWords& words)
   return read == std::ssize(images) ? launch::done : launch::wrong_usage;
 }
 
+int export_run(const experiment::Request& request, const InferenceWords& words) {
+  experiment::Experiment experiment = experiment_for(request, words);
+  experiment.device = "cpu";  // Nothing is computed, so nothing need be said about GPUs.
+  const train::Inference inference =
+      begin_inference(experiment, request.cores, words.from, train::Wanted::best);
+  const std::string format = train::export_weights(inference, words.folder, words.format);
+  // TOKENIZER
+  if (words.json) {
+    print_json({{"version", 1}, {"weights", inference.weights.string()}, {"format", format}});
+    return launch::done;
+  }
+  const auto literal = [](const std::string& text) { return base::json_text(Json(text)); };
+  std::string call = fmt::format(
+      "transformers.AutoModelFor{}.from_pretrained({})",
+      experiment.model.name == "gpt2" ? "CausalLM" : "ImageClassification", literal(words.folder));
+  if (format == "timm")
+    call =
+        fmt::format("timm.create_model({}, pretrained=True)", literal("local-dir:" + words.folder));
+  if (format == "pytorch")
+    call = fmt::format("safetensors.torch.load_file({})",
+                       literal(words.folder + "/model.safetensors"));
+  std::cout << fmt::format("wrote {}, from {}; load it with\n\n    {}\n",
+                           base::one_line(words.folder), base::one_line(inference.weights.string()),
+                           call);
+  return launch::done;
+}
+
 int generate_run(const experiment::Request& request, const InferenceWords& words) {
-  const experiment::Experiment experiment = read_experiment(request, vocabulary());
+  const experiment::Experiment experiment = experiment_for(request, words);
   train::need_decoder(experiment);
   const train::Inference inference =
       begin_inference(experiment, request.cores, words.from, train::Wanted::best);

@@ -9,10 +9,12 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/hub.h"
 #include "base/plain_file.h"
 #include "parallel/comm/options.h"
 #include "parallel/optimize/learning_rate.h"
 #include "runs/experiment/memory.h"
+#include "runs/experiment/pretrained.h"
 #include "runs/experiment/read.h"
 #include "runs/launch/run_folder.h"
 #include "training/data/catalog.h"
@@ -20,6 +22,7 @@
 #include "training/nn/catalog.h"
 #include "training/train/job.h"
 #include "training/train/learnt.h"
+#include "training/train/pretrained.h"
 
 namespace parajoule::trainer {
 namespace {
@@ -45,6 +48,12 @@ void make_rate(const experiment::Experiment& experiment) {
                           .epochs = experiment.epochs});
 }
 
+std::string download_hint(const std::string& meant) {
+  if (!base::is_hub_name(meant)) return "";
+  return fmt::format(", or download it to {} with `hf download {} config.json model.safetensors`",
+                     base::hub_cache().string(), meant);
+}
+
 }  // namespace
 
 experiment::Vocabulary vocabulary() {
@@ -58,8 +67,17 @@ train::MemoryPlan make_parts(const experiment::Experiment& experiment) {
   check_settings(experiment);
   const DataSets data = open_data_sets(experiment);
   experiment::check_samples(experiment, data.training->size());
-  return {experiment, make_model(experiment.model, *data.training), *data.training,
-          data.validation->size()};
+  nn::Net net = make_model(experiment.model, *data.training);
+  check_pretrained(experiment, net, *data.training);
+  return {experiment, net, *data.training, data.validation->size()};
+}
+
+void check_pretrained(experiment::Experiment experiment, nn::Net net,
+                      const data::Dataset& training) {
+  const auto found = experiment::find_pretrained(experiment.start_from, experiment.checkpoints);
+  if (!found) return;
+  experiment.start_from = *found;
+  train::first_weights(experiment, net, training, base::Element::float32);
 }
 
 void check_settings(const experiment::Experiment& experiment) {
@@ -100,6 +118,7 @@ nn::Net make_model(const experiment::Choice& model, const data::Dataset& trainin
 
 fs::path found_weights(const std::string& meant, const fs::path& checkpoints,
                        train::Wanted wanted) {
+  if (const auto pretrained = experiment::find_pretrained(meant, checkpoints)) return *pretrained;
   std::error_code error;
   if (fs::is_regular_file(meant, error)) return meant;
   if (const auto own = train::weights_in(meant, wanted)) return *own;
@@ -108,8 +127,8 @@ fs::path found_weights(const std::string& meant, const fs::path& checkpoints,
   throw base::Error(
       base::Fault::input,
       fmt::format("no weights found for '{}': it is neither a checkpoint nor a run's folder, and "
-                  "no run of that name in {} has saved any; train it first",
-                  meant, checkpoints.string()));
+                  "no run of that name in {} has saved any; train it first{}",
+                  meant, checkpoints.string(), download_hint(meant)));
 }
 
 void make_folders(const experiment::Experiment& experiment) {

@@ -19,9 +19,9 @@ namespace parajoule::trainer {
 /// Every name of every catalog of this program.
 experiment::Vocabulary vocabulary();
 
-/// The file with the weights that a person means: a checkpoint, the folder of a run, or the name of
-/// an experiment, of which it is the last run below `checkpoints` that has any. Throws
-/// Error{input}.
+/// The file with the weights that a person means: a pretrained model, a checkpoint, the folder of a
+/// run, or the name of an experiment, of which it is the last run below `checkpoints` that has any.
+/// Throws Error{input}.
 std::filesystem::path found_weights(const std::string& meant,
                                     const std::filesystem::path& checkpoints, train::Wanted wanted);
 
@@ -36,6 +36,9 @@ struct DataSets {
 };
 DataSets open_data_sets(const experiment::Experiment& experiment);
 nn::Net make_model(const experiment::Choice& model, const data::Dataset& training);
+/// Only the headers of `start_from` are read.
+void check_pretrained(experiment::Experiment experiment, nn::Net net,
+                      const data::Dataset& training);
 
 /// Makes the folders that the run will write to. Throws Error{environment} that names the key.
 void make_folders(const experiment::Experiment& experiment);

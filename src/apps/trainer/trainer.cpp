@@ -49,6 +49,7 @@ struct Words {
   std::optional<std::int64_t> forecast;
   trainer::ForecastWords forecast_words;
   bool evaluate = false;
+  bool exports = false;
   bool predict = false;
   bool generate = false;
   trainer::InferenceWords inference;
@@ -90,6 +91,8 @@ void declare(CLI::App& app, Words& words) {
   app.add_option("--data", words.data);
   app.add_option("--forecast", words.forecast);
   app.add_option("--from", words.forecast_words.from);
+  app.add_flag("--export", words.exports);
+  app.add_option("--format", words.inference.format);
   app.add_flag("--evaluate", words.evaluate);
   auto* predict = app.add_flag("--predict", words.predict);
   app.add_option("images", words.inference.images)->needs(predict);
@@ -190,6 +193,8 @@ int measure_model(Words& words) {
 int infer(Words& words) {
   begin_with_better_kernel(words.as_given);
   words.inference.from = words.forecast_words.from;
+  words.inference.folder = words.data_words.folder;
+  if (words.exports) return trainer::export_run(words.run.request, words.inference);
   if (words.generate) return trainer::generate_run(words.run.request, words.inference);
   return (words.predict ? trainer::predict_run : trainer::evaluate_run)(words.run.request,
                                                                         words.inference);
@@ -205,7 +210,7 @@ int act(Words& words) {
     return launch::done;
   }
   if (words.forecast) return forecast(words);
-  if (words.evaluate || words.predict || words.generate) return infer(words);
+  if (words.evaluate || words.predict || words.generate || words.exports) return infer(words);
   words.run.begin = words.fresh ? launch::Begin::afresh : launch::Begin::resume_if_possible;
   if (words.backend)
     std::cout << launch::written(trainer::with_gpus(trainer::backend_here(), words.run.request));

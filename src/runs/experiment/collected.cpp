@@ -10,6 +10,7 @@
 #include "base/public_names.h"
 #include "base/text.h"
 #include "runs/experiment/guesses.h"
+#include "runs/experiment/pretrained.h"
 
 namespace parajoule::experiment {
 namespace {
@@ -38,6 +39,8 @@ std::string_view name_of(Origin origin) {
   switch (origin) {
     case Origin::recipe:
       return "recipe";
+    case Origin::config:
+      return "config.json";
     case Origin::file:
       return "file";
     case Origin::command_line:
@@ -152,7 +155,8 @@ void Collected::add_option(const std::string& key, std::int64_t value) {
   add({.table = "", .key = key, .value = value, .place = "--" + key}, Origin::command_line);
 }
 
-void Collected::add_recipe() {
+void Collected::add_presets() {
+  add_pretrained_options(*this);
   const auto recipe = std::ranges::find(vocabulary_.recipes, chosen("recipe"), &Recipe::name);
   if (recipe == vocabulary_.recipes.end()) return;
   for (const Preset& preset : recipe->presets) {

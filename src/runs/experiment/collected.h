@@ -17,7 +17,7 @@
 namespace parajoule::experiment {
 
 /// Where a value came from, as the record says it.
-enum class Origin { recipe, file, command_line };
+enum class Origin { recipe, config, file, command_line };
 std::string_view name_of(Origin origin);
 
 class Collected {
@@ -40,8 +40,8 @@ class Collected {
   /// An option of the command line that is called like the key it stands for: `--ranks`.
   void add_option(const std::string& key, std::int64_t value);
 
-  /// What the chosen recipe sets and nobody said otherwise.
-  void add_recipe();
+  /// What the config.json of `start_from` and the chosen recipe set, and nobody said otherwise.
+  void add_presets();
 
   /// The given values of a table; the empty name is the top of the file.
   const Table& table(std::string_view name) const;

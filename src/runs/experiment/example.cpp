@@ -82,7 +82,8 @@ class Said {
     const Setting* const setting = find(key);
     const bool said =
         setting && (setting->origin == name_of(Origin::command_line) ||
-                    setting->origin == name_of(Origin::recipe) || setting->origin == "context");
+                    setting->origin == name_of(Origin::recipe) ||
+                    setting->origin == name_of(Origin::config) || setting->origin == "context");
     return said ? setting->value : fallback;
   }
 

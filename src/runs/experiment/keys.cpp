@@ -113,8 +113,9 @@ std::vector<Key> training() {
               .range(1 / most_counted, 1)
               .is(simulated, result | length | column),
           key("start_from", &E::start_from, "",
-              "initial weights: a checkpoint, a run's folder, or an experiment's name for its last "
-              "run; a run's best weights are preferred; empty: random weights")
+              "initial weights: a checkpoint, a run's folder or an experiment's name (best weights "
+              "are preferred); a safetensors file, a model's folder, or its name in the cache of "
+              "Hugging Face; empty: random weights")
               .is(none, result),
           key("freeze", &E::freeze, "[]",
               "parameters or modules that are not trained, as shell patterns; a leading ! takes "

@@ -202,7 +202,7 @@ Collected collect(const std::vector<Wish>& file, const Request& request,
 }
 
 Experiment resolve(Collected collected, const Request& request) {
-  collected.add_recipe();
+  collected.add_presets();
   Experiment e;
   fill_keys(e, collected);
   e.model = collected.choice("model");

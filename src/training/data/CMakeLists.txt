@@ -8,12 +8,13 @@ part(data
   USES base tables weather
   LINKS JPEG::JPEG PNG::PNG ZLIB::ZLIB
   TESTS ../testing/made_files.cpp ../testing/made_pictures.cpp cifar_test.cpp crop_test.cpp following_test.cpp idx_test.cpp image_folder_test.cpp
-    imagenet_test.cpp loader_test.cpp order_test.cpp picture_file_test.cpp
+    imagenet_test.cpp safetensors_test.cpp loader_test.cpp order_test.cpp picture_file_test.cpp
     resize_test.cpp small_pictures_test.cpp subset_test.cpp tar_test.cpp user_folders_test.cpp text_test.cpp
-  NO_THREADS text_test.cpp cifar_test.cpp crop_test.cpp idx_test.cpp imagenet_test.cpp order_test.cpp
+  NO_THREADS safetensors_test.cpp text_test.cpp cifar_test.cpp crop_test.cpp idx_test.cpp imagenet_test.cpp order_test.cpp
     picture_file_test.cpp resize_test.cpp small_pictures_test.cpp subset_test.cpp tar_test.cpp user_folders_test.cpp
   # A sanitizer keeps memory of its own, which the limit of memory_test would hold against the loader.
   RELEASE_TESTS ../testing/made_files.cpp ../testing/made_pictures.cpp memory_test.cpp)
+fuzz(pretrained FILE ../testing/pretrained_fuzz.cpp USES experiment data)
 fuzz(archive FILE ../testing/archive_fuzz.cpp USES data)
 fuzz(image FILE ../testing/image_fuzz.cpp USES data)
 fuzz(idx FILE ../testing/idx_fuzz.cpp USES data)

@@ -14,7 +14,9 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "base/json.h"
+#include "base/file_kind.h"
+#include "base/model_config.h"
+#include "base/shell.h"
 #include "base/text.h"
 
 namespace parajoule::data {
@@ -52,6 +54,75 @@ std::optional<StoredTensor> stored_tensor(nlohmann::json& row, std::uint64_t dat
   return tensor;
 }
 
+/// The names are in the order of base::Element.
+constexpr std::array<std::string_view, 6> dtypes = {"F32", "F64", "F16", "BF16", "I64", "U8"};
+
+/// Whether the file is an index. Formats of weights that cannot be read are refused.
+bool is_index(const OpenFile& file) {
+  using enum base::FileKind;
+  std::vector<std::uint8_t> head(base::format_bytes);
+  head.resize(file.read(0, head));
+  const base::FileFormat format = base::file_format(std::string(head.begin(), head.end()));
+  if (!format.obstacle.empty()) refuse(file.path(), std::string(format.obstacle));
+  if (format.kind == pickle || format.kind == zip)
+    refuse(
+        file.path(),
+        fmt::format("looks like a pickle, which can run code and is never opened; convert it: "
+                    "python -c 'import sys, torch, safetensors.torch as s; w = torch.load("
+                    "sys.argv[1], \"cpu\", weights_only=True); w = w.get(\"state_dict\", "
+                    "w.get(\"model\", w)); s.save_file({{k: v.contiguous().clone() for k, v in "
+                    "w.items()}}, sys.argv[2])' {}",
+                    base::shell_command(
+                        {file.path(), fs::path(file.path()).replace_extension(".safetensors")})));
+  if (format.kind == gguf || format.kind == hdf5)
+    refuse(file.path(), fmt::format("is {}; weights must be safetensors", format.name));
+  return format.kind == json_lines || file.path().extension() == ".json";
+}
+
+/// Transformers looks for the first two names in this order. A pickle is found only to be refused.
+fs::path weights_in_folder(const fs::path& folder) {
+  std::error_code error;
+  for (const char* name : {"model.safetensors", "model.safetensors.index.json"})
+    if (fs::exists(fs::symlink_status(folder / name, error))) return folder / name;
+  std::set<fs::path> files, pickles;
+  for (const fs::path& file : fs::directory_iterator(folder, error)) {
+    const auto is = [&](const char* end) { return strcasecmp(file.extension().c_str(), end) == 0; };
+    if (file.filename().string().starts_with('.')) continue;
+    if (is(".safetensors")) files.insert(file);
+    if (file.filename().string().starts_with("pytorch_model") || is(".pth") || is(".pt"))
+      pickles.insert(file);
+  }
+  if (files.size() > 1)
+    refuse(folder, "has several safetensors files, but no model.safetensors.index.json; name one");
+  if (!files.empty()) return *files.begin();
+  if (pickles.contains(folder / "pytorch_model.bin")) return folder / "pytorch_model.bin";
+  if (!pickles.empty()) return *pickles.begin();
+  refuse(folder, "has no model.safetensors; download it with `hf download NAME model.safetensors`");
+}
+
+std::set<fs::path> indexed_files(const fs::path& index) {
+  nlohmann::json content = base::read_config(index);
+  if (!content.is_object() || !content["weight_map"].is_object())
+    refuse(index, "is no index of safetensors files, since it has no weight_map; name its folder");
+  std::set<fs::path> files;
+  for (const nlohmann::json& name : content["weight_map"]) {
+    if (!name.is_string() || fs::path(name.get<std::string>()).has_parent_path())
+      refuse(index, "its weight_map must name files in the same folder");
+    files.insert(index.parent_path() / name.get<std::string>());
+  }
+  return files;
+}
+
+base::Archive::Entry entry_of(const std::shared_ptr<OpenFile>& file, const StoredTensor& tensor) {
+  const auto source = [file, begin = tensor.offset](std::size_t offset, std::span<std::byte> to) {
+    const std::span into(static_cast<std::uint8_t*>(static_cast<void*>(to.data())), to.size());
+    if (file->read(begin + offset, into) < to.size()) refuse(file->path(), "has become shorter");
+  };
+  const auto element = base::Element(std::ranges::find(dtypes, tensor.dtype) - dtypes.begin());
+  if (element < base::Element::int64) return {element, tensor.shape, {}, source};
+  return {base::Element::byte, {std::int64_t(tensor.bytes)}, {}, source};
+}
+
 }  // namespace
 
 std::map<std::string, StoredTensor> safetensors_header(const OpenFile& file) {
@@ -80,6 +151,56 @@ std::map<std::string, StoredTensor> safetensors_header(const OpenFile& file) {
     tensors.emplace(name, *tensor);
   }
   return tensors;
+}
+
+base::Archive open_safetensors(const fs::path& path) {
+  std::error_code error;
+  const fs::path named = fs::is_directory(path, error) ? weights_in_folder(path) : path;
+  base::Archive tensors;
+  for (const fs::path& part : is_index(OpenFile(named)) ? indexed_files(named) : std::set{named}) {
+    const auto file = std::make_shared<OpenFile>(part);
+    if (is_index(*file)) refuse(part, "is JSON, not a safetensors file");
+    for (const auto& [name, tensor] : safetensors_header(*file))
+      if (!tensors.entries().emplace(name, entry_of(file, tensor)).second)
+        refuse(named, fmt::format("two of its files have {}", base::shown(name, 200)));
+  }
+  return tensors;
+}
+
+void write_safetensors(const fs::path& file, const base::Archive& tensors) {
+  // Wider elements come first, and the header is padded, so that every tensor is aligned.
+  std::multimap<std::size_t, std::string, std::greater<>> names;
+  for (const auto& [name, entry] : tensors.entries())
+    names.emplace(base::bytes_of(entry.element), name);
+  nlohmann::json header = {{"__metadata__", {{"format", "pt"}}}};
+  std::size_t end = 0;
+  for (const auto& [width, name] : names) {
+    const base::Archive::Entry& entry = tensors.at(name);
+    end += entry.size();
+    header[name] = {{"dtype", dtypes.at(std::size_t(entry.element))},
+                    {"shape", entry.shape},
+                    {"data_offsets", {end - entry.size(), end}}};
+  }
+  std::string text = base::json_text(header);
+  text.resize((text.size() + 7) / 8 * 8, ' ');
+  const fs::path part = file.string() + ".part";
+  std::ofstream out(part, std::ios::binary);
+  out.write(std::bit_cast<std::array<char, 8>>(text.size()).data(), 8) << text;
+  for (const auto& [width, name] : names) {
+    const base::Archive::Entry& entry = tensors.at(name);
+    for (std::size_t done = 0; out && done < entry.size(); done += text.size()) {
+      text.resize(std::min(entry.size() - done, 4 * base::Archive::chunk_bytes));
+      entry.read(done, std::as_writable_bytes(std::span(text)));
+      out << text;
+    }
+  }
+  out.close();
+  if (out && std::rename(part.c_str(), file.c_str()) == 0) return;
+  const std::string why = std::generic_category().message(errno);
+  std::error_code ignored;
+  fs::remove(part, ignored);
+  throw base::Error(base::Fault::environment,
+                    fmt::format("{}: cannot be written: {}", file.string(), why));
 }
 
 }  // namespace parajoule::data

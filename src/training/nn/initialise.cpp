@@ -83,4 +83,15 @@ void initialise(Net& net, std::uint64_t seed, const layout::Layout& layout,
   reset_statistics(net);
 }
 
+base::Archive::Entry initial_values(Net& net, std::uint64_t seed, std::size_t parameter) {
+  const Initial initial = initials_of(net).at(parameter);
+  const base::Stream stream = base::stream(seed, base::Purpose::weights, parameter);
+  const auto source = [=](std::size_t offset, std::span<std::byte> to) {
+    std::size_t element = offset / sizeof(float);
+    const base::Vector values(to.data(), to.size() / sizeof(float), base::Element::float32);
+    for (float& value : values.as<float>()) value = float(first_value(initial, stream, element++));
+  };
+  return {base::Element::float32, net.body().parameters()[parameter].sizes().vec(), {}, source};
+}
+
 }  // namespace parajoule::nn

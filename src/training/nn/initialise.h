@@ -4,6 +4,7 @@
 
 #include <cstdint>
 
+#include "base/archive.h"
 #include "parallel/layout/shard.h"
 #include "training/nn/net.h"
 
@@ -20,5 +21,8 @@ void initialise(Net& net, std::uint64_t seed);
 /// float32, so that a run begins alike in every precision.
 void initialise(Net& net, std::uint64_t seed, const layout::Layout& layout,
                 const layout::Shard& shard, base::Vector weights);
+
+/// The same values of the parameter with this index, drawn when they are read.
+base::Archive::Entry initial_values(Net& net, std::uint64_t seed, std::size_t parameter);
 
 }  // namespace parajoule::nn

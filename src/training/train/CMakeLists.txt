@@ -16,8 +16,8 @@ fuzz(checkpoint FILE ../testing/checkpoint_fuzz.cpp USES train_state)
 if(PARAJOULE_TRAIN)
   part(train
     FILES batch_tensors.cpp batches.cpp beginning.cpp checkpoint_content.cpp convolutions.cpp
-      device_choice.cpp epoch_end.cpp evaluation.cpp forecasting.cpp gpu.cpp inference.cpp job.cpp
-      learnt.cpp memory_need.cpp model_state.cpp pass_times.cpp rescue.cpp train.cpp
+      device_choice.cpp epoch_end.cpp evaluation.cpp export.cpp forecasting.cpp gpu.cpp inference.cpp job.cpp
+      learnt.cpp memory_need.cpp model_state.cpp pass_times.cpp pretrained.cpp rescue.cpp train.cpp
       worker.cpp
     USES base layout optimize nn data weather comm comm_gpu energy meter store methods experiment train_state TORCH
     TESTS batches_test.cpp methods_test.cpp resume_test.cpp shares_test.cpp speeds_test.cpp split_test.cpp target_test.cpp train_test.cpp weather_test.cpp

@@ -13,9 +13,8 @@
 #include "training/data/appearance.h"
 #include "training/nn/archived.h"
 #include "training/nn/backend.h"
-#include "training/train/learnt.h"
+#include "training/train/pretrained.h"
 #include "training/train/training.h"
-#include "training/train/weights.h"
 
 namespace parajoule::train {
 namespace {
@@ -28,31 +27,18 @@ void say_what_computes(Recorder& recorder) {
   recorder.found("onednn", backend.onednn);
 }
 
-/// What an archive says of weights that do not fit is meant for a run that is resumed.
-void load_first(Job& job, const Weights& weights, const std::string& changed) {
-  try {
-    job.load("model", weights.values);
-  } catch (const base::Error& error) {
-    if (error.fault != base::Fault::input) throw;
-    throw base::Error(
-        base::Fault::input,
-        fmt::format("start_from = {}: these weights do not fit the model{}; choose the model and "
-                    "options that they were trained with, or other weights",
-                    job.experiment.start_from, changed.empty() ? "" : ": " + changed));
-  }
-}
-
 void take_first_weights(Job& job, Recorder& recorder) {
   const std::string& file = job.experiment.start_from;
   if (file.empty()) return;
-  const Weights weights = read_weights(file);
-  const std::string changed = difference(weights.learnt, learnt_by(job.experiment, *job.training));
-  load_first(job, weights, changed);
+  const Fitted first =
+      first_weights(job.experiment, job.model.net, *job.training, job.model.element);
+  job.load("model", first.values);
   if (job.group.rank() != 0) return;
   recorder.note(store::Severity::note, fmt::format("started from the weights in {}", file));
-  if (!changed.empty())
+  for (const std::string& line : first.changes) recorder.note(store::Severity::note, line);
+  if (!first.other_settings.empty())
     recorder.note(store::Severity::warning,
-                  fmt::format("those weights were trained with other settings: {}", changed));
+                  "those weights were trained with other settings: " + first.other_settings);
 }
 
 void warn_of_large_batch(const Job& job, Recorder& recorder) {

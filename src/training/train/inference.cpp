@@ -36,7 +36,7 @@
 #include "training/train/evaluation.h"
 #include "training/train/job.h"
 #include "training/train/learnt.h"
-#include "training/train/weights.h"
+#include "training/train/pretrained.h"
 
 namespace parajoule::train {
 namespace {
@@ -129,30 +129,21 @@ void adopt_preprocessing(Inference& inference, const LearntImages& images) {
   set.settings = base::Settings(set.name, options, values);
 }
 
-/// Reads the weights, and gives the experiment their preprocessing.
-Weights adopt_weights(Inference& inference) {
-  Weights weights = read_weights(inference.weights);
-  refuse_changes(inference, difference(weights.learnt, learnt_by(inference.experiment.model)));
-  if (const auto images = learnt_images(weights.learnt))
-    adopt_preprocessing(inference, *images);
-  else if (classifies(inference.experiment))
-    inference.warn(
-        fmt::format("{} does not store image size and normalisation; using those of the experiment",
-                    inference.weights.string()));
-  return weights;
-}
-
 /// The experiment's model for the samples of `set`, ready to evaluate.
 struct LoadedNet {
   LoadedNet(const Inference& inference, const Weights& weights, const data::Dataset& set)
       : precision(nn::precision(inference.experiment.precision)),
         net(make_net(inference.experiment.model, set)) {
+    const base::Archive values =
+        weights.pretrained
+            ? fit(weights, net, {inference.weights, nn::element_of(precision)}).values
+            : weights.values;
     try {
       if (weights.split) {
-        streamed.emplace(net, weights.values, nn::element_of(precision), world);
+        streamed.emplace(net, values, nn::element_of(precision), world);
       } else {
         nn::bind(net, allocate_replica(world, nn::layout_of(net), nn::element_of(precision)));
-        nn::load(net, weights.values);
+        nn::load(net, values);
       }
     } catch (const base::Error& error) {
       if (error.fault != base::Fault::input) throw;
@@ -183,17 +174,6 @@ struct LoadedNet {
   nn::Net net;  ///< It lacks its weights if they are streamed, so passes go through `forward`.
   std::optional<StreamedNet> streamed;
 };
-
-LearntImages images_for(const Inference& inference, const Weights& weights) {
-  if (auto stored = learnt_images(weights.learnt)) return std::move(*stored);
-  const experiment::Choice& set = inference.experiment.data;
-  const auto pictures = data::kind(set.name).pictures(set.settings, data::Split::validation);
-  refuse_changes(inference, difference(weights.learnt, learnt_by(inference.experiment, *pictures)));
-  return {.data_set = set.name,
-          .shape = pictures->shape(),
-          .classes = pictures->class_names(),
-          .preprocessing = {}};
-}
 
 std::vector<Classified::Class> most_probable(std::span<const double> probabilities,
                                              const std::vector<std::string>& names,
@@ -256,6 +236,29 @@ std::int64_t drawn_token(std::vector<double> logits, double temperature, base::S
 
 }  // namespace
 
+Weights adopt_weights(Inference& inference) {
+  Weights weights = open_weights(inference.weights, inference.experiment);
+  refuse_changes(inference, difference(weights.learnt, learnt_by(inference.experiment.model)));
+  if (const auto images = learnt_images(weights.learnt))
+    adopt_preprocessing(inference, *images);
+  else if (!weights.pretrained && classifies(inference.experiment))
+    inference.warn(
+        fmt::format("{} does not store image size and normalisation; using those of the experiment",
+                    inference.weights.string()));
+  return weights;
+}
+
+LearntImages images_for(const Inference& inference, const Weights& weights) {
+  if (auto stored = learnt_images(weights.learnt)) return std::move(*stored);
+  const experiment::Choice& set = inference.experiment.data;
+  const auto pictures = data::kind(set.name).pictures(set.settings, data::Split::validation);
+  refuse_changes(inference, difference(weights.learnt, learnt_by(inference.experiment, *pictures)));
+  return {.data_set = set.name,
+          .shape = pictures->shape(),
+          .classes = pictures->class_names(),
+          .preprocessing = {}};
+}
+
 Validated evaluate(Inference inference) {
   const Weights weights = adopt_weights(inference);
   const experiment::Experiment& e = inference.experiment;
@@ -264,7 +267,7 @@ Validated evaluate(Inference inference) {
     refuse_changes(inference, fmt::format("data = {} does not fit the model", e.data.name));
   const base::Archive now = learnt_by(e, *set);
   refuse_changes(inference, difference(weights.learnt, now));
-  if (!classifies(e) && !unchanged(weights.learnt, now))
+  if (!classifies(e) && !weights.pretrained && !unchanged(weights.learnt, now))
     refuse_changes(inference, "the grid or the mean and standard deviation of the data differ");
   for (const std::string& line : data::appearance_warnings(*set)) inference.warn(line);
   LoadedNet loaded(inference, weights, *set);
@@ -358,7 +361,7 @@ void need_decoder(const experiment::Experiment& experiment) {
 Generated generate(const Inference& inference, const Sampling& sampling,
                    const std::function<void(std::span<const double>)>& drawn_from) {
   const experiment::Choice& model = inference.experiment.model;
-  const Weights weights = read_weights(inference.weights);
+  const Weights weights = open_weights(inference.weights, inference.experiment);
   refuse_changes(inference, difference(weights.learnt, learnt_by(model)));
   const LearntText learnt = learnt_text(weights.learnt);
   Generated made{learnt.bytes, prompt_tokens(sampling.prompt, learnt)};
@@ -366,7 +369,7 @@ Generated generate(const Inference& inference, const Sampling& sampling,
   nn::Net net = nn::model(model.name).make(model.settings, {}, int(learnt.vocabulary));
   const base::Element element = nn::element_of(nn::precision(inference.experiment.precision));
   nn::bind_to_values(net, {memory.allocate(element, nn::layout_of(net).parameter_count()), {}, {}});
-  nn::load(net, weights.values);
+  nn::load(net, fit(weights, net, {inference.weights, element}).values);
   net.evaluate();
   base::Stream stream{sampling.seed};
   for (std::int64_t i = 0; i < sampling.tokens; ++i) {

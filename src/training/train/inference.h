@@ -21,6 +21,19 @@ struct Inference {
   std::function<void(const std::string&)> warn;
 };
 
+struct LearntImages;
+struct Weights;
+
+/// Reads the weights, and gives the experiment their preprocessing.
+Weights adopt_weights(Inference& inference);
+/// Opens the data set only for weights that do not store their classes.
+LearntImages images_for(const Inference& inference, const Weights& weights);
+
+/// Writes the weights into a folder, in the format "transformers", "timm" or "pytorch", and returns
+/// the format. An empty one means that of `start_from`, or else of a library that has the model.
+std::string export_weights(Inference inference, const std::filesystem::path& to,
+                           std::string format);
+
 /// Throws Error{usage} that says what has `changed` since the training, unless that is empty.
 void refuse_changes(const Inference& inference, const std::string& changed);
 /// Throws Error{not_a_number} if an output of the model is not finite.

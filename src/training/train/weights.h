@@ -28,6 +28,7 @@ struct Weights {
   std::int64_t epoch = 0;           ///< of their last evaluation, from 0
   bool split = false;               ///< No rank of their training held all of them.
   base::Archive convolutions = {};  ///< the algorithms of their training (convolutions.h)
+  bool pretrained = false;  ///< `values` are named and shaped by another library (pretrained.h).
 };
 
 /// The last epoch that was evaluated before a checkpoint was written; 0 if none was.

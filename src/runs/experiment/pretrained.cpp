@@ -1,0 +1,219 @@
+#include "runs/experiment/pretrained.h"
+
+#include <algorithm>
+#include <fstream>
+
+#include <strings.h>
+
+#include "base/file_kind.h"
+#include "base/hub.h"
+#include "base/model_config.h"
+#include "runs/experiment/data_sets.h"
+#include "runs/launch/run_folder.h"
+
+namespace parajoule::experiment {
+namespace {
+
+namespace fs = std::filesystem;
+using base::ModelConfig;
+using nlohmann::json;
+
+/// These keys change what a model computes, and ours computes only what their `defaults` give.
+void require_defaults(const ModelConfig& config, std::string_view defaults) {
+  const json usual = base::parse_json(defaults);
+  for (const auto& [key, value] : usual.items())
+    if (const json& given = config[key.c_str()]; !given.is_null() && given != value)
+      config.refuse_value(key.c_str(), base::json_text(value) + " for Parajoule's model");
+}
+
+/// The options of one config.json, and of the preprocessor_config.json beside it.
+class ImpliedOptions {
+ public:
+  ImpliedOptions(Collected& collected, const fs::path& file) : collected_(collected), file_(file) {}
+
+  void add() {
+    const json whole = base::read_config(file_);
+    const ModelConfig config(whole, "{}", file_);
+    if (config["model_type"] == "gpt2") return gpt2(whole);
+    if (config["model_type"] == "resnet") return resnet(whole);
+    if (config["architecture"].is_string()) return timm(whole);
+    if (!config["model_type"].is_null())
+      config.refuse_value("model_type",
+                          "gpt2 or resnet; train others in your PyTorch program (docs/pytorch.md)");
+  }
+
+ private:
+  void suggest(const std::string& table, const std::string& key, const base::Value& value) {
+    if (!collected_.table(table).contains(key))
+      collected_.add({table, key, value, file_}, Origin::config);
+  }
+
+  void choose(const std::string& model, const std::string& data) {
+    suggest("", "model", model);
+    suggest("", "data", data);
+    if (collected_.chosen("model") != model)
+      throw wrong(fmt::format("model = {}: {} describes a {}; leave out the key `model`",
+                              collected_.chosen("model"), file_, model));
+  }
+
+  void gpt2(const json& whole) {
+    const ModelConfig config(whole, R"({"n_layer": 12, "n_embd": 768, "n_head": 12,
+      "n_positions": 1024, "vocab_size": 50257})",
+                             file_);
+    require_defaults(config, R"({"layer_norm_epsilon": 1e-5, "scale_attn_weights": true,
+      "scale_attn_by_inverse_layer_idx": false, "tie_word_embeddings": true})");
+    if (const json& gelu = config["activation_function"];
+        gelu != "gelu_pytorch_tanh" && gelu != "gelu_fast")  // the same function
+      require_defaults(config, R"({"activation_function": "gelu_new"})");
+    choose("gpt2", "tokens");
+    for (const auto& [option, key] : gpt2_sizes) suggest("gpt2", option, config.whole(key));
+    if (const json& dropout = config["resid_pdrop"]; dropout.is_number())
+      suggest("gpt2", "dropout", dropout.get<double>());
+    // The number of heads shows in no tensor's shape.
+    if (const auto& heads = collected_.table("gpt2").at("heads");
+        heads.value != base::Value(config.whole("n_head")))
+      throw wrong(fmt::format("{}: gpt2.heads = {}: the model of {} has {}; leave out the option",
+                              heads.place, base::written(heads.value), file_,
+                              config.whole("n_head")));
+  }
+
+  void resnet(const json& whole) {
+    const ModelConfig config(
+        whole, R"({"embedding_size": 64, "depths": [3, 4, 6, 3], "layer_type": "bottleneck"})",
+        file_);
+    require_defaults(config, R"({"hidden_act": "relu", "downsample_in_first_stage": false,
+      "downsample_in_bottleneck": false})");
+    const auto* const known = std::ranges::find_if(resnets, [&](const ResNetDepths& one) {
+      return config["layer_type"] == json(one.layer_type) && config["depths"] == json(one.depths);
+    });
+    if (known == resnets.end())
+      config.refuse("depths and layer_type must be those of ResNet-18, -34, -50, -101 or -152");
+    choose(std::string(known->model), "images");
+    suggest(std::string(known->model), "width", config.whole("embedding_size"));
+    file_ = fs::path(file_).replace_filename("preprocessor_config.json");
+    image_processor(base::read_config(file_));
+  }
+
+  void image_processor(const json& whole) {
+    const ModelConfig config(whole, "{}", file_);
+    const bool plain = config["do_normalize"] == false;
+    const json zero = 0, one = 1;
+    per_channel("mean", plain ? zero : config["image_mean"]);
+    per_channel("deviation", plain ? one : config["image_std"]);
+    if (config["size"].is_null()) return;
+    const auto side = [&](const char* key) {
+      if (!config[key].is_object()) return config.whole(key);
+      const ModelConfig sides(config[key], "{}", file_);
+      return sides.whole(sides["height"].is_null() ? "shortest_edge" : "height");
+    };
+    const std::int64_t size = side("size");
+    if (!config["crop_size"].is_null() && config["do_center_crop"] != false)
+      return crop(side("crop_size"), double(side("crop_size")) / double(size));
+    // ConvNeXt's processor, the usual one of ResNets, crops only below 384 pixels.
+    crop(size, size < 384 && !config["size"].contains("height") ? crop_fraction(config) : 1);
+  }
+
+  void timm(const json& whole) {
+    const ModelConfig config(whole, "{}", file_);
+    const std::string name = config["architecture"];
+    if (std::ranges::find(resnets, name, &ResNetDepths::model) == resnets.end() &&
+        name != "vgg11" && name != "vgg16" && name != "vgg19")
+      config.refuse_value("architecture", "resnet18, 34, 50, 101 or 152, or vgg11, 16 or 19");
+    for (const json* keys : {&whole, &config["model_args"]})
+      require_defaults({*keys, "{}", file_}, R"({"global_pool": "avg", "output_stride": 32,
+        "act_layer": "relu", "norm_layer": null, "aa_layer": null})");
+    choose(name, "images");
+    // Early versions of timm wrote these keys at the top.
+    const ModelConfig images(whole.contains("pretrained_cfg") ? whole["pretrained_cfg"] : whole,
+                             "{}", file_);
+    per_channel("mean", images["mean"]);
+    per_channel("deviation", images["std"]);
+    const json& size = images["input_size"];
+    if (size.is_null()) return;
+    if (!size.is_array() || size.size() != 3 || !size[2].is_number_unsigned())
+      images.refuse_value("input_size", "[channels, height, width]");
+    crop(size[2], crop_fraction(images));
+  }
+
+  static double crop_fraction(const ModelConfig& config) {
+    const json& given = config["crop_pct"];
+    if (given.is_null()) return 0.875;
+    if (!given.is_number() || given < 0.01 || given > 1)
+      config.refuse_value("crop_pct", "a number from 0.01 to 1");
+    return given;
+  }
+
+  /// A size that the user gave keeps the model's `fraction` of the image.
+  void crop(std::int64_t size, double fraction) {
+    if (collected_.chosen("data") != "images") return;
+    suggest("images", "size", size);
+    const base::Value& chosen = collected_.table("images").at("size").value;
+    if (const auto* pixels = std::get_if<std::int64_t>(&chosen))
+      suggest("images", "resize",
+              std::int64_t(std::clamp(double(*pixels) / fraction + 1e-9, 1.0, 1e9)));
+  }
+
+  void per_channel(const std::string& option, const json& given) {
+    const std::string data = collected_.chosen("data");
+    const auto channels = std::size_t(known_data(data).channels);
+    std::vector<double> values;
+    for (const json& value : given) {  // A single number is a range of one.
+      if (!value.is_number()) throw wrong(fmt::format("{}: the {} must be numbers", file_, option));
+      values.push_back(value);
+    }
+    if (values.size() == 1) values.resize(channels, double(values.front()));
+    if (channels > 0 && values.size() == channels) suggest(data, option, values);
+  }
+
+  Collected& collected_;
+  std::string file_;
+};
+
+bool is_named_like_model(const fs::path& file) {
+  const auto is = [&](const char* end) { return strcasecmp(file.extension().c_str(), end) == 0; };
+  return file.filename() == "config.json" || file.stem() == "pytorch_model" || is(".safetensors") ||
+         is(".pth") || is(".pt");
+}
+
+}  // namespace
+
+bool is_pretrained(const fs::path& path) {
+  std::error_code error;
+  if (fs::is_directory(path, error))
+    return !launch::newest_checkpoint(path) && !fs::exists(path / "best.ckpt", error) &&
+           std::any_of(fs::directory_iterator(path, error), {}, is_named_like_model);
+  if (!fs::is_regular_file(path, error)) return false;
+  std::string head(base::format_bytes, ' ');
+  std::ifstream(path).read(head.data(), std::ssize(head));
+  using enum base::FileKind;
+  const base::FileKind kind = base::file_format(head).kind;
+  return kind == safetensors || kind == json_lines || kind == zip || kind == pickle ||
+         (!head.starts_with("\x89PJC") && is_named_like_model(path));
+}
+
+std::optional<fs::path> find_pretrained(const std::string& meant, const fs::path& checkpoints) {
+  if (meant.empty()) return {};
+  std::error_code error;
+  if (!fs::is_regular_file(meant, error))
+    for (const fs::path& run : launch::runs_of(meant, checkpoints))
+      if (launch::newest_checkpoint(run)) return {};
+  if (is_pretrained(meant)) return meant;
+  if (fs::exists(meant, error)) return {};
+  for (const char* file : {"model.safetensors", "model.safetensors.index.json", "config.json"})
+    if (auto folder = base::hub_snapshot(meant, file)) return folder;
+  return {};
+}
+
+fs::path config_of(const fs::path& pretrained) {
+  std::error_code error;
+  return (fs::is_directory(pretrained, error) ? pretrained : pretrained.parent_path()) /
+         "config.json";
+}
+
+void add_pretrained_options(Collected& collected) {
+  if (const auto found =
+          find_pretrained(collected.chosen("start_from"), collected.chosen("checkpoints")))
+    ImpliedOptions(collected, config_of(*found)).add();
+}
+
+}  // namespace parajoule::experiment

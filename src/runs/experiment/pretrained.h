@@ -1,0 +1,51 @@
+#pragma once
+
+// Pretrained models of other libraries: where they are, and the settings that their config.json
+// implies.
+
+#include <array>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "runs/experiment/collected.h"
+
+namespace parajoule::experiment {
+
+/// A ResNet of ours as Transformers describes it.
+struct ResNetDepths {
+  std::string_view model, layer_type;
+  std::array<int, 4> depths;
+};
+inline constexpr auto resnets =
+    std::to_array<ResNetDepths>({{"resnet18", "basic", {2, 2, 2, 2}},
+                                 {"resnet34", "basic", {3, 4, 6, 3}},
+                                 {"resnet50", "bottleneck", {3, 4, 6, 3}},
+                                 {"resnet101", "bottleneck", {3, 4, 23, 3}},
+                                 {"resnet152", "bottleneck", {3, 8, 36, 3}}});
+
+/// The sizes of GPT-2: our option, and the key of Transformers.
+inline constexpr auto gpt2_sizes =
+    std::to_array<std::array<const char*, 2>>({{"layers", "n_layer"},
+                                               {"width", "n_embd"},
+                                               {"heads", "n_head"},
+                                               {"context", "n_positions"},
+                                               {"vocabulary", "vocab_size"}});
+
+/// Whether this file or folder is a model of another library, and not a checkpoint or run of ours.
+bool is_pretrained(const std::filesystem::path& path);
+
+/// The file or folder of the pretrained model that a user means by a path or by its name on the
+/// Hub. A run of that name in `checkpoints` comes first, and then there is none.
+std::optional<std::filesystem::path> find_pretrained(const std::string& meant,
+                                                     const std::filesystem::path& checkpoints);
+
+/// The path of the config.json in this folder, or beside this file.
+std::filesystem::path config_of(const std::filesystem::path& pretrained);
+
+/// Adds the model, its options and the preprocessing of `start_from`, where none were given. Throws
+/// Error{input} if that model computes something else than any of ours.
+void add_pretrained_options(Collected& collected);
+
+}  // namespace parajoule::experiment

@@ -1,0 +1,240 @@
+#include "training/train/pretrained.h"
+
+#include <algorithm>
+#include <array>
+#include <sstream>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/archive_views.h"
+#include "base/model_config.h"
+#include "runs/experiment/pretrained.h"
+#include "training/data/safetensors.h"
+#include "training/nn/body.h"
+#include "training/nn/initialise.h"
+#include "training/train/learnt.h"
+
+namespace parajoule::train {
+namespace {
+
+using Stored = base::Archive::Entry;
+using Sizes = std::vector<std::int64_t>;
+
+/// "layer1.0.bn2.bias" becomes "resnet.encoder.stages.0.layers.0.layer.1.normalization.bias".
+std::string resnet_name(const std::string& ours) {
+  std::vector<std::string> words;
+  std::istringstream text(ours);
+  for (std::string word; std::getline(text, word, '.');) words.push_back(word);
+  if (words.size() < 2 || words[0] == "fc") return "classifier.1." + words.back();
+  const std::string& layer = words[words.size() - 2];
+  const std::string end =
+      (layer.starts_with("conv") || layer == "0" ? "convolution." : "normalization.") +
+      words.back();
+  if (words.size() == 2) return "resnet.embedder.embedder." + end;
+  return fmt::format("resnet.encoder.stages.{}.layers.{}.{}.{}", words[0].back() - '1', words[1],
+                     words.size() == 5 ? "shortcut" : fmt::format("layer.{}", layer.back() - '1'),
+                     end);
+}
+
+/// DDP, torch.compile, Lightning and Transformers' models with a head put these before all names.
+std::string unwrapped(std::string_view name) {
+  for (const std::string_view wrapper :
+       {"module.", "_orig_mod.", "model.", "module.", "timm_model.", "transformer.", "resnet."})
+    if (name.starts_with(wrapper)) name.remove_prefix(wrapper.size());
+  return std::string(name);
+}
+
+/// The tensors of a pretrained model without its counters, masks and the copy of a tied matrix.
+base::Archive trained_tensors(const std::filesystem::path& path) {
+  const base::Archive all = data::open_safetensors(path);
+  base::Archive kept;
+  for (const auto& [name, entry] : all.entries())
+    if (!name.ends_with(".num_batches_tracked") && !name.ends_with(".attn.bias") &&
+        !name.ends_with(".attn.masked_bias") &&
+        !kept.entries().emplace(unwrapped(name), entry).second)
+      data::refuse(path, fmt::format("has {} twice", base::shown(unwrapped(name), 200)));
+  if (!kept.holds("lm_head.weight")) return kept;
+  kept.entries().try_emplace("wte.weight", kept.at("lm_head.weight"));
+  const auto beginning = [&](std::string_view name) {
+    std::vector<std::byte> bytes(std::min(kept.at(name).size(), base::Archive::chunk_bytes));
+    kept.at(name).read(0, bytes);
+    return bytes;
+  };
+  if (beginning("wte.weight") == beginning("lm_head.weight"))
+    kept.entries().erase("lm_head.weight");
+  return kept;
+}
+
+Naming naming_of(const base::Archive& tensors) {
+  if (tensors.holds("embedder.embedder.convolution.weight")) return Naming::transformers_resnet;
+  if (tensors.holds("pre_logits.fc1.weight")) return Naming::timm_vgg;
+  // Transformers' GPT-2 stores matrices as (inputs, outputs). nanoGPT has its names, but not that.
+  const auto qkv = tensors.entries().find("h.0.attn.c_attn.weight");
+  return qkv != tensors.entries().end() && std::ranges::is_sorted(qkv->second.shape)
+             ? Naming::transformers_gpt2
+             : Naming::ours;
+}
+
+/// The length of the first of these tensors that is there; 0 without any.
+std::int64_t rows_of(const base::Archive& tensors, std::initializer_list<std::string_view> names) {
+  for (const std::string_view name : names)
+    if (tensors.holds(name) && tensors.at(name).size() > 0 && !tensors.at(name).shape.empty())
+      return tensors.at(name).shape.front();
+  return 0;
+}
+
+/// Each name ends with a zero byte. A class that config.json does not name has its number.
+std::string class_names(const std::filesystem::path& path, std::int64_t classes) {
+  const std::string file = experiment::config_of(path);
+  const nlohmann::json whole = base::read_config(file);
+  const base::ModelConfig config(whole, "{}", file);
+  const nlohmann::json& labels = config[config["id2label"].is_null() ? "label_names" : "id2label"];
+  const base::ModelConfig by_number(labels, "{}", file);
+  std::string names;
+  for (std::size_t i = 0; std::cmp_less(i, classes); ++i) {
+    const std::string number = fmt::to_string(i);
+    const auto& name =
+        labels.is_array() && i < labels.size() ? labels[i] : by_number[number.c_str()];
+    (names += name.is_string() ? base::without_controls(name.get<std::string>()) : number) += '\0';
+  }
+  return names;
+}
+
+/// The tensors that a net has not yet taken, and what was found about the others.
+struct Fitting {
+  base::Archive left;
+  base::Element element;
+  Naming naming = naming_of(left);
+  Fitted fitted = {};
+  std::vector<std::string> faults = {};
+
+  void take(const std::string& name, const Sizes& shape) {
+    const std::string theirs = unwrapped(name_in(naming, name));
+    auto found = left.entries().extract(theirs);
+    if (!found) return faults.push_back(theirs + " is missing");
+    Stored entry = std::move(found.mapped());
+    if (entry.element >= base::Element::int64)
+      return faults.push_back(theirs + " is not of type float32, float16, bfloat16 or float64");
+    const Sizes wanted = stored_by(naming, name, {element, shape, {}}).shape;
+    if (name == "wpe.weight" && entry.shape.size() == 2 && entry.shape[0] > shape[0] &&
+        entry.shape[1] == shape[1])
+      fitted.changes.push_back(fmt::format("the context is cut to the first {} of {} positions",
+                                           shape[0], std::exchange(entry.shape[0], shape[0])));
+    if (entry.shape != wanted)
+      return faults.push_back(fmt::format("{} has the shape {}, but the model needs {}", theirs,
+                                          base::shown(fmt::format("{}", entry.shape)), wanted));
+    entry = base::converted(entry, element);
+    if (naming == Naming::transformers_gpt2) entry = stored_by(naming, name, entry);
+    entry.shape = shape;
+    fitted.values.put(name, std::move(entry));
+  }
+
+  /// Draws the net's last matrix and bias, unless the weights have them for as many classes.
+  void renew_last_layer(nn::Net& net, std::uint64_t seed) {
+    if (!net.body().is_chain() || net.body().blocks().back().kind != nn::Body::Block::Kind::linear)
+      return;
+    const auto all = net.body().named_parameters().pairs();
+    const auto theirs = [&](std::size_t p) { return unwrapped(name_in(naming, all[p].first)); };
+    const std::size_t matrix = all.size() - 2, bias = matrix + 1;
+    const std::int64_t had = rows_of(left, {theirs(matrix), theirs(bias)});
+    const std::int64_t classes = all[bias].second.size(0);
+    if (had == classes) return;
+    for (const std::size_t p : {matrix, bias})
+      left.entries().insert_or_assign(theirs(p), nn::initial_values(net, seed, p));
+    fitted.new_classes = true;
+    fitted.changes.push_back(
+        fmt::format("the last layer, {}, is new: the data have {} classes, and the weights {}",
+                    all[bias].first.substr(0, all[bias].first.rfind('.')), classes,
+                    had > 0 ? fmt::to_string(had) : "none"));
+  }
+};
+
+std::string first_of(const std::vector<std::string>& findings) {
+  if (findings.size() == 1) return findings.front();
+  return fmt::format("{} (and {} more)", findings.front(), findings.size() - 1);
+}
+
+}  // namespace
+
+std::string name_in(Naming naming, const std::string& ours) {
+  if (naming == Naming::transformers_gpt2) return "transformer." + ours;
+  if (naming == Naming::transformers_resnet) return resnet_name(ours);
+  if (naming == Naming::ours || !ours.starts_with("classifier.")) return ours;
+  const std::size_t dot = ours.rfind('.');
+  constexpr std::array layers = {"pre_logits.fc1", "pre_logits.fc2", "head.fc"};  // ours: 0, 3, 6
+  return layers.at(std::size_t(ours[dot - 1] - '0') / 3) + ours.substr(dot);
+}
+
+Stored stored_by(Naming naming, const std::string& ours, Stored entry) {
+  if (entry.shape.size() != 2) return entry;
+  if (naming == Naming::transformers_gpt2 && ours.starts_with("h.")) return base::transposed(entry);
+  if (naming == Naming::timm_vgg && ours != "classifier.6.weight") {  // These are convolutions.
+    const std::int64_t side = ours == "classifier.0.weight" && entry.shape[1] % 49 == 0 ? 7 : 1;
+    entry.shape = {entry.shape[0], entry.shape[1] / side / side, side, side};
+  }
+  return entry;
+}
+
+Weights open_weights(const std::filesystem::path& path, const experiment::Experiment& experiment) {
+  if (!experiment::is_pretrained(path)) return read_weights(path);
+  Weights weights{.values = trained_tensors(path), .learnt = {}, .pretrained = true};
+  const std::string_view data = experiment.data.name;
+  const std::int64_t vocabulary = rows_of(weights.values, {"wte.weight"});
+  // Models of bytes have 256 tokens, and perhaps some special ones.
+  if (data == "text" && vocabulary > 512)
+    throw experiment::wrong(fmt::format(
+        "data = text: makes each byte a token, but {} has {} tokens of its own; make those with "
+        "`parajoule data prepare text --tokenizer`, and use data = \"tokens\"",
+        path.string(), vocabulary));
+  if (experiment.model.name == "gpt2") {
+    weights.learnt.put("settings.data", data);
+    weights.learnt.put("vocabulary", std::max<std::int64_t>(vocabulary, 1));
+  }
+  const std::int64_t classes = rows_of(
+      weights.values, {"fc.bias", "classifier.1.bias", "classifier.6.bias", "head.fc.bias"});
+  if (const auto known = experiment::known_data(data); classes > 0 && known.channels > 0) {
+    const std::int64_t size =
+        data == "images" ? experiment.data.settings.whole("size") : known.size;
+    weights.learnt.put("shape", std::span<const std::int64_t>(Sizes{known.channels, size, size}));
+    weights.learnt.put("images.data", data);
+    weights.learnt.put("images.classes", std::string_view(class_names(path, classes)));
+  }
+  return weights;
+}
+
+Fitted fit(const Weights& weights, nn::Net& net, const FitOptions& options) {
+  Fitting fitting{weights.values, options.element};
+  if (options.seed) fitting.renew_last_layer(net, *options.seed);
+  for (const auto& tensors : {net.body().named_parameters(), net.body().named_buffers()})
+    for (const auto& tensor : tensors) fitting.take(tensor.key(), tensor.value().sizes().vec());
+  std::vector<std::string> left, faults;
+  for (const auto& [name, entry] : fitting.left.entries())
+    left.push_back(base::shown(name, 200) + " is left over");
+  if (!fitting.faults.empty()) faults.push_back(first_of(fitting.faults));
+  if (!left.empty())
+    (weights.pretrained ? faults : fitting.fitted.changes).push_back(first_of(left));
+  if (faults.empty()) return std::move(fitting.fitted);
+  throw base::Error(base::Fault::input,
+                    fmt::format("{}: these weights do not fit the model: {}; choose the model and "
+                                "options that they were trained with, or other weights",
+                                options.source, fmt::join(faults, "; ")));
+}
+
+Fitted first_weights(const experiment::Experiment& experiment, nn::Net& net,
+                     const data::Dataset& training, base::Element element) {
+  Weights weights = open_weights(experiment.start_from, experiment);
+  const base::Archive now = learnt_by(experiment, training);
+  std::string source = "start_from = " + experiment.start_from;
+  if (const std::string changed = difference(weights.learnt, now); !changed.empty())
+    source += ": " + changed;
+  Fitted fitted = fit(weights, net, {source, element, experiment.seed});
+  // The changes already tell of these two.
+  weights.learnt.entries().erase("settings.gpt2.context");
+  if (fitted.new_classes) weights.learnt.entries().erase("settings.classes");
+  fitted.other_settings = difference(weights.learnt, now);
+  return fitted;
+}
+
+}  // namespace parajoule::train
