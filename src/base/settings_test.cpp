@@ -221,5 +221,19 @@ TEST(Settings, AListMayHaveAWordInItsPlace) {
             "asp.speeds = fast: must be a list of whole numbers such as [30, 60], or \"auto\"");
 }
 
+TEST(Settings, AListOfStringsSurvivesAShell) {
+  using Words = std::vector<std::string>;
+  const std::vector<Option> list{{"names", Kind::words, "[]", ""}};
+  for (const char* text : {R"(["*", "!a[12]"])", "['*','!a[12]']", "[*,!a[12]]", "*, !a[12]"})
+    EXPECT_EQ(written(parse(list[0], "", text)), R"(["*", "!a[12]"])");
+  const auto read = [&](const Value& value) {
+    return Settings("", list, {{"names", value}}).entries().at("names").value;
+  };
+  EXPECT_EQ(read(Wholes{}), Value(Words{}));
+  EXPECT_EQ(read(std::string("a")), Value(Words{"a"}));
+  EXPECT_THROW(read(Wholes{1}), Error);
+  EXPECT_THROW(read(Words{"a,b"}), Error);
+}
+
 }  // namespace settings_test
 }  // namespace parajoule::base

@@ -266,6 +266,17 @@ TEST_F(OnGpus, TiedWeights) {
   }
 }
 
+TEST_F(OnGpus, FrozenLayers) {
+  Experiment made = with_model("resnet20", {{"zero_gamma", false}});
+  made.freeze = {"*", "!layer3.1", "!fc"};
+  made.clip_norm = 0.5;
+  for (const Experiment& other :
+       {small("local_sgd"), small("zero"), small("pipeline", {{"microbatches", 2L}})}) {
+    made.strategy = other.strategy;
+    expect_like_cpus(made, 3);
+  }
+}
+
 TEST_F(OnGpus, EveryOptimizer) {
   for (const optimize::Entry& optimizer : optimize::optimizers()) {
     Experiment made = small();

@@ -37,6 +37,7 @@ planners::Problem problem_of(const simulate::Rehearsal& rehearsal) {
       .update_per_byte = plan.update(1).count(),
       .working_bytes = more.bytes_per_activation * more.sample.working};
   const auto element = double(base::bytes_of(plan.element));
+  problem.cluster.memory_bytes -= element * double(plan.layout.frozen_count());
   for (std::size_t i = 0; i < times.size(); ++i) {
     const layout::Block& block = plan.layout.blocks[i];
     problem.blocks.push_back({.parameter_bytes = element * double(block.range.size()),

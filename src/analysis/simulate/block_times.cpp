@@ -18,9 +18,11 @@ std::vector<LayerTime> block_times(const Plan& plan) {
   std::vector<LayerTime> blocks;
   for (const layout::Block& block : plan.layout.blocks) blocks.push_back({.range = block.range});
   if (blocks.empty()) return blocks;
-  auto block = blocks.begin();
+  std::size_t index = 0, frozen = 0;
   for (const LayerTime& layer : plan.layers) {
-    if (layer.range.end > block->range.end) ++block;
+    frozen += layer.frozen;
+    if (layer.range.end + frozen > plan.layout.blocks[index].weights_so_far()) ++index;
+    LayerTime* const block = &blocks[index];
     block->forward += layer.forward;
     block->backward += layer.backward;
     block->frozen_bytes += layer.frozen_bytes;

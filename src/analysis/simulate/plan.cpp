@@ -11,6 +11,7 @@
 #include "analysis/simulate/block_times.h"
 #include "base/error.h"
 #include "base/seed.h"
+#include "parallel/layout/freeze.h"
 #include "runs/experiment/memory.h"
 
 namespace parajoule::simulate {
@@ -19,10 +20,11 @@ namespace {
 LayerTime counted_time(const layout::LayerProfile& layer, double samples, double rate,
                        double bandwidth) {
   const double output = samples * double(layer.activation_bytes) / bandwidth;
-  const double parameters = double(layer.parameters) * sizeof(float) / bandwidth;
+  const double parameters = double(layer.weights()) * sizeof(float) / bandwidth;
   const auto flops = [&](std::int64_t count) { return samples * double(count) / rate; };
   return {base::Seconds(std::max(flops(layer.forward_flops), 2 * output + parameters)),
-          base::Seconds(std::max(flops(layer.backward_flops), 4 * output + parameters))};
+          base::Seconds(std::max(flops(layer.backward_flops),
+                                 layer.has_backward ? 4 * output + parameters : 0))};
 }
 
 /// The passes of layers on a machine that knows its kinds of operators.
@@ -49,8 +51,9 @@ class KernelTimes {
       for (std::size_t i = 0; i < all.size(); ++i) {
         const layout::LayerProfile& layer = layers_[i];
         const double idle = waiting * double(layer.operators);
-        const BatchTime time{samples, base::Seconds(forward(layer, samples) + idle),
-                             base::Seconds(backward(layer, samples) + 2 * idle)};
+        const BatchTime time{
+            samples, base::Seconds(forward(layer, samples) + idle),
+            base::Seconds(backward(layer, samples) + (launches(layer) - 1) * idle)};
         all[i].measured.push_back(time);
         if (samples == batch)
           std::tie(all[i].forward, all[i].backward) = std::pair(time.forward, time.backward);
@@ -72,7 +75,7 @@ class KernelTimes {
       add(computing, convolves(layer) ? kernels_.convolution_watts : std::nullopt);
       add(forward(layer, samples) + backward(layer, samples) - computing,
           kernels_.memory_bound_watts);
-      add(3 * waiting * double(layer.operators), device.idle.value);
+      add(launches(layer) * waiting * double(layer.operators), device.idle.value);
     }
     return seconds > 0 ? base::Watts{joules / seconds} : device.compute;
   }
@@ -80,28 +83,30 @@ class KernelTimes {
  private:
   /// An output with channels, height and width is taken for that of a convolution.
   static bool convolves(const layout::LayerProfile& layer) { return layer.shape.size() >= 3; }
+  /// Each operator of the forward pass has two in the backward pass.
+  static double launches(const layout::LayerProfile& layer) { return layer.has_backward ? 3 : 1; }
   double rate(const layout::LayerProfile& layer) const {
     return convolves(layer) ? convolution_rate_ : product_rate_;
   }
   double moving(const layout::LayerProfile& layer, double outputs) const {
     return (outputs * narrowing_ * double(layer.activation_bytes) +
-            double(layer.parameters) * sizeof(float) + double(layer.frozen_bytes)) /
+            double(layer.weights()) * sizeof(float) + double(layer.frozen_bytes)) /
            bandwidth_;
   }
   double forward(const layout::LayerProfile& layer, double samples) const {
     return samples * double(layer.forward_flops) / rate(layer) + moving(layer, 2 * samples);
   }
   double backward(const layout::LayerProfile& layer, double samples) const {
+    if (!layer.has_backward) return 0;
     return samples * double(layer.backward_flops) / rate(layer) + moving(layer, 4 * samples);
   }
 
-  /// The CPU runs ahead of the GPU, so only the sums over a pass compete. Each operator of the
-  /// forward pass has two in the backward pass.
+  /// The CPU runs ahead of the GPU, so only the sums over a pass compete.
   double waiting_per_operator(double samples) const {
     double busy = 0, operators = 0;
     for (const layout::LayerProfile& layer : layers_) {
       busy += forward(layer, samples) + backward(layer, samples);
-      operators += 3 * double(layer.operators);
+      operators += launches(layer) * double(layer.operators);
     }
     return std::max(0.0, kernels_.launch_seconds - busy / std::max(1.0, operators));
   }
@@ -179,6 +184,7 @@ std::vector<LayerTime> layer_times(const layout::Profile& profile, const Machine
   for (std::size_t i = 0; i < layers.size(); ++i) {
     layers[i].range = range = {range.end, range.end + std::size_t(profile.layers[i].parameters)};
     layers[i].frozen_bytes = double(profile.layers[i].frozen_bytes);
+    layers[i].frozen = std::size_t(profile.layers[i].frozen);
   }
   return layers;
 }
@@ -226,17 +232,20 @@ std::vector<std::int64_t> shape_of_weights(const layout::LayerProfile& layer) {
 std::vector<layout::Block> blocks_of(const layout::Profile& profile) {
   std::vector<layout::Block> blocks;
   for (const layout::LayerProfile& layer : profile.layers) {
-    if (layer.parameters == 0) continue;
+    if (layer.weights() == 0) continue;
     const std::size_t begin = blocks.empty() ? 0 : blocks.back().range.end;
+    const std::size_t frozen = blocks.empty() ? 0 : blocks.back().frozen.end;
     layout::Block block{.range = {begin, begin + std::size_t(layer.parameters)},
-                        .tied = layer.tied};
+                        .tied = layer.tied,
+                        .frozen = {frozen, frozen + std::size_t(layer.frozen)}};
     if (layer.joined && !blocks.empty()) {
       blocks.back() = {.range = {blocks.back().range.begin, block.range.end},
-                       .tied = blocks.back().tied || block.tied};
+                       .tied = blocks.back().tied || block.tied,
+                       .frozen = {blocks.back().frozen.begin, block.frozen.end}};
       continue;
     }
     const std::vector<std::int64_t> matrix = shape_of_weights(layer);
-    const bool linear = !layer.tied && matrix.size() == 2 &&
+    const bool linear = !layer.tied && layer.frozen == 0 && matrix.size() == 2 &&
                         layer.shape == std::vector{matrix[0]} &&
                         layer.forward_flops == 2 * matrix[0] * matrix[1];
     // A profile may leave out layers, such as a pooling between two linear ones.
@@ -251,6 +260,34 @@ std::vector<layout::Block> blocks_of(const layout::Profile& profile) {
 }
 
 }  // namespace
+
+void freeze(layout::Profile& profile, const std::vector<std::string>& patterns) {
+  if (patterns.empty()) return;
+  if (profile.pytorch)
+    throw base::Error(base::Fault::usage,
+                      "freeze: does not apply to a PyTorch program; freeze the parameters in the "
+                      "program, and write its profile again");
+  std::vector<std::string> names;
+  std::vector<std::pair<layout::LayerProfile*, std::int64_t>> sizes;
+  for (layout::LayerProfile& layer : profile.layers) {
+    const std::vector<std::int64_t> shape = shape_of_weights(layer);
+    const std::int64_t weight = shape.size() == 2 ? shape[0] * shape[1] : layer.parameters / 2;
+    for (const auto& [name, size] :
+         {std::pair{".weight", weight}, {".bias", layer.parameters - weight}}) {
+      if (size == 0) continue;
+      names.push_back(layer.name + name);
+      sizes.emplace_back(&layer, size);
+    }
+  }
+  const std::vector<bool> frozen = layout::frozen_by(patterns, names);
+  for (std::size_t i = 0; const auto& [layer, size] : sizes) {
+    if (frozen.front()) layer->tied = false;
+    if (!frozen[i++]) continue;
+    layer->parameters -= size;
+    layer->frozen += size;
+  }
+  shorten_backward(profile);
+}
 
 layout::Layout layout_of(const layout::Profile& profile) {
   layout::Layout layout;

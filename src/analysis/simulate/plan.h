@@ -29,6 +29,7 @@ struct LayerTime {
   base::Range range = {};                ///< of its parameters
   std::vector<BatchTime> measured = {};  ///< by ascending size; none if they are proportional
   double frozen_bytes = 0;
+  std::size_t frozen = 0;  ///< as in its profile
 };
 
 /// What a device holds at its peak beside the vectors of the method and the optimizer.
@@ -107,6 +108,10 @@ void stretch(std::vector<LayerTime>& layers, base::Seconds measured);
 inline bool shards_frozen_weights(const methods::Holding& held) {
   return held.kind == methods::Holding::Kind::shard && held.model_parallel == 1;
 }
+
+/// Applies the key `freeze`. Each layer counts as a `weight`, and a `bias` if it has more than its
+/// matrix. Throws Error{usage}.
+void freeze(layout::Profile& profile, const std::vector<std::string>& patterns);
 
 layout::Layout layout_of(const layout::Profile& profile);
 

@@ -246,6 +246,8 @@ Inputs::Inputs(const Request& request) : request_(request) {
   } else {
     costs_ = costs_of(collected.choice("model"), collected.choice("data"));
   }
+  if (const auto top = collected.values(""); top.contains("freeze"))
+    freeze(costs_.profile, std::get<std::vector<std::string>>(top.at("freeze")));
   if (profile().pytorch || path.empty()) suggest_from_profile();
 }
 

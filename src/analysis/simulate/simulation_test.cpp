@@ -27,13 +27,15 @@ using Words = std::vector<std::string>;
 std::string profile(int parameters, const std::string& precision = "") {
   const bool timed = !precision.empty();
   const std::string layer = fmt::format(
-      "{{name = 'l', parameters = {}, shape = [1000], forward_flops = 500000000, backward_flops = "
-      "1000000000, activation_bytes = 4000{}}}",
+      "parameters = {}, shape = [1000], forward_flops = 500000000, backward_flops = "
+      "1000000000, activation_bytes = 4000{}",
       parameters, timed ? ", forward_seconds = [1], backward_seconds = [2]" : "");
   const std::string measured = fmt::format(
       "measured = {{device = 'd', kind = 'gpu', precision = '{}', batch_sizes = [64]}}", precision);
-  return fmt::format("version = 1\nname = 'p'\nsource = ''\n{0}\nlayers = [{1}, {1}]\n",
-                     timed ? measured : "", layer);
+  return fmt::format(
+      "version = 1\nname = 'p'\nsource = ''\n{0}\nlayers = [{{name = 'other', {1}}}, {{name = 'l', "
+      "{1}}}]\n",
+      timed ? measured : "", layer);
 }
 
 std::string machine(const std::string& kind, const std::string& more = "") {
@@ -156,6 +158,19 @@ TEST_F(Simulations, UseEveryKeyOrItIsDeclaredToHaveNoEffect) {
     EXPECT_EQ(beyond_the_model.contains(key.name), effect == Effect::not_simulated);
     EXPECT_TRUE(found.named || effect != Effect::not_simulated) << "the user is not told";
   }
+}
+
+TEST_F(Simulations, FrozenLayersSaveTheirGradientsAndTraffic) {
+  EXPECT_NEAR(outcome({"freeze=other"}).pass.count(), 64 * 1.5e9 / 1e12, 1e-7);
+  EXPECT_NEAR(outcome({"freeze=l"}).pass.count(), 64 * 2.5e9 / 1e12, 1e-7);
+  // A gradient and two moments.
+  EXPECT_EQ(
+      outcome({"optimizer=adamw"}).peak_bytes - outcome({"optimizer=adamw", "freeze=l"}).peak_bytes,
+      12e6);
+  for (const char* method : {"method=synchronous", "method=zero", "method=pipeline"})
+    EXPECT_LT(outcome({method, "ranks=2", "freeze=other"}).bytes_per_step,
+              0.51 * outcome({method, "ranks=2"}).bytes_per_step)
+        << method;
 }
 
 TEST_F(Simulations, AcceptWhatOnlyTrainingRefuses) {

@@ -116,7 +116,8 @@ base::Vector Blocks::targets() {
 base::Seconds Blocks::time_of(int block, methods::Microbatch part,
                               base::Seconds BatchTime::*pass) const {
   const LayerTime& whole = times_[std::size_t(block)];
-  const double rows = double(bound_[std::size_t(block)]) / double(whole.range.size());
+  const double rows =
+      whole.range.size() == 0 ? 1 : double(bound_[std::size_t(block)]) / double(whole.range.size());
   return plan_.slow.of(group_.rank(), worker_.progress().step) * rows *
          time_for(plan_, whole, double(part.samples.size()),
                   !held_.stages.empty() || held_.microbatches > 1).*

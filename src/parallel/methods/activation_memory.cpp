@@ -12,7 +12,7 @@ Footprint footprint_of(const layout::Profile& profile) {
     for (const std::int64_t size : layer.shape) output *= double(size);
     // PyTorch's profiles have counted the output itself, so only two gradients are missing.
     sample.working = std::max(sample.working, (profile.pytorch ? 2 : 3) * output);
-    sample.kept += double(layer.activation_bytes) / sizeof(float);
+    if (layer.has_backward) sample.kept += double(layer.activation_bytes) / sizeof(float);
   }
   return sample;
 }

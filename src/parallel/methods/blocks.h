@@ -48,7 +48,7 @@ class Blocks {
   /// stays valid until the microbatch's backward pass.
   virtual base::Vector loss(Microbatch part, base::Vector output, base::Vector targets,
                             double weight) = 0;
-  /// Returns the gradient of the block's input, except for block 0 and for the pass `weights`.
+  /// Returns the gradient of the block's input, if it has one, except for the pass `weights`.
   virtual base::Vector backward(int block, Microbatch part, base::Vector gradient,
                                 schedule::Pass pass) = 0;
 

@@ -21,6 +21,12 @@ Named values_of(Net& net) {
   return values;
 }
 
+Named untrained_of(Net& net) {
+  Named values = values_of(net);
+  std::erase_if(values, [](const auto& value) { return value.second.requires_grad(); });
+  return values;
+}
+
 bool lies_channels_last(const at::Tensor& tensor) {
   if (tensor.is_contiguous()) return false;
   base::ensure(tensor.is_contiguous(at::MemoryFormat::ChannelsLast), "values lie without gaps");
@@ -75,11 +81,16 @@ void save(Net& net, base::Archive& archive) {
 
 base::Archive lend(Net& net) { return lend_all(values_of(net)); }
 base::Archive lend_buffers(Net& net) { return lend_all(net.body().named_buffers().pairs()); }
+base::Archive lend_untrained(Net& net) { return lend_all(untrained_of(net)); }
 
 void load(Net& net, const base::Archive& archive) { load_all(values_of(net), archive); }
 
 void load_buffers(Net& net, const base::Archive& archive) {
   load_all(net.body().named_buffers().pairs(), archive);
+}
+
+void load_untrained(Net& net, const base::Archive& archive) {
+  load_all(untrained_of(net), archive);
 }
 
 base::Archive::Entry flat_weights(const base::Archive& archive, const layout::Layout& layout,

@@ -15,11 +15,14 @@ void save(Net& net, base::Archive& archive);
 /// reading them waits for it.
 base::Archive lend(Net& net);
 base::Archive lend_buffers(Net& net);
+/// The running statistics and the frozen parameters.
+base::Archive lend_untrained(Net& net);
 
 /// Throws Error{input} that names the first difference in name, type or shape; nothing changes
 /// then.
 void load(Net& net, const base::Archive& archive);
 void load_buffers(Net& net, const base::Archive& archive);
+void load_untrained(Net& net, const base::Archive& archive);
 
 /// The stored weights as they lie in a replica's vector. Throws as `load`.
 base::Archive::Entry flat_weights(const base::Archive& archive, const layout::Layout& layout,

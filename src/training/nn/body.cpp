@@ -1,5 +1,6 @@
 #include "training/nn/body.h"
 
+#include <algorithm>
 #include <new>
 #include <utility>
 
@@ -15,6 +16,17 @@ at::Tensor lazy_zeros(at::IntArrayRef shape) {
                              MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   if (pages == MAP_FAILED) throw std::bad_alloc();
   return torch::from_blob(pages, shape, [bytes](void* begin) { ::munmap(begin, bytes); });
+}
+
+bool is_frozen(const torch::nn::Module& module) {
+  const std::vector<at::Tensor> own = module.parameters(/*recurse=*/false);
+  return !own.empty() && std::ranges::none_of(own, &at::Tensor::requires_grad);
+}
+
+std::vector<at::Tensor> Body::trained_parameters() const {
+  std::vector<at::Tensor> trained = parameters();
+  std::erase_if(trained, std::not_fn(&at::Tensor::requires_grad));
+  return trained;
 }
 
 at::Tensor Body::forward(at::Tensor input) {

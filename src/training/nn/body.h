@@ -16,6 +16,9 @@ namespace parajoule::nn {
 /// costs nothing before it is bound.
 at::Tensor lazy_zeros(at::IntArrayRef shape);
 
+/// Whether a module has parameters of its own, and none of them trains.
+bool is_frozen(const torch::nn::Module& module);
+
 /// From what the first values of a parameter are drawn: around `mean`. A deviation of 0 gives the
 /// mean itself.
 struct Initial {
@@ -77,6 +80,8 @@ class Body : public torch::nn::Module {
   /// Whether `forward` does nothing else. If not, the whole model counts as one block.
   virtual bool is_chain() const { return !blocks_.empty(); }
   const std::vector<Block>& blocks() const { return blocks_; }
+
+  std::vector<at::Tensor> trained_parameters() const;
 
   /// Whether an input without memory (on the device `meta`) goes through all layers.
   virtual bool shaped_without_values() const { return false; }

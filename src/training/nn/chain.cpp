@@ -10,7 +10,7 @@
 namespace parajoule::nn {
 
 Chain::Chain(Net& net, const layout::Layout& layout)
-    : net_(net), layout_(layout), parameters_(net.body().parameters()) {
+    : net_(net), layout_(layout), parameters_(net.body().trained_parameters()) {
   std::size_t end = 0;
   for (const layout::Block& block : layout.blocks) {
     const std::size_t begin = end;
@@ -56,9 +56,10 @@ at::Tensor Chain::forward(int block, const at::Tensor& input, int microbatch) {
     Body& body = net_.body();
     return body.is_chain() ? body.blocks()[std::size_t(block)].forward(x) : body.forward(x);
   };
-  if (!torch::GradMode::is_enabled()) return compute(input);
+  const layout::Block& whole = layout_.blocks[std::size_t(block)];
+  if (!torch::GradMode::is_enabled() || !whole.has_backward()) return compute(input);
   Graph& graph = links_[std::size_t(block)].graphs[microbatch];
-  graph.input = input.detach().requires_grad_(block > 0);
+  graph.input = input.detach().requires_grad_(whole.has_input_gradient());
   graph.output = compute(graph.input);
   return graph.output.detach();
 }
@@ -68,7 +69,7 @@ at::Tensor Chain::backward(int block, const at::Tensor& gradient, std::vector<st
   Link& link = links_[std::size_t(block)];
   const auto [input, output] = link.graphs.at(microbatch);
   discard(block, microbatch);
-  output.backward(gradient.to(output.scalar_type()));
+  if (output.requires_grad()) output.backward(gradient.to(output.scalar_type()));
   for (std::size_t i = 0; i < link.landings.size(); ++i) {
     if (link.landings[i]->landed()) continue;
     const std::string& name = layout_.parameters[link.parameters.begin + i].name;

@@ -35,7 +35,7 @@ class Chain {
   at::Tensor forward(int block, const at::Tensor& input, int microbatch = 0);
   void discard(int block, int microbatch);
 
-  /// Returns the gradient of the block's input; block 0 has none. The names of parameters that got
+  /// Returns the gradient of the block's input, if it has one. The names of parameters that got
   /// no gradient are appended to `missing`.
   at::Tensor backward(int block, const at::Tensor& gradient, std::vector<std::string>& missing,
                       int microbatch = 0);

@@ -66,7 +66,7 @@ class ConvolutionBackward final : public torch::autograd::Node {
     ConvolutionTensors t{
         .x = by_pixels(x_.unpack()), .weight = by_pixels(weight), .dy = by_pixels(gradients[0])};
     if (task_should_compute_output(0)) t.dx = empty_images(t.x.sizes(), t.x);
-    t.dweight = place_of(t.weight);
+    if (task_should_compute_output(1)) t.dweight = place_of(t.weight);
     t.compute(algorithm_, shape_);
     return {t.dx, t.dweight, task_should_compute_output(2) ? t.dy.sum({0, 2, 3}) : at::Tensor()};
   }

@@ -38,7 +38,7 @@ struct ConvolutionCall {
   T* y = nullptr;           ///< only in the forward pass
   const T* dy = nullptr;    ///< only in the backward pass, like the next two
   T* dx = nullptr;          ///< optional
-  T* dweight = nullptr;
+  T* dweight = nullptr;     ///< optional
 };
 
 struct ConvolutionAlgorithm {

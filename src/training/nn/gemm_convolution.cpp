@@ -75,18 +75,19 @@ class Pass : Patches {
   }
 
   void backward() const {
-    if (columns < weight_.down) clear(call_.dweight, s.out * weight_.down);
+    if (call_.dweight && columns < weight_.down) clear(call_.dweight, s.out * weight_.down);
     if (call_.dx && copied) clear(call_.dx, s.batch * s.height * s.width * s.in);
     for (int64_t first = 0; first < s.out_pixels(); first += block) {
       const int64_t rows = std::min(block, s.out_pixels() - first);
       const Strided<const T> dy{call_.dy + first * s.out, s.out};
-      multiply_by_blas<T>({s.out,
-                           columns,
-                           rows,
-                           dy.transposed(),
-                           gather(first, rows),
-                           {call_.dweight + skipped, weight_.down},
-                           first > 0});
+      if (call_.dweight)
+        multiply_by_blas<T>({s.out,
+                             columns,
+                             rows,
+                             dy.transposed(),
+                             gather(first, rows),
+                             {call_.dweight + skipped, weight_.down},
+                             first > 0});
       if (!call_.dx) continue;
       multiply_by_blas<T>({rows,
                            columns,

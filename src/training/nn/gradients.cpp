@@ -34,7 +34,7 @@ Gradients::Gradients(Net& net, const Replica& replica)
     : layout_(layout_of(net)), unused_(net.body().unused()) {
   base::ensure(replica.gradients.count() == layout_.parameter_count(),
                "a replica that is trained has a gradient for each weight");
-  const std::vector<at::Tensor> parameters = net.body().parameters();
+  const std::vector<at::Tensor> parameters = net.body().trained_parameters();
   for (std::size_t i = 0; i < parameters.size(); ++i) {
     landings_.push_back(make_landing(parameters[i], parameters[i].grad(), layout_.parameters[i]));
   }

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/seed.h"
 #include "training/nn/body.h"
+#include "training/nn/replica.h"
 
 namespace parajoule::nn {
 
@@ -31,7 +32,7 @@ double first_value(const Initial& initial, base::Stream stream, std::size_t elem
 }
 
 /// The index, as the layer counts, of the element that lies at `offset` in a parameter's memory.
-std::size_t element_at(std::size_t offset, const std::vector<std::int64_t>& shape, Order order) {
+std::size_t element_at(std::size_t offset, at::IntArrayRef shape, Order order) {
   if (order == Order::contiguous || shape.size() != 4) return offset;
   const auto channels = std::size_t(shape[1]), pixels = std::size_t(shape[2] * shape[3]);
   const std::size_t within = offset % (channels * pixels);
@@ -61,25 +62,29 @@ void initialise(Net& net, std::uint64_t seed) {
 
 void initialise(Net& net, std::uint64_t seed, const layout::Layout& layout,
                 const layout::Shard& shard, base::Vector weights) {
-  if (weights.place() == base::Place::device) {
-    std::vector<std::byte> memory(weights.bytes());
-    const base::Vector drawn(memory.data(), weights.count(), weights.element());
-    initialise(net, seed, layout, shard, drawn);
-    return weights.copy(drawn);
-  }
   const std::vector<Initial> initials = initials_of(net);
-  const auto draw = [&]<class T>(std::span<T> values) {
-    for (const auto& [p, whole, stored] : layout::pieces_of(layout, shard)) {
-      const layout::Parameter& parameter = layout.parameters[p];
-      const base::Stream stream = base::stream(seed, base::Purpose::weights, p);
-      std::size_t offset = whole.begin - parameter.range.begin;
-      for (T& value : values.subspan(stored.begin, stored.size()))
-        value = float(
-            first_value(initials[p], stream, element_at(offset++, parameter.shape, net.order())));
-    }
+  const auto draw = [&](std::size_t p, at::IntArrayRef shape, std::size_t offset, base::Vector to) {
+    const base::Stream stream = base::stream(seed, base::Purpose::weights, p);
+    const auto fill = [&]<class T>(std::span<T> values) {
+      for (T& value : values)
+        value = float(first_value(initials[p], stream, element_at(offset++, shape, net.order())));
+    };
+    std::vector<std::byte> staged(to.place() == base::Place::device ? to.bytes() : 0);
+    const auto host = staged.empty() ? to : base::Vector(staged.data(), to.count(), to.element());
+    to.element() == base::Element::float64 ? fill(host.as<double>()) : fill(host.as<float>());
+    if (!staged.empty()) to.copy(host);
   };
-  weights.element() == base::Element::float64 ? draw(weights.as<double>())
-                                              : draw(weights.as<float>());
+  std::vector<std::size_t> trained;
+  for (std::size_t p = 0; const at::Tensor& parameter : net.body().parameters()) {
+    if (parameter.requires_grad())
+      trained.push_back(p++);
+    else
+      draw(p++, parameter.sizes(), 0, memory_of(parameter));
+  }
+  for (const auto& [p, whole, stored] : layout::pieces_of(layout, shard)) {
+    const layout::Parameter& parameter = layout.parameters[p];
+    draw(trained[p], parameter.shape, whole.begin - parameter.range.begin, weights[stored]);
+  }
   reset_statistics(net);
 }
 

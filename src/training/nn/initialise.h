@@ -17,7 +17,7 @@ namespace parajoule::nn {
 void initialise(Net& net, std::uint64_t seed);
 
 /// Draws the same values, but only those of `shard`, and into `weights`. They are rounded to
-/// float32, so that a run begins alike in every precision.
+/// float32, so that a run begins alike in every precision. Frozen ones are drawn in place.
 void initialise(Net& net, std::uint64_t seed, const layout::Layout& layout,
                 const layout::Shard& shard, base::Vector weights);
 

@@ -337,8 +337,8 @@ at::Tensor Norm::forward(const at::Tensor& input, Activation activation,
                          const at::Tensor& residual) {
   if (input.is_meta()) return shown(input, without_values(input.sizes()));
   if (options_.kind == Kind::batch && fused(input, residual)) {
-    return shown(input, is_training() ? batch_norm(input, residual, values_, activation)
-                                      : batch_norm_evaluated(input, residual, values_, activation));
+    return shown(input, learns() ? batch_norm(input, residual, values_, activation)
+                                 : batch_norm_evaluated(input, residual, values_, activation));
   }
   at::Tensor output = separate(input);
   if (residual.defined()) output = output.add_(residual);
@@ -350,11 +350,15 @@ at::Tensor Norm::forward(const at::Tensor& input, Activation activation,
 at::Tensor Norm::separate(const at::Tensor& input) const {
   const auto& [gamma, beta, mean, variance] = values_;
   if (options_.kind == Kind::group) {
-    return at::group_norm(input, options_.groups, gamma, beta, BatchNorm::epsilon);
+    // The backward pass of libtorch 2.1 crashes on a channels-last input that needs no gradient.
+    const bool first =
+        !input.requires_grad() && torch::autograd::compute_requires_grad(gamma, beta);
+    return at::group_norm(first ? input.detach().requires_grad_() : input, options_.groups, gamma,
+                          beta, BatchNorm::epsilon);
   }
-  const bool single = is_training() && input.numel() == input.size(1);
+  const bool single = learns() && input.numel() == input.size(1);
   return at::batch_norm(input, gamma, beta, single ? at::Tensor() : mean,
-                        single ? at::Tensor() : variance, is_training(), BatchNorm::momentum,
+                        single ? at::Tensor() : variance, learns(), BatchNorm::momentum,
                         BatchNorm::epsilon,
                         input.is_cuda() && at::globalContext().userEnabledCuDNN());
 }
@@ -365,7 +369,8 @@ bool Norm::fused(const at::Tensor& input, const at::Tensor& residual) const {
     return x.scalar_type() == values_.gamma.scalar_type() && x.device().is_cpu() &&
            x.is_contiguous(at::MemoryFormat::ChannelsLast);
   };
-  const bool wants_gradients = !is_training() && torch::GradMode::is_enabled();
+  const bool wants_gradients = !learns() && torch::autograd::compute_requires_grad(
+                                                input, residual, values_.gamma, values_.beta);
   return !wants_gradients && fits(input) && (!residual.defined() || fits(residual));
 }
 

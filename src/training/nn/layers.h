@@ -109,6 +109,8 @@ class Norm final : public Layer {
   std::int64_t multiply_adds(const at::Tensor& output) const override;
 
  private:
+  /// A frozen layer uses its running statistics in training too, and leaves them as they are.
+  bool learns() const { return is_training() && !is_frozen(*this); }
   bool fused(const at::Tensor& input, const at::Tensor& residual) const;
   at::Tensor separate(const at::Tensor& input) const;
 

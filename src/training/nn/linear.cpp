@@ -55,11 +55,11 @@ class LinearBackward final : public torch::autograd::Node {
       g = at::threshold_backward(g, y_.unpack(torch_versions::pointer_to(*this)), 0);
     if (derivative_.defined()) g = ours(g) ? g.mul_(derivative_) : g * derivative_;
     const at::Tensor x = x_.unpack(), weight = weight_.unpack(), bias = bias_.unpack();
-    at::Tensor dx, dweight, dbias = bias.defined() ? place_of(bias) : bias;
+    at::Tensor dx, dweight, dbias = task_should_compute_output(2) ? place_of(bias) : at::Tensor();
     const at::Tensor rows = rows_of(g);
-    if (bias.defined()) at::sum_out(dbias, rows, {0});
+    if (dbias.defined()) at::sum_out(dbias, rows, {0});
     if (Landing* const landing = landing_of(weight);
-        !landing || !landing->add_product(rows.t(), rows_of(x)))
+        task_should_compute_output(1) && !(landing && landing->add_product(rows.t(), rows_of(x))))
       dweight = matrix_product(rows.t(), rows_of(x), place_of(weight));
     if (task_should_compute_output(0)) dx = shaped(matrix_product(rows, weight), x);
     return {dx, dweight, dbias};
@@ -129,7 +129,7 @@ at::Tensor linear(const at::Tensor& x, const at::Tensor& weight, const at::Tenso
     return activation == Activation::relu ? y.relu() : y;
   }
   at::Tensor y = product(x, weight, bias, activation);
-  if (!torch::GradMode::is_enabled()) return y;
+  if (!torch::autograd::compute_requires_grad(x, weight, bias)) return y;
   const auto node = way_back(x, weight, bias, y);
   if (activation == Activation::relu) node->keep(y);
   return y;
@@ -141,7 +141,7 @@ at::Tensor linear_gelu(const at::Tensor& x, const at::Tensor& weight, const at::
     return at::gelu(linear(x, weight, bias, Activation::none),
                     form == Gelu::tanh ? "tanh" : "none");
   Activated made = gelu_of_product(x, weight, bias, form);
-  if (torch::GradMode::is_enabled())
+  if (torch::autograd::compute_requires_grad(x, weight, bias))
     way_back(x, weight, bias, made.y)->keep_derivative(made.derivative);
   return made.y;
 }

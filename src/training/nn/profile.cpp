@@ -1,5 +1,6 @@
 #include "training/nn/profile.h"
 
+#include "parallel/layout/freeze.h"
 #include "training/nn/body.h"
 #include "training/nn/convolution_choice.h"
 #include "training/nn/replica.h"
@@ -8,14 +9,14 @@ namespace parajoule::nn {
 
 namespace {
 
-layout::LayerProfile profile(Layer& layer, const at::Tensor& input, const at::Tensor& output) {
+layout::LayerProfile profile(Layer& layer, std::size_t index, const at::Tensor& output) {
   layout::LayerProfile profile;
   for (const at::Tensor& parameter : layer.parameters(false)) {
-    profile.parameters += parameter.numel();
+    (parameter.requires_grad() ? profile.parameters : profile.frozen) += parameter.numel();
   }
   profile.shape = output.sizes().slice(1).vec();
   profile.forward_flops = 2 * layer.multiply_adds(output);
-  profile.backward_flops = (input.requires_grad() ? 2 : 1) * profile.forward_flops;
+  profile.backward_flops = (index > 0 ? 2 : 1) * profile.forward_flops;
   profile.activation_bytes =
       (output.numel() / output.size(0) + layer.kept(output)) * std::int64_t(output.element_size());
   return profile;
@@ -25,10 +26,11 @@ void mark_blocks(layout::Profile& profile, const std::vector<layout::Block>& blo
   auto block = blocks.begin();
   std::size_t offset = 0;
   for (layout::LayerProfile& layer : profile.layers) {
-    if (layer.parameters > 0 && offset == block->range.end && block + 1 != blocks.end()) ++block;
-    layer.joined = offset != block->range.begin;
+    if (layer.weights() > 0 && offset == block->weights_so_far() && block + 1 != blocks.end())
+      ++block;
+    layer.joined = offset != block->range.begin + block->frozen.begin;
     layer.tied = block->tied;
-    offset += std::size_t(layer.parameters);
+    offset += std::size_t(layer.weights());
   }
 }
 
@@ -48,11 +50,10 @@ layout::Profile profile_of(Net& net) {
   for (const auto& module : modules) {
     auto* const layer = dynamic_cast<Layer*>(module.value().get());
     if (layer == nullptr) continue;
-    layer->watch(
-        [&, name = module.key()](Layer& seen, const at::Tensor& in, const at::Tensor& out) {
-          result.layers.push_back(profile(seen, in, out));
-          result.layers.back().name = name;
-        });
+    layer->watch([&, name = module.key()](Layer& seen, const at::Tensor&, const at::Tensor& out) {
+      result.layers.push_back(profile(seen, result.layers.size(), out));
+      result.layers.back().name = name;
+    });
   }
   net.evaluate();
   at::Tensor x = net.prepared(one_sample(net));
@@ -71,6 +72,7 @@ layout::Profile profile_of(Net& net) {
     if (auto* layer = dynamic_cast<Layer*>(module.value().get())) layer->watch({});
   }
   mark_blocks(result, layout_of(net).blocks);
+  shorten_backward(result);
   return result;
 }
 

@@ -1,9 +1,14 @@
 #include "training/nn/replica.h"
 
+#include <algorithm>
+#include <functional>
+#include <iterator>
+
 #include <ATen/core/Tensor.h>
 
 #include "base/error.h"
 #include "base/vector.h"
+#include "parallel/layout/freeze.h"
 #include "training/nn/body.h"
 #include "training/nn/device_operations.h"
 #include "training/nn/libtorch.h"
@@ -73,10 +78,18 @@ void attach(at::Tensor& tensor, const at::Tensor& place, Values values) {
   tensor.set_data(place);
 }
 
+/// The module's own running statistics, if training changes them.
+std::vector<std::pair<std::string, at::Tensor>> statistics_of(const torch::nn::Module& module) {
+  auto all = module.named_buffers(false).pairs();
+  std::erase_if(all,
+                [&](auto& one) { return !one.second.is_floating_point() || is_frozen(module); });
+  return all;
+}
+
 void attach_buffers(Net& net, base::Vector buffers, Values values) {
   std::size_t end = 0;
-  for (at::Tensor& tensor : net.body().buffers())
-    if (tensor.is_floating_point())
+  for (const auto& module : net.body().modules())
+    for (auto& [name, tensor] : statistics_of(*module))
       attach(tensor, view(buffers[next(end, tensor)], tensor.sizes()), values);
 }
 
@@ -86,7 +99,7 @@ void attach(Net& net, const Replica& replica, Values values) {
                    replica.buffers.count() == layout.buffer_count(),
                "a replica has the size of its net");
   auto parameter = layout.parameters.begin();
-  for (at::Tensor& tensor : net.body().parameters()) {
+  for (at::Tensor& tensor : net.body().trained_parameters()) {
     const auto& [name, shape, range, kind, backward] = *parameter++;
     attach(tensor, view(replica.weights[range], shape, net.order()), values);
     tensor.mutable_grad() = replica.gradients.empty()
@@ -96,28 +109,40 @@ void attach(Net& net, const Replica& replica, Values values) {
   attach_buffers(net, replica.buffers, values);
 }
 
-std::vector<layout::Block> blocks_of(const Body& body, const layout::Layout& layout) {
-  if (!body.is_chain()) return {{.range = {0, layout.parameter_count()}}};
+std::vector<at::Tensor> frozen_values(Net& net) {
+  std::vector<at::Tensor> values = net.body().parameters();
+  std::erase_if(values, std::mem_fn(&at::Tensor::requires_grad));
+  for (const auto& module : net.body().modules())
+    if (is_frozen(*module)) std::ranges::copy(module->buffers(false), std::back_inserter(values));
+  return values;
+}
+
+/// A block is tied only if the shared matrix trains, and linear only if all of it does.
+std::vector<layout::Block> blocks_of(const Body& body) {
   std::vector<layout::Block> blocks;
-  std::size_t first = 0, end = 0;
-  base::Range buffers;
-  for (const auto& module : body.modules(/*include_self=*/false)) {
-    end += module->parameters(false).size();
-    for (const at::Tensor& buffer : module->buffers(false))
-      if (buffer.is_floating_point()) buffers.end += std::size_t(buffer.numel());
-    if (blocks.size() == body.blocks().size()) break;
-    const Body::Block& block = body.blocks()[blocks.size()];
-    if (module.get() != block.last) continue;
-    base::ensure(end > first, "a block has parameters");
-    const layout::Parameter& front = layout.parameters[std::exchange(first, end)];
-    const bool linear = block.kind == Body::Block::Kind::linear;
-    blocks.push_back({.range = {front.range.begin, layout.parameters[first - 1].range.end},
-                      .tied = block.kind == Body::Block::Kind::tied,
-                      .inputs = linear ? std::size_t(front.shape[1]) : 0,
-                      .outputs = linear ? std::size_t(front.shape[0]) : 0,
-                      .buffers = std::exchange(buffers, {buffers.end, buffers.end})});
+  layout::Block block{};
+  at::Tensor front;
+  for (const auto& module : body.modules()) {
+    for (const at::Tensor& parameter : module->parameters(false)) {
+      if (!front.defined()) front = parameter;
+      next((parameter.requires_grad() ? block.range : block.frozen).end, parameter);
+    }
+    for (const auto& statistic : statistics_of(*module)) next(block.buffers.end, statistic.second);
+    if (!body.is_chain() || blocks.size() == body.blocks().size()) continue;
+    const auto& [forward, kind, last] = body.blocks()[blocks.size()];
+    if (module.get() != last) continue;
+    base::ensure(front.defined(), "a block has parameters");
+    const bool linear = kind == Body::Block::Kind::linear && block.frozen.size() == 0;
+    block.tied = kind == Body::Block::Kind::tied && front.requires_grad();
+    block.inputs = linear ? std::size_t(front.size(1)) : 0;
+    block.outputs = linear ? std::size_t(front.size(0)) : 0;
+    blocks.push_back(block);
+    for (base::Range* range : {&block.range, &block.buffers, &block.frozen})
+      range->begin = range->end;
+    front.reset();
   }
-  base::ensure(first == layout.parameters.size(), "every parameter is in a block");
+  if (!body.is_chain()) return {block};
+  base::ensure(!front.defined(), "every parameter is in a block");
   return blocks;
 }
 
@@ -145,28 +170,45 @@ base::Vector memory_of(const at::Tensor& dense) {
   throw base::Error(base::Fault::bug, "a tensor has a type that vectors lack");
 }
 
+void freeze(Net& net, std::span<const std::string> patterns) {
+  const auto parameters = net.body().named_parameters();
+  const std::vector<bool> frozen = layout::frozen_by(patterns, parameters.keys());
+  for (std::size_t i = 0; i < frozen.size(); ++i) parameters[i]->set_requires_grad(!frozen[i]);
+}
+
+std::size_t frozen_size(Net& net) {
+  std::size_t end = 0;
+  for (const at::Tensor& tensor : frozen_values(net)) next(end, tensor);
+  return end;
+}
+
+void bind_frozen(Net& net, base::Vector frozen) {
+  std::size_t end = 0;
+  for (at::Tensor& tensor : frozen_values(net))
+    attach(tensor, view(frozen[next(end, tensor)], tensor.sizes(), net.order()), Values::take);
+}
+
 layout::Layout layout_of(Net& net) {
   layout::Layout layout;
   std::size_t weights = 0, buffers = 0;
   for (const auto& module : net.body().named_modules()) {
     for (const auto& item : module.value()->named_parameters(false)) {
       const at::Tensor& tensor = item.value();
+      if (!tensor.requires_grad()) continue;
       layout.parameters.push_back({.name = joined(module.key(), item.key()),
                                    .shape = tensor.sizes().vec(),
                                    .range = next(weights, tensor),
                                    .kind = kind_of(*module.value(), tensor)});
     }
-    for (const auto& item : module.value()->named_buffers(false)) {
-      const at::Tensor& tensor = item.value();
-      if (!tensor.is_floating_point()) continue;
-      layout.buffers.push_back({.name = joined(module.key(), item.key()),
+    for (const auto& [name, tensor] : statistics_of(*module.value())) {
+      layout.buffers.push_back({.name = joined(module.key(), name),
                                 .shape = tensor.sizes().vec(),
                                 .range = next(buffers, tensor)});
     }
   }
   int place = int(layout.parameters.size());
   for (layout::Parameter& parameter : layout.parameters) parameter.backward = --place;
-  layout.blocks = blocks_of(net.body(), layout);
+  layout.blocks = blocks_of(net.body());
   return layout;
 }
 

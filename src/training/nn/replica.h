@@ -2,6 +2,9 @@
 
 // One rank's copy of a model, end to end in flat vectors, with the layers as views into them.
 
+#include <span>
+#include <string>
+
 #include "base/vector.h"
 #include "parallel/layout/layout.h"
 #include "training/nn/net.h"
@@ -14,6 +17,13 @@ struct Replica {
   base::Vector gradients = {};  ///< (P) like weights, or empty for a net that is only evaluated
   base::Vector buffers = {};    ///< (S) like weights
 };
+
+/// Takes the parameters that the patterns mean out of the net's layout and replicas, and with them
+/// the running statistics of layers that no longer train. Throws as `layout::frozen_by`.
+void freeze(Net& net, std::span<const std::string> patterns);
+/// Those values lie in a vector of their own, of this size. The net takes what the vector holds.
+std::size_t frozen_size(Net& net);
+void bind_frozen(Net& net, base::Vector frozen);
 
 /// How the parameters lie in a replica: in the order of the forward pass, so that the backward pass
 /// finishes them from the end of the vector to its beginning; and the running statistics. Whole

@@ -84,17 +84,18 @@ class Pass : Blocking<M> {
       for (int64_t at = 0; at < s_.in; at += slab) {
         v.channels = u.channels = du.channels = std::min(slab, s_.in - at);
         if (call_.dx && !goes_on) transform(filter, {call_.weight + at, 3, 3, s_.in}, u);
-        transform(input, images(call_.x + at, s_.in), v);
+        if (call_.dweight) transform(input, images(call_.x + at, s_.in), v);
         for_points([&](int64_t p) {
           const Strided<const T> left = matrix(dm, p).read();
-          multiply_small<T>({s_.out, v.channels, v.count, left.transposed(), matrix(v, p).read(),
-                             matrix(du, p), goes_on});
+          if (call_.dweight)
+            multiply_small<T>({s_.out, v.channels, v.count, left.transposed(), matrix(v, p).read(),
+                               matrix(du, p), goes_on});
           if (call_.dx)
             multiply_small<T>(
                 {v.count, v.channels, s_.out, left, matrix(u, p).read(), matrix(v, p)});
         });
         if (call_.dx) add_input_gradient(v, at);
-        if (!one_slab || v.first + v.count == tiles)
+        if (call_.dweight && (!one_slab || v.first + v.count == tiles))
           transform_back(filter, du, {call_.dweight + at, 3, 3, s_.in}, !one_slab && v.first > 0);
       }
     }

@@ -21,6 +21,6 @@ if(PARAJOULE_TRAIN)
       worker.cpp
     USES base layout optimize nn data weather comm comm_gpu energy meter store methods experiment train_state TORCH
     TESTS batches_test.cpp methods_test.cpp resume_test.cpp shares_test.cpp speeds_test.cpp split_test.cpp target_test.cpp train_test.cpp weather_test.cpp
-      stored_split_test.cpp pass_times_test.cpp convolutions_test.cpp groups_test.cpp
+      stored_split_test.cpp pass_times_test.cpp convolutions_test.cpp groups_test.cpp freeze_test.cpp
     LONG *Long.*)
 endif()

@@ -311,6 +311,7 @@ Handover::State state_to_hand_over(Job& job, const Position& position) {
   state.common.nest("convolutions", job.model.convolutions);
   state.own.nest("optimizer", optimizer);
   state.own.nest("loss_scale", loss_scale);
+  state.own.put("frozen", job.model.frozen);
   return state;
 }
 
@@ -325,6 +326,7 @@ void take_up(Job& job, Position& position, const Handover::State& state) {
   job.load("schedule", state.common.part("schedule"));
   for (const std::string_view part : {"optimizer", "loss_scale"})
     job.load(part, state.own.part(part));
+  state.own.get("frozen", job.model.frozen);
 }
 
 }  // namespace parajoule::train

@@ -13,6 +13,7 @@
 #include "training/nn/catalog.h"
 #include "training/nn/initialise.h"
 #include "training/nn/profile.h"
+#include "training/train/broadcast.h"
 #include "training/train/learnt.h"
 
 namespace parajoule::train {
@@ -57,6 +58,7 @@ std::string_view why_no_chain(nn::Net& net, const data::Dataset& dataset) {
 
 layout::Layout layout_for(const experiment::Experiment& experiment, nn::Net& net,
                           const data::Dataset& dataset) {
+  nn::freeze(net, experiment.freeze);
   const experiment::Choice& method = experiment.strategy;
   if (!traits_of(method).stages && !traits_of(method).shapes) return nn::layout_of(net);
   require_chain(method.name, net, dataset);
@@ -96,6 +98,7 @@ ModelState::ModelState(const experiment::Experiment& experiment, const data::Dat
       layout(layout_for(experiment, net, training)),
       held(holding_of(experiment, net, layout, training, group.rank(), group.size()), layout, group,
            element),
+      frozen(group.allocate(element, nn::frozen_size(net))),
       replica(bound(net, held, group.allocate(element, layout.buffer_count()))),
       copies{.weights = traits_of(experiment.strategy).one_model
                             ? replica.weights
@@ -106,7 +109,11 @@ ModelState::ModelState(const experiment::Experiment& experiment, const data::Dat
                     .make(experiment.optimizer.settings, layout::layout_of(layout, held.shard),
                           std::bind_front(&Device::allocate, &device, element))),
       group_(group),
-      evaluated_(held.split() ? net : make_net(experiment.model, training)) {}
+      evaluated_(held.split() ? net : make_net(experiment.model, training)) {
+  nn::freeze(evaluated_, experiment.freeze);
+  nn::bind_frozen(net, frozen);
+  nn::bind_frozen(evaluated_, frozen);
+}
 
 void ModelState::initialise(const experiment::Experiment& experiment,
                             const data::Dataset& training) {
@@ -122,6 +129,10 @@ void ModelState::use_convolutions(const nn::Convolutions& layers) {
 }
 
 void ModelState::record_division(Recorder& recorder) const {
+  if (const std::size_t trained = layout.parameter_count(); !frozen.empty() && group_.rank() == 0)
+    recorder.note(store::Severity::note,
+                  fmt::format("{} of {} weights train; the others are frozen", trained,
+                              trained + layout.frozen_count()));
   if (held.stages.size() > 1) {
     std::vector<store::Stage> stages;
     for (const auto& [blocks, ranks] : held.stages)
@@ -166,9 +177,9 @@ std::optional<std::vector<nn::Score>> ModelState::evaluate(Evaluation& evaluatio
 base::Archive ModelState::lend_evaluated() {
   if (!held.split()) return nn::lend(evaluated_);
   nn::bind_buffers(net, copies.buffers);
-  base::Archive buffers = nn::lend_buffers(net);
+  base::Archive untrained = nn::lend_untrained(net);
   nn::bind_buffers(net, replica.buffers);
-  return buffers;
+  return untrained;
 }
 
 std::optional<Best> ModelState::open_best(const std::string& folder,
@@ -191,7 +202,7 @@ void ModelState::keep_best(Best& best, const Weights& weights, double loss,
 }
 
 void ModelState::save(base::Archive& archive) {
-  if (held.split()) return archive.nest("model", nn::lend_buffers(net));
+  if (held.split()) return archive.nest("model", nn::lend_untrained(net));
   archive.nest("model", nn::lend(net));
   archive.nest("optimizer", lent_state(*optimizer));
 }
@@ -204,20 +215,24 @@ void ModelState::save_shard(base::Archive& shared, base::Archive& own) {
 }
 
 /// This rank's shard of the weights and of the optimizer's vectors. The optimizer's count of steps
-/// is that of rank 0, whose shard is never empty.
+/// is that of the first rank with a shard, which is rank 0 unless its stage is frozen.
 Checkpoint ModelState::shard_with(const base::Archive& of_optimizer) const {
   Checkpoint checkpoint;
   base::Archive vectors = base::Archive::borrowing();
   vectors.lend("weights", replica.weights);
   for (const auto& [name, entry] : of_optimizer.entries())
     (entry.element == element ? vectors : checkpoint.shared).put("optimizer." + name, entry);
+  if (!frozen.empty()) {
+    const double first = group_.minimum(replica.weights.empty() ? group_.size() : group_.rank());
+    checkpoint.shared = archive_of(int(first), group_, checkpoint.shared);
+  }
   const Partition partition{layout, net.order() == nn::Order::channels_last, all_shards_};
   put_shard(partition, vectors, checkpoint.shared, checkpoint.own.emplace());
   return checkpoint;
 }
 
-void ModelState::load(const base::Archive::Entry& flat_weights, const base::Archive& buffers) {
-  nn::load_buffers(net, buffers);
+void ModelState::load(const base::Archive::Entry& flat_weights, const base::Archive& untrained) {
+  nn::load_untrained(net, untrained);
   base::Archive own;
   own.put("weights", base::selected(flat_weights, held.shard.ranges));
   own.get("weights", replica.weights);

@@ -33,7 +33,7 @@ nn::Net make_net(const experiment::Choice& model, const data::Dataset& dataset);
 /// Why the blocks of `net` cannot run one by one on these data; empty if they can.
 std::string_view why_no_chain(nn::Net& net, const data::Dataset& dataset);
 
-/// The layout of `net`, with all that the experiment's method needs.
+/// Freezes what the experiment says, and returns the layout with all that its method needs.
 layout::Layout layout_for(const experiment::Experiment& experiment, nn::Net& net,
                           const data::Dataset& dataset);
 
@@ -67,7 +67,7 @@ class ModelState {
   /// Draws the first weights.
   void initialise(const experiment::Experiment& experiment, const data::Dataset& training);
   void use_convolutions(const nn::Convolutions& layers);
-  /// Records how the model is divided among the ranks, if it is.
+  /// Records how the model is divided among the ranks, and how much of it is frozen.
   void record_division(Recorder& recorder) const;
 
   /// The ranks that read the batches for training, unless all that train do.
@@ -83,7 +83,7 @@ class ModelState {
   std::optional<std::vector<nn::Score>> evaluate(Evaluation& evaluation,
                                                  const Evaluation::Between& between,
                                                  const nn::Task::Forward& of_method);
-  /// `copies` by name, without a copy; a split model has only its running statistics there.
+  /// `copies` by name, without a copy; a split model lacks its trained parameters there.
   base::Archive lend_evaluated();
 
   /// Collective. The keeper of the best weights, on the ranks that take part in writing them.
@@ -96,10 +96,10 @@ class ModelState {
   bool can_be_saved_alone() const { return !held.split(); }
   /// Lends the parts "model" and "optimizer", as far as they are not divided among the ranks.
   void save(base::Archive& archive);
-  /// Adds the rest: this rank's shard to `own`, and where the shards lie to `shared`.
+  /// Collective. Adds this rank's shard to `own`, and where the shards lie to `shared`.
   void save_shard(base::Archive& shared, base::Archive& own);
   /// Both take this rank's shard out of the state of the whole model.
-  void load(const base::Archive::Entry& flat_weights, const base::Archive& buffers);
+  void load(const base::Archive::Entry& flat_weights, const base::Archive& untrained);
   void load_optimizer(base::Archive archive);
 
   const nn::Precision precision;
@@ -108,6 +108,7 @@ class ModelState {
   nn::Net net;
   const layout::Layout layout;  ///< of the whole model
   const methods::Held held;
+  base::Vector frozen;  ///< whole on every rank, and unknown to the method
   nn::Replica replica;  ///< the weights and gradients of `held.shard`, and all buffers
   nn::Replica copies;   ///< the same to evaluate; the weights may be those of `replica`
   std::unique_ptr<optimize::Optimizer> optimizer;

@@ -310,6 +310,7 @@ base::Vector ModelBlocks::loss(methods::Microbatch part, base::Vector output, ba
 base::Vector ModelBlocks::backward(int block, methods::Microbatch part, base::Vector gradient,
                                    schedule::Pass pass) {
   base::ensure(pass == schedule::Pass::backward, "the trainer refuses split backward passes");
+  if (!worker_.layout().blocks[std::size_t(block)].has_backward()) return {};
   const auto span =
       worker_.parts_.phases.enter(Phase::backward, staged(held(), std::size_t(block), part));
   std::vector<std::string> missing;
@@ -318,7 +319,7 @@ base::Vector ModelBlocks::backward(int block, methods::Microbatch part, base::Ve
                       missing, part.number);
   loss_gradients_.erase(part.number);
   worker_.check_gradients(missing);
-  return block == 0 ? base::Vector() : returned(of_input);
+  return of_input.defined() ? returned(of_input) : base::Vector();
 }
 
 }  // namespace parajoule::train

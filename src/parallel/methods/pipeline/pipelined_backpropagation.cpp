@@ -135,7 +135,8 @@ class PipelinedBackpropagation final : public Method {
         std::make_unique<pipeline::Stages>(worker, world_, pipeline::Stages::Flow::continuous);
     const std::span all = stages_->all();
     const std::vector<layout::Block>& model = worker.layout().blocks;
-    const std::size_t first = worker.blocks().held().shard.ranges.front().begin;
+    const auto is_own = [&](const Stage& stage) { return stage.ranks.contains(world_.rank()); };
+    const std::size_t first = model[std::ranges::find_if(all, is_own)->blocks.begin].range.begin;
     for (std::size_t stage = 0; stage < all.size(); ++stage)
       if (const auto& [blocks, ranks] = all[stage]; ranks.contains(world_.rank()))
         own_.push_back(

@@ -15,7 +15,7 @@ namespace parajoule::methods::pipeline {
 double work_of(const layout::Layout& model, base::Range blocks) {
   double work = 0;
   for (const layout::Block& block : std::span(model.blocks).subspan(blocks.begin, blocks.size()))
-    work += block.flops + double(block.range.size());
+    work += block.flops + double(block.range.size() + block.frozen.size());
   return work;
 }
 

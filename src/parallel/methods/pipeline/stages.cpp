@@ -143,17 +143,18 @@ Microbatch Stages::own_part(Action action) {
   return {samples, action.microbatch};
 }
 
-/// The last stage's backward pass gets the targets.
+/// The last stage's backward pass gets the targets, and a stage without one gets nothing.
 Route Stages::route_to(Action action) const {
   const auto [stage, pass, microbatch] = action;
   const layout::Layout& model = worker_.layout();
   const base::Range blocks = all()[std::size_t(stage)].blocks;
   const bool back = pass != Pass::forward;
+  std::size_t width = model.width_before(back ? blocks.end : blocks.begin);
+  if (back && !model.blocks[blocks.end - 1].has_backward()) width = 0;
   return {.tag = batch_tag + 1 + 2 * (microbatch * (last() + 1) + stage) + int(back),
           .from = spread_of(back ? stage + 1 : stage - 1, microbatch),
           .to = spread_of(stage, microbatch),
-          .width = back && stage == last() ? model.target_width
-                                           : model.width_before(back ? blocks.end : blocks.begin)};
+          .width = back && stage == last() ? model.target_width : width};
 }
 
 Route Stages::targets_to(int stage, int microbatch) const {
@@ -220,12 +221,13 @@ void Stages::repeat_forward(Action action, Stash& stash) {
 void Stages::backward(Action action, const std::function<void(int)>& done) {
   const auto [stage, pass, microbatch] = action;
   Stash& stash = stashes_.at({stage, microbatch});
-  if (stash.recompute) repeat_forward(action, stash);
+  const base::Range blocks = all()[std::size_t(stage)].blocks;
+  if (stash.recompute && worker_.layout().blocks[blocks.end - 1].has_backward())
+    repeat_forward(action, stash);
   Mailbox::Buffer received;
   if (stage < last() && pass != Pass::weights) received = mailbox_.receive(route_to(action));
   base::Vector gradient = stage < last() ? received.values : stash.loss_gradient;
   const Microbatch part = own_part(action);
-  const base::Range blocks = all()[std::size_t(stage)].blocks;
   for (int block = int(blocks.end) - 1; block >= int(blocks.begin); --block) {
     mailbox_.poll();
     if (!part.samples.empty()) gradient = blocks_.backward(block, part, gradient, pass);

@@ -247,7 +247,7 @@ class Hybrid final : public Method {
       dy = activations_->own_columns(activations_->all_gather_rows(dy, layer.outputs),
                                      layer.outputs);
     const base::Vector dx = blocks_->backward(block, dy);
-    if (block == 0) return {};
+    if (!layer.has_input_gradient()) return {};
     return in_strips(block - 1) ? activations_->reduce_scatter_columns(dx, layer.inputs)
                                 : activations_->reduce_scatter_rows(dx, layer.inputs);
   }
@@ -293,10 +293,10 @@ Holding holding(const layout::Layout& model, const Placement& at, const Settings
   const int given = int(settings.whole("groups"));
   const int members = at.ranks / (given > 0 ? given : best_groups(model, at));
   if (members > 1 && std::ranges::none_of(model.blocks, &layout::Block::linear))
-    refuse(
-        fmt::format("hybrid.groups = {}: no block of this model is a single linear layer, so a "
-                    "group has nothing to split; use method = \"zero\"",
-                    given));
+    refuse(fmt::format(
+        "hybrid.groups = {}: no block of this model is a single linear layer that trains, so a "
+        "group has nothing to split; use method = \"zero\"",
+        given));
   Holding holding = sharding(model, at.rank, at.ranks, members).holding();
   holding.model_parallel = members;
   return holding;

@@ -49,7 +49,7 @@ base::Vector Microbatches::forward(Worker& worker, const Hooks& hooks, Microbatc
   for (std::size_t block = 0; block < count; ++block) {
     hooks.before_forward(int(block));
     if (part.samples.empty()) continue;
-    const bool again = block < stores_.size();
+    const bool again = block < stores_.size() && worker.layout().blocks[block].has_backward();
     if (again) inputs_[block] = block == 0 ? input : kept_in(stores_[block], input);
     input = worker.blocks().forward(int(block), part, input);
     if (again) worker.blocks().discard(int(block), part);
@@ -63,6 +63,7 @@ void Microbatches::backward(Worker& worker, const Hooks& hooks, Microbatch part,
   const base::Vector statistics =
       recompute_ ? kept_in(statistics_, worker.buffers()) : base::Vector();
   for (std::size_t block = worker.layout().blocks.size(); block-- > 0;) {
+    if (!worker.layout().blocks[block].has_backward()) break;
     hooks.before_backward(int(block));
     if (!part.samples.empty() && block < inputs_.size()) {
       gradient = kept_in(gradients_[gradient.element()], gradient);

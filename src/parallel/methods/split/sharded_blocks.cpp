@@ -76,6 +76,7 @@ ShardedBlocks::ShardedBlocks(Worker& worker, const Sharding& sharding, comm::Com
 void ShardedBlocks::start_gather(int block) {
   if (block < 0 || block >= count()) return;
   const Block& next = blocks_[std::size_t(block)];
+  if (next.gathered.weights.empty()) return;
   if (next.owners->size() > 1 && std::exchange(next.weights->holds, &next) != &next) {
     base::Vector values = next.gathered.weights;
     next.weights->unpacked = next.weights->packed.empty();
@@ -149,7 +150,8 @@ void ShardedBlocks::prepare_backward(int block) {
 base::Vector ShardedBlocks::forward(int block, Samples samples, base::Vector input) {
   prepare_forward(block);
   Block& now = blocks_[std::size_t(block)];
-  now.computed = now.gathered.weights.empty() ? Samples() : samples;
+  const bool strip = worker_.layout().blocks[std::size_t(block)].linear();
+  now.computed = strip && now.gathered.weights.empty() ? Samples() : samples;
   return now.computed.empty() ? base::Vector() : worker_.blocks().forward(block, {samples}, input);
 }
 
@@ -167,7 +169,7 @@ void ShardedBlocks::start_reduce(int block, double factor) {
   const Block& now = blocks_[std::size_t(block)];
   await_weights(block);
   if (last_microbatch_ || now.owners->size() > 1) worker_.blocks().end_gradients(block);
-  if (now.owners->size() == 1) return;
+  if (now.owners->size() == 1 || now.gathered.gradients.empty()) return;
   base::Vector values = now.gathered.gradients;
   if (!now.gradients->packed.empty()) {
     values = now.gradients->packed[{0, values.count()}];
