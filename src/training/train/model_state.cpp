@@ -117,7 +117,8 @@ ModelState::ModelState(const experiment::Experiment& experiment, const data::Dat
 
 void ModelState::initialise(const experiment::Experiment& experiment,
                             const data::Dataset& training) {
-  nn::initialise(net, experiment.seed, layout, held.shard, replica.weights);
+  if (experiment.start_from.empty())
+    nn::initialise(net, experiment.seed, layout, held.shard, replica.weights);
   if (!held.split()) return nn::bind_to_values(evaluated_, copies);
   for (int rank = 0; group_.rank() == 0 && rank < group_.size(); ++rank)
     all_shards_.push_back(holding_of(experiment, net, layout, training, rank, group_.size()).shard);
