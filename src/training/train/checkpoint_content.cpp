@@ -132,6 +132,9 @@ void label(Checkpoint& checkpoint, const Job& job, const Position& position) {
 
 Checkpoint gather(Job& job, const Position& position) {
   Checkpoint checkpoint;
+  // Such a method applies its pending update when it is evaluated, which must not happen between
+  // saving that update and writing the lent weights.
+  if (job.traits.serving == methods::Serving::sums) job.fill_evaluated();
   job.save(checkpoint.shared, Job::Saving::together);
   // A rank that serves has nothing in common with the others.
   base::Archive own = job.together ? take_own(checkpoint.shared, *job.together)
