@@ -88,19 +88,21 @@ TEST_F(Freeze, EveryMethodKeepsFrozenValuesAndResumes) {
       made.strategy = choice(method, {{"microbatches", std::int64_t(2)}});
     if (method.name == "backup_workers")
       made.strategy = choice(method, {{"backups", std::int64_t(0)}});
+    if (method.name == "local_sgd" || method.name == "diloco")
+      made.strategy = choice(method, {{"period", std::int64_t(2)}});
     try {
       method.check_optimizer(method.defaults(), {});
     } catch (const base::Error&) {
       made.optimizer =
           choice(optimize::optimizer("sgd"), {{"momentum", 0.0}, {"weight_decay", 0.1}});
     }
-    made.steps = 10;
-    made.checkpoint_every_steps = 8;
+    made.steps = 4;
+    made.checkpoint_every_steps = 3;
     const int ranks = traits.lead ? 2 : 3;
     const std::size_t steps = fresh(made, ranks).steps.size();
     expect_frozen(made);
     const auto uninterrupted = stored(made);
-    forget_the_end(made, 11);
+    forget_the_end(made, 5);
     EXPECT_LT(run(made, ranks).steps.size(), steps);
     expect_frozen(made);
     // The results of methods with services depend on time.
