@@ -96,13 +96,13 @@ TEST_F(Freeze, EveryMethodKeepsFrozenValuesAndResumes) {
       made.optimizer =
           choice(optimize::optimizer("sgd"), {{"momentum", 0.0}, {"weight_decay", 0.1}});
     }
-    made.steps = 4;
-    made.checkpoint_every_steps = 3;
+    made.steps = 10;
+    made.checkpoint_every_steps = 8;
     const int ranks = traits.lead ? 2 : 3;
     const std::size_t steps = fresh(made, ranks).steps.size();
     expect_frozen(made);
     const auto uninterrupted = stored(made);
-    forget_the_end(made, 5);
+    forget_the_end(made, 11);
     EXPECT_LT(run(made, ranks).steps.size(), steps);
     expect_frozen(made);
     // The results of methods with services depend on time.
