@@ -83,7 +83,7 @@ def target_first(bench):
     assert "<b>" not in (bench.folder / "page/index.html").read_text()
 
     script = (bench.folder / "page/figures/figures.gnuplot").read_text()
-    drawn = re.findall(r"title '(?:made_up, strategy )?(asp|adpsgd|prague|synchronous)' [^,]*(#\w+)", script)
+    drawn = re.findall(r'title "(?:made_up, strategy )?(asp|adpsgd|prague|synchronous)" [^,]*(#\w+)', script)
     assert len(drawn) > 24 and len(set(drawn)) == len({colour for _, colour in drawn}) == 4, drawn
     for axis in ("time", "energy"):
         assert f"(figures/learning-{axis}.svg)" in (bench.folder / "page/summary.md").read_text()

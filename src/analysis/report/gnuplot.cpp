@@ -25,15 +25,6 @@ namespace {
 
 constexpr std::array<int, mark_shapes> point_types = {7, 5, 9, 13, 11, 6, 4, 8, 12, 10, 15};
 
-std::string in_quotes(std::string_view text) {
-  std::string safe = "'";
-  for (const char letter : base::without_controls(text)) {
-    if (letter == '\'') safe += '\'';
-    safe += letter;
-  }
-  return safe + "'";
-}
-
 /// Shaded stretches behind the curves, each name with a colour and a line in the key.
 void add_stretches(const Figure& figure, std::string& text, std::string& plots) {
   std::vector<std::string> names;
@@ -148,6 +139,18 @@ std::string draw_without_gnuplot(std::span<Figure* const> figures,
 }
 
 }  // namespace
+
+// gnuplot 5.4 misreads doubled apostrophes in single quotes. In double quotes it would run what
+// stands in backquotes, so those and the @ of macros are written in octal.
+std::string in_quotes(std::string_view text) {
+  std::string safe = "\"";
+  for (const char letter : base::without_controls(text)) {
+    if (letter == '"') safe += '\\';
+    const bool special = letter == '\\' || letter == '`' || letter == '@';
+    safe += special ? fmt::format("\\{:o}", int(letter)) : std::string(1, letter);
+  }
+  return safe + '"';
+}
 
 std::string script_of(const Figure& figure, const std::string& terminal, const std::string& file) {
   std::string text =

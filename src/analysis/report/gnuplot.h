@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "analysis/report/page.h"
 
@@ -15,6 +16,9 @@ namespace parajoule::report {
 /// out and why, in one line; empty if all went well. Throws Error{environment} if the folder cannot
 /// be written to.
 std::string draw(std::span<Figure* const> figures, const std::filesystem::path& folder);
+
+/// A string constant that gnuplot reads as `text`, with blanks for its control characters.
+std::string in_quotes(std::string_view text);
 
 /// What gnuplot is told, for one figure in one format. Names cannot leave their quotes.
 std::string script_of(const Figure& figure, const std::string& terminal, const std::string& file);

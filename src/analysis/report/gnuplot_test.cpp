@@ -39,9 +39,23 @@ class Gnuplot : public testing::Test {
 
 TEST_F(Gnuplot, NamesStayInTheirQuotesAndLogarithmsHaveNoZero) {
   const std::string script = script_of(example(), "svg", "f.svg");
-  EXPECT_THAT(script, HasSubstr("'one'' set output ''/etc/x'"));
-  EXPECT_THAT(script, HasSubstr("set xlabel 'it''s'"));
+  EXPECT_THAT(script, HasSubstr("\"one' set output '/etc/x\""));
+  EXPECT_THAT(script, HasSubstr("set xlabel \"it's\""));
   EXPECT_THAT(script, Not(HasSubstr("0 3 0")));
+}
+
+TEST_F(Gnuplot, NamesAndUnitsAreDrawnAsTheyAreWritten) {
+  Figure figure = example();
+  figure.curves.clear();
+  for (const char* name : {"'small' net", "a''b", "3\"5 #1; @2", "`echo x`1", "a\\n\\", "ü_1^{2}"})
+    figure.curves.push_back({name, {{1, 2, 0}, {2, 3, 0}}});
+  Figure maps = example();
+  maps.id = "maps";
+  maps.maps = Maps{"'' of rain", {1, 0}, {0, 1}, {1, 2, 3, 4}, {2, 2, 3, 3}};
+  const std::vector<Figure*> figures = {&figure, &maps};
+  ASSERT_EQ(draw(figures, folder_ / "Jo''s"), "");
+  for (const Curve& curve : figure.curves) EXPECT_THAT(figure.svg, HasSubstr(curve.name + "<"));
+  EXPECT_THAT(maps.svg, HasSubstr("'' of rain<"));
 }
 
 TEST_F(Gnuplot, NumbersBesideAnAxisAreFewWhateverItsLength) {

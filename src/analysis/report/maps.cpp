@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "analysis/report/gnuplot.h"
 #include "base/error.h"
 
 namespace parajoule::report {
@@ -75,13 +76,10 @@ std::string block(const char* name, const Maps& maps, const std::vector<float>& 
 
 /// The scale beside a map, with the unit above it.
 std::string key(double begin, const std::string& unit) {
-  std::string safe;
-  for (const char letter : unit)
-    safe += letter == '\'' ? std::string("''") : std::string(1, letter);
   return fmt::format(
       "set colorbox user origin {0:.4f}, bottom size 0.012, top - bottom\n"
-      "set label 1 '{1}' at screen {0:.4f}, top + 0.05\n",
-      begin + map_width + 0.01, safe);
+      "set label 1 {1} at screen {0:.4f}, top + 0.05\n",
+      begin + map_width + 0.01, in_quotes(unit));
 }
 
 std::string map(std::size_t i, const char* title, const Span& colours) {

@@ -27,7 +27,7 @@ TEST(Maps, ShowBothFieldsAndTheirDifferenceWhereTheyAre) {
   EXPECT_THAT(commands, HasSubstr("set xrange [-145:-115]\nset yrange [45:65]"));
   EXPECT_THAT(commands, HasSubstr("set cbrange [1:7]"));   // of both
   EXPECT_THAT(commands, HasSubstr("set cbrange [-4:4]"));  // around zero
-  EXPECT_THAT(commands, HasSubstr("'K''s'"));
+  EXPECT_THAT(commands, HasSubstr("\"K's\""));
 }
 
 // At 60 degrees a degree of longitude is half as long as one of latitude.
