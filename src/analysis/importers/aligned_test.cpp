@@ -53,6 +53,16 @@ TEST(Aligned, ReadsDmon) {
   EXPECT_EQ(file.bad.at(0).line, 8U);
 }
 
+TEST(NearMiss, NamesTheMissingColumn) {
+  for (const std::string field : {"utilization.gpu [%]", "temperature.gpu", "power.limit [W]"})
+    EXPECT_THAT(refusal_of("timestamp, index, " + field + "\n2025/03/04 10:00:00.000, 0, 80\n"),
+                HasSubstr("has no column power.draw; run nvidia-smi"));
+  EXPECT_THAT(refusal_of("# gpu sm mem\n# Idx % %\n0 80 60\n"), HasSubstr("no column pwr"));
+  EXPECT_THAT(refusal_of("project_name,duration,emissions\na,1,2\n"),
+              HasSubstr("no column energy_consumed"));
+  EXPECT_THAT(refusal_of("timestamp,name\n1,a\n"), HasSubstr("unknown format"));
+}
+
 TEST(NearMiss, NamesTheRemedy) {
   EXPECT_THAT(refusal_of("# gpu pwr gtemp\n0 100 60\n"), HasSubstr("dmon -o DT"));
   EXPECT_THAT(refusal_of("2025/03/04 10:00:00.000, 0, 99.00 W\n"), HasSubstr("with noheader"));

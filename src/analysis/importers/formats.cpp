@@ -98,9 +98,19 @@ std::string near_miss(std::string_view head) {
     return "is a JSON export of perun; import the HDF5 file in perun_results instead";
   if (head.starts_with('#') && has(" gpu ") && has(" pwr "))
     return "is from nvidia-smi dmon without dates or times; run nvidia-smi dmon -o DT";
+  if (head.starts_with('#') && has(" gpu ") && has(" Idx "))
+    return "is from nvidia-smi, but has no column pwr; run nvidia-smi dmon -o DT";
+  const std::string query =
+      "; run nvidia-smi --query-gpu=timestamp,uuid,name,power.draw --format=csv -l 1";
   if (has("NVIDIA-SMI") || has("NVSMI LOG"))
-    return "has fewer than ten reports of nvidia-smi with a time and a power; run nvidia-smi "
-           "--query-gpu=timestamp,uuid,name,power.draw --format=csv -l 1";
+    return "has fewer than ten reports of nvidia-smi with a time and a power" + query;
+  for (const char* field : {"utilization.gpu", "utilization.memory", "memory.used", "memory.free",
+                            "temperature.gpu", "clocks.current", "power.limit", "pci.bus_id"})
+    if (has(field) && !has("power.draw"))
+      return "looks like a log of nvidia-smi, but has no column power.draw" + query;
+  for (const std::string name : {"duration", "energy_consumed"})
+    if (has("project_name") && has("emissions") && !has(name))
+      return "looks like emissions.csv of CodeCarbon, but has no column " + name;
   std::string_view line;
   std::vector<std::string_view> cells;
   if (!Lines(head).next(line)) return "";
