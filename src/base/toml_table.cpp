@@ -37,6 +37,9 @@ struct TomlTable::Node {
   std::int64_t whole_in(const toml::node& node, std::string_view key, std::int64_t least) const {
     if (const auto value = node.value_exact<std::int64_t>(); value && *value >= least)
       return *value;
+    if (const auto value = node.value_exact<double>();
+        value && *value == std::round(*value) && *value >= double(least) && *value < 0x1p63)
+      return std::int64_t(*value);  // such as 1e9
     wrong(&node, key, fmt::format("must be a whole number of at least {}", least));
   }
   double number_in(const toml::node& node, std::string_view key, double least) const {

@@ -7,6 +7,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/toml_table.h"
+
 namespace parajoule::base {
 namespace toml_test {
 
@@ -30,6 +32,17 @@ TEST(Toml, IsRead) {
   const toml::table read = toml_in("a = 1\n[b]\nc = [2, 3]\n", "m.toml", Fault::input);
   EXPECT_EQ(read["a"].value<int>(), 1);
   EXPECT_EQ(read["b"]["c"][1].value<int>(), 3);
+}
+
+TEST(TomlTable, TakesAWholeNumberInAnyNotation) {
+  const auto flops = [](const std::string& text) {
+    return TomlTable::of_text("version = 1\nforward_flops = " + text, "p.toml")
+        .whole("forward_flops", 0);
+  };
+  EXPECT_EQ(flops("1e9"), 1'000'000'000);
+  EXPECT_EQ(flops("4.1e16"), 41'000'000'000'000'000);
+  for (const char* wrong : {"1.5", "-1e3", "1e19", "inf", "nan", "true"})
+    EXPECT_THROW(flops(wrong), Error) << wrong;
 }
 
 TEST(Toml, IsReadAsWindowsAndOldMacsSaveIt) {
