@@ -182,6 +182,17 @@ TEST(SumCost, IsThatOfTheMessagesOfTheRealAlgorithms) {
   }
 }
 
+TEST(SumCost, OfALongRingCountsItsPartialSumsInFloat32) {
+  const auto body = [](Communicator& group) {
+    group.all_reduce(group.allocate(Element::bfloat16, count));
+  };
+  for (const bool expand : {false, true}) {
+    const Options options{.node = wire, .sum = Sum::ring, .expand = expand};
+    EXPECT_NEAR(times(options, std::vector(20, 0.0), body)[0],
+                19 * (2 * latency + (4 + 2) * count / 20.0 / bandwidth), 1e-12);
+  }
+}
+
 TEST(SumCost, SendsWhatItsMessagesDo) {
   for (const Algorithm& algorithm : algorithms) {
     for (int ranks = 2; ranks <= 8; ++ranks) {

@@ -4,6 +4,8 @@
 #include <bit>
 #include <numeric>
 
+#include "parallel/comm/collectives/algorithms.h"
+
 namespace parajoule::virtual_time {
 
 // What a sum over a group costs in virtual time, by the formula of each algorithm of
@@ -377,6 +379,13 @@ std::unique_ptr<SumCost> make(Sum sum, const Ways& ways) {
   return std::make_unique<RingCost>(ways);
 }
 
+/// A ring that widens its partial sums sends twice the bytes in half of its rounds.
+std::uint64_t mean_bytes(const comm::Collective& call, Sum sum, int members) {
+  const bool wide = sum == Sum::ring && call.kind == comm::Collective::Kind::sum &&
+                    comm::widens_partial_sums(call.values.element(), members);
+  return wide ? call.values.bytes() / 2 * 3 : call.values.bytes();
+}
+
 double longest_part(const comm::Collective& call, int members) {
   const auto width = double(base::bytes_of(call.values.element()));
   if (!call.lengths.empty()) return width * double(*std::ranges::max_element(call.lengths));
@@ -427,7 +436,7 @@ double Costs::barrier() const { return rounds_ * shift().seconds(0); }
 
 void Costs::finish(const comm::Collective& call, std::span<double> clocks) const {
   if (clocks.size() == 1) return;
-  const auto bytes = double(call.values.bytes());
+  const auto bytes = double(mean_bytes(call, sum_, ways_.members()));
   const auto latest = [&] { return *std::ranges::max_element(clocks); };
   switch (call.kind) {
     case Kind::sum:
@@ -454,7 +463,8 @@ double Costs::least(const comm::Collective& call) const {
     case Kind::sum:
     case Kind::minimum:
     case Kind::maximum:
-      return algorithm(double(call.values.bytes())).least(double(call.values.bytes()));
+      return algorithm(double(call.values.bytes()))
+          .least(double(mean_bytes(call, sum_, ways_.members())));
     case Kind::broadcast:
     case Kind::reduce:
       return from_root(double(call.values.bytes()));
@@ -493,7 +503,7 @@ double Costs::latencies(const comm::Collective& call) const {
 
 Traffic Costs::sent(const comm::Collective& call, int member) const {
   const auto n = std::uint64_t(ways_.members());
-  const std::uint64_t bytes = call.values.bytes();
+  const std::uint64_t bytes = mean_bytes(call, sum_, ways_.members());
   if (n == 1 || bytes == 0) return {};
   // Of a tree or of parts, n - 1 copies are sent by n members, to the byte.
   const std::uint64_t copies = (n - 1) * bytes;

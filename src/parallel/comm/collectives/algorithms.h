@@ -17,7 +17,14 @@ using Algorithm = Course (*)(Summands& sum, Circle circle);
 /// A ring. Every rank: 2 (p - 1) messages, 2 n (p - 1) / p bytes.
 Course ring(Summands& sum, Circle circle);
 
-/// The same with every chunk encoded for each hop; the owner of a finished chunk encodes it once,
+/// Whether a ring sends its partial sums in float32. Rounding to b significant bits at each of p
+/// hops can change a sum of equal values by p / 2^(b + 1). These limits keep that within about 3 %.
+constexpr bool widens_partial_sums(base::Element element, int ranks) {
+  return (element == base::Element::bfloat16 && ranks > 16) ||
+         (element == base::Element::float16 && ranks > 128);
+}
+
+/// A ring with every chunk encoded for each hop; the owner of a finished chunk encodes it once,
 /// takes for itself what that decodes to, and the others pass these bytes on. With one rank the
 /// values become what encoding leaves of them.
 Course coded_ring(Summands& sum, Circle circle, const Codec& codec);

@@ -13,13 +13,43 @@
 #include "parallel/comm/collectives/algorithms.h"
 
 namespace parajoule::comm {
+namespace {
+
+/// The ring's reduce-scatter of 16-bit values, in which only a chunk's owner rounds.
+Course scatter_in_float32(Summands& sum, Circle circle) {
+  const int p = circle.size();
+  const auto chunk = [&](int steps) { return sum[part_of(sum.count(), p, circle.after(steps))]; };
+  const auto floats = [&](base::Vector wire, int steps) {
+    return base::Vector(wire.data(), chunk(steps).count(), base::Element::float32, wire.place(),
+                        chunk(0).operations());
+  };
+  const std::size_t longest = sizeof(float) * (sum.count() / std::size_t(p) + 1);
+  const base::Vector out = sum.wire(longest), in = sum.wire(longest);
+  floats(out, 0).cast(chunk(0));
+  for (int step = 1; step < p; ++step) {
+    Request receiving = sum.receive_bytes(floats(in, -step), circle.rank(circle.after(-1)));
+    Request sending = sum.send_bytes(floats(out, 1 - step), circle.rank(circle.after(1)));
+    co_await receiving;
+    co_await sending;
+    floats(out, -step).cast(chunk(-step));
+    floats(out, -step).add(floats(in, -step));
+  }
+  chunk(1).cast(floats(out, 1));
+}
+
+}  // namespace
 
 Course ring(Summands& sum, Circle circle) {
   const int p = circle.size();
   const int right = circle.rank(circle.after(1));
   const int left = circle.rank(circle.after(-1));
   const auto chunk = [&](int steps) { return part_of(sum.count(), p, circle.after(steps)); };
-  for (int step = 0; step < p - 1; ++step) {
+  const bool wide = widens_partial_sums(sum[sum.all()].element(), p);
+  if (wide) {
+    Course scattering = scatter_in_float32(sum, circle);
+    co_await scattering;
+  }
+  for (int step = 0; !wide && step < p - 1; ++step) {
     Request receiving = sum.receive_addend(chunk(-step - 1), left);
     Request sending = sum.send(chunk(-step), right);
     co_await receiving;

@@ -218,6 +218,22 @@ TEST(Ring, RoundsNarrowValuesOnceAHop) {
   });
 }
 
+// In bfloat16, 256 + 1 is 256: a ring that rounded at each hop would lose the ones.
+TEST(Ring, OfManyRanksRoundsNarrowValuesOnlyOnce) {
+  run(17, 8, "ring", [](Communicator& world) {
+    for (const std::size_t count : {2U, 40U}) {
+      const Vector values = world.allocate(Element::bfloat16, count);
+      std::vector<float> wide(count);
+      for (std::size_t i = 0; i < count; ++i)
+        wide[i] = std::ldexp(world.rank() == 3 ? 256.0F : 1.0F, int(i));
+      values.cast(Vector(std::span(wide)));
+      world.all_reduce(values);
+      Vector(std::span(wide)).cast(values);
+      for (std::size_t i = 0; i < count; ++i) EXPECT_EQ(wide[i], std::ldexp(272.0F, int(i))) << i;
+    }
+  });
+}
+
 TEST(Catalog, NamesTheKnownAlgorithms) {
   EXPECT_EQ(sums().front().name, "auto");
   for (const Sum& known : sums()) EXPECT_FALSE(known.summary.empty()) << known.name;
