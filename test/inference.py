@@ -91,6 +91,17 @@ class Inference(unittest.TestCase):
                                           rtol=1e-4, atol=within, err_msg=image["file"])
         return found["images"]
 
+    def test_batch_normalisation_of_single_pixels_gets_the_whole_batch_or_a_warning(self) -> None:
+        model = [*IMAGES, *CROP, "model=resnet18", "resnet18.width=2", "precision=float64"]
+        losses = []
+        for name, samples, settings in (("plain", 6, []), ("default", 6, ["method=pipeline"]),
+                                        ("given", 2, ["method=pipeline", "microbatches=3"])):
+            said = " ".join(self.command("train", [*model, *settings, f"name={name}"]).split())
+            self.assertIn(f"normalisation needs 8 such images in a pass, and gets {samples};", said)
+            losses.append(said.split("validation loss ")[1].split()[0])
+        self.assertEqual(losses[1], losses[0])
+        self.assertNotEqual(losses[2], losses[0])
+
     def test_images_are_prepared_as_in_training(self) -> None:
         model = [*IMAGES, "model=mlp", "mlp.hidden=[9, 7]"]
         self.image("pets/val/cat/large.JPG", (120, 90, 3))

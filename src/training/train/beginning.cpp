@@ -9,10 +9,12 @@
 #include <fmt/ranges.h>
 
 #include "base/error.h"
+#include "parallel/methods/normalisation.h"
 #include "parallel/methods/own_pace.h"
 #include "training/data/appearance.h"
 #include "training/nn/archived.h"
 #include "training/nn/backend.h"
+#include "training/nn/profile.h"
 #include "training/train/learnt.h"
 #include "training/train/training.h"
 #include "training/train/weights.h"
@@ -69,6 +71,26 @@ void warn_of_appearance(const Job& job, Recorder& recorder) {
   for (const data::Dataset* set : {job.training.get(), job.validation.get()})
     for (const std::string& line : data::appearance_warnings(*set))
       recorder.note(store::Severity::warning, line);
+}
+
+void warn_of_small_passes(const Job& job, Recorder& recorder) {
+  if (job.group.rank() != 0 || job.model.layout.buffers.empty()) return;
+  const methods::Holding& held = job.model.held;
+  int sharing = held.stages.empty() ? int(job.trainers.size()) : 1;
+  for (const methods::Stage& stage : held.stages) sharing = std::max(sharing, stage.ranks.count());
+  const auto samples =
+      std::max<std::int64_t>(1, job.experiment.global_batch_size / sharing / held.microbatches);
+  if (samples >= methods::least_normalised_values) return;
+  nn::Net net = make_net(job.experiment.model, *job.training);
+  layout::Layout shaped = job.model.layout;
+  shaped.blocks = nn::profiled_layout_of(net).blocks;
+  if (const auto least = methods::least_samples_of_pass(shaped); samples < least)
+    recorder.note(
+        store::Severity::warning,
+        fmt::format("the model may not learn: batch normalisation needs {} such images in "
+                    "a pass, and gets {}; use a larger batch{} or {}.norm = group",
+                    least, samples, held.microbatches > 1 ? ", fewer microbatches" : "",
+                    job.experiment.model.name));
 }
 
 constexpr base::Seconds trial_time{0.5};
@@ -146,6 +168,7 @@ void begin(Training& run) {
   say_what_computes(recorder);
   job.model.record_division(recorder);
   warn_of_large_batch(job, recorder);
+  warn_of_small_passes(job, recorder);
   warn_of_appearance(job, recorder);
   const auto restored = run.checkpoints.restore(job.model.held.shard);
   if (!restored) return take_first_weights(job, recorder);

@@ -16,6 +16,7 @@
 
 #include <fmt/format.h>
 
+#include "parallel/methods/normalisation.h"
 #include "parallel/methods/options.h"
 #include "parallel/methods/pipeline/placement.h"
 #include "parallel/methods/pipeline/stages.h"
@@ -146,6 +147,9 @@ class Arrangement {
       ranks_.push_back(placed[std::size_t(file_ ? file_->rank_of(stage) : stage % size_.ranks)]);
   }
 
+  void limit_microbatches(std::int64_t most) {
+    size_.microbatches = std::max(1, int(std::min<std::int64_t>(most, size_.microbatches)));
+  }
   const std::vector<Ranks>& ranks_of_stages() const { return ranks_; }
   schedule::Schedule schedule_for(schedule::Costs costs) const {
     return file_ ? *file_ : order_->make(size_, costs);
@@ -174,10 +178,13 @@ double peak_of(const Holding& held, const layout::Layout& model, bool recompute)
 }
 
 Holding holding(const layout::Layout& model, const Placement& at, const Settings& settings) {
-  const Arrangement arrangement(settings, at.ranks);
+  Arrangement arrangement(settings, at.ranks);
   std::vector<int> replicas;
   std::ranges::transform(arrangement.ranks_of_stages(), std::back_inserter(replicas),
                          &Ranks::count);
+  if (const auto least = least_samples_of_pass(model);
+      least > 1 && settings.whole("microbatches") == 0)
+    arrangement.limit_microbatches(at.global_batch_size / least / std::ranges::max(replicas));
   std::vector<Stage> stages;
   std::vector<schedule::Cost> costs;
   std::size_t own = 0;
@@ -208,8 +215,8 @@ Entry entry() {
       .summary = "synchronous training in which microbatches flow through stages of the model",
       .paper = "arXiv:2007.01045",
       .options = {word("order", "1f1b", "one of `parajoule pipelines`, or a CSV file"),
-                  whole("microbatches", "0", "in each step; 0: four for each row of the schedule",
-                        0, 4096),
+                  whole("microbatches", "0",
+                        "in each step; 0: up to four for each row of the schedule", 0, 4096),
                   whole("chunks", "0", "stages on each rank; 0: two if interleaved, else one", 0,
                         4096),
                   wholes("cuts", "[]", "the first block of each later stage; none: balanced", 0),
