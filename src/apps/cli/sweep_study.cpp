@@ -161,6 +161,7 @@ std::string refused_text(const study::Program& program) {
     text += summary::indented("cannot be run: " + reason);
     for (const std::string& name : names) text += summary::indented("- " + name);
   }
+  for (const std::string& line : program.warnings) text += summary::indented("warning: " + line);
   return text;
 }
 

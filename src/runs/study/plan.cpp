@@ -33,6 +33,7 @@ std::vector<Point> times(const std::vector<Point>& points, const std::vector<Cas
   for (const Point& point : points)
     for (const Case& each : cases) {
       Point& next = more.emplace_back(point);
+      next.of_case = each.name;
       next.set.insert(next.set.end(), each.set.begin(), each.set.end());
       for (std::string& series : next.series) series += ", " + each.name;
     }

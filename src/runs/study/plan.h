@@ -16,6 +16,7 @@ struct Point {
   std::vector<Assignment> set;      ///< what makes it differ from others, as `--set` takes it
   std::vector<std::string> series;  ///< that it belongs to: names of regimes
   std::string refused = {};  ///< why it cannot be run; empty: it can, as far as is known here
+  std::string of_case = {};  ///< the name of its case, if the study has cases
 };
 
 /// Runs that a study may have.

@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "base/error.h"
+#include "base/public_names.h"
+#include "runs/experiment/vocabulary.h"
 
 namespace parajoule::study {
 namespace {
@@ -35,6 +37,54 @@ class Alike {
   bool any_ = false;
   std::set<std::string> common_;
 };
+
+/// Whether `key` is no option, or an option of something that the settings choose.
+bool has_effect(const std::string& key, const Settings& settings) {
+  const std::string table = key.substr(0, key.find('.') + 1);
+  const auto next = settings.lower_bound(table);
+  return table.empty() || (next != settings.end() && next->first.starts_with(table));
+}
+
+std::string no_effect_text(const std::string& option) {
+  const std::string table = option.substr(0, option.find('.'));
+  std::string key = "model or data";
+  for (const experiment::ChoiceKey& choice : experiment::vocabulary().choices)
+    if (std::ranges::count(choice.alternatives, table, &experiment::Alternative::name) > 0)
+      key = base::public_name(choice.key);
+  return option + " has no effect without " + key + " = " + table;
+}
+
+/// Finds the options that have no effect in any point of their case or axis. A point that differs
+/// from another only by such options is refused. The rest get the returned warnings.
+std::set<std::string> check_options(const Study& study, std::vector<Point>& points,
+                                    const std::vector<Examined>& examined) {
+  const auto source = [&](const Point& point, const std::string& key) {
+    return std::pair(std::ranges::count(study.axes, key, &Axis::key) > 0 ? "" : point.of_case, key);
+  };
+  std::set<std::pair<std::string, std::string>> effective;
+  for (std::size_t i = 0; i < points.size(); ++i)
+    for (const Assignment& said : points[i].set)
+      if (has_effect(said.key, examined[i].settings)) effective.insert(source(points[i], said.key));
+  using Options = std::map<std::string, std::string>;
+  std::multimap<Options, std::size_t> by_unused;  // Points without such options come first.
+  for (std::size_t i = 0; i < points.size(); ++i) {
+    Options unused;
+    for (const Assignment& said : points[i].set)
+      if (!effective.contains(source(points[i], said.key))) unused[said.key] = said.value;
+    if (points[i].refused.empty() && examined[i].refused.empty()) by_unused.emplace(unused, i);
+  }
+  std::map<std::string, Options> first_with_values;
+  std::set<std::string> warnings;
+  for (const auto& [unused, i] : by_unused) {
+    std::string values;
+    for (const auto& [key, held] : examined[i].settings) values += held.value + '\0';
+    if (first_with_values.try_emplace(values, unused).first->second != unused)
+      points[i].refused = no_effect_text(unused.begin()->first);
+    else
+      for (const auto& [key, value] : unused) warnings.insert(no_effect_text(key));
+  }
+  return warnings;
+}
 
 /// Points that turn out to be the same runs become one, which belongs to all their series.
 std::vector<Run> configurations(const Study& study, const std::vector<Point>& points,
@@ -124,16 +174,18 @@ Difference change(const Run& old, const std::vector<Run>& runs) {
 
 }  // namespace
 
-Program program(const Study& study, const std::vector<Point>& points,
+Program program(const Study& study, std::vector<Point> points,
                 const std::vector<Examined>& examined, std::vector<Run> kept) {
   base::ensure(points.size() == examined.size(), "every point has been examined");
+  const std::set<std::string> warnings = check_options(study, points, examined);
   Alike alike;
   for (std::size_t i = 0; i < points.size(); ++i)
     if (points[i].refused.empty() && examined[i].refused.empty()) alike.know(examined[i].settings);
   for (const Run& run : kept) alike.know(run.settings);
   const std::vector<Run> once = configurations(study, points, examined, alike);
   Kept on_disk(std::move(kept), alike);
-  Program program{.refused = refused(points, examined), .runs = {}, .earlier = {}};
+  Program program{
+      .refused = refused(points, examined), .runs = {}, .earlier = {}, .warnings = warnings};
   for (const Turn& turn : order(once.size(), study.repeats, study.order_seed)) {
     Run run = once[turn.point];
     run.repeat = turn.repeat;

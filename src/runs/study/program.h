@@ -2,6 +2,7 @@
 
 // A study joined with what is already on disk: what is to be run, what is done, what has changed.
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,10 +23,11 @@ struct Program {
   std::vector<Point> refused;    ///< each with its reason
   std::vector<Run> runs;         ///< of the study, in their order; those to be made have no folder
   std::vector<Earlier> earlier;  ///< that are not of the study any more
+  std::set<std::string> warnings = {};
 };
 
 /// `examined`: of each of `points`, in their order. `kept`: what the study's folder holds.
-Program program(const Study& study, const std::vector<Point>& points,
+Program program(const Study& study, std::vector<Point> points,
                 const std::vector<Examined>& examined, std::vector<Run> kept);
 
 }  // namespace parajoule::study

@@ -52,6 +52,28 @@ Point point(const std::string& ranks, const std::string& series) {
   return {.set = {{"ranks", ranks}}, .series = {series}};
 }
 
+TEST(Program, RefusesACaseThatDiffersOnlyByAnOptionWithoutEffect) {
+  const Examined plain{.settings = {{"compression", {"none", true}}}};
+  const Examined low{
+      .settings = {{"compression", {"powersgd", false}}, {"powersgd.rank", {"2", false}}}};
+  Study cases = study(1);
+  cases.cases = {{"forgot", {{"powersgd.rank", "2"}}},
+                 {"plain", {}},
+                 {"low", {{"compression", "powersgd"}, {"powersgd.rank", "2"}}}};
+  const Program made = program(cases, points_of(cases), {plain, plain, low}, {});
+  ASSERT_EQ(made.refused.size(), 1U);
+  EXPECT_EQ(made.refused[0].of_case, "forgot");
+  EXPECT_EQ(made.refused[0].refused, "powersgd.rank has no effect without compression = powersgd");
+  EXPECT_EQ(made.runs.size(), 2U);
+
+  // An axis needs to act in only one of the cases.
+  cases.cases = {{"plain", {}}, {"low", {{"compression", "powersgd"}}}};
+  cases.axes = {{"powersgd.rank", {"2"}}};
+  const Program with_axis = program(cases, points_of(cases), {plain, low}, {});
+  EXPECT_THAT(with_axis.refused, IsEmpty());
+  EXPECT_THAT(with_axis.warnings, IsEmpty());
+}
+
 TEST(Program, RunsWhatStandsInTwoRegimesOnceForBoth) {
   const Program made = program(
       study(1), {point("32", "gbs"), point("32", "lbs"), point("1", "lbs")},
