@@ -56,14 +56,16 @@ std::optional<launch::Place> place_among_hosts(const SweepArguments& arguments) 
 
 void choose_hosts(const SweepArguments& arguments, const std::optional<launch::Place>& place,
                   study::Study& study) {
-  if (const std::string why = study::objection_to_hosts(arguments.hosts); !why.empty())
-    refuse_sweep("--hosts: " + why);
+  const study::GivenHosts given = study::given_hosts(arguments.hosts);
+  if (given.slots)
+    std::cerr << "parajoule: --hosts: only the names are used; set `ranks` in place of slots, and "
+                 "put ssh's user and port into ~/.ssh/config\n";
   if (place && (study.slurm || !study.hosts.empty()))
     std::cerr << fmt::format("parajoule: {} hosts, as started by {}, instead of the study's {}\n",
                              place->ranks, place->starter, study.slurm ? "[slurm]" : "hosts");
   if (arguments.here || place || !arguments.hosts.empty()) {
     study.slurm.reset();
-    study.hosts = arguments.hosts;
+    study.hosts = given.names;
   }
   for (int rank = 0; place && rank < place->ranks; ++rank)
     study.hosts.push_back(launched_host(rank));
@@ -117,8 +119,7 @@ void add_sweep(CLI::App& app, Chosen& chosen) {
   command->add_flag("--here", arguments->here,
                     "run on this machine, even if the study has hosts or a table [slurm]");
   add_typed(*command, "--hosts", arguments->hosts, "A,B,...",
-            "share each run among these machines; this one comes first")
-      ->delimiter(',')
+            "share each run among these machines, or those of a host file; this one comes first")
       ->allow_extra_args(false);
   command->add_flag("--ssh", arguments->ssh,
                     "start `parajoule sweep --join` on the other hosts with ssh");

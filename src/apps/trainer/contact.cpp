@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/host_list.h"
 #include "parallel/comm/rendezvous/sockets.h"
 #include "runs/launch/process.h"
 #include "runs/launch/spawn.h"
@@ -104,8 +105,9 @@ std::string host_of(const launch::Place& place, const base::Environment& environ
   if (!by_srun && !by_mpirun) return "127.0.0.1";
   if (by_srun && environment("SLURM_DISTRIBUTION").value_or("").starts_with("arbitrary"))
     return address_of_node(node_of_first_task(job_of(place, environment), slurm), slurm);
-  if (const auto list = environment(by_srun ? "SLURM_STEP_NODELIST" : "SLURM_JOB_NODELIST"))
-    return address_of_node(first_host(*list), slurm);
+  const auto nodes = base::hosts_in(
+      environment(by_srun ? "SLURM_STEP_NODELIST" : "SLURM_JOB_NODELIST").value_or(""));
+  if (!nodes.empty()) return address_of_node(nodes.front(), slurm);
   throw base::Error(base::Fault::environment,
                     fmt::format("{} started ranks on several machines, but does not say where rank "
                                 "0 is; set MASTER_ADDR to its address for all ranks",
@@ -185,21 +187,6 @@ comm::Contact contact_to_join(std::string_view endpoint, const base::Environment
   std::string_view host = endpoint.substr(0, colon);
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
   return with_variables({.host = std::string(host), .port = *port}, environment);
-}
-
-std::string first_host(std::string_view list) {
-  std::string host;
-  enum { outside, first_number, other_numbers } at = outside;
-  for (const char letter : list) {
-    if (at == outside && letter == ',') break;
-    if (letter == '[' || letter == ']')
-      at = letter == '[' ? first_number : outside;
-    else if (at == first_number && (letter == '-' || letter == ','))
-      at = other_numbers;
-    else if (at != other_numbers)
-      host += letter;
-  }
-  return host;
 }
 
 std::string elastic_remark(const launch::Place& place, const comm::Contact& contact,

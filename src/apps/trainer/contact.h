@@ -35,9 +35,6 @@ comm::Contact contact_of_fixed_ranks(const launch::Place& place,
 /// Of one that joins the run at `endpoint`, "HOST:PORT". Throws Error{usage} if that is none.
 comm::Contact contact_to_join(std::string_view endpoint, const base::Environment& environment);
 
-/// The first host in one of Slurm's lists: "gpu07" of "gpu[07-09,12],cpu1".
-std::string first_host(std::string_view list);
-
 /// What a person should know when an elastic run starts: how to join, and whether the launcher
 /// lets the other ranks live if one dies.
 std::string elastic_remark(const launch::Place& place, const comm::Contact& contact,

@@ -126,13 +126,6 @@ TEST(Contact, OfMpirunOnSeveralHostsHasToBeGiven) {
               HasSubstr("set MASTER_ADDR"));
 }
 
-TEST(Contact, FirstHostOfAList) {
-  EXPECT_EQ(first_host("a"), "a");
-  EXPECT_EQ(first_host("login-1,b[1-2]"), "login-1");
-  EXPECT_EQ(first_host("gpu[07-09,12],cpu1"), "gpu07");
-  EXPECT_EQ(first_host("r[3,5]-n[10-11]"), "r3-n10");
-}
-
 TEST(Contact, ToJoinIsHostAndPort) {
   const comm::Contact contact = contact_to_join("[::1]:5", with({}));
   EXPECT_EQ(contact.host, "::1");

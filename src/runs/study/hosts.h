@@ -9,6 +9,15 @@
 
 namespace parajoule::study {
 
+struct GivenHosts {
+  std::vector<std::string> names;  ///< distinct, in their order
+  bool slots = false;              ///< Some host was repeated, or had slots or other options.
+};
+
+/// Each argument of `--hosts` is a list, or a host file of Open MPI or MPICH. Throws Error{usage}
+/// for what is no host, and Error{input} for a file that cannot be read.
+GivenHosts given_hosts(const std::vector<std::string>& arguments);
+
 /// Why these are not distinct host names or addresses; empty if they are.
 std::string objection_to_hosts(const std::vector<std::string>& hosts);
 

@@ -13,6 +13,7 @@
 
 #include "base/environment.h"
 #include "base/error.h"
+#include "base/host_list.h"
 #include "base/nearest.h"
 #include "base/option_text.h"
 #include "base/plain_file.h"
@@ -327,7 +328,11 @@ void Reader::read_hosts(const toml::node& node, Study& study) const {
   const toml::array* names = node.as_array();
   if (!names || !names->is_homogeneous(toml::node_type::string))
     throw wrong(node, R"(hosts: must be a list of names or addresses: hosts = ["a", "b"])");
-  for (const toml::node& name : *names) study.hosts.push_back(name.as_string()->get());
+  for (const toml::node& name : *names) {
+    const std::vector<std::string> hosts = base::hosts_in(name.as_string()->get());
+    if (hosts.empty()) throw wrong(name, "hosts: a name is empty");
+    study.hosts.insert(study.hosts.end(), hosts.begin(), hosts.end());
+  }
   if (const std::string why = objection_to_hosts(study.hosts); !why.empty())
     throw wrong(node, "hosts: " + why);
   if (study.slurm) throw wrong(node, "hosts: a study has either hosts or a table [slurm]");
