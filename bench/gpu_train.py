@@ -237,7 +237,7 @@ def write_images(folder: Path, samples: int) -> None:
     images = [png(chance) for _ in range(math.ceil(samples / CLASSES))]
     write_tar(folder / "class.tar", ".png", images)
     write_tar(folder / "train.tar", ".tar", [(folder / "class.tar").read_bytes()] * CLASSES)
-    write_tar(folder / "val.tar", "/0.png", images[:1] * CLASSES)
+    write_tar(folder / "val.tar", "/0.png", [png(chance)] * CLASSES)
 
 
 def recorded(record: sqlite3.Connection, ranks: int) -> tuple[list[Speed], dict[str, Energy]]:

@@ -120,6 +120,9 @@ if(PARAJOULE_TRAIN AND NOT PARAJOULE_SANITIZE)
     $<TARGET_FILE:parajoule>)
   add_test(NAME text COMMAND ${PARAJOULE_TORCH_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/text.py
     $<TARGET_FILE:parajoule> Text)
+  add_test(NAME own_tokens COMMAND ${PARAJOULE_TORCH_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/own_tokens.py
+    $<TARGET_FILE:parajoule> StandIn)
+  set_tests_properties(own_tokens PROPERTIES LABELS torch TIMEOUT 300)
   add_test(NAME quickstart.text COMMAND ${PARAJOULE_TORCH_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/trigram.py
     $<TARGET_FILE:parajoule> ${PROJECT_SOURCE_DIR}/examples/text.toml)
   set_tests_properties(quickstart.text PROPERTIES LABELS epoch RUN_SERIAL ON TIMEOUT 900

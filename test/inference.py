@@ -162,8 +162,8 @@ class Inference(unittest.TestCase):
         self.assertIn("transparency is dropped in 1 of 6", self.errors)
 
     def test_small_grey_images(self) -> None:
-        pixels = self.chance.integers(256, size=(6, 8, 10), dtype="uint8")
         for part in ("train", "t10k"):
+            pixels = self.chance.integers(256, size=(6, 8, 10), dtype="uint8")
             (self.folder / f"{part}-images-idx3-ubyte").write_bytes(
                 struct.pack(">4I", 0x803, *pixels.shape) + pixels.tobytes())
             (self.folder / f"{part}-labels-idx1-ubyte").write_bytes(

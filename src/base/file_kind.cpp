@@ -25,6 +25,7 @@ FileFormat file_format(std::string_view head) {
       {"SQLite format 3\0"sv, {sqlite, "an SQLite file"}},
       {"PAR1\x15", {columns, "a Parquet file"}},
       {"ARROW1\0"sv, {columns, "an Arrow file"}},
+      {"\xff\xff\xff\xff", {columns, "an Arrow stream"}},
       {"\x88\xd8\x34\x01", {llmc_tokens, "a token file of llm.c"}},  // 20240520
       {"\xa1\xd9\x34\x01", {llmc_tokens, "a token file of llm.c"}},  // 20240801
       {"LITPKDS", {lit_tokens, "a token file of lit-gpt"}},
@@ -42,7 +43,8 @@ FileFormat file_format(std::string_view head) {
     if (head.starts_with(signature)) return format;
   if (head.size() >= 2 && head[0] == '\x80' && head[1] >= 2 && head[1] <= 5)
     return {pickle, "a Python pickle"};
-  if (begins_object(trimmed(head.substr(head.starts_with("\xef\xbb\xbf") ? 3 : 0))))
+  head = trimmed(head.substr(head.starts_with("\xef\xbb\xbf") ? 3 : 0));
+  if (begins_object(trimmed(head.substr(head.starts_with('[') ? 1 : 0))))
     return {json_lines, "JSON"};
   return {};
 }

@@ -25,7 +25,7 @@ enum class FileKind : std::uint8_t {
   llmc_tokens,
   lit_tokens,
   megatron_index,
-  json_lines,  ///< begins as a JSON object does
+  json_lines,  ///< or other JSON that begins with an object or a list of them
   jpeg,
   png,
 };

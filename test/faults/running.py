@@ -54,7 +54,7 @@ def write_picture_files(folder, broken):
             place = folder / part / f"class{label}"
             place.mkdir(parents=True)
             for sample in range(count):
-                write_png(place / f"{sample}.png", 16, 60 + 120 * label + sample)
+                write_png(place / f"{sample}.png", 16, 60 + 120 * label + sample - 9 * (part == "val"))
     for picture in folder.glob(broken):
         whole = picture.read_bytes()
         picture.write_bytes(whole[:len(whole) // 2])

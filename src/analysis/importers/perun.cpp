@@ -8,6 +8,7 @@
 #include "analysis/importers/old_run.h"
 #include "analysis/importers/sensors.h"
 #include "base/error.h"
+#include "base/file_kind.h"
 #include "metering/energy/counter.h"
 #include "metering/store/tables.h"
 #include "metering/store/utf8.h"
@@ -357,7 +358,7 @@ class PerunReader {
 
 }  // namespace
 
-bool is_hdf5(std::string_view head) { return head.starts_with("\x89HDF\r\n\x1a\n"); }
+bool is_hdf5(std::string_view head) { return base::file_format(head).kind == base::FileKind::hdf5; }
 
 OldFile read_perun(const Content& content) { return perun_of(open_hdf5(content.path), content); }
 

@@ -10,6 +10,7 @@
 
 #include "base/encoding.h"
 #include "base/error.h"
+#include "base/file_kind.h"
 #include "base/hub.h"
 #include "base/json.h"
 #include "base/parse.h"
@@ -331,8 +332,7 @@ Model model_in(std::string_view text, const std::string& file) {
   std::string converted;
   json whole;
   const Config outer(whole, "{}", file);
-  if (text.starts_with("version https://git-lfs"))
-    outer.refuse("is a pointer of Git LFS; run `git lfs pull`");
+  if (const std::string why(base::file_format(text).obstacle); !why.empty()) outer.refuse(why);
   try {
     whole = base::parse_json_or_throw(base::as_utf8(text, converted));
   } catch (const json::exception& error) {

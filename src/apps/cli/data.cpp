@@ -15,7 +15,7 @@ namespace {
 
 struct DataArguments {
   std::string name;
-  std::string folder;
+  std::string folder, tokenizer;
   std::vector<std::string> set;
   std::optional<long> samples;
   std::optional<int> quality;
@@ -27,6 +27,7 @@ Chosen asking(const std::string& action, const std::shared_ptr<DataArguments>& a
     auto& words = data.words;
     if (!arguments->name.empty()) words.push_back("--name=" + arguments->name);
     if (!arguments->folder.empty()) words.push_back("--to=" + arguments->folder);
+    if (!arguments->tokenizer.empty()) words.push_back("--tokenizer=" + arguments->tokenizer);
     if (arguments->samples) words.push_back(fmt::format("--samples={}", *arguments->samples));
     if (arguments->quality) words.push_back(fmt::format("--quality={}", *arguments->quality));
     for (const std::string& assignment : arguments->set) words.push_back("--set=" + assignment);
@@ -58,10 +59,10 @@ void add_data(CLI::App& app, Chosen& chosen) {
   add_options(*check, *arguments);
   check->callback([=, &chosen] { chosen = asking("check", arguments); });
 
-  auto* prepare =
-      command->add_subcommand("prepare",
-                              "convert data for training: pictures into folders of JPEGs for "
-                              "`images`, weather files into one series of states for `weather`");
+  auto* prepare = command->add_subcommand(
+      "prepare",
+      "convert data for training: pictures into folders of JPEGs for "
+      "`images`, weather files into one series of states for `weather`, text into `tokens`");
   prepare->add_option("name", arguments->name, "the data set")->type_name("NAME")->required();
   prepare->add_option("folder", arguments->folder, "new folder to write to")
       ->type_name("DIR")
@@ -73,6 +74,8 @@ void add_data(CLI::App& app, Chosen& chosen) {
       ->type_name("N");
   prepare->add_option("--quality", arguments->quality, "quality of the JPEGs, 1 to 100")
       ->type_name("Q");
+  add_typed(*prepare, "--tokenizer", arguments->tokenizer, "NAME",
+            "for text: a tokenizer.json, its folder, or a model in Hugging Face's cache");
   add_options(*prepare, *arguments);
   prepare->callback([=, &chosen] { chosen = asking("prepare", arguments); });
 }

@@ -20,7 +20,7 @@ struct InferenceArguments {
   std::string from;
   int top = 3;
   bool json = false;
-  std::string prompt;
+  std::string prompt, tokenizer;
   int tokens = 400;
   double temperature = 0.8;
   std::uint64_t seed = 0;
@@ -35,6 +35,7 @@ struct InferenceArguments {
                                     fmt::format("--temperature={}", arguments.temperature),
                                     fmt::format("--seed={}", arguments.seed)};
   if (!arguments.prompt.empty()) words.push_back("--prompt=" + arguments.prompt);
+  if (!arguments.tokenizer.empty()) words.push_back("--tokenizer=" + arguments.tokenizer);
   if (arguments.logits) words.emplace_back("--logits");
   if (arguments.json) words.emplace_back("--json");
   if (!arguments.from.empty()) words.push_back("--from=" + arguments.from);
@@ -86,7 +87,10 @@ void add_generate(CLI::App& app, Chosen& chosen) {
   auto* command = app.add_subcommand("generate", "continue a text with a trained language model");
   const auto arguments = add_inference(*command, chosen);
   add_typed(*command, "--prompt", arguments->prompt, "TEXT",
-            "the text to continue (default: a line end); for data = tokens, their numbers");
+            "the text to continue (default: a line end); for data = tokens, also their numbers");
+  add_typed(*command, "--tokenizer", arguments->tokenizer, "NAME",
+            "a tokenizer.json, its folder, or a model in Hugging Face's cache (default: the one "
+            "beside the tokens, or that of start_from)");
   add_typed(*command, "--tokens", arguments->tokens, "N", "number of new tokens (default: 400)")
       ->check(CLI::Range(1, 1'000'000).description(""));
   add_typed(*command, "--temperature", arguments->temperature, "T",

@@ -21,6 +21,12 @@ if(PARAJOULE_TRAIN)
   target_link_libraries(parajoule-train cli data regions nn simulate train trainer trainer_contact
     ${world})
   part_headers(parajoule-train TORCH)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tokenizer.py)
+  file(READ tokenizer.py text)
+  file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/python/tokenizer.inc CONTENT "R\"PYTHON(${text})PYTHON\"")
+  part(trainer_tokenizer FILES tokenizer.cpp USES data experiment)
+  target_include_directories(trainer_tokenizer PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/python)
+  target_link_libraries(parajoule-train trainer_tokenizer)
   add_dependencies(parajoule-train parajoule-spawn)
   add_dependencies(with_torch parajoule)  # which starts it
   set_target_properties(parajoule-train PROPERTIES

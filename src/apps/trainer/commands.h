@@ -71,6 +71,7 @@ struct InferenceWords {
   std::int64_t top = 1;
   train::Sampling sampling;
   bool logits = false;
+  std::string tokenizer;
 };
 
 /// Prints the metrics of a run's last weights on the validation set.
@@ -133,6 +134,7 @@ struct DataWords {
   std::string folder = {};            ///< where to write
   std::optional<long> samples = {};   ///< of each part, at most
   std::optional<int> quality = {};    ///< of JPEGs
+  std::string tokenizer = {};
 };
 
 /// The table of data sets, or one with its options.
@@ -141,7 +143,7 @@ std::string shown_data_sets(const std::string& name);
 /// Decodes every sample. Prints what is bad; gives the exit status: 2 if something is.
 int check_data(const DataWords& words);
 
-/// Writes training and validation pictures as folders of JPEGs.
+/// Writes pictures as folders of JPEGs, weather as a series of states, and text as tokens.
 int prepare_data(const DataWords& words);
 
 /// Whether a data set is one for language models.

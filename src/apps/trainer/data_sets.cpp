@@ -7,6 +7,7 @@
 
 #include "apps/cli/listing.h"
 #include "apps/trainer/commands.h"
+#include "apps/trainer/tokenizer.h"
 #include "base/error.h"
 #include "base/isolated.h"
 #include "base/text.h"
@@ -18,6 +19,7 @@
 #include "training/data/appearance.h"
 #include "training/data/catalog.h"
 #include "training/data/check.h"
+#include "training/data/fingerprint.h"
 #include "training/data/prepare.h"
 #include "training/data/text.h"
 #include "training/weather/new_folder.h"
@@ -136,9 +138,6 @@ int check_weather_files(const DataWords& words) {
 
 /// The same, and writes the folder that training reads.
 int prepare_weather_files(const DataWords& words) {
-  if (words.samples || words.quality)
-    throw base::Error(base::Fault::usage, fmt::format("{}: only pictures have this option",
-                                                      words.samples ? "--samples" : "--quality"));
   const base::Settings settings = settings_in(words);
   weather::NewFolder folder(words.folder);
   std::cout << base::isolated([&](const base::NowReading& reading) {
@@ -174,14 +173,48 @@ std::size_t check_part(const data::Pictures& dataset, std::string_view name) {
   return checked.bad.size();
 }
 
-int check_text(const data::Kind& kind, const base::Settings& settings) {
+/// The training and the validation set. Prints their warnings.
+std::vector<data::Text> open_texts(const data::Kind& kind, const base::Settings& settings) {
+  std::vector<data::Text> texts;
   for (const Part& part : parts) {
-    const auto set = kind.open(settings, part.split);
-    auto& text = dynamic_cast<data::Text&>(*set);
+    texts.push_back(dynamic_cast<data::Text&&>(*kind.open(settings, part.split)));
+    for (const std::string& line : texts.back().warnings(INT64_MAX))
+      std::cout << fmt::format("warning: {}\n", base::one_line(line));
+  }
+  data::need_distinct(texts[0], texts[1]);
+  return texts;
+}
+
+int check_text(const data::Kind& kind, const base::Settings& settings) {
+  for (const Part* part = parts; data::Text & text : open_texts(kind, settings)) {
     text.cut(1, INT64_MAX);
-    std::cout << fmt::format("{}: {} tokens, the largest is {}\n", part.name, text.tokens(),
+    std::cout << fmt::format("{}: {} tokens, the largest is {}\n", part++->name, text.tokens(),
                              text.scan(text.tokens()));
   }
+  return launch::done;
+}
+
+int prepare_text(const DataWords& words) {
+  if (words.tokenizer.empty() || !is_text(words.name))
+    throw base::Error(base::Fault::usage,
+                      "--tokenizer is needed for text, and only for text: parajoule data prepare "
+                      "text DIR --set path=book.txt --tokenizer tokenizer.json");
+  const data::Kind& kind = data::kind("text");
+  const base::Settings settings = experiment::settings_of(kind.name, kind.options, words.set);
+  const std::filesystem::path tokenizer = named_tokenizer(words.tokenizer), folder = words.folder;
+  const std::vector<data::Text> texts = open_texts(kind, settings);
+  weather::NewFolder made(folder);
+  const auto write = [&](const data::Text& text, const char* name) {
+    const std::string said = write_tokens(tokenizer, text.part().files, made.path() / name);
+    std::cout << fmt::format("{}: {}\n", (folder / name).string(), said);
+    return (folder / name).string();
+  };
+  std::string keys = fmt::format("path = \"{}\"", write(texts[0], "train.npy"));
+  if (!settings.word("validation").empty())
+    keys += fmt::format(", validation = \"{}\"", write(texts[1], "val.npy"));
+  copy_tokenizer(tokenizer, made.path());
+  made.keep("train.npy");
+  std::cout << fmt::format("to train on them: data = \"tokens\" and [tokens] {}\n", keys);
   return launch::done;
 }
 
@@ -217,6 +250,10 @@ int check_data(const DataWords& words) {
 }
 
 int prepare_data(const DataWords& words) {
+  if ((words.samples || words.quality) && (is_weather(words.name) || is_text(words.name)))
+    throw base::Error(base::Fault::usage, fmt::format("{}: only pictures have this option",
+                                                      words.samples ? "--samples" : "--quality"));
+  if (is_text(words.name) || !words.tokenizer.empty()) return prepare_text(words);
   if (is_weather(words.name)) return prepare_weather_files(words);
   const data::Kind& kind = data::kind(words.name);
   const base::Settings settings = experiment::settings_of(kind.name, kind.options, words.set);

@@ -8,6 +8,7 @@
 #include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/reporting.h"
+#include "apps/trainer/tokenizer.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "runs/launch/exit_status.h"
@@ -81,6 +82,17 @@ std::string printable(const std::string& bytes) {
   return text;
 }
 
+/// A prompt of numbers stands for tokens, unless the user names a tokenizer.
+std::optional<std::filesystem::path> tokenizer_for(const experiment::Experiment& experiment,
+                                                   const InferenceWords& words) {
+  if (!words.tokenizer.empty()) return named_tokenizer(words.tokenizer);
+  auto found = tokenizer_of(experiment);
+  if (!found || train::token_numbers(words.sampling.prompt).empty()) return found;
+  print_warning("the prompt is read as numbers of tokens; for text, add --tokenizer " +
+                found->string());
+  return {};
+}
+
 }  // namespace
 
 int evaluate_run(const experiment::Request& request, const InferenceWords& words) {
@@ -135,20 +147,28 @@ int generate_run(const experiment::Request& request, const InferenceWords& words
   train::need_decoder(experiment);
   const train::Inference inference =
       begin_inference(experiment, request.cores, words.from, train::Wanted::best);
+  const auto tokenizer = tokenizer_for(experiment, words);
+  train::Sampling sampling = words.sampling;
+  if (tokenizer)
+    sampling.prompt = encode(*tokenizer, sampling.prompt.empty() ? "\n" : sampling.prompt);
   Json logits;
-  const train::Generated made = train::generate(inference, words.sampling, [&](auto row) {
+  const train::Generated made = train::generate(inference, sampling, [&](auto row) {
     if (words.logits) logits.push_back(std::vector(row.begin(), row.end()));
   });
-  const std::string text(made.tokens.begin(), made.tokens.end());
+  if (tokenizer && made.bytes)
+    train::refuse_changes(inference, "data was text, whose tokens are bytes and need no tokenizer");
+  const bool as_text = tokenizer || made.bytes;
+  const std::string text = tokenizer ? decode(*tokenizer, made.tokens)
+                                     : std::string(made.tokens.begin(), made.tokens.end());
   if (words.json) {
     print_json({{"version", 1},
                 {"weights", inference.weights.string()},
-                {"text", made.bytes ? Json(text) : Json()},
+                {"text", as_text ? Json(text) : Json()},
                 {"tokens", made.tokens},
                 {"logits", logits}});
     return launch::done;
   }
-  std::cout << (made.bytes ? printable(text) : fmt::to_string(fmt::join(made.tokens, " "))) << '\n';
+  std::cout << (as_text ? printable(text) : fmt::to_string(fmt::join(made.tokens, " "))) << '\n';
   print_warning(fmt::format("generated with {}", inference.weights.string()));
   return launch::done;
 }

@@ -99,6 +99,7 @@ void declare(CLI::App& app, Words& words) {
   app.add_option("--tokens", words.inference.sampling.tokens);
   app.add_option("--temperature", words.inference.sampling.temperature);
   app.add_option("--seed", words.inference.sampling.seed);
+  app.add_option("--tokenizer", words.inference.tokenizer);
   app.add_flag("--logits", words.inference.logits);
   app.add_flag("--json", words.inference.json);
   app.add_flag("--trace", words.trace);
@@ -135,6 +136,7 @@ std::string setting_of(const std::string& folder, const std::string& data) {
 
 int act_on_data(Words& words) {
   words.data_words.name = words.name;
+  words.data_words.tokenizer = words.inference.tokenizer;
   words.data_words.set = words.run.request.set;
   if (words.data == "check") {
     if (!words.data_words.folder.empty())

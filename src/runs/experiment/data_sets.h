@@ -45,7 +45,7 @@ inline KnownData known_data(std::string_view name) {
 /// Whether this option of a data set takes a string.
 inline bool is_word_option(std::string_view key) {
   constexpr auto keys = std::to_array<std::string_view>(
-      {"background", "ending", "folder", "ground_truth", "orientation", "path", "training",
+      {"background", "ending", "field", "folder", "ground_truth", "orientation", "path", "training",
        "training_labels", "training_pictures", "type", "validation", "validation_labels",
        "validation_pictures"});
   return std::ranges::find(keys, key) != keys.end();

@@ -1,6 +1,6 @@
 part(data
   FILES catalog.cpp check.cpp cifar.cpp crop.cpp devkit.cpp fashion_mnist.cpp following.cpp ground_truth.cpp
-    idx.cpp image_folder.cpp image_index.cpp images.cpp loader.cpp matlab.cpp
+    fingerprint.cpp idx.cpp image_folder.cpp image_index.cpp images.cpp json_lines.cpp loader.cpp matlab.cpp
     order.cpp packed_file.cpp picture_file.cpp picture_list.cpp prepare.cpp
     read_file.cpp safetensors.cpp subset.cpp tar.cpp weather_sets.cpp
     file_names.cpp image_files.cpp text.cpp text_sets.cpp
@@ -15,6 +15,7 @@ part(data
   # A sanitizer keeps memory of its own, which the limit of memory_test would hold against the loader.
   RELEASE_TESTS ../testing/made_files.cpp ../testing/made_pictures.cpp memory_test.cpp)
 fuzz(archive FILE ../testing/archive_fuzz.cpp USES data)
+fuzz(text FILE ../testing/text_fuzz.cpp USES data)
 fuzz(image FILE ../testing/image_fuzz.cpp USES data)
 fuzz(idx FILE ../testing/idx_fuzz.cpp USES data)
 

@@ -8,6 +8,7 @@
 
 #include "base/error.h"
 #include "training/data/image_folder.h"
+#include "training/data/text.h"
 
 namespace parajoule::data {
 namespace {
@@ -62,6 +63,7 @@ std::vector<std::string> Appearance::warnings() const {
 }
 
 std::vector<std::string> appearance_warnings(const Dataset& dataset, std::int64_t most) {
+  if (const auto* text = dynamic_cast<const Text*>(&dataset.whole())) return text->warnings(most);
   const auto* folder = dynamic_cast<const ImageFolder*>(&dataset.whole());
   if (folder == nullptr) return {};
   Appearance appearance(folder->looks().decoding);

@@ -33,8 +33,8 @@ class Appearance {
   Found turned_, transparent_, dark_;
 };
 
-/// The warnings about at most `most` images, evenly spread over an image folder. None for other
-/// data sets.
+/// The warnings about at most `most` images, evenly spread over an image folder, or about the files
+/// of a text. None for other data sets.
 std::vector<std::string> appearance_warnings(const Dataset& dataset, std::int64_t most = 100);
 
 }  // namespace parajoule::data

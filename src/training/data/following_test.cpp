@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "training/data/fingerprint.h"
 #include "training/data/loader.h"
 
 namespace parajoule::data {
@@ -11,13 +12,13 @@ namespace following_test {
 using testing::ElementsAre;
 
 /// One variable in two cells; state i holds its step and -step. Step 3 is missing.
-std::unique_ptr<weather::Series> made_up() {
+std::unique_ptr<weather::Series> made_up(float factor = 1) {
   weather::Times times{
       .interval = {.span = std::chrono::hours(6)}, .steps = {0, 1, 2, 4, 5, 6, 7}, .times = {}};
   std::vector<float> states;
   for (const std::int64_t step : times.steps) {
     times.times.emplace_back(std::chrono::hours(6 * step));
-    states.insert(states.end(), {float(step), float(-step)});
+    states.insert(states.end(), {factor * float(step), float(-step)});
   }
   weather::Grid grid{.variables = {{.name = "t", .unit = "K"}},
                      .latitudes = {0},
@@ -25,6 +26,12 @@ std::unique_ptr<weather::Series> made_up() {
                      .mask = {1, 1},
                      .climatology = {0, 0}};
   return weather::series_of(std::move(grid), std::move(times), std::move(states));
+}
+
+TEST(Following, OtherStatesHaveAnotherFingerprint) {
+  const auto print = [](float factor) { return fingerprint_of(Following(made_up(factor), 1)); };
+  EXPECT_EQ(change_between(print(1), print(1)), Change::none);
+  EXPECT_EQ(change_between(print(1), print(2)), Change::replaced);
 }
 
 TEST(Following, ASampleIsAStateAndThoseAfterIt) {

@@ -1,15 +1,13 @@
 #include "training/data/image_files.h"
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
-#include <set>
-#include <system_error>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/find_files.h"
 #include "training/data/crop.h"
 #include "training/data/file_names.h"
 #include "training/data/image_folder.h"
@@ -23,27 +21,11 @@ namespace fs = std::filesystem;
 /// A file that cannot be opened counts as one, so that it is reported.
 bool may_be_image(const fs::path& file) {
   if (has_image_ending(file.filename().native())) return true;
-  std::array<std::uint8_t, 8> begin{};
   try {
-    OpenFile(file).read(0, begin);
+    const base::FileKind kind = base::file_format(OpenFile(file).text(0, base::format_bytes)).kind;
+    return kind == base::FileKind::jpeg || kind == base::FileKind::png;
   } catch (const base::Error&) {
     return true;
-  }
-  return is_picture(begin);
-}
-
-/// `visited`: links may lead in a circle.
-void add_folder(const fs::path& folder, std::set<fs::path>& visited, FoundImages& found) {
-  std::error_code failed;
-  const fs::directory_iterator listing(folder, failed);
-  if (failed) data::refuse(folder, failed.message());
-  if (!visited.insert(fs::canonical(folder)).second) return;
-  for (const fs::path& path : std::set<fs::path>(listing, fs::directory_iterator())) {
-    if (is_hidden(path.filename().native())) continue;
-    if (fs::is_directory(path, failed))
-      add_folder(path, visited, found);
-    else
-      (may_be_image(path) ? found.images : found.others).push_back(path);
   }
 }
 
@@ -52,15 +34,13 @@ void add_folder(const fs::path& folder, std::set<fs::path>& visited, FoundImages
 FoundImages find_images(const std::vector<std::string>& paths) {
   FoundImages found;
   for (const std::string& path : paths) {
-    std::error_code failed;
-    const fs::file_status status = fs::status(path, failed);
-    if (failed) refuse(path, failed.message());
-    const std::size_t before = found.images.size();
-    if (std::set<fs::path> visited; fs::is_directory(status))
-      add_folder(path, visited, found);
-    else
-      found.images.emplace_back(path);
-    if (found.images.size() == before) refuse(path, "has no images");
+    const auto images = base::find_files(path, [&](const fs::path& file) {
+      if (may_be_image(file)) return true;
+      found.others.push_back(file);
+      return false;
+    });
+    if (images.empty()) refuse(path, "has no images");
+    found.images.insert(found.images.end(), images.begin(), images.end());
   }
   return found;
 }

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "training/data/catalog.h"
 #include "training/data/check.h"
+#include "training/data/fingerprint.h"
 #include "training/data/prepare.h"
 #include "training/testing/made_pictures.h"
 
@@ -216,6 +217,21 @@ TEST_F(Images, SaysWhatIsWrongWithTheOptions) {
   EXPECT_THAT(
       refusal([&] { kind("images").pictures(settings({}), Split::training); }, base::Fault::usage),
       HasSubstr("images.folder is not set"));
+}
+
+TEST_F(Images, CopiesInBothSetsAndReplacedFilesAreNoticed) {
+  const auto both = [&] { need_alike(*open(Split::training), *open(Split::validation)); };
+  EXPECT_EQ(refusal(both), "read");
+  std::filesystem::copy(folder_ / "val/dog/b.jpg", folder_ / "train/dog");
+  EXPECT_THAT(refusal(both), HasSubstr("in both sets"));
+  const Fingerprint first = fingerprint_of(*open(Split::training));
+  const auto change = [&] { return change_between(first, fingerprint_of(*open(Split::training))); };
+  make_old(folder_ / "train/cat/1.jpg");
+  EXPECT_EQ(change(), Change::none);
+  weather::made::write(folder_ / "train/cat/1.jpg", "other");
+  EXPECT_EQ(change(), Change::edited);
+  weather::made::write(folder_ / "train/cat/2.JPEG", "other");
+  EXPECT_EQ(change(), Change::replaced);
 }
 
 TEST_F(Images, ABadFileIsNamed) {

@@ -20,6 +20,7 @@
 
 #include "base/environment.h"
 #include "base/error.h"
+#include "base/find_files.h"
 #include "base/fnv.h"
 #include "training/data/file_names.h"
 #include "training/data/picture_list.h"
@@ -118,21 +119,6 @@ void KeptList::write(std::string_view state, const PictureList& list) const {
 /// What was changed this shortly ago may change again without its time telling.
 constexpr std::int64_t settled_nanoseconds = 2'000'000'000;
 
-std::vector<std::filesystem::directory_entry> entries(const std::filesystem::path& folder) {
-  std::error_code failed;
-  std::filesystem::directory_iterator in(folder, failed);
-  if (failed)
-    refuse(folder, failed == std::errc::no_such_file_or_directory
-                       ? "no such folder; it should contain a folder of images for each class"
-                       : failed.message());
-  std::vector<std::filesystem::directory_entry> found;
-  for (const auto& entry : in)
-    if (!is_hidden(entry.path().filename().native())) found.push_back(entry);
-  std::ranges::sort(found, {},
-                    [](const auto& entry) -> const std::string& { return entry.path().native(); });
-  return found;
-}
-
 /// A link that leads nowhere, or in a circle, is none.
 bool is_folder(const std::filesystem::directory_entry& entry) {
   std::error_code broken;
@@ -145,8 +131,10 @@ bool is_file(const std::filesystem::path& path) {
 }
 
 std::vector<std::string> folders_in(const std::filesystem::path& folder) {
+  if (std::error_code failed; !std::filesystem::exists(folder, failed) && !failed)
+    refuse(folder, "no such folder; it should contain a folder of images for each class");
   std::vector<std::string> names;
-  for (const auto& entry : entries(folder)) {
+  for (const auto& entry : base::entries_of(folder)) {
     if (is_folder(entry)) names.push_back(entry.path().filename().string());
     if (std::error_code broken; entry.is_symlink() && !entry.exists(broken))
       refuse(entry.path(), "a broken link: a class may be missing");
@@ -212,9 +200,9 @@ PictureList list_folder(const std::filesystem::path& folder, std::vector<std::st
     const std::int64_t before = list.size();
     list.begin_class(name);
     const std::filesystem::path here = name.empty() ? folder : folder / name;
-    auto files = entries(here);
+    auto files = base::entries_of(here);
     const std::filesystem::path within = has_inner_folder(files) ? inner_folder : "";
-    if (!within.empty()) files = entries(here / within);
+    if (!within.empty()) files = base::entries_of(here / within);
     for (const auto& entry : files) {
       if (is_folder(entry))
         refuse(entry.path(), "a folder within the folder of a class, which may contain only files");

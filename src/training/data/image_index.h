@@ -16,7 +16,7 @@
 namespace parajoule::data {
 
 /// FOLDER/CLASS/FILE, FOLDER/FILE without classes, or a tar of either (tar.h). Hidden names
-/// (file_names.h) are left out.
+/// (find_files.h) are left out.
 class ImageIndex {
  public:
   /// Takes the list that was kept (`KeptList`) while it is still true: while the folders of the

@@ -50,6 +50,7 @@ struct Loader::Slot {
   std::size_t values;  // of one target
   std::vector<std::int64_t> indices;
 
+  Pass::Batch planned;
   std::optional<std::int64_t> batch;  // that is in it, or being read into it
   std::size_t left = 0;               // samples still to read
   std::int64_t warnings = 0;
@@ -70,9 +71,11 @@ struct Loader::Slot {
     inputs = {static_cast<float*>(begin), samples * floats};
   }
 
-  void prepare(std::int64_t number, std::size_t samples) {
+  void prepare(std::int64_t number, const Pass& pass) {
     batch = number;
-    left = samples;
+    planned = pass.batch(number);
+    left = planned.samples.size();
+    base::ensure(left <= indices.size(), "a pass knows its largest batch");
     warnings = 0;
     bad.clear();
     failures.clear();
@@ -99,10 +102,10 @@ Loader::Loader(const Dataset& dataset, Pass pass, const Options& options)
   base::ensure(options.threads >= 0 && options.batches_ahead >= 1, "a loader can read ahead");
   const std::size_t floats = floats_ + target_.shape.count();
   portion_size_ = std::max<std::size_t>(1, floats_a_claim / std::max<std::size_t>(1, floats));
-  std::size_t largest = 0;
-  for (const Pass::Batch& batch : pass_.batches) largest = std::max(largest, batch.range.size());
+  const auto largest = std::size_t(pass_.largest);
   const std::size_t ahead = options.threads == 0 ? 0 : std::size_t(options.batches_ahead);
-  const std::size_t slots = std::min(ahead + 1, std::max<std::size_t>(1, pass_.batches.size()));
+  const std::size_t slots =
+      std::min(ahead + 1, std::max<std::size_t>(1, std::size_t(pass_.batches)));
   slots_.reserve(slots);
   for (std::size_t i = 0; i < slots; ++i) slots_.emplace_back(largest, floats_, target_);
   try {
@@ -131,7 +134,7 @@ void Loader::stop() {
 
 std::int64_t Loader::remaining() const {
   const std::lock_guard lock(mutex_);
-  return std::int64_t(pass_.batches.size()) - taken_;
+  return pass_.batches - taken_;
 }
 
 Loader::Slot& Loader::slot(std::int64_t batch) {
@@ -143,7 +146,7 @@ void Loader::work() {
   while (!stopped_) {
     const std::optional<Portion> portion = next_portion();
     if (!portion) {
-      if (claiming_ == std::int64_t(pass_.batches.size())) return;
+      if (claiming_ == pass_.batches) return;
       work_to_do_.wait(lock);
       continue;
     }
@@ -159,12 +162,11 @@ void Loader::work() {
 // The batch that was handed out last is still in use, so its slot is not free.
 std::optional<Loader::Portion> Loader::next_portion() {
   const std::int64_t in_use = std::max<std::int64_t>(0, taken_ - 1);
-  const std::int64_t end =
-      std::min(in_use + std::int64_t(slots_.size()), std::int64_t(pass_.batches.size()));
+  const std::int64_t end = std::min(in_use + std::int64_t(slots_.size()), pass_.batches);
   while (claiming_ < end) {
     const std::int64_t batch = claiming_;
-    const std::size_t samples = pass_.batches[std::size_t(batch)].range.size();
-    if (claimed_ == 0) slot(batch).prepare(batch, samples);
+    if (claimed_ == 0) slot(batch).prepare(batch, pass_);
+    const std::size_t samples = slot(batch).planned.samples.size();
     const std::size_t first = claimed_;
     const std::size_t count = std::min(portion_size_, samples - first);
     claimed_ += count;
@@ -180,9 +182,8 @@ std::optional<Loader::Portion> Loader::next_portion() {
 
 void Loader::read(const Portion& portion) {
   Slot& slot = this->slot(portion.batch);
-  const std::size_t begin = pass_.batches[std::size_t(portion.batch)].range.begin;
   for (std::size_t i = portion.first; i < portion.first + portion.count; ++i)
-    read_sample(slot, i, pass_.samples[begin + i]);
+    read_sample(slot, i, slot.planned.samples[i]);
 }
 
 void Loader::read_sample(Slot& slot, std::size_t position, std::int64_t index) {
@@ -252,7 +253,7 @@ Loader::Batch Loader::take() {
 Loader::Slot& Loader::next_slot() {
   const auto began = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
-  base::ensure(taken_ < std::int64_t(pass_.batches.size()), "a pass has a batch left to take");
+  base::ensure(taken_ < pass_.batches, "a pass has a batch left to take");
   const std::int64_t number = taken_++;
   work_to_do_.notify_all();
   Slot& slot = this->slot(number);
@@ -273,14 +274,14 @@ Loader::Slot& Loader::next_slot() {
 
 // Samples that were skipped leave holes, which those behind them close.
 Loader::Batch Loader::hand_out(Slot& slot) {
-  const Pass::Batch& planned = pass_.batches[std::size_t(*slot.batch)];
+  const Pass::Batch& planned = slot.planned;
   Batch batch{.number = planned.number,
-              .planned = std::int64_t(planned.range.size()),
+              .planned = std::int64_t(planned.samples.size()),
               .target = target_,
               .warnings = slot.warnings,
               .waited = slot.waited};
   std::ranges::sort(slot.bad, {}, [](auto& bad) { return bad.first; });
-  std::vector<bool> skipped(planned.range.size());
+  std::vector<bool> skipped(planned.samples.size());
   for (auto& [position, bad] : slot.bad) {
     skipped[position] = !bad.replaced_by;
     batch.bad.push_back(std::move(bad));

@@ -98,14 +98,10 @@ Pass epoch_of(std::int64_t samples, std::int64_t batch) {
 
 /// One batch a list of samples.
 Pass pass_of(const std::vector<Numbers>& batches) {
-  Pass pass;
-  for (const Numbers& batch : batches) {
-    const std::size_t begin = pass.samples.size();
-    pass.samples.insert(pass.samples.end(), batch.begin(), batch.end());
-    pass.batches.push_back(
-        {.number = std::int64_t(pass.batches.size()), .range = {begin, pass.samples.size()}});
-  }
-  return pass;
+  return {std::ssize(batches), std::ssize(std::ranges::max(batches, {}, std::ranges::size)),
+          [=](std::int64_t i) {
+            return Pass::Batch{i, batches[std::size_t(i)]};
+          }};
 }
 
 TEST(Loader, HandsOutWhatThePassSaysInItsOrder) {
@@ -262,7 +258,7 @@ TEST(Loader, SkipsBadSamplesThatTwoThreadsFindAtOnceInOneBatch) {
   constexpr std::int64_t samples = 20'000;  // more than one thread claims at a time
   Told set(samples);
   const Pass pass = epoch_of(samples, samples);
-  set.bad = {pass.samples.front(), pass.samples.back()};
+  set.bad = {pass.batch(0).samples.front(), pass.batch(0).samples.back()};
   std::latch both(2);
   set.before = [&](std::int64_t index) {
     if (set.bad.contains(index)) both.arrive_and_wait();

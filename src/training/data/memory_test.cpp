@@ -3,12 +3,12 @@
 #include <fstream>
 #include <iostream>
 #include <new>
-#include <numeric>
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <sys/resource.h>
 
+#include "base/error.h"
 #include "training/data/catalog.h"
 #include "training/data/loader.h"
 #include "training/testing/made_pictures.h"
@@ -43,12 +43,7 @@ bool refused(std::size_t bytes) {
 [[noreturn]] void read_all(const Dataset& dataset, std::size_t bytes_of_files) {
   const rlimit limit{data_bytes() + allowed, data_bytes() + allowed};
   if (setrlimit(RLIMIT_DATA, &limit) != 0 || !refused(bytes_of_files)) std::_Exit(2);
-  std::vector<std::int64_t> samples(std::size_t(dataset.size()));
-  std::iota(samples.begin(), samples.end(), 0);
-  Pass pass{.samples = samples};
-  constexpr std::size_t batch = 5;
-  for (std::size_t i = 0; i < samples.size(); i += batch)
-    pass.batches.push_back({.number = std::int64_t(i / batch), .range = {i, i + batch}});
+  Pass pass = training_pass({.samples = dataset.size(), .global_batch_size = 5}, 1, 0);
   std::int64_t read = 0;
   try {
     Loader loader(dataset, std::move(pass), {.view = View::training(1, 0), .threads = 2});
@@ -77,6 +72,59 @@ TEST(Memory, AnEpochMayBeLargerThanIt) {
       images.open(base::Settings("images", images.options, {{"folder", folder.path().string()}}),
                   Split::training);
   EXPECT_EXIT(read_all(*dataset, count * file.size()), testing::ExitedWithCode(0), "");
+}
+
+/// Ends the process with 0, or with 2 and the message of an error.
+[[noreturn]] void within(std::size_t bytes, const std::function<void()>& work) {
+  const rlimit limit{data_bytes() + bytes, data_bytes() + bytes};
+  if (setrlimit(RLIMIT_DATA, &limit) != 0) std::_Exit(1);
+  try {
+    work();
+  } catch (const base::Error& error) {
+    std::cerr << error.what();
+    std::_Exit(2);
+  }
+  std::_Exit(0);
+}
+
+std::unique_ptr<Dataset> opened(const char* name, const std::string& path) {
+  return kind(name).open({name, kind(name).options, {{"path", path}}}, Split::training);
+}
+
+TEST(Memory, HugeClaimsAndLoopsOfLinksAreRefusedWithoutIt) {
+  using namespace std::string_literals;
+  const weather::made::Folder folder;
+  const auto open = [&] { opened("tokens", folder.path()); };
+  const std::string terabyte = "\0\0\0\0\0\1\0\0"s,
+                    npy = "{'descr': '|u1', 'fortran_order': False, 'shape': (1099511627776,)}";
+  for (const std::string& bytes :
+       {"LITPKDS\1\0\0\0\0\0\0\0\1"s + terabyte, terabyte + "{\"input_ids\"",
+        "\x88\xd8\x34\1\1\0\0\0\xff\xff\xff\x7f"s,
+        "\x93NUMPY\1\0"s + char(npy.size()) + '\0' + npy}) {
+    weather::made::write(folder / "z.bin", bytes);
+    EXPECT_EXIT(within(allowed, open), testing::ExitedWithCode(2), "cut short|claims");
+  }
+  std::filesystem::create_symlink(".", folder / "here");
+  std::filesystem::create_symlink("a", folder / "b");
+  std::filesystem::create_symlink("b", folder / "a");
+  EXPECT_EXIT(within(allowed, open), testing::ExitedWithCode(2), "/a: .*symbolic links");
+  weather::made::write(folder / "line", "{\"text\": \"" + std::string(5000, 'a'));
+  std::filesystem::resize_file(folder / "line", 1024 * megabyte);
+  EXPECT_EXIT(within(256 * megabyte, [&] { opened("text", folder / "line"); }),
+              testing::ExitedWithCode(2), "line 1 is longer");
+}
+
+TEST(Memory, AnEpochTakesAtMostTenBytesForASample) {
+  const weather::made::Folder folder;
+  weather::made::write(folder / "t.bin", "");
+  std::filesystem::resize_file(folder / "t.bin", 8 * megabyte);
+  const auto set = opened("tokens", folder / "t.bin");
+  const auto read = [&] {
+    const Pass pass = training_pass({.samples = set->size(), .global_batch_size = 1}, 1, 0);
+    Loader(*set, pass, {.threads = 0}).take();
+    Loader(*set, evaluation_pass(set->size(), 1, 0, 1), {.threads = 0}).take();
+  };
+  EXPECT_EXIT(within(10 * std::size_t(set->size()), read), testing::ExitedWithCode(0), "");
 }
 
 }  // namespace memory_test

@@ -1,6 +1,7 @@
 #include "training/data/order.h"
 
 #include <algorithm>
+#include <memory>
 #include <numeric>
 #include <utility>
 
@@ -69,30 +70,33 @@ base::Range Shards::share(std::int64_t step) const {
 
 Pass training_pass(const Shards& shards, std::uint64_t seed, std::int64_t epoch,
                    std::int64_t first_step) {
-  const std::vector<std::int64_t> all = order(shards.samples, seed, epoch);
-  Pass pass;
-  const std::int64_t steps = shards.steps();
-  for (std::int64_t step = first_step; step < steps; ++step) {
-    if (!shards.takes(step)) continue;
+  const auto all =
+      std::make_shared<const std::vector<std::int64_t>>(order(shards.samples, seed, epoch));
+  const std::int64_t done = shards.own_steps(first_step);
+  const std::int64_t pace =
+      shards.paces.empty() ? shards.round : shards.paces[std::size_t(shards.rank)];
+  const auto batch = [=](std::int64_t i) {
+    // This is the last step before which the rank has taken done + i of its own.
+    const std::int64_t step = ((done + i + 1) * shards.round - 1) / pace - shards.before;
     const base::Range share = shards.share(step);
-    const std::size_t begin = pass.samples.size();
-    pass.samples.insert(pass.samples.end(), all.begin() + std::ptrdiff_t(share.begin),
-                        all.begin() + std::ptrdiff_t(share.end));
-    pass.batches.push_back({.number = step, .range = {begin, pass.samples.size()}});
-  }
-  return pass;
+    return Pass::Batch{step, {all->data() + share.begin, all->data() + share.end}};
+  };
+  const std::int64_t local = (shards.global_batch_size + shards.ranks - 1) / shards.ranks;
+  return {.batches = std::max<std::int64_t>(0, shards.own_steps(shards.steps()) - done),
+          .largest = shards.rank < shards.ranks ? std::min(local, shards.samples) : 0,
+          .batch = batch};
 }
 
 Pass evaluation_pass(std::int64_t samples, std::int64_t chunk_size, int rank, int ranks) {
-  Pass pass{.evaluates = true};
   const std::int64_t chunks = (samples + chunk_size - 1) / chunk_size;
-  for (std::int64_t chunk = rank; rank < ranks && chunk < chunks; chunk += ranks) {
-    const std::size_t begin = pass.samples.size();
-    const std::int64_t end = std::min(samples, (chunk + 1) * chunk_size);
-    for (std::int64_t i = chunk * chunk_size; i < end; ++i) pass.samples.push_back(i);
-    pass.batches.push_back({.number = chunk, .range = {begin, pass.samples.size()}});
-  }
-  return pass;
+  if (rank >= ranks || rank >= chunks) return {.evaluates = true};
+  const auto batch = [=](std::int64_t i) {
+    Pass::Batch chunk{.number = rank + i * ranks};
+    chunk.samples.resize(std::size_t(std::min(chunk_size, samples - chunk.number * chunk_size)));
+    std::iota(chunk.samples.begin(), chunk.samples.end(), chunk.number * chunk_size);
+    return chunk;
+  };
+  return {(chunks - rank + ranks - 1) / ranks, std::min(chunk_size, samples), batch, true};
 }
 
 }  // namespace parajoule::data

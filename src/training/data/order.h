@@ -4,6 +4,7 @@
 // epoch), the same on every rank.
 
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "base/vector.h"
@@ -52,18 +53,20 @@ struct Shards {
   std::int64_t steps_of(int other, std::int64_t step) const;
 };
 
-/// What one rank reads, batch by batch.
+/// What one rank reads. Batches are made on demand, because an epoch may have billions of samples.
 struct Pass {
   struct Batch {
-    std::int64_t number = 0;  ///< of the step or the chunk, counted over all ranks
-    base::Range range;        ///< in `samples`; may be empty
+    std::int64_t number = 0;                 ///< of the step or the chunk, counted over all ranks
+    std::vector<std::int64_t> samples = {};  ///< may be none
   };
-  std::vector<std::int64_t> samples = {};
-  std::vector<Batch> batches = {};
+  std::int64_t batches = 0;
+  std::int64_t largest = 0;                       ///< No batch has more samples.
+  std::function<Batch(std::int64_t)> batch = {};  ///< from 0 to `batches` - 1
   bool evaluates = false;  ///< no sample may take the place of another: it would count twice
 };
 
-/// One epoch of training from `first_step` on: the steps that this rank takes.
+/// One epoch of training from `first_step` on: the steps that this rank takes. It holds the
+/// epoch's order, which its copies share.
 Pass training_pass(const Shards& shards, std::uint64_t seed, std::int64_t epoch,
                    std::int64_t first_step = 0);
 

@@ -22,18 +22,30 @@ Numbers sorted(Numbers numbers) {
   return numbers;
 }
 
+/// A pass written out.
+struct Listed {
+  explicit Listed(const Pass& pass) {
+    for (std::int64_t i = 0; i < pass.batches; ++i) {
+      const Numbers& own = batches.emplace_back(pass.batch(i)).samples;
+      EXPECT_LE(std::ssize(own), pass.largest);
+      samples.insert(samples.end(), own.begin(), own.end());
+    }
+  }
+  std::vector<Pass::Batch> batches;
+  Numbers samples;
+};
+
 /// What all ranks together read in each step.
 std::vector<Numbers> by_step(std::int64_t samples, std::int64_t global_batch_size, int ranks) {
   std::vector<Numbers> steps;
   for (int rank = 0; rank < ranks; ++rank) {
-    const Pass pass = training_pass(
+    const Listed pass(training_pass(
         {.samples = samples, .global_batch_size = global_batch_size, .ranks = ranks, .rank = rank},
-        7, 3);
+        7, 3));
     steps.resize(pass.batches.size());
     for (std::size_t t = 0; t < pass.batches.size(); ++t) {
       EXPECT_EQ(pass.batches[t].number, std::int64_t(t));
-      const base::Range range = pass.batches[t].range;
-      for (std::size_t i = range.begin; i < range.end; ++i) steps[t].push_back(pass.samples[i]);
+      for (const std::int64_t sample : pass.batches[t].samples) steps[t].push_back(sample);
     }
   }
   return steps;
@@ -68,13 +80,13 @@ TEST_P(Sharing, EachSampleIsReadOnceAndAllRanksTakeTheSameSteps) {
       for (int rank = 0; rank < ranks; ++rank) {
         Shards own = shards;
         own.rank = rank;
-        const Pass pass = training_pass(own, 11, 2);
+        const Listed pass(training_pass(own, 11, 2));
         ASSERT_EQ(std::int64_t(pass.batches.size()), shards.steps());
         read.insert(read.end(), pass.samples.begin(), pass.samples.end());
         for (const Pass::Batch& batch : pass.batches) {
-          ASSERT_LE(std::int64_t(batch.range.size()), local);
+          ASSERT_LE(std::int64_t(batch.samples.size()), local);
           const bool last = batch.number == shards.steps() - 1;
-          ASSERT_TRUE(last || std::int64_t(batch.range.size()) == local);
+          ASSERT_TRUE(last || std::int64_t(batch.samples.size()) == local);
         }
       }
       ASSERT_EQ(sorted(read), counted(samples)) << samples << " samples, batches of " << local;
@@ -108,12 +120,11 @@ TEST_P(Sharing, ChunksOfEvaluationAreTheSameForAnyNumberOfRanks) {
   for (std::int64_t samples : {1, 9, 10, 11, 95, 100}) {
     std::map<std::int64_t, Numbers> chunks;
     for (int rank = 0; rank < ranks; ++rank) {
-      const Pass pass = evaluation_pass(samples, 10, rank, ranks);
+      const Listed pass(evaluation_pass(samples, 10, rank, ranks));
       for (const Pass::Batch& batch : pass.batches) {
         Numbers& chunk = chunks[batch.number];
         EXPECT_TRUE(chunk.empty());
-        chunk.assign(pass.samples.begin() + std::ptrdiff_t(batch.range.begin),
-                     pass.samples.begin() + std::ptrdiff_t(batch.range.end));
+        chunk = batch.samples;
       }
     }
     Numbers all;
@@ -177,11 +188,11 @@ TEST(UnequalPaces, EachSampleIsReadOnceInEveryEpoch) {
         for (int epoch = 0; epoch < 3; ++epoch) {
           Numbers read;
           for (shards.rank = 0; shards.rank < ranks; ++shards.rank) {
-            const Pass pass = training_pass(shards, 11, epoch);
+            const Listed pass(training_pass(shards, 11, epoch));
             read.insert(read.end(), pass.samples.begin(), pass.samples.end());
             taken[std::size_t(shards.rank)] += std::int64_t(pass.batches.size());
             for (const Pass::Batch& batch : pass.batches)
-              ASSERT_LE(std::int64_t(batch.range.size()), (global + ranks - 1) / ranks);
+              ASSERT_LE(std::int64_t(batch.samples.size()), (global + ranks - 1) / ranks);
           }
           ASSERT_EQ(sorted(read), counted(samples)) << samples << " samples, batches of " << global;
           shards.before += shards.steps();
@@ -193,8 +204,8 @@ TEST(UnequalPaces, EachSampleIsReadOnceInEveryEpoch) {
 
 TEST(UnequalPaces, APassBeginsWithinAnEpochWhereTheWholePassWouldBe) {
   for (int rank = 0; rank < 3; ++rank) {
-    const Pass whole = training_pass(uneven(rank, 100, 4), 1, 4);
-    const Pass rest = training_pass(uneven(rank, 100, 4), 1, 4, 5);
+    const Listed whole(training_pass(uneven(rank, 100, 4), 1, 4));
+    const Listed rest(training_pass(uneven(rank, 100, 4), 1, 4, 5));
     ASSERT_LT(rest.batches.size(), whole.batches.size());
     const std::size_t before = whole.batches.size() - rest.batches.size();
     for (std::size_t i = 0; i < rest.batches.size(); ++i)
@@ -207,8 +218,8 @@ TEST(UnequalPaces, APassBeginsWithinAnEpochWhereTheWholePassWouldBe) {
 
 TEST(Pass, BeginsWithinAnEpochWhereTheWholePassWouldBe) {
   const Shards shards{.samples = 53, .global_batch_size = 12, .ranks = 3, .rank = 1};
-  const Pass whole = training_pass(shards, 1, 4);
-  const Pass rest = training_pass(shards, 1, 4, 2);
+  const Listed whole(training_pass(shards, 1, 4));
+  const Listed rest(training_pass(shards, 1, 4, 2));
   ASSERT_EQ(rest.batches.size(), whole.batches.size() - 2);
   EXPECT_EQ(rest.batches[0].number, 2);
   EXPECT_EQ(rest.samples, Numbers(whole.samples.begin() + 8, whole.samples.end()));

@@ -8,6 +8,7 @@
 #include <zlib.h>
 
 #include "base/error.h"
+#include "training/data/read_file.h"
 
 namespace parajoule::data {
 
@@ -24,6 +25,7 @@ PackedFile::PackedFile(const std::filesystem::path& path) : path_(path), file_(n
   if (type == std::filesystem::file_type::not_found) refuse("no such file");
   if (!unknown && type != std::filesystem::file_type::regular) refuse("not a regular file");
   file_.reset(gzopen(path.c_str(), "rbe"));
+  if (file_ && gzdirect(file_.get()) != 0) OpenFile(path).format();
   if (file_) return;
   throw base::Error(base::Fault::environment,
                     fmt::format("{}: cannot be opened: {}", path.string(), std::strerror(errno)));

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/file_kind.h"
 #include "training/data/orientation.h"
 
 namespace parajoule::data {
@@ -14,8 +15,6 @@ namespace parajoule::data {
 namespace {
 
 using namespace std::string_view_literals;
-
-constexpr std::string_view jpeg_signature = "\xff\xd8\xff", png_signature = "\x89PNG\r\n\x1a\n";
 
 bool begins(std::span<const std::uint8_t> bytes, std::string_view with, std::size_t at = 0) {
   return bytes.size() >= at + with.size() &&
@@ -45,18 +44,17 @@ std::span<std::uint8_t> PixelMemory::room(std::size_t count) {
   return {bytes_.get(), count};
 }
 
-bool is_picture(std::span<const std::uint8_t> bytes) {
-  return begins(bytes, jpeg_signature) || begins(bytes, png_signature);
-}
-
 std::unique_ptr<PictureFile> open_picture(std::span<const std::uint8_t> bytes,
                                           const Decoding& decoding) {
   if (bytes.empty()) throw base::Error(base::Fault::input, "an empty file");
-  if (!is_picture(bytes))
+  const auto format =
+      base::file_format({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
+  if (!format.obstacle.empty()) throw base::Error(base::Fault::input, std::string(format.obstacle));
+  const bool jpeg = format.kind == base::FileKind::jpeg;
+  if (!jpeg && format.kind != base::FileKind::png)
     throw base::Error(base::Fault::input,
                       fmt::format("{}; only JPEG and PNG are supported", format_of(bytes)));
-  auto file =
-      begins(bytes, jpeg_signature) ? open_jpeg(bytes) : open_png(bytes, decoding.background);
+  auto file = jpeg ? open_jpeg(bytes) : open_png(bytes, decoding.background);
   if (decoding.upright) return upright(std::move(file));
   return file;
 }

@@ -81,9 +81,6 @@ constexpr std::int64_t most_pixels = 100'000'000;
 std::unique_ptr<PictureFile> open_picture(std::span<const std::uint8_t> bytes,
                                           const Decoding& decoding = {});
 
-/// Whether a file that begins with these bytes (8 are enough) is a JPEG or a PNG.
-bool is_picture(std::span<const std::uint8_t> bytes);
-
 /// Throws Error{input} unless there is at least one pixel and at most `most_pixels`.
 void check_extent(std::int64_t width, std::int64_t height);
 

@@ -51,6 +51,18 @@ std::size_t OpenFile::read(std::uint64_t begin, std::span<std::uint8_t> into) co
   return have;
 }
 
+std::string OpenFile::text(std::uint64_t begin, std::size_t most) const {
+  std::string text(most, '\0');
+  text.resize(read(begin, {reinterpret_cast<std::uint8_t*>(text.data()), most}));
+  return text;
+}
+
+base::FileFormat OpenFile::format() const {
+  const base::FileFormat format = base::file_format(text(0, base::format_bytes));
+  if (!format.obstacle.empty()) data::refuse(path_, std::string(format.obstacle));
+  return format;
+}
+
 void read_file(const std::filesystem::path& path, std::vector<std::uint8_t>& into) {
   const OpenFile file(path);
   if (file.size() > most_bytes)

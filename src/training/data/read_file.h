@@ -1,6 +1,6 @@
 #pragma once
 
-// Files of pictures, told apart by whose fault it is that they cannot be read.
+// Files of data, told apart by whose fault it is that they cannot be read.
 
 #include <cstdint>
 #include <filesystem>
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/descriptor.h"
+#include "base/file_kind.h"
 
 namespace parajoule::data {
 
@@ -26,6 +27,9 @@ class OpenFile {
   std::uint64_t size() const { return size_; }
   /// The bytes from `begin` on; fewer than there is room for at the end. Returns how many.
   std::size_t read(std::uint64_t begin, std::span<std::uint8_t> into) const;
+  std::string text(std::uint64_t begin, std::size_t most) const;
+  /// Throws Error{input} for a pointer of Git LFS and for a compressed file.
+  base::FileFormat format() const;
 
  private:
   std::filesystem::path path_;

@@ -17,6 +17,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/find_files.h"
 #include "training/data/file_names.h"
 
 namespace parajoule::data {
@@ -166,21 +167,6 @@ std::pair<std::string_view, std::string_view> folder_and_file(std::string_view p
   return {folder.substr(folder.rfind('/') + 1), path.substr(slash + 1)};
 }
 
-void refuse_compressed(const OpenFile& tar) {
-  std::array<std::uint8_t, 6> begin{};
-  tar.read(0, begin);
-  const std::string_view bytes(reinterpret_cast<const char*>(begin.data()), begin.size());
-  for (const auto& [first, program] : {std::pair("\x1f\x8b", "gunzip"),
-                                       {"BZh", "bunzip2"},
-                                       {"\xfd\x37zXZ", "unxz"},
-                                       {"\x28\xb5\x2f\xfd", "unzstd"}})
-    if (bytes.starts_with(first))
-      throw base::Error(
-          base::Fault::input,
-          fmt::format("{}: is compressed, so images cannot be read one by one; {} it first",
-                      tar.path().string(), program));
-}
-
 /// Files by the path of their folder, which ends with a slash unless it is empty.
 using Folders = std::map<std::string, std::vector<Entry>>;
 
@@ -191,14 +177,14 @@ Folders folders_of(const OpenFile& tar) {
     std::string_view path = entry.name;
     if (path.starts_with("./")) path.remove_prefix(2);
     const std::string_view file = folder_and_file(path).second;
-    if (is_hidden(file)) return;
+    if (base::is_hidden(file)) return;
     if (!file.ends_with(".tar"))
       return folders[std::string(path.substr(0, path.size() - file.size()))].push_back(
           {std::string(file), entry.place});
     const std::string folder = fmt::format("{}/", path.substr(0, path.size() - 4));
     Walk(tar, entry.place, [&](const Entry& inner) {
       const auto [within, name] = folder_and_file(inner.name);
-      if (!is_hidden(within) && !is_hidden(name))
+      if (!base::is_hidden(within) && !base::is_hidden(name))
         folders[folder].push_back({std::string(name), inner.place});
     });
   });
@@ -207,7 +193,8 @@ Folders folders_of(const OpenFile& tar) {
   const std::string first = folders.begin()->first;
   const auto differs = std::ranges::mismatch(first, folders.rbegin()->first).in1;
   const std::size_t common = std::string_view(first.begin(), differs).rfind('/') + 1;
-  std::erase_if(folders, [&](const auto& each) { return is_hidden(each.first.substr(common)); });
+  std::erase_if(folders,
+                [&](const auto& each) { return base::is_hidden(each.first.substr(common)); });
   return folders;
 }
 
@@ -249,7 +236,7 @@ void refuse_both_sets(const OpenFile& tar, const Folders& folders) {
 }  // namespace
 
 PictureList list_tar(const OpenFile& tar) {
-  refuse_compressed(tar);
+  tar.format();
   Folders folders = folders_of(tar);
   keep_classes(tar, folders);
   refuse_both_sets(tar, folders);

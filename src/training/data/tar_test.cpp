@@ -118,9 +118,8 @@ TEST_F(Tar, SaysWhyItIsNotRead) {
   const auto why = [](const std::filesystem::path& path) {
     return refusal([&] { content(path); });
   };
-  EXPECT_THAT(
-      why(pack("cat", "-z")),
-      HasSubstr("packed.tar: is compressed, so images cannot be read one by one; gunzip it first"));
+  EXPECT_THAT(why(pack("cat", "-z")),
+              HasSubstr("packed.tar: is compressed: unpack it first (gunzip)"));
   std::filesystem::create_symlink("1.JPEG", in_ / "cat/2.JPEG");
   EXPECT_THAT(why(pack("cat")), HasSubstr("a link"));
   const auto tar = pack("cat/1.JPEG");

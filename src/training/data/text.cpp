@@ -9,22 +9,100 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "base/find_files.h"
 #include "base/seed.h"
+#include "training/data/json_lines.h"
 #include "training/data/read_file.h"
+#include "training/data/safetensors.h"
 #include "training/weather/npy.h"
 
 namespace parajoule::data {
 namespace {
 
-/// The first bytes of a file. Throws if they are those of gzip, zip, xz, Zstandard or Parquet.
-std::string unpacked_head(const OpenFile& file) {
-  std::vector<std::uint8_t> bytes(4096);
-  bytes.resize(file.read(0, bytes));
-  std::string head(bytes.begin(), bytes.end());
-  for (const char* magic : {"\x1f\x8b\x08", "PK\3\4", "\3757zXZ", "\x28\xb5\x2f\xfd", "PAR1\x15"})
-    if (head.starts_with(magic))
-      data::refuse(file.path(), "is compressed or an archive; unpack it first");
-  return head;
+using base::FileKind;
+
+constexpr std::size_t head_bytes = 4096;
+
+/// Throws if the content has to be extracted first.
+base::FileFormat unpacked_format(const OpenFile& file) {
+  const base::FileFormat format = file.format();
+  if (format.kind == FileKind::zip || format.kind == FileKind::columns)
+    data::refuse(
+        file.path(),
+        fmt::format(
+            "is {}; unpack it first, or save its text as JSON Lines or its tokens with numpy.save",
+            format.name));
+  return format;
+}
+
+std::int64_t little_endian(std::string_view digits, bool is_signed = false) {
+  std::uint64_t value = is_signed && std::uint8_t(digits.back()) >= 128 ? UINT64_MAX : 0;
+  for (std::size_t k = digits.size(); k-- > 0;) value = value << 8 | std::uint8_t(digits[k]);
+  return std::int64_t(value);
+}
+
+/// The header of llm.c (dev/data/data_common.py) has 256 int32: magic, version, count. That of
+/// lit-gpt (packed_dataset.py) has 7 letters, the version (uint64), a type and the count (uint64).
+TokenFile counted_tokens(const OpenFile& file, const base::FileFormat& format, std::string head) {
+  head.resize(head_bytes);
+  const auto number = [&](std::size_t at, std::size_t n) {
+    return little_endian(head.substr(at, n));
+  };
+  constexpr std::size_t lit_bytes[] = {0, 1, 1, 2, 4, 8, 0, 0, 2};  // 6 and 7 are floats
+  TokenFile found{.path = file.path(), .begin = 1024, .count = number(8, 4), .bytes = 0};
+  if (format.kind == FileKind::llmc_tokens)
+    found.bytes = number(4, 4) == 1 ? 2 : number(4, 4) == 7 ? 4 : 0;
+  else if (const std::int64_t type = number(15, 1); number(7, 8) == 1 && type <= 8)
+    found = {file.path(), 24, number(16, 8), lit_bytes[type], type != 1 && type != 8};
+  if (found.bytes == 0)
+    data::refuse(
+        file.path(),
+        fmt::format(
+            "is {} whose header has an unknown version or type; save its tokens with numpy.save",
+            format.name));
+  const auto count = std::uint64_t(found.count);
+  if (count > file.size() || found.begin + count * found.bytes != file.size())
+    data::refuse(file.path(), fmt::format("is {} whose header says {} tokens of {} bits, but it "
+                                          "has {} bytes; it is cut short or damaged",
+                                          format.name, count, 8 * found.bytes, file.size()));
+  return found;
+}
+
+TokenFile tensor_tokens(const OpenFile& file) {
+  const auto tensors = safetensors_header(file);
+  const auto found = tensors.size() == 1 ? tensors.begin() : tensors.find("input_ids");
+  const StoredTensor ids = found == tensors.end() ? StoredTensor() : found->second;
+  for (const std::size_t bytes : {1U, 2U, 4U, 8U})
+    if (const std::string bits = std::to_string(8 * bytes);
+        ids.dtype == "I" + bits || ids.dtype == "U" + bits)
+      return {file.path(), ids.offset, std::int64_t(ids.bytes / bytes), bytes, ids.dtype[0] == 'I'};
+  data::refuse(file.path(),
+               "has no tokens: they must be integers, in its only tensor or in input_ids");
+}
+
+void index_lines(TokenFile& file) {
+  constexpr std::uint64_t apart = 1 << 14;  // bytes
+  JsonLines lines(file.path, file.begin, file.field);
+  file.count = 0;
+  file.lines = {{0, file.begin}};
+  while (const auto text = lines.next()) {
+    file.count += std::ssize(*text) + 1;
+    if (lines.position() >= file.lines.back().byte + apart)
+      file.lines.push_back({file.count, lines.position()});
+  }
+}
+
+std::string text_of_lines(const TokenFile& file, std::int64_t first, std::size_t count) {
+  const auto from = std::ranges::upper_bound(file.lines, first, {}, &TokenFile::Line::token) - 1;
+  const auto before = std::size_t(first - from->token);
+  JsonLines lines(file.path, from->byte, file.field);
+  std::string all;
+  while (all.size() < before + count) {
+    const auto text = lines.next();
+    if (!text) return {};
+    (all += *text) += '\n';
+  }
+  return all.substr(before, count);
 }
 
 TokenFile npy_tokens(const OpenFile& file, std::string_view head) {
@@ -44,7 +122,9 @@ void check_raw_tokens(const OpenFile& file, std::string_view head, std::size_t b
   constexpr std::size_t enough = 256;
   if (head.size() < enough) return;
   if (std::ranges::all_of(head, [](unsigned char c) { return c >= '\t'; }))
-    data::refuse(file.path(), "is text, not tokens; use data = \"text\"");
+    data::refuse(
+        file.path(),
+        "is text, not tokens; use data = \"text\", or `parajoule data prepare text --tokenizer`");
   // Tokens are below 2^20, so the upper half of a wider type is small where the lower one is not.
   unsigned lower = 0, upper = 0;
   for (std::size_t i = 0; i < head.size(); ++i)
@@ -56,23 +136,23 @@ void check_raw_tokens(const OpenFile& file, std::string_view head, std::size_t b
                              8 * bytes));
 }
 
-void read_tokens(const TokenFile& file, std::int64_t first, std::span<std::int64_t> into) {
-  std::vector<std::uint8_t> raw(into.size() * file.bytes);
-  if (OpenFile(file.path).read(file.begin + std::uint64_t(first) * file.bytes, raw) < raw.size())
-    data::refuse(file.path, "has become shorter since the start");
-  for (std::size_t i = 0; i < into.size(); ++i) {
-    const std::span digits = std::span(raw).subspan(i * file.bytes, file.bytes);
-    std::uint64_t value = file.is_signed && digits.back() >= 128 ? UINT64_MAX : 0;
-    for (std::size_t k = digits.size(); k-- > 0;) value = value << 8 | digits[k];
-    into[i] = std::int64_t(value);
-  }
-}
-
 }  // namespace
 
-TokenFile text_file(const std::filesystem::path& path) {
+std::vector<std::int64_t> TokenFile::read(std::int64_t first, std::int64_t tokens) const {
+  std::vector<std::int64_t> all(static_cast<std::size_t>(tokens));
+  const std::string raw =
+      field.empty() ? OpenFile(path).text(begin + std::uint64_t(first) * bytes, all.size() * bytes)
+                    : text_of_lines(*this, first, all.size());
+  if (raw.size() < all.size() * bytes) data::refuse(path, "has become shorter since the start");
+  for (std::size_t i = 0; i < all.size(); ++i)
+    all[i] = little_endian({&raw[i * bytes], bytes}, is_signed);
+  return all;
+}
+
+TokenFile text_file(const std::filesystem::path& path, const std::string& field) {
   const OpenFile file(path);
-  const std::string head = unpacked_head(file);
+  const base::FileFormat format = unpacked_format(file);
+  const std::string head = file.text(0, head_bytes);
   if (head.starts_with("\xff\xfe") || head.starts_with("\xfe\xff"))
     data::refuse(path, "is UTF-16; convert it with `iconv -f UTF-16 -t UTF-8`");
   if (head.find('\0') != head.npos)
@@ -81,13 +161,35 @@ TokenFile text_file(const std::filesystem::path& path) {
         "has zero bytes, so it is not UTF-8 text; choose a folder's files with text.ending, "
         "or use data = \"tokens\" for tokens");
   const std::uint64_t mark = head.starts_with("\xef\xbb\xbf") ? 3 : 0;
-  return {.path = path, .begin = mark, .count = std::int64_t(file.size() - mark)};
+  TokenFile found{.path = path, .begin = mark, .count = std::int64_t(file.size() - mark)};
+  if (field.empty()) return found;
+  const bool json = format.kind == FileKind::json_lines;
+  if (base::has_ending(path.native(), ".jsonl") ||
+      (json && JsonLines(path, mark, field).recognise())) {
+    found.field = field;
+    index_lines(found);
+  } else if (json) {
+    found.warning = "is JSON but not JSON Lines, so its keys and escapes count as text";
+  }
+  return found;
 }
 
 TokenFile token_file(const std::filesystem::path& path, std::size_t bytes) {
   const OpenFile file(path);
-  const std::string head = unpacked_head(file);
-  if (head.starts_with("\x93NUMPY")) return npy_tokens(file, head);
+  const base::FileFormat format = unpacked_format(file);
+  const std::string head = file.text(0, head_bytes);
+  if (format.kind == FileKind::npy) return npy_tokens(file, head);
+  if (format.kind == FileKind::safetensors) return tensor_tokens(file);
+  if (format.kind == FileKind::llmc_tokens || format.kind == FileKind::lit_tokens)
+    return counted_tokens(file, format, head);
+  // One token can look like the beginning of JSON or of a pickle, which ends with a full stop.
+  const bool raw = format.kind == FileKind::unknown || format.kind == FileKind::json_lines ||
+                   (format.kind == FileKind::pickle && file.text(file.size() - 1, 1) != ".");
+  if (!raw)
+    data::refuse(
+        path,
+        fmt::format("is {}, not a file of tokens; leave it out, or save its tokens with numpy.save",
+                    format.name));
   check_raw_tokens(file, head, bytes);
   if (file.size() % bytes != 0)
     data::refuse(
@@ -110,7 +212,7 @@ void TokenFiles::read(std::int64_t first, std::span<std::int64_t> into,
     const TokenFile& file = files_[std::size_t(end - ends_.begin())];
     const std::int64_t within = first - (*end - file.count);
     const std::span part = into.first(std::min(into.size(), std::size_t(*end - first)));
-    read_tokens(file, within, part);
+    std::ranges::copy(file.read(within, std::ssize(part)), part.begin());
     const auto bad = std::ranges::find_if(part, [&](auto t) { return t < 0 || t >= vocabulary; });
     if (bad != part.end())
       data::refuse(
@@ -134,6 +236,30 @@ void Text::cut(std::int64_t context, std::int64_t vocabulary) {
                                   context + 1, part_.name, tokens()));
   context_ = context;
   if (vocabulary > 0) vocabulary_ = vocabulary;
+}
+
+std::vector<std::string> Text::warnings(std::int64_t most) const {
+  if (part_.begin > 0) return {};  // The training set has the same files.
+  constexpr std::int64_t places = 50, each = 16;
+  const std::vector<TokenFile>& files = part_.files.all();
+  std::vector<std::string> lines = part_.warnings;
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    const TokenFile& file = files[i];
+    if (!file.warning.empty()) lines.push_back(file.path.string() + ": " + file.warning);
+    if (file.count < each || i % (1 + files.size() / std::size_t(most)) != 0) continue;
+    std::int64_t zeros = 0;
+    for (std::int64_t at = 0; at < places; ++at)
+      zeros += std::ranges::count(file.read((file.count - each) * at / (places - 1), each), 0);
+    if (const std::int64_t percent = 100 * zeros / (places * each); percent >= 25)
+      lines.push_back(fmt::format(
+          "{}: about {} % of its tokens are 0; it may be padded, or not written to its end",
+          file.path.string(), percent));
+  }
+  if (constexpr std::size_t shown = 3; lines.size() > shown) {
+    lines[shown - 1] += fmt::format(" (files with further warnings: {})", lines.size() - shown);
+    lines.resize(shown);
+  }
+  return lines;
 }
 
 std::int64_t Text::scan(std::int64_t most) const {

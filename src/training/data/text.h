@@ -23,18 +23,31 @@ struct TokenFile {
   std::int64_t count = 0;
   std::size_t bytes = 1;  ///< of a token
   bool is_signed = false;
+  std::string warning = {};
+
+  /// JSON Lines have a field, whose texts with a line end after each are the tokens.
+  std::string field = {};
+  struct Line {
+    std::int64_t token;
+    std::uint64_t byte;
+  };
+  std::vector<Line> lines = {};  ///< some of them, at which reading can begin
+
+  std::vector<std::int64_t> read(std::int64_t first, std::int64_t tokens) const;
 };
 
-/// Each byte after a UTF-8 byte order mark is a token. Throws Error{input} if it is not text.
-TokenFile text_file(const std::filesystem::path& path);
+/// Each byte after a UTF-8 byte order mark is a token. JSON Lines are read once to count theirs,
+/// unless `field` is empty. Throws Error{input} if it is not text.
+TokenFile text_file(const std::filesystem::path& path, const std::string& field);
 
-/// A .npy file of integers, or else nothing but unsigned ones of so many bytes. Throws Error{input}
-/// if it looks like anything else.
+/// Integers in a file of NumPy, safetensors, llm.c or lit-gpt, or else nothing but unsigned ones of
+/// so many bytes. Throws Error{input} if it looks like anything else.
 TokenFile token_file(const std::filesystem::path& path, std::size_t bytes);
 
 class TokenFiles {
  public:
   void append(TokenFile file);
+  const std::vector<TokenFile>& all() const { return files_; }
   std::int64_t count() const { return ends_.empty() ? 0 : ends_.back(); }
 
   /// Reads the tokens from `first` on. Throws Error{input} if one is not in the vocabulary.
@@ -52,6 +65,7 @@ class Text final : public Dataset {
     TokenFiles files;
     std::int64_t begin, end;
     std::string name;  ///< for errors: "the last tenth of book.txt"
+    std::vector<std::string> warnings = {};
   };
 
   /// Samples have one token until `cut` is called.
@@ -60,6 +74,10 @@ class Text final : public Dataset {
   /// Cuts the samples for a model; a `vocabulary` of 0 keeps the data's usual one. Throws
   /// Error{input} if the text is too short for one sample.
   void cut(std::int64_t context, std::int64_t vocabulary);
+
+  const Part& part() const { return part_; }
+  /// What may not be meant as it is read. At most so many files are searched for zeros.
+  std::vector<std::string> warnings(std::int64_t most) const;
 
   std::int64_t tokens() const { return part_.end - part_.begin; }
   /// Reads up to so many tokens from the beginning, and returns the largest. Throws as `fill`.

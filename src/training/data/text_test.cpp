@@ -10,7 +10,9 @@
 
 #include "base/error.h"
 #include "runs/experiment/data_sets.h"
+#include "training/data/appearance.h"
 #include "training/data/catalog.h"
+#include "training/data/fingerprint.h"
 
 namespace parajoule::data {
 namespace text_test {
@@ -35,10 +37,14 @@ class Texts : public testing::Test {
     return folder / name;
   }
 
+  std::unique_ptr<Dataset> open(const char* name, Split split = Split::training) const {
+    return kind(name).open(base::Settings(name, kind(name).options, given), split);
+  }
+
   /// Each sample of three tokens as "input>target ", or the error.
   std::string samples(const char* name, Split split = Split::training, const View& view = {}) const
       try {
-    const auto set = kind(name).open(base::Settings(name, kind(name).options, given), split);
+    const auto set = open(name, split);
     dynamic_cast<Text&>(*set).cut(3, 0);
     std::vector<float> in(3);
     std::vector<std::int64_t> out(3);
@@ -117,6 +123,142 @@ TEST_F(Texts, FaultsAreNamed) {
   EXPECT_THAT(of_bytes("tokens", npy("<i2", last_large)), HasSubstr("token -100 at position 3"));
   EXPECT_THAT(of_bytes("tokens", npy("<i4", last_large)), HasSubstr("cut short"));
   EXPECT_THAT(of_bytes("tokens", npy("<f4", prose)), HasSubstr("integers"));
+}
+
+std::string padded(std::string bytes, std::size_t size) {
+  bytes.resize(size);
+  return bytes;
+}
+
+std::string safetensors(const std::string& name, const std::string& type) {
+  const std::string head = R"({"mask":{"dtype":"U8","shape":[2],"data_offsets":[0,2]},")" + name +
+                           R"(":{"dtype":")" + type + R"(","shape":[2,2],"data_offsets":[2,34]}})";
+  return padded({char(head.size())}, 8) + head + "XX" + widened("abcd", 8);
+}
+
+TEST_F(Texts, HeadersAreNotTokens) {
+  const std::string gpt2 = padded("\x88\xd8\x34\1" + widened("\1\4", 4), 1024),
+                    llama = padded("\xa1\xd9\x34\1" + widened("\7\4", 4), 1024);
+  const auto lit = [](char type) { return padded("LITPKDS\1", 15) + type + padded("\4", 8); };
+  for (const std::string& bytes :
+       {gpt2 + widened("abcd", 2), llama + widened("abcd", 4), lit(8) + widened("abcd", 2),
+        lit(4) + widened("abcd", 4), safetensors("input_ids", "I64")}) {
+    EXPECT_EQ(of_bytes("tokens", bytes), "abc>bcd ");
+    EXPECT_THAT(of_bytes("tokens", bytes.substr(0, bytes.size() - 4)), HasSubstr("cut short"));
+  }
+  EXPECT_THAT(of_bytes("tokens", lit(6) + widened("abcd", 4)),
+              HasSubstr("unknown version or type"));
+  EXPECT_THAT(of_bytes("tokens", safetensors("labels", "I64")), HasSubstr("input_ids"));
+  EXPECT_THAT(of_bytes("tokens", safetensors("input_ids", "F64")), HasSubstr("integers"));
+  EXPECT_THAT(of_bytes("tokens", "\x80\2]q\0."s), HasSubstr("is a Python pickle"));
+  for (const char* token : {"\x80\2", "{\""})
+    EXPECT_THAT(of_bytes("tokens", token + widened("bcd", 2)), HasSubstr(">bcd "));
+}
+
+TEST_F(Texts, APointerOfGitLfsIsNamed) {
+  const std::string pointer = "version https://git-lfs.github.com/spec/v1\nsize 20\n";
+  for (const char* name : {"text", "tokens"})
+    EXPECT_THAT(of_bytes(name, pointer), HasSubstr("f: is a pointer of Git LFS"));
+  file("train-images-idx3-ubyte", pointer);
+  file("train-labels-idx1-ubyte", pointer);
+  file("train/cat/1.jpg", pointer);
+  given = {{"folder", folder.string()}};
+  const auto named = testing::ThrowsMessage<base::Error>(HasSubstr("is a pointer of Git LFS"));
+  EXPECT_THAT([&] { open("idx"); }, named);
+  EXPECT_THAT([&] { dynamic_cast<Pictures&>(*open("images")).picture(0); }, named);
+}
+
+TEST_F(Texts, JsonLinesGiveTheirTexts) {
+  std::string lines = "\xef\xbb\xbf", plain;
+  for (std::size_t i = 0; i < 9; ++i) {
+    lines += "\r\n\n{\"url\": \"" + std::string(i * i * 300, 'x') + R"(", "text": "\u0041\n)" +
+             std::to_string(i * i) + "\"}";
+    plain += "A\n" + std::to_string(i * i) + "\n";
+  }
+  for (const Split split : {Split::training, Split::validation})
+    EXPECT_EQ(of_bytes("text", lines, split), of_bytes("text", plain, split));
+  EXPECT_THAT(of_bytes("text", lines + "\n{\"te"), HasSubstr("line 20 is not a JSON object"));
+  EXPECT_THAT(of_bytes("text", "{\n\"text\": 1}"), testing::StartsWith("{\n\">"));
+  EXPECT_THAT(appearance_warnings(*open("text")),
+              testing::ElementsAre(HasSubstr("not JSON Lines")));
+  EXPECT_THAT(of_bytes("text", "{\"c\":\"ab\"}\n{\"c\":\"d\"}"), HasSubstr("line 1 has no string"));
+  given["field"] = "c"s;
+  EXPECT_EQ(samples("text"), "ab\n>b\nd ");
+  given["field"] = ""s;
+  EXPECT_THAT(samples("text"), testing::StartsWith("{\"c>"));
+}
+
+TEST_F(Texts, LinksAreFollowedOnceAndEndingsHaveAnyCase) {
+  file("mix/b.TXT", "ab");
+  file("elsewhere/1.txt", "cde");
+  file("mix/z/1.txt", "fg");
+  file("outside.txt", "XXX");
+  for (const auto& [link, target] : {std::pair("mix/a", "z"),
+                                     {"mix/c", "../elsewhere"},
+                                     {"mix/up", ".."},
+                                     {"elsewhere/back", "../mix"}})
+    std::filesystem::create_symlink(target, folder / link);
+  given = {{"path", (folder / "mix").string()}, {"ending", ".txt"s}};
+  EXPECT_EQ(samples("text"), "abc>bcd def>efg ");
+  std::filesystem::create_symlink("unmounted", folder / "mix/web");
+  EXPECT_THAT(samples("text"), HasSubstr("mix/web: cannot be read"));
+}
+
+TEST_F(Texts, PatternsSelectFiles) {
+  file("train_[1]", "abcd");
+  file("z/z/train_2", "efg");
+  file("val_1", "1234");
+  given["validation"] = (folder / "val_*").string();
+  for (const auto& [pattern, expected] : {std::pair("train_*", "abc>bcd "),
+                                          {"train_[1]", "abc>bcd "},
+                                          {"**/train_*", "abc>bcd def>efg "},
+                                          {"*", "abc>bcd def>efg "}}) {
+    given["path"] = (folder / pattern).string();
+    EXPECT_EQ(samples("text"), expected) << pattern;
+    EXPECT_EQ(samples("text", Split::validation), "123>234 ");
+  }
+  given["path"] = (folder / "*.txt").string();
+  EXPECT_THAT(samples("text"), HasSubstr("no file matches"));
+}
+
+TEST_F(Texts, AFolderOfNpyIsReadAndWhatIsOddGetsAWarning) {
+  given["path"] = folder.string();
+  file("README", "about");
+  EXPECT_THAT(samples("tokens"), HasSubstr("set tokens.ending"));
+  file("a.npy", npy("|u1", "abcd"));
+  EXPECT_EQ(samples("tokens"), "abc>bcd ");
+  file("b.bin", padded(widened(std::string(4200, 'a'), 2), 20000));
+  EXPECT_THAT(
+      appearance_warnings(*open("tokens")),
+      testing::ElementsAre(HasSubstr("a.npy: is left out"), HasSubstr("b.bin: about 58 %")));
+}
+
+TEST_F(Texts, DataInBothSetsAreRefused) {
+  const auto both = [&] { need_alike(*open("text"), *open("text", Split::validation)); };
+  const auto refused = testing::ThrowsMessage<base::Error>(HasSubstr("in both sets"));
+  file("t/1", std::string(99, 'a'));
+  file("v/1", std::string(99, 'b'));
+  for (const char* name : {"t/LICENSE", "v/LICENSE"}) file(name, "free");
+  given = {{"path", (folder / "t").string()}, {"validation", (folder / "t/.").string()}};
+  EXPECT_THAT(both, refused);
+  given["validation"] = (folder / "v").string();
+  EXPECT_NO_THROW(both());
+  file("t/copy", std::string(99, 'b'));
+  EXPECT_THAT(both, refused);
+}
+
+TEST_F(Texts, AFingerprintSeesEachShardButNotItsPlace) {
+  const auto print = [&](const std::string& place, char most, const char* small) {
+    for (const char* name : {"/1", "/3"}) file(place + name, std::string(200'000, most));
+    file(place + "/2", small);
+    given["path"] = (folder / place).string();
+    return fingerprint_of(*open("text"));
+  };
+  const Fingerprint first = print("a", 'a', "x");
+  EXPECT_EQ(first.front(), 2879459460);  // Checkpoints store it.
+  EXPECT_EQ(change_between(first, print("b", 'a', "x")), Change::none);
+  EXPECT_EQ(change_between(first, print("a", 'a', "y")), Change::edited);
+  EXPECT_EQ(change_between(first, print("a", 'b', "x")), Change::replaced);
 }
 
 }  // namespace text_test

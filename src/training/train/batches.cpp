@@ -10,20 +10,17 @@ namespace {
 
 /// The batches of `own` from number `first` on, with `drawn` in the places of its samples for as
 /// long as they last.
-data::Pass with(const data::Pass& own, std::size_t first, std::span<const std::int64_t> drawn) {
-  data::Pass pass;
-  for (std::size_t i = first; i < own.batches.size(); ++i) {
-    const base::Range range = own.batches[i].range;
-    const std::size_t begin = pass.samples.size();
-    const std::size_t count = std::min(range.size(), drawn.size());
-    const auto samples = drawn.empty() ? std::span(own.samples).subspan(range.begin, range.size())
-                                       : drawn.first(count);
-    if (!drawn.empty()) drawn = drawn.subspan(count);
-    pass.samples.insert(pass.samples.end(), samples.begin(), samples.end());
-    pass.batches.push_back(
-        {.number = own.batches[i].number, .range = {begin, pass.samples.size()}});
+data::Pass with(const data::Pass& own, std::int64_t first, std::span<const std::int64_t> drawn) {
+  std::vector<data::Pass::Batch> chosen;
+  for (std::int64_t i = first; i < own.batches && !drawn.empty(); ++i) {
+    std::vector<std::int64_t>& samples = chosen.emplace_back(own.batch(i)).samples;
+    samples.assign(drawn.begin(), drawn.begin() + std::min(std::ssize(samples), std::ssize(drawn)));
+    drawn = drawn.subspan(samples.size());
   }
-  return pass;
+  return {own.batches - first, own.largest,
+          [own, first, chosen = std::move(chosen)](std::int64_t i) {
+            return i < std::ssize(chosen) ? chosen[std::size_t(i)] : own.batch(first + i);
+          }};
 }
 
 }  // namespace
@@ -48,7 +45,7 @@ data::Loader::Batch Batches::take() {
 
 data::Loader::Batch Batches::next() {
   data::Loader::Batch batch = loader_->take();
-  used_ = std::min(own_.batches[at_].range.size(), left().size());
+  used_ = std::min(std::size_t(batch.planned), left().size());
   ++at_;
   taken_(batch);
   return batch;

@@ -35,8 +35,11 @@ class Batches {
   data::Loader::Batch take();
   /// In place of the batch that was taken last the first of `samples`, and the others after it.
   data::Loader::Batch draw(std::span<const std::int64_t> samples);
-  /// Ends reading ahead, until the next `begin`.
-  void end() { loader_.reset(); }
+  /// Ends reading ahead and frees the epoch's order, until the next `begin`.
+  void end() {
+    loader_.reset();
+    own_ = {};
+  }
 
   /// Chosen samples that are still to be taken.
   void save(base::Archive& archive) const;
@@ -51,7 +54,7 @@ class Batches {
   Taken taken_ = [](const data::Loader::Batch&) {};
   data::Pass own_;  ///< of the epoch under way
   data::Loader::Options options_;
-  std::size_t at_ = 0;               ///< batches taken of it
+  std::int64_t at_ = 0;              ///< batches taken of it
   std::vector<std::int64_t> drawn_;  ///< samples that were chosen last
   std::size_t first_ = 0;            ///< of them that the batch under way begins with
   std::size_t used_ = 0;             ///< of them that it has

@@ -30,14 +30,9 @@ class Counted final : public data::Pictures {
 
 /// Batches of 3, 3, 0 and 2 of the samples from `first` on.
 data::Pass pass(std::int64_t first) {
-  data::Pass pass;
-  std::int64_t number = 5;
-  for (const std::size_t count : {3u, 3u, 0u, 2u}) {
-    const std::size_t begin = pass.samples.size();
-    for (std::size_t i = 0; i < count; ++i) pass.samples.push_back(first + std::int64_t(begin + i));
-    pass.batches.push_back({.number = number++, .range = {begin, begin + count}});
-  }
-  return pass;
+  const std::vector<Numbers> all = {
+      {first, first + 1, first + 2}, {first + 3, first + 4, first + 5}, {}, {first + 6, first + 7}};
+  return {4, 3, [all](std::int64_t i) { return data::Pass::Batch{5 + i, all[std::size_t(i)]}; }};
 }
 
 Numbers samples(const data::Loader::Batch& batch) {

@@ -78,17 +78,17 @@ constexpr std::int64_t least_trial_batches = 2, most_trial_batches = 500;
 /// finds those in a cache that another has had to read.
 data::Pass trial_batches(const Job& job) {
   const data::Shards shards = job.shards(0, 0);
-  const auto order = data::order(shards.samples, job.experiment.seed, 0);
+  auto order = data::order(shards.samples, job.experiment.seed, 0);
   const std::int64_t global = std::min(shards.global_batch_size, shards.samples);
   const auto size = std::size_t((global + shards.ranks - 1) / shards.ranks);
-  auto next = std::size_t(shards.samples * shards.rank / shards.ranks);
-  data::Pass pass;
-  for (std::int64_t number = 0; number <= most_trial_batches; ++number) {
-    const std::size_t begin = pass.samples.size();
-    for (std::size_t i = 0; i < size; ++i) pass.samples.push_back(order[next++ % order.size()]);
-    pass.batches.push_back({.number = number, .range = {begin, begin + size}});
-  }
-  return pass;
+  const auto first = std::size_t(shards.samples * shards.rank / shards.ranks);
+  auto batch = [=, order = std::move(order)](std::int64_t number) {
+    data::Pass::Batch made{number};
+    for (std::size_t i = 0; i < size; ++i)
+      made.samples.push_back(order[(first + std::size_t(number) * size + i) % order.size()]);
+    return made;
+  };
+  return {most_trial_batches + 1, std::int64_t(size), std::move(batch)};
 }
 
 /// Collective over the ranks that train. An all-reduce of the gradients stands for an exchange of

@@ -20,6 +20,8 @@ namespace parajoule::train {
 namespace {
 
 constexpr std::string_view samples = "samples";  ///< how many there are to train on
+constexpr std::string_view training_print = "fingerprint.training",
+                           validation_print = "fingerprint.validation";
 
 using Texts = std::map<std::string, std::string>;
 
@@ -123,6 +125,8 @@ void label(Checkpoint& checkpoint, const Job& job, const Position& position) {
   checkpoint.shared.nest("learnt", learnt_by(job.experiment, *job.training));
   checkpoint.shared.nest("convolutions", job.model.convolutions);
   checkpoint.shared.put(samples, job.training->size());
+  checkpoint.shared.put(training_print, std::span(job.training_print));
+  checkpoint.shared.put(validation_print, std::span(job.validation_print));
   save(checkpoint.shared, position);
   for (const auto& [key, value] : identity(job.experiment))
     checkpoint.shared.put("identity." + key, std::string_view(value));
@@ -188,7 +192,14 @@ bool is_exact(const std::string& method) {
   return !compresses && experiment::equals_one_process(method.substr(0, method.find(' ')));
 }
 
-void check_identity(const Job& job, const base::Archive& shared) {
+/// Checkpoints of earlier releases have no fingerprints.
+data::Change change_of(const base::Archive& then, std::string_view name,
+                       const data::Fingerprint& now) {
+  return then.holds(name) ? data::change_between(then.wholes(name), now) : data::Change::none;
+}
+
+/// Returns warnings about changes with which the run can go on.
+std::vector<std::string> check_identity(const Job& job, const base::Archive& shared) {
   const auto refuse = [&](const std::string& changed) {
     throw base::Error(base::Fault::input,
                       fmt::format("{}: contains a checkpoint of another experiment: {}; give this "
@@ -210,6 +221,14 @@ void check_identity(const Job& job, const base::Archive& shared) {
   const std::int64_t size = job.training->size();
   if (const std::int64_t held = shared.holds(samples) ? shared.whole(samples) : size; held != size)
     refuse(fmt::format("the training set had {} samples and now has {}", held, size));
+  const data::Change change = change_of(shared, training_print, job.training_print);
+  if (change == data::Change::replaced) refuse("the content of the training data has changed");
+  std::vector<std::string> lines;
+  if (change == data::Change::edited)
+    lines.emplace_back("a part of the training data has changed since the checkpoint");
+  if (change_of(shared, validation_print, job.validation_print) != data::Change::none)
+    lines.emplace_back("the validation data have changed since the checkpoint");
+  return lines;
 }
 
 void check_ranks(const Job& job, std::int64_t ranks) {
@@ -250,12 +269,9 @@ std::string take_up_regrouped(Job& job, const base::Archive& shared, std::int64_
       group_size, job.experiment.group_size, outer ? " and the outer momentum" : "");
 }
 
-}  // namespace
-
-std::vector<std::string> take_up(Job& job, Position& position,
-                                 const Checkpoints::Restored& restored) {
+std::vector<std::string> take_up_state(Job& job, Position& position,
+                                       const Checkpoints::Restored& restored) {
   const base::Archive& shared = restored.checkpoint.shared;
-  check_identity(job, shared);
   position = load_position(shared);
   job.model.convolutions = stored_convolutions(shared);
   if (shared.holds("rescue.rank")) return {take_up_rescued(job, shared)};
@@ -299,6 +315,15 @@ std::vector<std::string> take_up(Job& job, Position& position,
       restored.ranks_with_own, job.group.size(), parts.empty() ? "" : fmt::format(" ({})", parts))};
 }
 
+}  // namespace
+
+std::vector<std::string> take_up(Job& job, Position& position,
+                                 const Checkpoints::Restored& restored) {
+  std::vector<std::string> lines = check_identity(job, restored.checkpoint.shared);
+  for (const std::string& line : take_up_state(job, position, restored)) lines.push_back(line);
+  return lines;
+}
+
 Handover::State state_to_hand_over(Job& job, const Position& position) {
   Handover::State state{.steps = position.steps};
   base::Archive schedule, optimizer, loss_scale;
@@ -307,6 +332,7 @@ Handover::State state_to_hand_over(Job& job, const Position& position) {
   job.model.loss_scale.save(loss_scale);
   save(state.common, position);
   state.common.put(samples, job.training->size());
+  state.common.put(training_print, std::span(std::as_const(job.training_print)));
   state.common.nest("schedule", schedule);
   state.common.nest("convolutions", job.model.convolutions);
   state.own.nest("optimizer", optimizer);
@@ -320,6 +346,10 @@ void take_up(Job& job, Position& position, const Handover::State& state) {
                       fmt::format("the training set has {} samples here, but {} in the run; copy "
                                   "the same data to this machine",
                                   job.training->size(), state.common.whole(samples)));
+  if (change_of(state.common, training_print, job.training_print) == data::Change::replaced)
+    throw base::Error(
+        base::Fault::environment,
+        "the training data differ from the run's; copy the same data to this machine");
   position = load_position(state.common);
   job.model.convolutions = state.common.part("convolutions").owning();
   job.load("schedule", state.common.part("schedule"));

@@ -23,6 +23,7 @@
 
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/file_kind.h"
 
 namespace parajoule::train {
 namespace {
@@ -147,19 +148,12 @@ Slot decode_slot(Decoder& from) {
 
 /// What a file that is not ours seems to be.
 std::string_view kind_of(std::string_view front) {
-  using namespace std::string_view_literals;
-  constexpr std::pair<std::string_view, std::string_view> known[] = {
-      {"PK\x03\x04"sv, "a Python state_dict (zip)"},
-      {"\x80\x02"sv, "a Python pickle"},
-      {"\x89HDF"sv, "an HDF5 file"},
-      {"SQLite format 3"sv, "an SQLite file, perhaps a run record"},
-      {"\x1f\x8b"sv, "a gzip file"},
-      {"\x28\xb5\x2f\xfd"sv, "a zstd file"},
-      {"\x89PJC\n"sv, "a checkpoint whose line ends were changed by a text-mode transfer"},
-  };
-  for (const auto& [begin, kind] : known) {
-    if (front.starts_with(begin)) return kind;
-  }
+  const base::FileFormat format = base::file_format(front);
+  if (format.kind == base::FileKind::zip) return "a Python state_dict (zip)";
+  if (format.kind == base::FileKind::sqlite) return "an SQLite file, perhaps a run record";
+  if (!format.name.empty()) return format.name;
+  if (front.starts_with("\x89PJC\n"))
+    return "a checkpoint whose line ends were changed by a text-mode transfer";
   return front.find_first_not_of('\0') == front.npos ? "all zeros" : "something else";
 }
 

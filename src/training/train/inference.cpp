@@ -218,20 +218,6 @@ void warn_of_repairs(const Inference& inference, std::int64_t repairs) {
   throw base::Error(base::Fault::usage, "--prompt: " + why);
 }
 
-std::vector<std::int64_t> token_numbers(std::string prompt) {
-  constexpr std::string_view of_lists = "[,]";
-  std::ranges::replace_if(
-      prompt, [&](char c) { return of_lists.find(c) != of_lists.npos; }, ' ');
-  std::vector<std::int64_t> tokens;
-  std::istringstream words(prompt);
-  for (std::string word; words >> word;) {
-    const char* const end = word.data() + word.size();
-    const auto read = std::from_chars(word.data(), end, tokens.emplace_back());
-    if (read.ec != std::errc{} || read.ptr != end) return {};
-  }
-  return tokens;
-}
-
 std::vector<std::int64_t> prompt_tokens(const std::string& prompt, const LearntText& learnt) {
   std::vector<std::int64_t> tokens;
   if (learnt.bytes)
@@ -239,7 +225,9 @@ std::vector<std::int64_t> prompt_tokens(const std::string& prompt, const LearntT
   else
     tokens = token_numbers(prompt);
   if (tokens.empty())
-    refuse_prompt("this model was trained on tokens, so give their numbers: --prompt \"464 3290\"");
+    refuse_prompt(
+        "this model was trained on tokens, so give a text and its --tokenizer, or their numbers: "
+        "--prompt \"464 3290\"");
   for (const std::int64_t token : tokens)
     if (token < 0 || token >= learnt.vocabulary)
       refuse_prompt(
@@ -346,6 +334,20 @@ std::vector<Classified> classify(Inference inference,
   for (const std::string& line : images.warnings()) inference.warn(line);
   warn_of_repairs(inference, repairs);
   return found;
+}
+
+std::vector<std::int64_t> token_numbers(std::string prompt) {
+  constexpr std::string_view of_lists = "[,]";
+  std::ranges::replace_if(
+      prompt, [&](char c) { return of_lists.find(c) != of_lists.npos; }, ' ');
+  std::vector<std::int64_t> tokens;
+  std::istringstream words(prompt);
+  for (std::string word; words >> word;) {
+    const char* const end = word.data() + word.size();
+    const auto read = std::from_chars(word.data(), end, tokens.emplace_back());
+    if (read.ec != std::errc{} || read.ptr != end) return {};
+  }
+  return tokens;
 }
 
 void need_decoder(const experiment::Experiment& experiment) {

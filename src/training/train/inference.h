@@ -62,6 +62,9 @@ struct Sampling {
   std::uint64_t seed = 0;
 };
 
+/// The numbers that a prompt lists; none if it has anything else.
+std::vector<std::int64_t> token_numbers(std::string prompt);
+
 struct Generated {
   bool bytes = false;                ///< whether the tokens are those of a text
   std::vector<std::int64_t> tokens;  ///< begin with the prompt

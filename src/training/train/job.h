@@ -16,6 +16,7 @@
 #include "runs/experiment/experiment.h"
 #include "training/data/catalog.h"
 #include "training/data/dataset.h"
+#include "training/data/fingerprint.h"
 #include "training/data/loader.h"
 #include "training/data/order.h"
 #include "training/nn/task.h"
@@ -120,6 +121,8 @@ class Job {
   std::vector<int> trainers;   ///< the ranks that train, in the order of their numbers
   std::unique_ptr<comm::Communicator> together;  ///< the ranks that train; none on one that serves
   std::unique_ptr<data::Dataset> training, validation;
+  data::Fingerprint training_print = data::fingerprint_of(*training),
+                    validation_print = data::fingerprint_of(*validation);
   Batches batches;
   std::unique_ptr<nn::Task> task;
   ModelState model;

@@ -140,6 +140,9 @@ std::string MemoryPlan::text() {
   std::string line =
       fmt::format("{} needs about {} of {}memory beside program and data ({})", who,
                   bytes_text(need.total()), on_gpu_ ? "GPU " : "", fmt::join(parts, ", "));
+  if (const double order = (experiment_.data_fraction < 1 ? 16 : 8) * double(training_samples_);
+      order >= 1e6)
+    line += fmt::format(", and {} of main memory for the order of samples", bytes_text(order));
   const experiment::Choice& method = experiment_.strategy;
   const methods::Holding held = holding(method, 0, ranks);
   if (const auto cuts = held.cuts(); !cuts.empty())

@@ -3,6 +3,7 @@
 #include <set>
 #include <string>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "base/error.h"
@@ -10,6 +11,18 @@
 
 namespace parajoule::train {
 namespace resume_test {
+
+TEST_F(Train, ResumesOnDataThatAreWrittenAgainButNotOnOthers) {
+  experiment::Experiment made = experiment("replaced");
+  made.data = small_pictures();
+  int questions = 0;
+  ASSERT_TRUE(run(made, 1, [&] { return ++questions > 3; }).outcome.stopped);
+  std::fstream(folder_ / "pictures/train-images-idx3-ubyte").seekp(16) << std::string(8000, 'x');
+  EXPECT_THAT([&] { run(made, 1); },
+              testing::ThrowsMessage<base::Error>(testing::HasSubstr("training data has changed")));
+  small_pictures();
+  EXPECT_FALSE(run(made, 1).outcome.stopped);
+}
 
 TEST_F(Train, ResumesBitForBitWithAllThatARunCarriesAlong) {
   experiment::Experiment whole = experiment("whole");

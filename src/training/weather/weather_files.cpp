@@ -5,14 +5,14 @@
 #include <cstdlib>
 #include <iomanip>
 #include <iterator>
-#include <set>
 #include <sstream>
 
 #include <fmt/format.h>
-#include <glob.h>
 #include <hdf5.h>
 
 #include "base/error.h"
+#include "base/file_kind.h"
+#include "base/find_files.h"
 #include "base/parse.h"
 #include "training/weather/netcdf_file.h"
 #include "training/weather/positioned_file.h"
@@ -22,19 +22,19 @@ namespace parajoule::weather {
 namespace {
 
 namespace fs = std::filesystem;
-using namespace std::string_view_literals;
-
-enum class Format { netcdf, hdf5, grib, unknown };
+using Format = base::FileKind;
 
 Format format_of(const fs::path& path) {
   const PositionedFile file(path, PositionedFile::For::reading);
   if (file.size() == 0)
     throw base::Error(base::Fault::input, fmt::format("{}: is empty", path.string()));
-  std::string begin(std::min<std::size_t>(8, std::size_t(file.size())), '\0');
+  std::string begin(std::min<std::size_t>(base::format_bytes, std::size_t(file.size())), '\0');
   file.read(0, std::as_writable_bytes(std::span(begin)));
-  if (begin.starts_with("CDF")) return Format::netcdf;
-  if (begin == "\x89HDF\r\n\x1a\n"sv || H5Fis_hdf5(path.c_str()) > 0) return Format::hdf5;
-  return begin.starts_with("GRIB") ? Format::grib : Format::unknown;
+  const base::FileFormat format = base::file_format(begin);
+  if (!format.obstacle.empty())
+    throw base::Error(base::Fault::input, fmt::format("{}: {}", path.string(), format.obstacle));
+  // HDF5's signature may follow a block of the user's.
+  return format.kind != Format::netcdf && H5Fis_hdf5(path.c_str()) > 0 ? Format::hdf5 : format.kind;
 }
 
 /// What a folder is searched for.
@@ -43,15 +43,6 @@ bool is_named_so(const fs::path& path) {
   constexpr std::array<std::string_view, 6> endings = {".nc", ".nc4",  ".cdf",
                                                        ".h5", ".hdf5", ".netcdf"};
   return std::ranges::find(endings, ending) != endings.end();
-}
-
-std::vector<fs::path> found_by(const std::string& pattern) {
-  glob_t matches{};
-  std::vector<fs::path> found;
-  if (glob(pattern.c_str(), GLOB_BRACE | GLOB_TILDE, nullptr, &matches) == 0)
-    found.assign(matches.gl_pathv, matches.gl_pathv + matches.gl_pathc);
-  globfree(&matches);
-  return found;
 }
 
 /// Words with blanks between them; those within quotes, of either kind, belong to the word.
@@ -64,45 +55,18 @@ std::vector<std::string> words_of(std::string_view text) {
   return words;
 }
 
-std::vector<fs::path> files_below(const fs::path& folder) {
-  std::vector<fs::path> found;
-  std::error_code failed;
-  std::set<fs::path> entered = {fs::canonical(folder)};  // links may lead round in circles
-  constexpr auto links_too = fs::directory_options::follow_directory_symlink;
-  for (fs::recursive_directory_iterator at(folder, links_too, failed), end; !failed && at != end;
-       at.increment(failed)) {
-    std::error_code broken;
-    if (at->is_directory(broken) && !entered.insert(fs::canonical(at->path(), broken)).second)
-      at.disable_recursion_pending();
-    if (at->is_regular_file(broken) && is_named_so(at->path())) found.push_back(at->path());
-  }
-  if (failed)
-    throw base::Error(base::Fault::input,
-                      fmt::format("{}: cannot be searched: {}", folder.string(), failed.message()));
-  if (found.empty())
-    throw base::Error(base::Fault::input,
-                      fmt::format("{}: has no weather files (.nc, .h5 ...)", folder.string()));
-  std::ranges::sort(found);
-  return found;
-}
-
 std::vector<fs::path> listed(std::string_view files) {
   std::vector<fs::path> all;
   const std::vector<std::string> patterns = words_of(files);
   for (const std::string& pattern : patterns) {
-    const std::vector<fs::path> found = found_by(pattern);
-    if (found.empty())
+    if (base::paths_matching(pattern).empty())
       throw base::Error(base::Fault::input,
                         fmt::format("{}: no such file{}", pattern,
                                     patterns.size() > 1 ? "; quote names with spaces" : ""));
-    for (const fs::path& path : found) {
-      if (!fs::is_directory(path)) {
-        all.push_back(path);
-        continue;
-      }
-      const std::vector<fs::path> below = files_below(path);
-      all.insert(all.end(), below.begin(), below.end());
-    }
+    const std::vector<fs::path> found = base::find_files(pattern, is_named_so);
+    if (found.empty())
+      throw base::Error(base::Fault::input, pattern + ": has no weather files (.nc, .h5 ...)");
+    all.insert(all.end(), found.begin(), found.end());
   }
   if (all.empty())
     throw base::Error(base::Fault::usage,
@@ -126,7 +90,7 @@ Fields fields_of(const fs::path& path, const Untold& untold) {
           base::Fault::input,
           fmt::format("{}: GRIB is not supported yet; convert it with `cdo -f nc copy {} FILE.nc`",
                       path.string(), path.string()));
-    case Format::unknown:
+    default:
       break;
   }
   throw base::Error(base::Fault::input,

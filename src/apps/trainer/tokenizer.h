@@ -1,0 +1,36 @@
+#pragma once
+
+// A model's own tokenizer. The Python package `tokenizers` does the work, in a child process of the
+// `python3` in PATH. A tokenizer is given by the path of its tokenizer.json.
+
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "runs/experiment/experiment.h"
+#include "training/data/text.h"
+
+namespace parajoule::trainer {
+
+/// `name` is the file, its folder, or a model in Hugging Face's cache. Throws Error{input}.
+std::filesystem::path named_tokenizer(const std::string& name);
+
+/// The tokenizer beside the experiment's tokens, or else that of `start_from`. Only experiments
+/// with `data = "tokens"` have one.
+std::optional<std::filesystem::path> tokenizer_of(const experiment::Experiment& experiment);
+
+/// Copies the tokenizer, and the files beside it that belong to it, into an existing folder.
+void copy_tokenizer(const std::filesystem::path& tokenizer, const std::filesystem::path& folder);
+
+// These throw Error{environment} if Python or the package is missing, and Error{input}.
+
+/// Writes a .npy file, with the end-of-text token between documents. Returns a line about it.
+std::string write_tokens(const std::filesystem::path& tokenizer, const data::TokenFiles& texts,
+                         const std::filesystem::path& to);
+/// The tokens' numbers, with blanks between them.
+std::string encode(const std::filesystem::path& tokenizer, const std::string& text);
+std::string decode(const std::filesystem::path& tokenizer, std::span<const std::int64_t> tokens);
+
+}  // namespace parajoule::trainer
