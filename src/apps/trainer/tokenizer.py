@@ -22,7 +22,7 @@ def fail(message: str, status: int = 2) -> NoReturn:
 
 
 def end_of_text(tokenizer: Any, folder: Path) -> int:
-    tokens = []
+    tokens: list[Any] = []
     for name in ("tokenizer_config.json", "special_tokens_map.json", "config.json"):
         config = json.loads((folder / name).read_bytes()) if (folder / name).exists() else {}
         token = config.get("eos_token") or config.get("eos_token_id")
