@@ -9,10 +9,12 @@
 #include <fmt/ranges.h>
 
 #include "base/error.h"
+#include "parallel/methods/normalisation.h"
 #include "parallel/methods/own_pace.h"
 #include "training/data/appearance.h"
 #include "training/nn/archived.h"
 #include "training/nn/backend.h"
+#include "training/nn/profile.h"
 #include "training/train/pretrained.h"
 #include "training/train/training.h"
 
@@ -57,6 +59,26 @@ void warn_of_appearance(const Job& job, Recorder& recorder) {
       recorder.note(store::Severity::warning, line);
 }
 
+void warn_of_small_passes(const Job& job, Recorder& recorder) {
+  if (job.group.rank() != 0 || job.model.layout.buffers.empty()) return;
+  const methods::Holding& held = job.model.held;
+  int sharing = held.stages.empty() ? int(job.trainers.size()) : 1;
+  for (const methods::Stage& stage : held.stages) sharing = std::max(sharing, stage.ranks.count());
+  const auto samples =
+      std::max<std::int64_t>(1, job.experiment.global_batch_size / sharing / held.microbatches);
+  if (samples >= methods::least_normalised_values) return;
+  nn::Net net = make_net(job.experiment.model, *job.training);
+  layout::Layout shaped = job.model.layout;
+  shaped.blocks = nn::profiled_layout_of(net).blocks;
+  if (const auto least = methods::least_samples_of_pass(shaped); samples < least)
+    recorder.note(
+        store::Severity::warning,
+        fmt::format("the model may not learn: batch normalisation needs {} such images in "
+                    "a pass, and gets {}; use a larger batch{} or {}.norm = group",
+                    least, samples, held.microbatches > 1 ? ", fewer microbatches" : "",
+                    job.experiment.model.name));
+}
+
 constexpr base::Seconds trial_time{0.5};
 constexpr std::int64_t least_trial_batches = 2, most_trial_batches = 500;
 
@@ -64,17 +86,17 @@ constexpr std::int64_t least_trial_batches = 2, most_trial_batches = 500;
 /// finds those in a cache that another has had to read.
 data::Pass trial_batches(const Job& job) {
   const data::Shards shards = job.shards(0, 0);
-  const auto order = data::order(shards.samples, job.experiment.seed, 0);
+  auto order = data::order(shards.samples, job.experiment.seed, 0);
   const std::int64_t global = std::min(shards.global_batch_size, shards.samples);
   const auto size = std::size_t((global + shards.ranks - 1) / shards.ranks);
-  auto next = std::size_t(shards.samples * shards.rank / shards.ranks);
-  data::Pass pass;
-  for (std::int64_t number = 0; number <= most_trial_batches; ++number) {
-    const std::size_t begin = pass.samples.size();
-    for (std::size_t i = 0; i < size; ++i) pass.samples.push_back(order[next++ % order.size()]);
-    pass.batches.push_back({.number = number, .range = {begin, begin + size}});
-  }
-  return pass;
+  const auto first = std::size_t(shards.samples * shards.rank / shards.ranks);
+  auto batch = [=, order = std::move(order)](std::int64_t number) {
+    data::Pass::Batch made{number};
+    for (std::size_t i = 0; i < size; ++i)
+      made.samples.push_back(order[(first + std::size_t(number) * size + i) % order.size()]);
+    return made;
+  };
+  return {most_trial_batches + 1, std::int64_t(size), std::move(batch)};
 }
 
 /// Collective over the ranks that train. An all-reduce of the gradients stands for an exchange of
@@ -132,6 +154,7 @@ void begin(Training& run) {
   say_what_computes(recorder);
   job.model.record_division(recorder);
   warn_of_large_batch(job, recorder);
+  warn_of_small_passes(job, recorder);
   warn_of_appearance(job, recorder);
   const auto restored = run.checkpoints.restore(job.model.held.shard);
   if (!restored) return take_first_weights(job, recorder);

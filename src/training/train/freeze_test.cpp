@@ -88,6 +88,8 @@ TEST_F(Freeze, EveryMethodKeepsFrozenValuesAndResumes) {
       made.strategy = choice(method, {{"microbatches", std::int64_t(2)}});
     if (method.name == "backup_workers")
       made.strategy = choice(method, {{"backups", std::int64_t(0)}});
+    if (method.name == "local_sgd" || method.name == "diloco")
+      made.strategy = choice(method, {{"period", std::int64_t(2)}});
     try {
       method.check_optimizer(method.defaults(), {});
     } catch (const base::Error&) {
