@@ -157,7 +157,7 @@ int export_run(const experiment::Request& request, const InferenceWords& words) 
   const train::Inference inference =
       begin_inference(experiment, request.cores, words.from, train::Wanted::best);
   const std::string format = train::export_weights(inference, words.folder, words.format);
-  // TOKENIZER
+  if (const auto tokenizer = tokenizer_of(experiment)) copy_tokenizer(*tokenizer, words.folder);
   if (words.json) {
     print_json({{"version", 1}, {"weights", inference.weights.string()}, {"format", format}});
     return launch::done;

@@ -197,7 +197,9 @@ std::optional<fs::path> find_pretrained(const std::string& meant, const fs::path
   if (!fs::is_regular_file(meant, error))
     for (const fs::path& run : launch::runs_of(meant, checkpoints))
       if (launch::newest_checkpoint(run)) return {};
-  if (is_pretrained(meant)) return meant;
+  if (is_pretrained(meant))
+    return fs::path(meant).filename() == "config.json" ? fs::absolute(meant).parent_path()
+                                                       : fs::path(meant);
   if (fs::exists(meant, error)) return {};
   for (const char* file : {"model.safetensors", "model.safetensors.index.json", "config.json"})
     if (auto folder = base::hub_snapshot(meant, file)) return folder;

@@ -60,10 +60,7 @@ constexpr std::array<std::string_view, 6> dtypes = {"F32", "F64", "F16", "BF16",
 /// Whether the file is an index. Formats of weights that cannot be read are refused.
 bool is_index(const OpenFile& file) {
   using enum base::FileKind;
-  std::vector<std::uint8_t> head(base::format_bytes);
-  head.resize(file.read(0, head));
-  const base::FileFormat format = base::file_format(std::string(head.begin(), head.end()));
-  if (!format.obstacle.empty()) refuse(file.path(), std::string(format.obstacle));
+  const base::FileFormat format = file.format();
   if (format.kind == pickle || format.kind == zip)
     refuse(
         file.path(),
@@ -133,9 +130,7 @@ std::map<std::string, StoredTensor> safetensors_header(const OpenFile& file) {
     refuse(file.path(), fmt::format("is not a whole safetensors file: it has {} bytes, and claims "
                                     "a header of {} (at most {} are allowed)",
                                     file.size(), length, most_header_bytes));
-  std::vector<std::uint8_t> text(length);
-  file.read(front.size(), text);
-  nlohmann::json header = base::parse_json(std::string(text.begin(), text.end()));
+  nlohmann::json header = base::parse_json(file.text(front.size(), length));
   if (!header.is_object()) refuse(file.path(), "is not a safetensors file: its header is not JSON");
   header.erase("__metadata__");
   std::map<std::string, StoredTensor> tensors;
