@@ -3,9 +3,8 @@
 #include <algorithm>
 #include <fstream>
 
-#include <strings.h>
-
 #include "base/file_kind.h"
+#include "base/find_files.h"
 #include "base/hub.h"
 #include "base/model_config.h"
 #include "runs/experiment/data_sets.h"
@@ -170,7 +169,7 @@ class ImpliedOptions {
 };
 
 bool is_named_like_model(const fs::path& file) {
-  const auto is = [&](const char* end) { return strcasecmp(file.extension().c_str(), end) == 0; };
+  const auto is = [&](const char* end) { return base::has_ending(file.native(), end); };
   return file.filename() == "config.json" || file.stem() == "pytorch_model" || is(".safetensors") ||
          is(".pth") || is(".pt");
 }

@@ -15,6 +15,7 @@
 
 #include "base/error.h"
 #include "base/file_kind.h"
+#include "base/find_files.h"
 #include "base/model_config.h"
 #include "base/shell.h"
 #include "base/text.h"
@@ -62,7 +63,7 @@ bool is_index(const OpenFile& file) {
   using enum base::FileKind;
   const base::FileFormat format = file.format();
   if (format.kind == pickle || format.kind == zip)
-    refuse(
+    data::refuse(
         file.path(),
         fmt::format("looks like a pickle, which can run code and is never opened; convert it: "
                     "python -c 'import sys, torch, safetensors.torch as s; w = torch.load("
@@ -72,7 +73,7 @@ bool is_index(const OpenFile& file) {
                     base::shell_command(
                         {file.path(), fs::path(file.path()).replace_extension(".safetensors")})));
   if (format.kind == gguf || format.kind == hdf5)
-    refuse(file.path(), fmt::format("is {}; weights must be safetensors", format.name));
+    data::refuse(file.path(), fmt::format("is {}; weights must be safetensors", format.name));
   return format.kind == json_lines || file.path().extension() == ".json";
 }
 
@@ -82,29 +83,31 @@ fs::path weights_in_folder(const fs::path& folder) {
   for (const char* name : {"model.safetensors", "model.safetensors.index.json"})
     if (fs::exists(fs::symlink_status(folder / name, error))) return folder / name;
   std::set<fs::path> files, pickles;
-  for (const fs::path& file : fs::directory_iterator(folder, error)) {
-    const auto is = [&](const char* end) { return strcasecmp(file.extension().c_str(), end) == 0; };
-    if (file.filename().string().starts_with('.')) continue;
+  for (const fs::path& file : base::entries_of(folder)) {
+    const auto is = [&](const char* end) { return base::has_ending(file.native(), end); };
     if (is(".safetensors")) files.insert(file);
     if (file.filename().string().starts_with("pytorch_model") || is(".pth") || is(".pt"))
       pickles.insert(file);
   }
   if (files.size() > 1)
-    refuse(folder, "has several safetensors files, but no model.safetensors.index.json; name one");
+    data::refuse(folder,
+                 "has several safetensors files, but no model.safetensors.index.json; name one");
   if (!files.empty()) return *files.begin();
   if (pickles.contains(folder / "pytorch_model.bin")) return folder / "pytorch_model.bin";
   if (!pickles.empty()) return *pickles.begin();
-  refuse(folder, "has no model.safetensors; download it with `hf download NAME model.safetensors`");
+  data::refuse(folder,
+               "has no model.safetensors; download it with `hf download NAME model.safetensors`");
 }
 
 std::set<fs::path> indexed_files(const fs::path& index) {
   nlohmann::json content = base::read_config(index);
   if (!content.is_object() || !content["weight_map"].is_object())
-    refuse(index, "is no index of safetensors files, since it has no weight_map; name its folder");
+    data::refuse(index,
+                 "is no index of safetensors files, since it has no weight_map; name its folder");
   std::set<fs::path> files;
   for (const nlohmann::json& name : content["weight_map"]) {
     if (!name.is_string() || fs::path(name.get<std::string>()).has_parent_path())
-      refuse(index, "its weight_map must name files in the same folder");
+      data::refuse(index, "its weight_map must name files in the same folder");
     files.insert(index.parent_path() / name.get<std::string>());
   }
   return files;
@@ -113,7 +116,8 @@ std::set<fs::path> indexed_files(const fs::path& index) {
 base::Archive::Entry entry_of(const std::shared_ptr<OpenFile>& file, const StoredTensor& tensor) {
   const auto source = [file, begin = tensor.offset](std::size_t offset, std::span<std::byte> to) {
     const std::span into(static_cast<std::uint8_t*>(static_cast<void*>(to.data())), to.size());
-    if (file->read(begin + offset, into) < to.size()) refuse(file->path(), "has become shorter");
+    if (file->read(begin + offset, into) < to.size())
+      data::refuse(file->path(), "has become shorter");
   };
   const auto element = base::Element(std::ranges::find(dtypes, tensor.dtype) - dtypes.begin());
   if (element < base::Element::int64) return {element, tensor.shape, {}, source};
@@ -127,22 +131,26 @@ std::map<std::string, StoredTensor> safetensors_header(const OpenFile& file) {
   file.read(0, front);
   const auto length = std::bit_cast<std::uint64_t>(front);
   if (length > most_header_bytes || front.size() + length > file.size())
-    refuse(file.path(), fmt::format("is not a whole safetensors file: it has {} bytes, and claims "
-                                    "a header of {} (at most {} are allowed)",
-                                    file.size(), length, most_header_bytes));
+    data::refuse(file.path(),
+                 fmt::format("is not a whole safetensors file: it has {} bytes, and claims "
+                             "a header of {} (at most {} are allowed)",
+                             file.size(), length, most_header_bytes));
   nlohmann::json header = base::parse_json(file.text(front.size(), length));
-  if (!header.is_object()) refuse(file.path(), "is not a safetensors file: its header is not JSON");
+  if (!header.is_object())
+    data::refuse(file.path(), "is not a safetensors file: its header is not JSON");
   header.erase("__metadata__");
   std::map<std::string, StoredTensor> tensors;
   for (const auto& [name, row] : header.items()) {
     const auto tensor = stored_tensor(row, front.size() + length);
     if (!tensor)
-      refuse(file.path(), fmt::format("is damaged: the type, shape and offsets of {} do not agree",
-                                      base::shown(name, 200)));
+      data::refuse(file.path(),
+                   fmt::format("is damaged: the type, shape and offsets of {} do not agree",
+                               base::shown(name, 200)));
     if (const std::uint64_t end = tensor->offset + tensor->bytes; end > file.size())
-      refuse(file.path(),
-             fmt::format("is cut short: it has {} bytes, but {} ends at {}; download it again",
-                         file.size(), base::shown(name, 200), end));
+      data::refuse(
+          file.path(),
+          fmt::format("is cut short: it has {} bytes, but {} ends at {}; download it again",
+                      file.size(), base::shown(name, 200), end));
     tensors.emplace(name, *tensor);
   }
   return tensors;
@@ -154,10 +162,10 @@ base::Archive open_safetensors(const fs::path& path) {
   base::Archive tensors;
   for (const fs::path& part : is_index(OpenFile(named)) ? indexed_files(named) : std::set{named}) {
     const auto file = std::make_shared<OpenFile>(part);
-    if (is_index(*file)) refuse(part, "is JSON, not a safetensors file");
+    if (is_index(*file)) data::refuse(part, "is JSON, not a safetensors file");
     for (const auto& [name, tensor] : safetensors_header(*file))
       if (!tensors.entries().emplace(name, entry_of(file, tensor)).second)
-        refuse(named, fmt::format("two of its files have {}", base::shown(name, 200)));
+        data::refuse(named, fmt::format("two of its files have {}", base::shown(name, 200)));
   }
   return tensors;
 }
