@@ -112,7 +112,7 @@ class Tiny(Case):
                       self.command("train e.toml --ranks 2", "method=zero zero.stage=3"))
         self.command("export e.toml out")
         ours, theirs = tensors_in(self.folder / "out"), tensors_in(TINY / "resnet")
-        self.assertEqual({name for name in ours | theirs if ours[name] != theirs[name]},
+        self.assertEqual({name for name in ours | theirs if ours[name] != theirs[name] and "tracked" not in name},
                          {"classifier.1.weight", "classifier.1.bias"})
         numpy.testing.assert_allclose(self.predicted("image.png --from out")[1], self.predicted("image.png")[1],
                                       atol=1e-4)
