@@ -145,7 +145,8 @@ class HubText(Case):
         model, report = transformers.AutoModelForCausalLM.from_pretrained(name, output_loading_info=True)
         self.assertFalse(any(report.values()), report)
         with torch.no_grad():
-            return torch.nn.functional.cross_entropy(model(windows[:, :-1]).logits.mT, windows[:, 1:]).item()
+            inputs, targets = windows[:, :-1], windows[:, 1:].contiguous()
+            return model(inputs, labels=inputs, shift_labels=targets).loss.item()
 
     def test_gpt2_is_tuned_and_loaded_by_transformers(self):
         name, text = "openai-community/gpt2", (ROOT / "docs/design.md").read_text()
