@@ -71,8 +71,8 @@ struct Copy {
   void step(const experiment::Experiment& made, const data::Dataset& dataset, const nn::Task& task,
             std::vector<std::int64_t> samples, std::int64_t epoch) {
     const std::size_t count = samples.size();
-    data::Loader loader(dataset,
-                        {.samples = std::move(samples), .batches = {{.range = {0, count}}}},
+    const auto batch = [&](std::int64_t) { return data::Pass::Batch{0, samples}; };
+    data::Loader loader(dataset, {1, std::int64_t(count), batch},
                         {.view = data::View::training(made.seed, epoch), .threads = 0});
     const auto [inputs, targets] =
         tensors(loader.take(), data::Axes::channels_first, net.input(), base::Element::float64);
@@ -255,7 +255,8 @@ class SingleLosses : public Train {
 
   /// Of one sample alone.
   double loss_of(std::int64_t sample) {
-    data::Loader loader(*job_->training, {.samples = {sample}, .batches = {{.range = {0, 1}}}},
+    const auto batch = [&](std::int64_t) { return data::Pass::Batch{0, {sample}}; };
+    data::Loader loader(*job_->training, {1, 1, batch},
                         {.view = data::View::training(made_.seed, 0), .threads = 0});
     const auto [inputs, targets] = tensors(loader.take(), axes_of(job_->model.net),
                                            job_->model.net.input(), base::Element::float64);
