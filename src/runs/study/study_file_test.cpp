@@ -49,7 +49,8 @@ TEST(StudyFile, LooksForPublishedRunsBesideItself) {
   const Study study = read("experiment = 'x.toml'\n[published]\nsource = 'A'\nruns = 'a.csv'");
   EXPECT_EQ(study.published.value().runs, "studies/a.csv");
   EXPECT_THAT(refusal("[published]\nruns = 'a.csv'"), HasSubstr(":2: published: needs"));
-  EXPECT_THAT(refusal("[published]\nruns = ['x']"), HasSubstr(":3: runs: must be a string"));
+  EXPECT_THAT(refusal("[published]\nruns = ['x']"),
+              HasSubstr(R"(:3: published.runs = ["x"]: must be a string)"));
   EXPECT_THAT(refusal("[published]\nsource = 'A'"), HasSubstr(":2: published: needs"));
 }
 

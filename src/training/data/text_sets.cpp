@@ -62,7 +62,7 @@ Text::Part text_part(std::string_view set, const base::Settings& settings, Split
     throw base::Error(base::Fault::usage,
                       fmt::format("{}.path: is missing; name the file or folder to train on", set));
   if (split != Split::training && !other.empty()) std::swap(path, other);
-  const std::string ending = settings.word("ending");
+  const std::string& ending = settings.word("ending");
   TextPaths paths = text_paths(path, ending);
   if (!other.empty() && !base::paths_matching(other).empty())
     remove_other_set(paths.files, text_paths(other, ending).files);
