@@ -51,7 +51,8 @@ class Texts : public testing::Test {
     std::string all;
     for (std::int64_t i = 0; i < set->size(); ++i) {
       set->fill(i, view, {in, base::Vector(std::span(out))});
-      all += std::string(in.begin(), in.end()) + '>' + std::string(out.begin(), out.end()) + ' ';
+      for (const float token : in) all += char(int(token));
+      all += '>' + std::string(out.begin(), out.end()) + ' ';
     }
     return all;
   } catch (const base::Error& error) {
