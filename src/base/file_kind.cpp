@@ -1,5 +1,6 @@
 #include "base/file_kind.h"
 
+#include <fstream>
 #include <utility>
 
 #include "base/text.h"
@@ -17,6 +18,7 @@ FileFormat file_format(std::string_view head) {
       {"\3757zXZ", {compressed, "an xz file", "is compressed: unpack it first (unxz)"}},
       {"\x28\xb5\x2f\xfd", {compressed, "a zstd file", "is compressed: unpack it first (unzstd)"}},
       {"PK\3\4", {zip, "a zip archive"}},
+      {"\x89PJC", {checkpoint, "a checkpoint of Parajoule"}},
       {"GGUF", {gguf, "a GGUF file"}},
       {"\x93NUMPY", {npy, "a .npy file"}},
       {"\x89HDF\r\n\x1a\n", {hdf5, "an HDF5 file"}},
@@ -47,6 +49,13 @@ FileFormat file_format(std::string_view head) {
   if (begins_object(trimmed(head.substr(head.starts_with('[') ? 1 : 0))))
     return {json_lines, "JSON"};
   return {};
+}
+
+FileKind file_kind(const std::filesystem::path& file) {
+  if (std::error_code none; !std::filesystem::is_regular_file(file, none)) return FileKind::unknown;
+  std::string head(format_bytes, ' ');
+  std::ifstream(file, std::ios::binary).read(head.data(), std::ssize(head));
+  return file_format(head).kind;
 }
 
 }  // namespace parajoule::base

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <filesystem>
 #include <string_view>
 
 namespace parajoule::base {
@@ -14,6 +15,7 @@ enum class FileKind : std::uint8_t {
   compressed,
   zip,     ///< also what torch.save writes
   pickle,  ///< only two bytes tell, so a file without a header can look like one
+  checkpoint,
   safetensors,
   gguf,
   npy,
@@ -42,5 +44,8 @@ struct FileFormat {
 constexpr std::size_t format_bytes = 64;
 
 FileFormat file_format(std::string_view head);
+
+/// What is no regular file, or cannot be read, is `unknown`.
+FileKind file_kind(const std::filesystem::path& file);
 
 }  // namespace parajoule::base

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cmath>
 #include <cstring>
-#include <fstream>
 #include <map>
 #include <span>
 #include <sstream>
@@ -21,6 +20,7 @@
 #include "analysis/report/ranks.h"
 #include "analysis/report/study_csv.h"
 #include "base/error.h"
+#include "base/file_kind.h"
 #include "base/plain_file.h"
 #include "metering/store/batch.h"
 #include "metering/store/folder.h"
@@ -370,14 +370,7 @@ void keep_gpu_peak(const store::Reader& record, ReportInput& input) {
 
 }  // namespace
 
-bool is_record(const fs::path& path) {
-  constexpr std::string_view magic("SQLite format 3\0", 16);
-  std::string begin(magic.size(), ' ');
-  std::error_code failed;
-  return fs::is_regular_file(path, failed) &&
-         std::ifstream(path, std::ios::binary).read(begin.data(), std::streamsize(begin.size())) &&
-         begin == magic;
-}
+bool is_record(const fs::path& path) { return base::file_kind(path) == base::FileKind::sqlite; }
 
 void add_record(const store::Reader& record, ReportInput& input) {
   keep_for_predictions(record, input);

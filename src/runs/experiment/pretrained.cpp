@@ -1,7 +1,6 @@
 #include "runs/experiment/pretrained.h"
 
 #include <algorithm>
-#include <fstream>
 
 #include "base/file_kind.h"
 #include "base/find_files.h"
@@ -182,12 +181,10 @@ bool is_pretrained(const fs::path& path) {
     return !launch::newest_checkpoint(path) && !fs::exists(path / "best.ckpt", error) &&
            std::any_of(fs::directory_iterator(path, error), {}, is_named_like_model);
   if (!fs::is_regular_file(path, error)) return false;
-  std::string head(base::format_bytes, ' ');
-  std::ifstream(path).read(head.data(), std::ssize(head));
   using enum base::FileKind;
-  const base::FileKind kind = base::file_format(head).kind;
+  const base::FileKind kind = base::file_kind(path);
   return kind == safetensors || kind == json_lines || kind == zip || kind == pickle ||
-         (!head.starts_with("\x89PJC") && is_named_like_model(path));
+         (kind != checkpoint && is_named_like_model(path));
 }
 
 std::optional<fs::path> find_pretrained(const std::string& meant, const fs::path& checkpoints) {

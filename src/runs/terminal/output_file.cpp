@@ -1,10 +1,8 @@
 #include "runs/terminal/output_file.h"
 
-#include <array>
 #include <cerrno>
 #include <climits>
 #include <cstring>
-#include <fstream>
 #include <iostream>
 #include <optional>
 #include <utility>
@@ -16,6 +14,7 @@
 
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "base/file_kind.h"
 #include "base/parse.h"
 #include "metering/store/file_name.h"
 
@@ -49,10 +48,7 @@ path target_of(const path& file) {
 }
 
 void refuse_record(const path& file) {
-  constexpr std::string_view sqlite = "SQLite format 3";
-  std::array<char, sqlite.size()> head{};
-  std::ifstream(file, std::ios::binary).read(head.data(), head.size());
-  if (std::string_view(head.data(), head.size()) == sqlite)
+  if (base::file_kind(file) == base::FileKind::sqlite)
     throw base::Error(
         base::Fault::usage,
         fmt::format(

@@ -151,9 +151,9 @@ std::string_view kind_of(std::string_view front) {
   const base::FileFormat format = base::file_format(front);
   if (format.kind == base::FileKind::zip) return "a Python state_dict (zip)";
   if (format.kind == base::FileKind::sqlite) return "an SQLite file, perhaps a run record";
-  if (!format.name.empty()) return format.name;
   if (front.starts_with("\x89PJC\n"))
     return "a checkpoint whose line ends were changed by a text-mode transfer";
+  if (!format.name.empty() && format.kind != base::FileKind::checkpoint) return format.name;
   return front.find_first_not_of('\0') == front.npos ? "all zeros" : "something else";
 }
 
