@@ -29,13 +29,17 @@ launch::BackendFacts::Line gpus_line() {
   }
 }
 
+bool is_new_run(const experiment::Experiment& experiment) {
+  return !launch::unfinished_run(experiment.checkpoints, identity_of(experiment));
+}
+
 launch::BackendFacts::Line experiment_line(const experiment::Request& request) {
   try {
     const experiment::Experiment experiment = read_experiment(request, vocabulary());
     const int ranks = launch::most_on_a_node(base::environment, experiment.ranks);
     const train::DeviceChoice device =
         train::choose_device(experiment, train::this_machine(), ranks);
-    train::MemoryPlan memory = make_parts(experiment);
+    train::MemoryPlan memory = make_parts(experiment, is_new_run(experiment));
     memory.require_fit(device, {ranks, ranks}, ranks);
     if (memory.exceeded_limit() != nullptr)
       return {LineState::worth_knowing,
@@ -58,7 +62,7 @@ launch::LaunchFacts check(const RankOptions& options) {
   const bool here = !launch::needs_mpirun({.ranks = experiment.ranks, .ranks_on_node = on_a_node});
   train::DeviceChoice device;
   if (here) device = train::choose_device(experiment, train::this_machine(), on_a_node);
-  train::MemoryPlan memory = make_parts(experiment);
+  train::MemoryPlan memory = make_parts(experiment, is_new_run(experiment));
   const int sharing = std::min(on_a_node, experiment.ranks_per_node.value_or(on_a_node));
   if (here) memory.require_fit(device, {sharing, on_a_node}, on_a_node);
   cli::named_meters(options.meters);

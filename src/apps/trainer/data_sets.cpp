@@ -246,6 +246,7 @@ int check_data(const DataWords& words) {
     bad += check_part(*sets.back(), part.name);
   }
   data::need_alike(*sets[0], *sets[1]);
+  data::need_distinct(*sets[0], *sets[1]);
   return bad == 0 ? launch::done : launch::wrong_usage;
 }
 

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "runs/experiment/keys.h"
 #include "runs/launch/surroundings.h"
+#include "training/data/fingerprint.h"
 #include "training/nn/catalog.h"
 #include "training/train/model_state.h"
 
@@ -29,7 +30,9 @@ class Made {
     const DataSets& data = once(data_, of_data, [&] {
       experiment::Experiment whole = experiment;  // a part of it takes no reading
       whole.data_fraction = 1;
-      return open_data_sets(whole);
+      DataSets sets = open_data_sets(whole);
+      data::need_distinct(*sets.training, *sets.validation);
+      return sets;
     });
     const std::int64_t samples =
         experiment::part_of(data.training->size(), experiment.data_fraction);

@@ -18,6 +18,7 @@
 #include "runs/experiment/read.h"
 #include "runs/launch/run_folder.h"
 #include "training/data/catalog.h"
+#include "training/data/fingerprint.h"
 #include "training/nn/backend.h"
 #include "training/nn/catalog.h"
 #include "training/train/job.h"
@@ -63,9 +64,10 @@ experiment::Vocabulary vocabulary() {
   return experiment::vocabulary(experiment::alternatives(nn::models()), data_sets);
 }
 
-train::MemoryPlan make_parts(const experiment::Experiment& experiment) {
+train::MemoryPlan make_parts(const experiment::Experiment& experiment, bool new_run) {
   check_settings(experiment);
   const DataSets data = open_data_sets(experiment);
+  if (new_run) data::need_distinct(*data.training, *data.validation);
   experiment::check_samples(experiment, data.training->size());
   nn::Net net = make_model(experiment.model, *data.training);
   check_pretrained(experiment, net, *data.training);

@@ -26,8 +26,9 @@ std::filesystem::path found_weights(const std::string& meant,
                                     const std::filesystem::path& checkpoints, train::Wanted wanted);
 
 /// Opens what is to be learnt from, and makes what is to learn it and all that goes with it. Throws
-/// base::Error with the reason why training could not.
-train::MemoryPlan make_parts(const experiment::Experiment& experiment);
+/// base::Error with the reason why training could not. Equal sets are refused only for a
+/// `new_run`; otherwise the ranks decide, once they know whether they resume.
+train::MemoryPlan make_parts(const experiment::Experiment& experiment, bool new_run = false);
 
 /// Its parts, of which the data set and the model take time.
 void check_settings(const experiment::Experiment& experiment);

@@ -7,7 +7,6 @@
 
 #include "base/error.h"
 #include "base/nearest.h"
-#include "training/data/fingerprint.h"
 #include "training/data/sets.h"
 
 namespace parajoule::data {
@@ -43,7 +42,7 @@ void need_alike(const Dataset& training, const Dataset& validation) {
       throw base::Error(base::Fault::input, fmt::format("the {} set has no samples", name));
   const Shape a = training.shape();
   const Shape b = validation.shape();
-  if (a == b) return need_distinct(training, validation);
+  if (a == b) return;
   throw base::Error(
       base::Fault::input,
       fmt::format("the training images have the shape {}x{}x{}, the validation images {}x{}x{}; "

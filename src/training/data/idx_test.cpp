@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "runs/experiment/data_sets.h"
 #include "training/data/catalog.h"
+#include "training/data/fingerprint.h"
 #include "training/testing/made_pictures.h"
 
 namespace parajoule::data {
@@ -203,8 +204,12 @@ TEST_F(IdxFile, WhatIsLearntMustBeLikeWhatIsJudged) {
   const Stored wide = set(made::idx({2, 1, 3}, six), 2);
   const Stored high = set(made::idx({2, 3, 1}, six), 2);
   const Stored other = set(made::idx({2, 1, 3}, Bytes(6, 9)), 2);
-  EXPECT_EQ(refusal([&] { need_alike(wide, other); }), "read");
-  EXPECT_THAT(refusal([&] { need_alike(wide, wide); }), HasSubstr("in both sets"));
+  EXPECT_EQ(refusal([&] {
+              need_alike(wide, other);
+              need_distinct(wide, other);
+            }),
+            "read");
+  EXPECT_THAT(refusal([&] { need_distinct(wide, wide); }), HasSubstr("in both sets"));
   EXPECT_THAT(refusal([&] { need_alike(wide, high); }),
               HasSubstr("have the shape 1x1x3, the validation images 1x3x1"));
   const Stored none({.shape = wide.shape(), .class_names = {"a"}}, plain);

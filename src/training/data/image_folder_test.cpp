@@ -220,7 +220,7 @@ TEST_F(Images, SaysWhatIsWrongWithTheOptions) {
 }
 
 TEST_F(Images, CopiesInBothSetsAndReplacedFilesAreNoticed) {
-  const auto both = [&] { need_alike(*open(Split::training), *open(Split::validation)); };
+  const auto both = [&] { need_distinct(*open(Split::training), *open(Split::validation)); };
   EXPECT_EQ(refusal(both), "read");
   std::filesystem::copy(folder_ / "val/dog/b.jpg", folder_ / "train/dog");
   EXPECT_THAT(refusal(both), HasSubstr("in both sets"));

@@ -235,7 +235,7 @@ TEST_F(Texts, AFolderOfNpyIsReadAndWhatIsOddGetsAWarning) {
 }
 
 TEST_F(Texts, DataInBothSetsAreRefused) {
-  const auto both = [&] { need_alike(*open("text"), *open("text", Split::validation)); };
+  const auto both = [&] { need_distinct(*open("text"), *open("text", Split::validation)); };
   const auto refused = testing::ThrowsMessage<base::Error>(HasSubstr("in both sets"));
   file("t/1", std::string(99, 'a'));
   file("v/1", std::string(99, 'b'));

@@ -43,6 +43,14 @@ void take_first_weights(Job& job, Recorder& recorder) {
                   "those weights were trained with other settings: " + first.other_settings);
 }
 
+/// Earlier releases accepted the same data in both sets, and their runs must still resume.
+void check_distinct_sets(const Job& job, bool resumes, Recorder& recorder) try {
+  data::need_distinct(*job.training, *job.validation);
+} catch (const base::Error& error) {
+  if (!resumes) throw;
+  if (job.group.rank() == 0) recorder.note(store::Severity::warning, error.what());
+}
+
 void warn_of_large_batch(const Job& job, Recorder& recorder) {
   const std::int64_t batch = job.experiment.global_batch_size, samples = job.training->size();
   if (job.group.rank() != 0 || batch <= samples) return;
@@ -157,6 +165,7 @@ void begin(Training& run) {
   warn_of_small_passes(job, recorder);
   warn_of_appearance(job, recorder);
   const auto restored = run.checkpoints.restore(job.model.held.shard);
+  check_distinct_sets(job, restored.has_value(), recorder);
   if (!restored) return take_first_weights(job, recorder);
   for (const std::string& line : restored->skipped) recorder.note(store::Severity::warning, line);
   for (const std::string& line : take_up(job, run.at, *restored))

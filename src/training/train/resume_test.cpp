@@ -24,6 +24,21 @@ TEST_F(Train, ResumesOnDataThatAreWrittenAgainButNotOnOthers) {
   EXPECT_FALSE(run(made, 1).outcome.stopped);
 }
 
+TEST_F(Train, ResumesWithTheSameDataInBothSetsButDoesNotBegin) {
+  experiment::Experiment made = experiment("equal");
+  made.data = small_pictures();
+  int questions = 0;
+  ASSERT_TRUE(run(made, 1, [&] { return ++questions > 3; }).outcome.stopped);
+  for (const std::string end : {"-images-idx3-ubyte", "-labels-idx1-ubyte"})
+    fs::copy(folder_ / "pictures" / ("train" + end), folder_ / "pictures" / ("t10k" + end),
+             fs::copy_options::overwrite_existing);
+  const auto says_so = testing::HasSubstr("in both sets");
+  EXPECT_THAT(store::Reader(run(made, 1).outcome.record).rows<store::Note>(),
+              testing::Contains(testing::Field(&store::Note::text, says_so)));
+  fs::remove_all(made.folder);
+  EXPECT_THAT([&] { run(made, 1); }, testing::ThrowsMessage<base::Error>(says_so));
+}
+
 TEST_F(Train, ResumesBitForBitWithAllThatARunCarriesAlong) {
   experiment::Experiment whole = experiment("whole");
   whole.data = small_pictures();
