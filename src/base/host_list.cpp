@@ -29,14 +29,20 @@ std::vector<std::string> expansions_of(std::string_view part) {
   return numbers;
 }
 
-/// The names of the list's first entry, which is removed from it.
+/// The names of the list's first entry, which is removed from it. If they get too long for hosts,
+/// the whole list is taken as one name.
 std::vector<std::string> take_host_entry(std::string_view& list) {
+  const std::string_view whole = list;
   std::vector<std::string> names = {""};
   while (!list.empty() && list[0] != ',') {
     const std::string_view part = list.substr(
         0, list[0] == '[' ? std::min(list.find(']'), list.size()) + 1 : list.find_first_of(",["));
     list.remove_prefix(part.size());
     const std::vector<std::string> ends = expansions_of(part);
+    if (names[0].size() + ends[0].size() > longest_host_name) {
+      list = {};
+      return {std::string(whole)};
+    }
     std::vector<std::string> longer(std::min(names.size() * ends.size(), most_hosts));
     for (std::size_t i = 0; i < longer.size(); ++i)
       longer[i] = names[i / ends.size()] + ends[i % ends.size()];

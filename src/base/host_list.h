@@ -8,7 +8,7 @@
 
 namespace parajoule::base {
 
-constexpr std::size_t most_hosts = 4096;
+constexpr std::size_t most_hosts = 4096, longest_host_name = 255;
 
 /// The first `most_hosts` names, without blanks around them. Brackets that do not hold numbers and
 /// ascending ranges stay in their name.

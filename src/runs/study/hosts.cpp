@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <set>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -22,17 +23,21 @@ bool is_host_name(const std::string& name) {
            std::string_view(".-_:").find(letter) != std::string_view::npos;
   };
   const bool has_port = std::ranges::count(name, ':') == 1;
-  return !name.empty() && name[0] != '-' && name[0] != '.' && !has_port &&
-         std::ranges::all_of(name, allowed);
+  return !name.empty() && name.size() <= base::longest_host_name && name[0] != '-' &&
+         name[0] != '.' && !has_port && std::ranges::all_of(name, allowed);
 }
 
+struct SeenHosts : GivenHosts {
+  std::set<std::string> seen;
+};
+
 /// Adds `a, b:4, n[1-3]`, where 4 is a number of slots. An error begins with `place`.
-void add_hosts(std::string_view list, const std::string& place, GivenHosts& hosts) {
+void add_hosts(std::string_view list, const std::string& place, SeenHosts& hosts) {
   for (const std::string& entry : base::hosts_in(list)) {
     const std::size_t colon = entry.find(':');
     const bool counted = entry.find_first_not_of("0123456789", colon + 1) == entry.npos;
     const std::string name = counted ? entry.substr(0, colon) : entry;
-    const bool repeated = std::ranges::count(hosts.names, name) > 0;
+    const bool repeated = !hosts.seen.insert(name).second;
     if (!repeated) hosts.names.push_back(name);
     hosts.slots = hosts.slots || repeated || name != entry;
     const bool full = hosts.names.size() == base::most_hosts;
@@ -42,7 +47,7 @@ void add_hosts(std::string_view list, const std::string& place, GivenHosts& host
 }
 
 /// A line has hosts, then perhaps options such as `slots=4`, then perhaps a comment.
-void add_host_file(const std::string& file, GivenHosts& hosts) {
+void add_host_file(const std::string& file, SeenHosts& hosts) {
   std::string converted;
   std::istringstream lines{std::string(base::as_utf8(base::piped_text(file), converted))};
   int number = 0;
@@ -59,7 +64,7 @@ void add_host_file(const std::string& file, GivenHosts& hosts) {
 }  // namespace
 
 GivenHosts given_hosts(const std::vector<std::string>& arguments) {
-  GivenHosts hosts;
+  SeenHosts hosts;
   for (const std::string& word : arguments) {
     std::error_code none;
     if (word.find('/') != word.npos || word.ends_with(".txt") ||
@@ -70,7 +75,7 @@ GivenHosts given_hosts(const std::vector<std::string>& arguments) {
     if (hosts.names.empty())
       throw base::Error(base::Fault::usage, fmt::format("--hosts: '{}' names no host", word));
   }
-  return hosts;
+  return {std::move(hosts.names), hosts.slots};
 }
 
 std::string objection_to_hosts(const std::vector<std::string>& hosts) {

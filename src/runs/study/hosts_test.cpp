@@ -40,6 +40,8 @@ TEST(Hosts, AreNeverDroppedFromAWrongList) {
   for (const std::string name : {"n[3-1]", "n[1-2", "n[]", "n[1,x]", "n[1-2-3]", "b:x"})
     EXPECT_THAT(refusal("a," + name), HasSubstr("'" + name + "' is not a host name"));
   EXPECT_THAT(refusal("n[1-999999999]"), HasSubstr("at most 4095 hosts"));
+  EXPECT_THAT(refusal("n[1-4000]" + std::string(256, 'x')), HasSubstr("'n[1-4000]xx"));
+  EXPECT_THAT(refusal(std::string(256, 'x')), HasSubstr("is not a host name"));
   EXPECT_THAT(refusal("missing.txt"), HasSubstr("No such file"));
 }
 
