@@ -31,11 +31,16 @@ struct Scale {
     return from + part * (to - from);
   }
 
-  /// Ticks are left out until their numbers are `room` pixels apart.
-  std::vector<double> ticks(double room) const {
+  /// Ticks are left out until their numbers are `room` pixels apart, and don't touch if each
+  /// character takes `letter` pixels.
+  std::vector<double> ticks(double room, double letter = 0) const {
+    const auto half = [&](double tick) {
+      return letter * double(fmt::formatted_size("{:.6g}", tick)) / 2;
+    };
     std::vector<double> kept;
     for (const double tick : axis.ticks.empty() ? equal_ticks(axis.least, axis.most) : axis.ticks)
-      if (kept.empty() || std::abs((*this)(tick) - (*this)(kept.back())) >= room)
+      if (kept.empty() || std::abs((*this)(tick) - (*this)(kept.back())) >=
+                              std::max(room, half(tick) + half(kept.back())))
         kept.push_back(tick);
     return kept;
   }
@@ -93,7 +98,7 @@ std::string svg_curve(const Figure& figure, std::size_t place, const Scale& x, c
 
 std::string svg_axes(const Figure& figure, const Scale& x, const Scale& y) {
   std::string grid, numbers;
-  for (const double tick : x.ticks(34)) {
+  for (const double tick : x.ticks(34, 8.5)) {
     grid += fmt::format("M{:.1f} {}V{}", x(tick), y.from, y.to);
     numbers += svg_text(x(tick), y.from + 18, "middle", fmt::format("{:.6g}", tick));
   }

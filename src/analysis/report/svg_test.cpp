@@ -64,5 +64,12 @@ TEST(Svg, ExtremeValuesHaveAPlace) {
   }
 }
 
+TEST(Svg, LongNumbersOnAnAxisDoNotTouch) {
+  Figure figure = line_through({{1e-4, 1}, {5e-4, 2}});
+  figure.log_x = true;
+  EXPECT_THAT(svg_of(figure), testing::AllOf(HasSubstr(">0.0002<"), HasSubstr(">0.0003<"),
+                                             Not(HasSubstr(">0.00025<"))));
+}
+
 }  // namespace svg_test
 }  // namespace parajoule::report
