@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "parallel/methods/compression/compressor.h"
 #include "training/nn/body.h"
 #include "training/nn/gradients.h"
 #include "training/nn/initialise.h"
@@ -117,6 +118,18 @@ TEST_F(Freeze, RoundedTransfersAndBestWeightsKeepThem) {
   fresh(made, 2);
   ASSERT_TRUE(fs::exists(fs::path(made.folder) / "best.ckpt"));
   expect_frozen(made, Wanted::best);
+}
+
+TEST_F(Freeze, EveryCompressionKeepsThem) {
+  experiment::Experiment made = fine_tuning();
+  made.steps = 12;
+  for (const auto& compression : methods::compressions()) {
+    SCOPED_TRACE(compression.name);
+    made.strategy =
+        choice(methods::method("synchronous"), {{"compression", std::string(compression.name)}});
+    fresh(made, 2);
+    expect_frozen(made);
+  }
 }
 
 TEST_F(Freeze, ARankThatJoinsGetsThem) {

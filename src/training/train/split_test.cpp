@@ -238,6 +238,12 @@ TEST_F(Split, AllRanksSkipAStepThatOverflowsInOneShard) {
   ASSERT_LT(read_archive(*train::weights_in(made.folder, Wanted::last)).number("loss_scale.scale"),
             65536);
   expect_equal(whole, made, 4, "zero", {1, 2, 3}, 1e-6);
+  made.freeze = {"layer2"};
+  const Result frozen = fresh(made, 4);
+  expect_equal(frozen, made, 4, "zero", {3}, 1e-6);
+  made.strategy = choice(methods::method("local_sgd"));
+  made.group_size = 4;  // One group trains synchronously.
+  expect_same(fresh(made, 4), frozen, 1e-6);
 }
 
 TEST_F(Split, RunsFourCastNetOrSaysWhyNot) {
