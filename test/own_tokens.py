@@ -1,6 +1,6 @@
 """`data prepare text` and `generate` with a tokenizer.
 
-own_tokens.py PROGRAM StandIn|Library. `Library` needs `tokenizers`, and downloads some."""
+own_tokens.py PROGRAM StandIn|Library|Newest. The last two need `tokenizers`, and download some."""
 
 import json
 import os
@@ -23,15 +23,13 @@ tokens.path = "out"
 gpt2 = {layers = 1, width = 8, heads = 1, context = 4, vocabulary = %d}
 """
 # Each word is a token, so a word that is cut in two gives wrong ones.
-STAND_IN = """import json, re, types
+STAND_IN = """import json, types
 class Tokenizer(dict):
     from_str = staticmethod(lambda text: Tokenizer(json.loads(text)))
     no_truncation = no_padding = get_vocab = lambda self: self
     token_to_id = dict.get
     def encode(self, text, add_special_tokens):
-        words = list(re.finditer(r"\\S+", text))
-        return types.SimpleNamespace(ids=[self.get(word[0], 0) for word in words],
-                                     token_to_chars=lambda i: words[i].span())
+        return types.SimpleNamespace(ids=[self.get(word, 0) for word in text.split()])
     def decode(self, ids, skip_special_tokens):
         return " ".join(list(self)[i] for i in ids)
 """
@@ -109,6 +107,15 @@ class Library(Case):
         tokenizer = Tokenizer.from_file(str(self.folder / "out/tokenizer.json"))
         self.assertEqual(made["tokens"][:-5], tokenizer.encode("Grüße").ids)
         self.assertEqual(made["text"], tokenizer.decode(made["tokens"], skip_special_tokens=False))
+
+
+class Newest(Library):
+    """Transformers holds `tokenizers` back, but a user's `pip install tokenizers` does not."""
+
+    def setUp(self):
+        super().setUp()
+        subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target",
+                        self.folder / "lib", "tokenizers"], check=True)
 
 
 if __name__ == "__main__":

@@ -48,6 +48,9 @@ class Writer:
         self.separator: list[int] = []
         file.seek(HEADER)
 
+    def encode(self, text: str) -> "list[int]":
+        return list(self.tokenizer.encode(text, add_special_tokens=False).ids)
+
     def write(self, ids: "list[int]") -> None:
         if ids[:len(self.written)] != self.written:
             fail("this tokenizer cannot encode so long a document in parts; split the document")
@@ -63,17 +66,17 @@ class Writer:
         if len(self.text) < self.limit:
             return
         self.limit = 2 * len(self.text)
-        window = self.tokenizer.encode(self.text, add_special_tokens=False)
-        if len(window.ids) < len(self.written) + 3 * MARGIN:
-            return
-        rest = self.text[window.token_to_chars(len(window.ids) - 3 * MARGIN)[0]:]
-        ids = self.tokenizer.encode(rest, add_special_tokens=False).ids
-        if ids[-2 * MARGIN:] == window.ids[-2 * MARGIN:]:
-            self.write(window.ids[:-MARGIN])
-            self.text, self.written, self.limit = rest, ids[:-MARGIN], WINDOW
+        window, rest = self.encode(self.text), 3 * MARGIN
+        while rest < len(self.text) // 2 and len(window) >= len(self.written) + MARGIN:
+            ids = self.encode(self.text[-rest:])
+            if len(ids) >= 3 * MARGIN and ids[-2 * MARGIN:] == window[-2 * MARGIN:]:
+                self.write(window[:-MARGIN])
+                self.text, self.written, self.limit = self.text[-rest:], ids[:-MARGIN], WINDOW
+                return
+            rest += rest // 2 + 1
 
     def end_document(self) -> None:
-        self.write(self.tokenizer.encode(self.text, add_special_tokens=False).ids)
+        self.write(self.encode(self.text))
         self.text, self.written, self.limit = "", [], WINDOW
 
     def finish(self) -> str:
@@ -107,8 +110,12 @@ def prepare(writer: Writer) -> str:
 def run(path: str, action: str) -> str:
     from tokenizers import Tokenizer
     tokenizer = Tokenizer.from_str(Path(path).read_text("utf-8-sig"))
-    tokenizer.no_truncation()
-    tokenizer.no_padding()
+    if hasattr(tokenizer, "compile"):  # version 1 and later
+        tokenizer.truncation = tokenizer.padding = None
+        tokenizer = tokenizer.compile()
+    else:
+        tokenizer.no_truncation()
+        tokenizer.no_padding()
     if action == "encode":
         text = sys.stdin.buffer.read().decode()
         return " ".join(map(str, tokenizer.encode(text, add_special_tokens=False).ids))
@@ -126,6 +133,9 @@ if __name__ == "__main__":
     except ImportError:
         fail(f"{sys.executable} lacks the package tokenizers; run `python3 -m pip install "
              "tokenizers`, or activate an environment that has it", 3)
+    except (AttributeError, TypeError) as error:
+        fail(f"{sys.argv[1]}: the tokenizer cannot be used: {error}; if its files are sound, run "
+             "`python3 -m pip install 'tokenizers<2'`")
     except OSError as error:
         fail(f"{error.filename or sys.argv[2]}: {error.strerror}", 3)
     except Exception as error:  # noqa: BLE001 (the library raises no narrower class)
