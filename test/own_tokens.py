@@ -66,7 +66,7 @@ class StandIn(Case):
         self.write("in/a.txt", "süß sour\n" * 40000)
 
     def test_text_goes_in_and_comes_out(self):
-        self.write("in/b.jsonl", '{"text": "sour"}\n{"text": ""}\n{"text": "s\\u00fcß"}')
+        self.write("in/b.jsonl", '{"a\\"": [NaN, -Infinity], "text": "sour"}\n{"text": ""}\n{"text": "s\\u00fcß"}')
         self.write("in/v.txt", "sour " * 9)
         self.command(self.PREPARE + " --set validation=in/v.txt")
         self.expect_tokens("out/train.npy", [1, 2] * 40000 + [3, 2, 3, 1])
@@ -81,6 +81,8 @@ class StandIn(Case):
     def test_a_failure_is_named_and_leaves_nothing(self):
         self.write("in/0.txt", "süß", "cp1252")
         self.assertIn("in/0.txt: is not UTF-8", self.command(self.PREPARE, 2))
+        self.write("empty.jsonl", '{"text": ""}\n' * 99)
+        self.assertIn("all texts are empty", self.command(self.PREPARE.replace("=in", "=empty.jsonl"), 2))
         self.write("lib/tokenizers.py", "raise ModuleNotFoundError")
         self.assertIn("pip install tokenizers", self.command(self.PREPARE, 3))
         self.assertFalse((self.folder / "out").exists())
@@ -99,7 +101,7 @@ class Library(Case):
                                   ("wordpiece", "google-bert/bert-base-uncased", 102)):
             tokenizer = Tokenizer.from_file(hf_hub_download(name, "tokenizer.json"))
             self.command(f"data prepare text {folder} --set path=in --tokenizer {name}")
-            first, second = tokenizer.encode_batch([text, prose], add_special_tokens=False)
+            first, second = tokenizer.encode_batch([text.replace("\r", ""), prose], add_special_tokens=False)
             self.expect_tokens(f"{folder}/train.npy", [*first.ids, end, *second.ids])
         self.write("e.toml", EXPERIMENT % 50257)
         self.command("train e.toml --set data_fraction=0.001")

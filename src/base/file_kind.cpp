@@ -14,7 +14,6 @@ FileFormat file_format(std::string_view head) {
       {"version https://git-lfs",
        {lfs_pointer, "a pointer of Git LFS", "is a pointer of Git LFS; run `git lfs pull`"}},
       {"\x1f\x8b\x08", {compressed, "a gzip file", "is compressed: unpack it first (gunzip)"}},
-      {"BZh", {compressed, "a bzip2 file", "is compressed: unpack it first (bunzip2)"}},
       {"\3757zXZ", {compressed, "an xz file", "is compressed: unpack it first (unxz)"}},
       {"\x28\xb5\x2f\xfd", {compressed, "a zstd file", "is compressed: unpack it first (unzstd)"}},
       {"PK\3\4", {zip, "a zip archive"}},
@@ -43,6 +42,8 @@ FileFormat file_format(std::string_view head) {
     return {safetensors, "a safetensors file"};
   for (const auto& [signature, format] : signatures)
     if (head.starts_with(signature)) return format;
+  if (head.starts_with("BZh") && head.find("1AY&SY") == 4)  // the first block, after its size
+    return {compressed, "a bzip2 file", "is compressed: unpack it first (bunzip2)"};
   if (head.size() >= 2 && head[0] == '\x80' && head[1] >= 2 && head[1] <= 5)
     return {pickle, "a Python pickle"};
   head = trimmed(head.substr(head.starts_with("\xef\xbb\xbf") ? 3 : 0));

@@ -19,6 +19,8 @@ TEST(FileKind, SimilarBeginningsAreToldApart) {
   EXPECT_EQ(file_format("\x80\2}q").kind, FileKind::pickle);
   EXPECT_EQ(file_format("\1\0\0\0\2\0\0\0{\"\0\0"sv).kind, FileKind::unknown);  // three uint32
   EXPECT_EQ(file_format("\xef\xbb\xbf\r\n{ \"text\"").kind, FileKind::json_lines);
+  EXPECT_EQ(file_format("BZh91AY&SY").kind, FileKind::compressed);
+  EXPECT_EQ(file_format("BZh stands for").kind, FileKind::unknown);
   EXPECT_EQ(file_format("{\\rtf1").kind, FileKind::unknown);
 }
 

@@ -1,10 +1,11 @@
 """The child process of tokenizer.cpp: TOKENIZER encode|decode|FILE.npy.
 
 For a file, the input is a series of lines `KIND BYTES`, each followed by so many bytes: the name of
-a `file`, a `part` of a document, or its `end`. The output is the result, or else the error."""
+a `file`, a `part` of a text file, or the `end` of a document. The output is the result or the error."""
 
 import array
 import codecs
+import io
 import json
 import signal
 import sys
@@ -81,6 +82,8 @@ class Writer:
 
     def finish(self) -> str:
         count = (self.file.tell() - HEADER) // self.width
+        if count == 0:
+            fail("there are no tokens, because all texts are empty")
         header = str({"descr": f"<u{self.width}", "fortran_order": False, "shape": (count,)})
         self.file.seek(0)
         self.file.write(b"\x93NUMPY\1\0%c\0%b\n" % (HEADER - 10, header.encode().ljust(HEADER - 11)))
@@ -89,7 +92,8 @@ class Writer:
 
 
 def prepare(writer: Writer) -> str:
-    decoder, name = codecs.getincrementaldecoder("utf-8")(), ""
+    decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder("utf-8")(), translate=True)
+    name = ""
     for line in sys.stdin.buffer:
         kind, size = line.split()
         content = sys.stdin.buffer.read(int(size))
@@ -97,7 +101,8 @@ def prepare(writer: Writer) -> str:
             name = content.decode(errors="replace")
             continue
         try:
-            text = decoder.decode(content, final=kind == b"end")
+            text = (decoder.decode(content) if kind == b"part"
+                    else decoder.decode(b"", final=True) + content.decode())
         except UnicodeDecodeError:
             fail(f"{name}: is not UTF-8; convert it, such as with `iconv -f CP1252 -t UTF-8`")
         for at in range(0, len(text), WINDOW):
@@ -117,7 +122,10 @@ def run(path: str, action: str) -> str:
         tokenizer.no_truncation()
         tokenizer.no_padding()
     if action == "encode":
-        text = sys.stdin.buffer.read().decode()
+        try:
+            text = sys.stdin.buffer.read().decode()
+        except UnicodeDecodeError:
+            fail("--prompt: is not UTF-8")
         return " ".join(map(str, tokenizer.encode(text, add_special_tokens=False).ids))
     if action == "decode":
         ids = [int(word) for word in sys.stdin.read().split()]

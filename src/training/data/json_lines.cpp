@@ -8,6 +8,23 @@
 #include "base/text.h"
 
 namespace parajoule::data {
+namespace {
+
+/// Python writes NaN and Infinity, which JSON lacks. They are read as 0.
+nlohmann::json python_json(std::string_view line) {
+  if (auto value = base::parse_json(line); !value.is_discarded()) return value;
+  std::string text(line);
+  bool quoted = false;
+  for (std::size_t at = 0; at < line.size(); at += line[at] == '\\' ? 2 : 1) {
+    if (line[at] == '"') quoted = !quoted;
+    for (const std::string_view word : {"NaN", "Infinity"})
+      if (!quoted && line.substr(at).starts_with(word))
+        text.replace(at, word.size(), word.size(), ' ')[at] = '0';
+  }
+  return base::parse_json(text);
+}
+
+}  // namespace
 
 void JsonLines::refuse_line(const std::string& why) const {
   data::refuse(file_.path(), fmt::format("line {} {}; text.field names the field of JSON Lines "
@@ -37,14 +54,14 @@ std::string_view JsonLines::line() {
 }
 
 bool JsonLines::recognise() {
-  const nlohmann::json first = base::parse_json(line());
+  const nlohmann::json first = python_json(line());
   return first.is_object() && (first.contains(field_) || !line().empty());
 }
 
 std::optional<std::string> JsonLines::next() {
   const std::string_view text = line();
   if (text.empty()) return {};
-  const nlohmann::json object = base::parse_json(text);
+  const nlohmann::json object = python_json(text);
   if (!object.is_object()) refuse_line("is not a JSON object in UTF-8: " + base::shown(text));
   const auto found = object.find(field_);
   if (found == object.end() || !found->is_string())

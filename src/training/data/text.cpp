@@ -121,7 +121,8 @@ TokenFile npy_tokens(const OpenFile& file, std::string_view head) {
 void check_raw_tokens(const OpenFile& file, std::string_view head, std::size_t bytes) {
   constexpr std::size_t enough = 256;
   if (head.size() < enough) return;
-  if (std::ranges::all_of(head, [](unsigned char c) { return c >= '\t'; }))
+  const bool padding = head.starts_with(head.substr(bytes));  // one token, repeated
+  if (!padding && std::ranges::all_of(head, [](unsigned char c) { return c >= '\t'; }))
     data::refuse(
         file.path(),
         "is text, not tokens; use data = \"text\", or `parajoule data prepare text --tokenizer`");
@@ -219,7 +220,8 @@ void TokenFiles::read(std::int64_t first, std::span<std::int64_t> into,
           file.path,
           fmt::format("token {} at position {} is {}", *bad, within + (bad - part.begin()),
                       *bad < 0 ? "negative; remove such tokens"
-                               : fmt::format("outside the vocabulary of {}; raise gpt2.vocabulary",
+                               : fmt::format("outside the vocabulary of {}; raise gpt2.vocabulary, "
+                                             "or for a pretrained model, use its own tokenizer",
                                              vocabulary)));
     first += std::ssize(part);
     into = into.subspan(part.size());

@@ -137,6 +137,14 @@ std::string safetensors(const std::string& name, const std::string& type) {
   return padded({char(head.size())}, 8) + head + "XX" + widened("abcd", 8);
 }
 
+TEST_F(Texts, PaddingIsNotText) {
+  const weather::made::Folder folder;
+  std::string tokens;
+  for (int i = 0; i < 3000; ++i) tokens += "\x50\xc4";
+  weather::made::write(folder.path() / "padded", tokens);
+  EXPECT_EQ(token_file(folder.path() / "padded", 2).read(2999, 1).at(0), 50256);
+}
+
 TEST_F(Texts, HeadersAreNotTokens) {
   const std::string gpt2 = padded("\x88\xd8\x34\1" + widened("\1\4", 4), 1024),
                     llama = padded("\xa1\xd9\x34\1" + widened("\7\4", 4), 1024);
