@@ -76,7 +76,7 @@ class Tiny(Case):
         ours, theirs = (json.loads((self.folder / name / "config.json").read_text()) for name in ("zero", "gpt2"))
         self.assertEqual(ours, {key: theirs[key] for key in ours})
         self.assertAlmostEqual(self.metric("loss", "e.toml --from ./zero"), EXPECTED["gpt2 16"], delta=1e-5)
-        self.assertIn("already has a model.safetensors", self.command("export e.toml zero --from zero", status=2))
+        self.assertIn("zero: is not empty", self.command("export e.toml zero --from zero", status=2))
 
     def test_a_cached_model_with_a_shorter_context(self):
         shutil.copytree(TINY / "gpt2", self.folder / "hub/models--us--tiny/snapshots/0a")
@@ -128,6 +128,12 @@ class Tiny(Case):
                                  ("context=17", "wpe.weight has the shape [16, 12], but the model needs [17, 12]")):
             self.assertIn(message, self.command("train e.toml", f"gpt2.{setting}", 2))
         self.assertFalse((self.folder / "checkpoints").exists())
+
+    def test_a_nan_is_named_and_not_exported(self):
+        file = self.folder / "gpt2/model-00002-of-00002.safetensors"
+        file.write_bytes(file.read_bytes()[:-4] + b"\xff" * 4)
+        self.assertRegex(self.command("export e.toml out --from gpt2", status=2), r"\.(weight|bias) is not finite")
+        self.assertFalse((self.folder / "out").exists())
 
     def test_a_header_of_a_terabyte_takes_no_memory(self):
         (self.folder / "gpt2/model.safetensors").write_bytes((1 << 40).to_bytes(8, "little") + b'{"a":1}')

@@ -19,6 +19,7 @@
 #include "training/nn/backend.h"
 #include "training/train/inference.h"
 #include "training/train/weights.h"
+#include "training/weather/new_folder.h"
 
 namespace parajoule::trainer {
 namespace {
@@ -156,8 +157,10 @@ int export_run(const experiment::Request& request, const InferenceWords& words) 
   experiment.device = "cpu";  // Nothing is computed, so nothing need be said about GPUs.
   const train::Inference inference =
       begin_inference(experiment, request.cores, words.from, train::Wanted::best);
-  const std::string format = train::export_weights(inference, words.folder, words.format);
-  if (const auto tokenizer = tokenizer_of(experiment)) copy_tokenizer(*tokenizer, words.folder);
+  weather::NewFolder made(words.folder);
+  if (const auto tokenizer = tokenizer_of(experiment)) copy_tokenizer(*tokenizer, made.path());
+  const std::string format = train::export_weights(inference, made.path(), words.format);
+  made.keep("model.safetensors");
   if (words.json) {
     print_json({{"version", 1}, {"weights", inference.weights.string()}, {"format", format}});
     return launch::done;

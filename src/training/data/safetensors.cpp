@@ -55,6 +55,18 @@ std::optional<StoredTensor> stored_tensor(nlohmann::json& row, std::uint64_t dat
   return tensor;
 }
 
+/// The format has no checksum, so only this shows that bytes were inserted.
+bool fill_exactly(const std::map<std::string, StoredTensor>& tensors, std::uint64_t begin,
+                  std::uint64_t end) {
+  std::multiset<std::pair<std::uint64_t, std::uint64_t>> places;
+  for (const auto& [name, tensor] : tensors) places.emplace(tensor.offset, tensor.bytes);
+  for (const auto& [offset, bytes] : places) {
+    if (offset != begin) return false;
+    begin += bytes;
+  }
+  return begin == end;
+}
+
 /// The names are in the order of base::Element.
 constexpr std::array<std::string_view, 6> dtypes = {"F32", "F64", "F16", "BF16", "I64", "U8"};
 
@@ -91,7 +103,8 @@ fs::path weights_in_folder(const fs::path& folder) {
   }
   if (files.size() > 1)
     data::refuse(folder,
-                 "has several safetensors files, but no model.safetensors.index.json; name one");
+                 "has several safetensors files, but no model.safetensors.index.json; download "
+                 "that, or name a file that has the whole model");
   if (!files.empty()) return *files.begin();
   if (pickles.contains(folder / "pytorch_model.bin")) return folder / "pytorch_model.bin";
   if (!pickles.empty()) return *pickles.begin();
@@ -130,6 +143,9 @@ std::map<std::string, StoredTensor> safetensors_header(const OpenFile& file) {
   HeaderLength front{};
   file.read(0, front);
   const auto length = std::bit_cast<std::uint64_t>(front);
+  if (length >> 48 != 0)
+    data::refuse(file.path(), fmt::format("is not a safetensors file: it begins with '{}'",
+                                          base::shown(file.text(0, 20))));
   if (length > most_header_bytes || front.size() + length > file.size())
     data::refuse(file.path(),
                  fmt::format("is not a whole safetensors file: it has {} bytes, and claims "
@@ -153,6 +169,9 @@ std::map<std::string, StoredTensor> safetensors_header(const OpenFile& file) {
                       file.size(), base::shown(name, 200), end));
     tensors.emplace(name, *tensor);
   }
+  if (!fill_exactly(tensors, front.size() + length, file.size()))
+    data::refuse(file.path(),
+                 "is damaged: its tensors overlap, or do not fill it; download it again");
   return tensors;
 }
 

@@ -38,7 +38,11 @@ std::string why_refused(const std::map<std::string, std::string>& files) {
 TEST(Safetensors, NamesWhatIsWrongWithAFile) {
   for (const auto& [content, why] : std::map<std::string, std::string>{
            {"", "is not a whole safetensors file"},
-           {"<!DOCTYPE html>", "is not a whole safetensors file"},
+           {"<!DOCTYPE html>", "begins with '<!DOCTYPE html>'"},
+           {file_with(R"({"w":{"dtype":"F32","shape":[1],"data_offsets":[0,4]}})"), "do not fill"},
+           {file_with(R"({"v":{"dtype":"F32","shape":[1],"data_offsets":[4,8]},
+                          "w":{"dtype":"F32","shape":[1],"data_offsets":[4,8]}})"),
+            "overlap"},
            {"version https://git-lfs.github.com/spec/v1\n", "git lfs pull"},
            {"PK\3\4 archive/data.pkl", "looks like a pickle"},
            {file_with("[]"), "header is not JSON"},

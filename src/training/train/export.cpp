@@ -124,8 +124,6 @@ std::map<std::string, ModelFolder> classifier_folders(const experiment::Experime
 }
 
 void write_folder(const fs::path& to, const ModelFolder& folder, const base::Archive& values) {
-  std::error_code error;
-  fs::create_directories(to, error);
   base::Archive tensors;
   for (const auto& [name, entry] : values.entries()) {
     const std::string theirs = name_in(folder.naming, name);
@@ -143,10 +141,6 @@ void write_folder(const fs::path& to, const ModelFolder& folder, const base::Arc
 }  // namespace
 
 std::string export_weights(Inference inference, const fs::path& to, std::string format) {
-  for (const char* name : {"model.safetensors", "config.json", "preprocessor_config.json"})
-    if (std::error_code error; fs::exists(fs::symlink_status(to / name, error)))
-      throw experiment::wrong(fmt::format(
-          "{}: already has a {}; remove the folder, or name another", to.string(), name));
   Weights weights = adopt_weights(inference);
   const experiment::Experiment& e = inference.experiment;
   const nn::Model& model = nn::model(e.model.name);

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
+#include <cstring>
+#include <map>
 #include <sstream>
 #include <utility>
 
@@ -102,10 +105,29 @@ std::string class_names(const std::filesystem::path& path, std::int64_t classes)
   return names;
 }
 
+/// An entry of float32 or float64 that throws when a NaN or an infinity is read.
+Stored only_finite(const Stored& entry, const std::string& name) {
+  const auto source = [=](std::size_t offset, std::span<std::byte> to) {
+    entry.read(offset, to);
+    const auto all_finite = [&](auto value) {
+      for (std::size_t at = 0; at + sizeof value <= to.size(); at += sizeof value) {
+        std::memcpy(&value, &to[at], sizeof value);
+        if (!std::isfinite(value)) return false;
+      }
+      return true;
+    };
+    if (!(entry.element == base::Element::float64 ? all_finite(0.0) : all_finite(0.F)))
+      throw base::Error(base::Fault::input,
+                        fmt::format("the stored weights are damaged: {} is not finite", name));
+  };
+  return {entry.element, entry.shape, {}, source};
+}
+
 /// The tensors that a net has not yet taken, and what was found about the others.
 struct Fitting {
   base::Archive left;
   base::Element element;
+  bool pretrained;
   Naming naming = naming_of(left);
   Fitted fitted = {};
   std::vector<std::string> faults = {};
@@ -123,10 +145,13 @@ struct Fitting {
       fitted.changes.push_back(fmt::format("the context is cut to the first {} of {} positions",
                                            shape[0], std::exchange(entry.shape[0], shape[0])));
     if (entry.shape != wanted)
-      return faults.push_back(fmt::format("{} has the shape {}, but the model needs {}", theirs,
-                                          base::shown(fmt::format("{}", entry.shape)), wanted));
+      return faults.push_back(
+          fmt::format("{} has the shape {}, but the model needs {}{}", theirs,
+                      base::shown(fmt::format("{}", entry.shape)), wanted,
+                      name == "wpe.weight" ? " (gpt2.context, gpt2.width)" : ""));
     entry = base::converted(entry, element);
     if (naming == Naming::transformers_gpt2) entry = stored_by(naming, name, entry);
+    if (pretrained) entry = only_finite(entry, theirs);
     entry.shape = shape;
     fitted.values.put(name, std::move(entry));
   }
@@ -205,7 +230,7 @@ Weights open_weights(const std::filesystem::path& path, const experiment::Experi
 }
 
 Fitted fit(const Weights& weights, nn::Net& net, const FitOptions& options) {
-  Fitting fitting{weights.values, options.element};
+  Fitting fitting{weights.values, options.element, weights.pretrained};
   if (options.seed) fitting.renew_last_layer(net, *options.seed);
   for (const auto& tensors : {net.body().named_parameters(), net.body().named_buffers()})
     for (const auto& tensor : tensors) fitting.take(tensor.key(), tensor.value().sizes().vec());
