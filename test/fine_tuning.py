@@ -108,6 +108,7 @@ class Tiny(Case):
                         'global_batch_size = 4\nimages.folder = "set"\n')
         self.add_class(0)
         self.add_class(1)
+        self.assertIn('must be trained; add "!fc"', self.command("train e.toml", "freeze=fc", 2))
         self.assertIn("fc, is new: the data have 2 classes, and the weights 3",
                       self.command("train e.toml --ranks 2", "method=zero zero.stage=3"))
         self.command("export e.toml out")

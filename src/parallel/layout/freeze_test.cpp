@@ -23,6 +23,8 @@ TEST(Freeze, PatternsMeanParametersAndModules) {
   EXPECT_EQ(frozen({}), "00000");
   EXPECT_EQ(frozen({"h.1"}), "11000");
   EXPECT_EQ(frozen({"h.[0-9]?"}), "00100");
+  EXPECT_EQ(frozen({"h.[0-10]"}), "11100");
+  EXPECT_EQ(frozen({"[gh].[2-11].w*"}), "00100");
   EXPECT_EQ(frozen({"*", "!fc"}), "11100");
   EXPECT_EQ(frozen({"*", "!*.bias", "fc"}), "10111");
 }

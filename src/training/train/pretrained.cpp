@@ -13,6 +13,7 @@
 
 #include "base/archive_views.h"
 #include "base/model_config.h"
+#include "parallel/layout/freeze.h"
 #include "runs/experiment/pretrained.h"
 #include "training/data/safetensors.h"
 #include "training/nn/body.h"
@@ -255,6 +256,11 @@ Fitted first_weights(const experiment::Experiment& experiment, nn::Net& net,
   if (const std::string changed = difference(weights.learnt, now); !changed.empty())
     source += ": " + changed;
   Fitted fitted = fit(weights, net, {source, element, experiment.seed});
+  if (const auto names = net.body().named_parameters().keys();
+      fitted.new_classes && layout::frozen_by(experiment.freeze, names)[names.size() - 2])
+    throw experiment::wrong(
+        fmt::format("freeze: the last layer is new and must be trained; add \"!{}\"",
+                    names.back().substr(0, names.back().rfind('.'))));
   // The changes already tell of these two.
   weights.learnt.entries().erase("settings.gpt2.context");
   if (fitted.new_classes) weights.learnt.entries().erase("settings.classes");
