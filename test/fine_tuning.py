@@ -80,6 +80,9 @@ class Tiny(Case):
 
     def test_a_cached_model_with_a_shorter_context(self):
         shutil.copytree(TINY / "gpt2", self.folder / "hub/models--us--tiny/snapshots/0a")
+        shutil.copytree(TINY / "resnet", self.folder / "hub/models--us--tiny/snapshots/00")
+        (self.folder / "hub/models--us--tiny/refs").mkdir()
+        (self.folder / "hub/models--us--tiny/refs/main").write_text("0a")
         said = self.command("train e.toml", "start_from=us/tiny gpt2.context=8",
                             env={**os.environ, "HF_HUB_CACHE": str(self.folder / "hub")})
         self.assertIn("the context is cut to the first 8 of 16 positions", said)

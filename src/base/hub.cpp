@@ -30,16 +30,21 @@ bool is_hub_name(const std::string& name) {
          !fs::exists(fs::path(name).parent_path(), error);
 }
 
-std::optional<fs::path> hub_snapshot(const std::string& name, std::string_view file) {
+std::optional<fs::path> hub_snapshot(const std::string& name,
+                                     std::initializer_list<std::string_view> files) {
   std::string folder = "models--";
   for (const char letter : name) folder += letter == '/' ? "--" : std::string(1, letter);
   const fs::path repository = hub_cache() / folder, snapshots = repository / "snapshots";
   std::error_code error;
+  const auto has_one = [&](const fs::path& snapshot) {
+    return std::ranges::any_of(files,
+                               [&](auto file) { return fs::exists(snapshot / file, error); });
+  };
   const std::string main(trimmed(text_if_any(repository / "refs/main")));
-  if (!main.empty() && fs::exists(snapshots / main / file, error)) return snapshots / main;
+  if (!main.empty() && has_one(snapshots / main)) return snapshots / main;
   std::optional<fs::path> first;
   for (const fs::path& snapshot : fs::directory_iterator(snapshots, error))
-    if (fs::exists(snapshot / file, error) && (!first || snapshot < *first)) first = snapshot;
+    if (has_one(snapshot) && (!first || snapshot < *first)) first = snapshot;
   return first;
 }
 

@@ -3,6 +3,7 @@
 // The local cache of Hugging Face. Nothing is downloaded.
 
 #include <filesystem>
+#include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,8 +15,9 @@ std::filesystem::path hub_cache();
 /// Whether `name` has the form "ORGANISATION/NAME", and is no path in an existing folder.
 bool is_hub_name(const std::string& name);
 
-/// The folder in which the model "ORGANISATION/NAME" has `file`: that of the branch `main`, or of
-/// any revision if that was not downloaded.
-std::optional<std::filesystem::path> hub_snapshot(const std::string& name, std::string_view file);
+/// The folder in which the model "ORGANISATION/NAME" has one of `files`: that of the branch `main`,
+/// or of any revision if that was not downloaded.
+std::optional<std::filesystem::path> hub_snapshot(const std::string& name,
+                                                  std::initializer_list<std::string_view> files);
 
 }  // namespace parajoule::base

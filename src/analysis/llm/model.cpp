@@ -256,7 +256,7 @@ const Family& family_of(const Config& config) {
 }
 
 fs::path cached_config(const std::string& name) {
-  if (const auto folder = base::hub_snapshot(name, "config.json")) return *folder / "config.json";
+  if (const auto folder = base::hub_snapshot(name, {"config.json"})) return *folder / "config.json";
   throw base::Error(
       base::Fault::input,
       fmt::format("--model {0}: is no file or folder, and is not in the cache {1}; give a "

@@ -194,7 +194,7 @@ std::set<std::string> ignored(const Simulation& s, const Collected& collected) {
       if (!used && given.origin >= experiment::Origin::file)
         names.insert(fmt::format("{}.{}", base::shown(table), base::shown(key)));
     }
-  if (base::is_hub_name(e.start_from) && !base::hub_snapshot(e.start_from, "config.json"))
+  if (base::is_hub_name(e.start_from) && !base::hub_snapshot(e.start_from, {"config.json"}))
     names.insert("start_from (its config.json is not downloaded)");
   const experiment::KnownData known = experiment::known_data(e.data.name);
   if (known.samples == 0 && known.outputs == 0 && s.length.samples == 0) names.insert("data");

@@ -40,7 +40,7 @@ std::optional<fs::path> tokenizer_at(const fs::path& place) {
 
 std::optional<fs::path> tokenizer_of_model(const std::string& name) {
   if (std::error_code none; fs::exists(name, none)) return tokenizer_at(name);
-  const auto snapshot = base::hub_snapshot(name, "tokenizer.json");
+  const auto snapshot = base::hub_snapshot(name, {"tokenizer.json"});
   return snapshot ? tokenizer_at(*snapshot) : std::nullopt;
 }
 

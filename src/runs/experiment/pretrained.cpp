@@ -32,6 +32,12 @@ class ImpliedOptions {
   void add() {
     const json whole = base::read_config(file_);
     const ModelConfig config(whole, "{}", file_);
+    if (std::error_code none;
+        whole.is_null() &&
+        fs::exists(fs::path(file_).replace_filename("adapter_config.json"), none))
+      config.refuse(
+          "is missing, as this is only an adapter of PEFT; save the whole model with "
+          "model.merge_and_unload().save_pretrained(FOLDER)");
     if (config["model_type"] == "gpt2") return gpt2(whole);
     if (config["model_type"] == "resnet") return resnet(whole);
     if (config["architecture"].is_string()) return timm(whole);
@@ -96,12 +102,18 @@ class ImpliedOptions {
     const ModelConfig config(whole, "{}", file_);
     const bool plain = config["do_normalize"] == false;
     const json zero = 0, one = 1;
-    per_channel("mean", plain ? zero : config["image_mean"]);
-    per_channel("deviation", plain ? one : config["image_std"]);
+    double white = 1;
+    if (config.positive("rescale_factor"))
+      white = float(255 * config["rescale_factor"].get<double>());
+    if (config["do_rescale"] == false) white = 255;
+    per_channel("mean", plain ? zero : config["image_mean"], white);
+    per_channel("deviation", plain ? one : config["image_std"], white);
     if (config["size"].is_null()) return;
     const auto side = [&](const char* key) {
       if (!config[key].is_object()) return config.whole(key);
       const ModelConfig sides(config[key], "{}", file_);
+      if (!sides["height"].is_null() && sides.whole("height") != sides.whole("width"))
+        need_own_size(config);
       return sides.whole(sides["height"].is_null() ? "shortest_edge" : "height");
     };
     const std::int64_t size = side("size");
@@ -130,7 +142,13 @@ class ImpliedOptions {
     if (size.is_null()) return;
     if (!size.is_array() || size.size() != 3 || !size[2].is_number_unsigned())
       images.refuse_value("input_size", "[channels, height, width]");
+    if (size[1] != size[2]) need_own_size(images);
     crop(size[2], crop_fraction(images));
+  }
+
+  void need_own_size(const ModelConfig& config) {
+    if (collected_.chosen("data") == "images" && !collected_.table("images").contains("size"))
+      config.refuse("the model's images are not square, but Parajoule's are; set images.size");
   }
 
   static double crop_fraction(const ModelConfig& config) {
@@ -151,16 +169,21 @@ class ImpliedOptions {
               std::int64_t(std::clamp(double(*pixels) / fraction + 1e-9, 1.0, 1e9)));
   }
 
-  void per_channel(const std::string& option, const json& given) {
+  /// `white` is the value of the brightest pixel before the library normalises it.
+  void per_channel(const std::string& option, const json& given, double white = 1) {
     const std::string data = collected_.chosen("data");
     const auto channels = std::size_t(known_data(data).channels);
     std::vector<double> values;
     for (const json& value : given) {  // A single number is a range of one.
       if (!value.is_number()) throw wrong(fmt::format("{}: the {} must be numbers", file_, option));
-      values.push_back(value);
+      values.push_back(value.get<double>() / white);
     }
     if (values.size() == 1) values.resize(channels, double(values.front()));
-    if (channels > 0 && values.size() == channels) suggest(data, option, values);
+    if (channels == 0 || values.empty() || collected_.table(data).contains(option)) return;
+    if (values.size() != channels)
+      throw wrong(fmt::format("{}: the {} is for {} channels, but the data have {}", file_, option,
+                              values.size(), channels));
+    suggest(data, option, values);
   }
 
   Collected& collected_;
@@ -197,8 +220,11 @@ std::optional<fs::path> find_pretrained(const std::string& meant, const fs::path
     return fs::path(meant).filename() == "config.json" ? fs::absolute(meant).parent_path()
                                                        : fs::path(meant);
   if (fs::exists(meant, error)) return {};
-  for (const char* file : {"model.safetensors", "model.safetensors.index.json", "config.json"})
-    if (auto folder = base::hub_snapshot(meant, file)) return folder;
+  if (auto folder =
+          base::hub_snapshot(meant, {"model.safetensors", "model.safetensors.index.json"}))
+    return folder;
+  for (const char* file : {"config.json", "adapter_config.json"})
+    if (auto folder = base::hub_snapshot(meant, {file})) return folder;
   return {};
 }
 

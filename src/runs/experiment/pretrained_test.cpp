@@ -44,6 +44,15 @@ TEST(Pretrained, GivesOnlyWhatTheExperimentLeavesOut) {
   EXPECT_EQ(implied(R"({"editor": "of another program"})"), "");
 }
 
+TEST(Pretrained, IgnoresNoPreprocessing) {
+  for (const auto& [processor, said] : std::map<std::string, std::string>{
+           {R"({"do_rescale": false, "image_std": 51})", "deviation=[0.2, 0.2, 0.2]"},
+           {R"({"rescale_factor": 0.00784313725, "image_mean": 1})", "mean=[0.5, 0.5, 0.5]"},
+           {R"({"image_mean": [0, 1]})", "is for 2 channels"},
+           {R"({"size": {"height": 32, "width": 64}})", "set images.size"}})
+    EXPECT_THAT(implied(R"({"model_type": "resnet"})", {}, processor), HasSubstr(said));
+}
+
 TEST(Pretrained, RefusesModelsThatWouldFitButComputeSomethingElse) {
   for (const auto& [config, why] : std::map<std::string, std::string>{
            {R"({"model_type": "gpt2", "activation_function": "relu"})", "activation_function ="},
