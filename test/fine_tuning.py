@@ -121,8 +121,7 @@ class Tiny(Case):
         numpy.testing.assert_allclose(self.predicted("image.png --from out")[1], self.predicted("image.png")[1],
                                       atol=1e-4)
         self.add_class(2)
-        said = self.command("train e.toml", "name=second start_from=first model=resnet50 resnet50.width=2 "
-                                            "data=images images.size=32")
+        said = self.command("train e.toml", "name=second start_from=first")
         self.assertIn("fc, is new: the data have 3 classes, and the weights 2", said)
         self.assertNotIn("other settings", said)
 
@@ -131,6 +130,7 @@ class Tiny(Case):
                                  ("layers=1", "h.1.attn.c_attn.bias is left over (and 11 more)"),
                                  ("context=17", "wpe.weight has the shape [16, 12], but the model needs [17, 12]")):
             self.assertIn(message, self.command("train e.toml", f"gpt2.{setting}", 2))
+        self.assertIn("write ./gpt2", self.command("train e.toml", "name=gpt2", 2))
         self.assertFalse((self.folder / "checkpoints").exists())
 
     def test_a_nan_is_named_and_not_exported(self):
@@ -176,6 +176,11 @@ class HubText(Case):
             self.assertAlmostEqual(ours, theirs, delta=1e-4)
             self.assertLess(ours, before - 0.01)
             shutil.rmtree(self.folder / "checkpoints")
+        import transformers
+        generator = transformers.pipeline("text-generation", model=str(self.folder / "zero"))
+        self.assertEqual(len(generator.tokenizer(text, truncation=True).input_ids), 64)
+        (made,) = generator(text[:100], do_sample=False, return_tensors=True)
+        self.assertEqual(len(made["generated_token_ids"]), 64)
 
 
 class HubImages(Case):

@@ -35,9 +35,17 @@ void print_json(const Json& json) { std::cout << base::json_text(json, 1) << '\n
 /// A pretrained model in `--from` brings its options, as it does in `start_from`.
 experiment::Experiment experiment_for(experiment::Request request, const InferenceWords& words) {
   experiment::Experiment experiment = read_experiment(request, vocabulary());
-  if (!experiment::find_pretrained(words.from, experiment.checkpoints)) return experiment;
-  request.set.push_back("start_from=" + words.from);
-  return read_experiment(request, vocabulary());
+  if (experiment::find_pretrained(words.from, experiment.checkpoints)) {
+    request.set.push_back("start_from=" + words.from);
+    return read_experiment(request, vocabulary());
+  }
+  const auto model = std::ranges::find(experiment.settings, "model", &experiment::Setting::key);
+  if (!experiment.start_from.empty() && model->origin == "default")
+    print_warning(
+        fmt::format("the model is {}, the default, because no config.json was found for "
+                    "start_from = {}",
+                    model->value, experiment.start_from));
+  return experiment;
 }
 
 /// One process takes the threads of all ranks.

@@ -50,7 +50,9 @@ void make_rate(const experiment::Experiment& experiment) {
 }
 
 std::string download_hint(const std::string& meant) {
-  if (!base::is_hub_name(meant)) return "";
+  if (!base::is_hub_name(meant))
+    return ", or give start_from or --from a pretrained model: the folder with its "
+           "model.safetensors, or its whole name, such as openai-community/gpt2";
   return fmt::format(", or download it to {} with `hf download {} config.json model.safetensors`",
                      base::hub_cache().string(), meant);
 }
@@ -78,6 +80,11 @@ void check_pretrained(experiment::Experiment experiment, nn::Net net,
                       const data::Dataset& training) {
   const auto found = experiment::find_pretrained(experiment.start_from, experiment.checkpoints);
   if (!found) return;
+  if (experiment.name == experiment.start_from)
+    throw experiment::wrong(fmt::format(
+        "start_from = {0}: would mean this run once it has saved weights; give the run another "
+        "name, or for a folder, write ./{0}",
+        experiment.name));
   experiment.start_from = *found;
   train::first_weights(experiment, net, training, base::Element::float32);
 }

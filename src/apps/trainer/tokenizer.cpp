@@ -18,6 +18,7 @@
 #include "base/plain_file.h"
 #include "base/process.h"
 #include "base/text.h"
+#include "runs/experiment/pretrained.h"
 #include "training/data/json_lines.h"
 
 namespace parajoule::trainer {
@@ -29,20 +30,6 @@ namespace fs = std::filesystem;
 constexpr const char* tokenizer_script = "import sys; sys.path = [p for p in sys.path if p]\n"
 #include "tokenizer.inc"
     ;
-
-/// `place` is a folder, or a file in it.
-std::optional<fs::path> tokenizer_at(const fs::path& place) {
-  std::error_code none;
-  fs::path file = (fs::is_directory(place, none) ? place : place.parent_path()) / "tokenizer.json";
-  if (!fs::exists(file, none)) return {};
-  return file;
-}
-
-std::optional<fs::path> tokenizer_of_model(const std::string& name) {
-  if (std::error_code none; fs::exists(name, none)) return tokenizer_at(name);
-  const auto snapshot = base::hub_snapshot(name, {"tokenizer.json"});
-  return snapshot ? tokenizer_at(*snapshot) : std::nullopt;
-}
 
 /// Runs tokenizer.py, whose input `feed` writes, and returns its output.
 std::string run_tokenizer(const fs::path& tokenizer, const std::string& action,
@@ -99,8 +86,11 @@ bool send_documents(int child, const data::TokenFile& file) {
 }  // namespace
 
 fs::path named_tokenizer(const std::string& name) {
-  if (std::error_code none; fs::is_regular_file(name, none)) return name;
-  if (const auto found = tokenizer_of_model(name)) return *found;
+  std::error_code none;
+  if (fs::is_regular_file(name, none)) return name;
+  const std::optional<fs::path> folder =
+      fs::exists(name, none) ? fs::path(name) : base::hub_snapshot(name, {"tokenizer.json"});
+  if (const auto found = folder ? experiment::tokenizer_at({*folder}) : std::nullopt) return *found;
   throw base::Error(
       base::Fault::input,
       fmt::format(
@@ -111,15 +101,16 @@ fs::path named_tokenizer(const std::string& name) {
 
 std::optional<fs::path> tokenizer_of(const experiment::Experiment& experiment) {
   if (experiment.data.name != "tokens") return {};
-  for (const fs::path& tokens : base::paths_matching(experiment.data.settings.word("path")))
-    if (auto found = tokenizer_at(tokens)) return found;
-  return experiment.start_from.empty() ? std::nullopt : tokenizer_of_model(experiment.start_from);
+  std::vector<fs::path> places = base::paths_matching(experiment.data.settings.word("path"));
+  if (auto model = experiment::pretrained_origin(experiment.start_from, experiment.checkpoints))
+    places.push_back(*model);
+  return experiment::tokenizer_at(places);
 }
 
 void copy_tokenizer(const fs::path& tokenizer, const fs::path& folder) {
   base::write_text(folder / "tokenizer.json", base::piped_text(tokenizer));
   for (const char* name : {"tokenizer_config.json", "special_tokens_map.json", "added_tokens.json",
-                           "vocab.json", "merges.txt"})
+                           "vocab.json", "merges.txt", "chat_template.jinja"})
     if (std::error_code none; fs::exists(tokenizer.parent_path() / name, none))
       base::write_text(folder / name, base::piped_text(tokenizer.parent_path() / name));
 }

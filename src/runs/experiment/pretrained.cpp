@@ -1,6 +1,7 @@
 #include "runs/experiment/pretrained.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/file_kind.h"
 #include "base/find_files.h"
@@ -33,8 +34,7 @@ class ImpliedOptions {
     const json whole = base::read_config(file_);
     const ModelConfig config(whole, "{}", file_);
     if (std::error_code none;
-        whole.is_null() &&
-        fs::exists(fs::path(file_).replace_filename("adapter_config.json"), none))
+        whole.is_null() && fs::exists(config_of(file_, "adapter_config.json"), none))
       config.refuse(
           "is missing, as this is only an adapter of PEFT; save the whole model with "
           "model.merge_and_unload().save_pretrained(FOLDER)");
@@ -228,15 +228,37 @@ std::optional<fs::path> find_pretrained(const std::string& meant, const fs::path
   return {};
 }
 
-fs::path config_of(const fs::path& pretrained) {
+std::optional<fs::path> pretrained_origin(std::string meant, const fs::path& checkpoints) {
+  for (std::set<fs::path> seen; !meant.empty();) {
+    if (auto found = find_pretrained(meant, checkpoints)) return found;
+    std::error_code error;
+    std::vector<fs::path> runs = launch::runs_of(meant, checkpoints);
+    runs.insert(runs.begin(), fs::is_regular_file(meant, error) ? fs::absolute(meant).parent_path()
+                                                                : fs::path(meant));
+    // A run may start from an earlier one of its own name.
+    const auto run = std::ranges::find_if(runs, [&](const fs::path& one) {
+      return launch::newest_checkpoint(one) && seen.insert(one).second;
+    });
+    meant = run == runs.end() ? "" : launch::setting_of(*run, "start_from");
+  }
+  return {};
+}
+
+fs::path config_of(const fs::path& pretrained, std::string_view name) {
   std::error_code error;
-  return (fs::is_directory(pretrained, error) ? pretrained : pretrained.parent_path()) /
-         "config.json";
+  return (fs::is_directory(pretrained, error) ? pretrained : pretrained.parent_path()) / name;
+}
+
+std::optional<fs::path> tokenizer_at(const std::vector<fs::path>& places) {
+  std::error_code none;
+  for (const fs::path& place : places)
+    if (fs::path file = config_of(place, "tokenizer.json"); fs::exists(file, none)) return file;
+  return {};
 }
 
 void add_pretrained_options(Collected& collected) {
   if (const auto found =
-          find_pretrained(collected.chosen("start_from"), collected.chosen("checkpoints")))
+          pretrained_origin(collected.chosen("start_from"), collected.chosen("checkpoints")))
     ImpliedOptions(collected, config_of(*found)).add();
 }
 

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "runs/experiment/collected.h"
 
@@ -41,8 +42,16 @@ bool is_pretrained(const std::filesystem::path& path);
 std::optional<std::filesystem::path> find_pretrained(const std::string& meant,
                                                      const std::filesystem::path& checkpoints);
 
-/// The path of the config.json in this folder, or beside this file.
-std::filesystem::path config_of(const std::filesystem::path& pretrained);
+/// The same, but a run or checkpoint of ours leads to the model that it was fine-tuned from.
+std::optional<std::filesystem::path> pretrained_origin(std::string meant,
+                                                       const std::filesystem::path& checkpoints);
+
+/// The path of a model's JSON file in this folder, or beside this file.
+std::filesystem::path config_of(const std::filesystem::path& pretrained,
+                                std::string_view name = "config.json");
+
+/// The tokenizer.json in or beside the first of these places that has one.
+std::optional<std::filesystem::path> tokenizer_at(const std::vector<std::filesystem::path>& places);
 
 /// Adds the model, its options and the preprocessing of `start_from`, where none were given. Throws
 /// Error{input} if that model computes something else than any of ours.

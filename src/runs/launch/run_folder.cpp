@@ -205,6 +205,12 @@ bool same_run(const fs::path& run_folder, const RunIdentity& identity) {
   return stored == now || (identity.tolerates && identity.tolerates(differences(stored, now)));
 }
 
+std::string setting_of(const fs::path& run_folder, std::string_view key) {
+  for (const Difference& setting : differences(base::text_if_any(run_folder / identity_file), ""))
+    if (setting.key == key) return setting.here;
+  return "";
+}
+
 void remove_if_nothing_began(const fs::path& run_folder) {
   const fs::path notes = notes_in(run_folder);
   std::error_code error;

@@ -47,6 +47,9 @@ void make_run_folder(const std::filesystem::path& folder, const RunIdentity& ide
 /// Whether the folder is that of such a run, or differs only in what it tolerates.
 bool same_run(const std::filesystem::path& run_folder, const RunIdentity& identity);
 
+/// A setting of the run in this folder; empty if it has none.
+std::string setting_of(const std::filesystem::path& run_folder, std::string_view key);
+
 /// Removes the folder of a start that failed, if it holds no checkpoint: nothing could go on there,
 /// and the next start would take it for an unfinished run. Whatever is not ours stays.
 void remove_if_nothing_began(const std::filesystem::path& run_folder);

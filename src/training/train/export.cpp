@@ -26,12 +26,17 @@ struct ModelFolder {
   std::map<std::string, json> files = {};
 };
 
-json starting_config(const experiment::Experiment& e) {
-  const auto start = experiment::find_pretrained(e.start_from, e.checkpoints);
-  return start ? base::read_config(experiment::config_of(*start)) : json();
+/// A file of the model that the weights were fine-tuned from; null if there is none.
+json starting_config(const Inference& inference, std::string_view name = "config.json") {
+  const auto start =
+      experiment::pretrained_origin(inference.weights, inference.experiment.checkpoints);
+  return start ? base::read_config(experiment::config_of(*start, name)) : json();
 }
 
-ModelFolder transformers_gpt2(const experiment::Experiment& e, std::int64_t vocabulary) {
+/// Transformers fails on texts beyond the context, unless generation and tokenizer know its length.
+ModelFolder transformers_gpt2(const Inference& inference, std::int64_t vocabulary,
+                              const fs::path& to) {
+  const experiment::Experiment& e = inference.experiment;
   json config = {{"model_type", "gpt2"}, {"architectures", {"GPT2LMHeadModel"}}};
   for (const auto& [option, key] : experiment::gpt2_sizes)
     config[key] = e.model.settings.whole(option);
@@ -39,11 +44,25 @@ ModelFolder transformers_gpt2(const experiment::Experiment& e, std::int64_t voca
   for (const char* key : {"resid_pdrop", "embd_pdrop", "attn_pdrop"})
     config[key] = e.model.settings.number("dropout");
   // Transformers' default for these two is 50256.
-  if (vocabulary <= 50256) config["bos_token_id"] = config["eos_token_id"] = nullptr;
-  const json start = starting_config(e);
-  for (const char* key : {"bos_token_id", "eos_token_id", "pad_token_id"})
+  config["bos_token_id"] = config["eos_token_id"] = vocabulary > 50256 ? json(50256) : json();
+  const json start = starting_config(inference);
+  json generation = starting_config(inference, "generation_config.json");
+  if (!generation.is_object()) generation = json::object();
+  for (const char* key : {"bos_token_id", "eos_token_id", "pad_token_id"}) {
     if (start.contains(key) && start[key].is_primitive()) config[key] = start[key];
-  return {Naming::transformers_gpt2, {{"config.json", config}}};
+    if (config.contains(key)) generation.emplace(key, config[key]);
+  }
+  generation.erase("_from_model_config");
+  if (!start.contains("n_positions") || start["n_positions"] != config["n_positions"])
+    generation["max_length"] = config["n_positions"];
+  ModelFolder folder{Naming::transformers_gpt2,
+                     {{"config.json", config}, {"generation_config.json", generation}}};
+  if (json tokenizer = base::read_config(to / "tokenizer_config.json");
+      tokenizer.is_object() || (tokenizer.is_null() && experiment::tokenizer_at({to}))) {
+    tokenizer["model_max_length"] = config["n_positions"];
+    folder.files["tokenizer_config.json"] = tokenizer;
+  }
+  return folder;
 }
 
 /// The shorter side of an image before its centre is cropped.
@@ -148,7 +167,7 @@ std::string export_weights(Inference inference, const fs::path& to, std::string 
   std::map<std::string, ModelFolder> folders;
   if (sizes.output == nn::Output::tokens) {
     sizes.outputs = int(learnt_text(weights.learnt).vocabulary);
-    folders["transformers"] = transformers_gpt2(e, sizes.outputs);
+    folders["transformers"] = transformers_gpt2(inference, sizes.outputs, to);
   } else if (sizes.output == nn::Output::classes) {
     const LearntImages images = images_for(inference, weights);
     sizes.input = {images.shape.channels, images.shape.height, images.shape.width};
@@ -159,7 +178,8 @@ std::string export_weights(Inference inference, const fs::path& to, std::string 
     nn::Net net = model.make(e.model.settings, sizes.input, sizes.outputs);
     weights.values = fit(weights, net, {inference.weights}).values;
   }
-  const bool timm_first = folders.size() == 1 || starting_config(e).contains("architecture");
+  const bool timm_first =
+      folders.size() == 1 || starting_config(inference).contains("architecture");
   if (format.empty()) format = folders.contains("timm") && timm_first ? "timm" : "transformers";
   if (format != "pytorch" && !folders.contains(format))
     throw experiment::wrong(fmt::format(
