@@ -125,6 +125,26 @@ class Tiny(Case):
         self.assertIn("fc, is new: the data have 3 classes, and the weights 2", said)
         self.assertNotIn("other settings", said)
 
+    def test_classes_are_matched_by_name(self):
+        self.experiment('images.folder = "set"\n')
+        for label in range(3):
+            self.add_class(label)
+        file = self.folder / "resnet/config.json"
+        file.write_text(json.dumps({**json.loads(file.read_text()), "id2label": dict(enumerate("201"))}))
+        images = json.loads(self.command("predict e.toml set/val --json --from resnet"))["images"]
+        right = [one["probability"] for image in images for one in image["classes"]
+                 if one["name"] == Path(image["file"]).parent.name]
+        self.assertAlmostEqual(self.metric("loss", "e.toml --from resnet"), -numpy.log(right).mean(), delta=1e-4)
+
+    def test_data_that_may_be_prepared_otherwise_get_a_warning(self):
+        self.experiment("")
+        (self.folder / "resnet/preprocessor_config.json").unlink()
+        self.assertIn("default size and normalisation", self.command("predict e.toml image.png --from resnet"))
+        numpy.save(self.folder / "t.npy", numpy.arange(900) % 99)
+        for number, folder in enumerate((self.folder, self.folder / "gpt2")):
+            (folder / "tokenizer.json").write_text(json.dumps({"model": {"vocab": {"a": number}}}))
+        self.assertIn("not the model's own", self.command("evaluate e.toml --from gpt2", "tokens.path=t.npy"))
+
     def test_tensors_that_do_not_fit_are_named(self):
         for setting, message in (("layers=3", "h.2.ln_1.weight is missing (and 11 more)"),
                                  ("layers=1", "h.1.attn.c_attn.bias is left over (and 11 more)"),

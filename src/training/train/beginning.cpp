@@ -38,9 +38,7 @@ void take_first_weights(Job& job, Recorder& recorder) {
   if (job.group.rank() != 0) return;
   recorder.note(store::Severity::note, fmt::format("started from the weights in {}", file));
   for (const std::string& line : first.changes) recorder.note(store::Severity::note, line);
-  if (!first.other_settings.empty())
-    recorder.note(store::Severity::warning,
-                  "those weights were trained with other settings: " + first.other_settings);
+  for (const std::string& line : first.warnings) recorder.note(store::Severity::warning, line);
 }
 
 /// Earlier releases accepted the same data in both sets, and their runs must still resume.

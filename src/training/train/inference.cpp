@@ -227,6 +227,9 @@ std::int64_t drawn_token(std::vector<double> logits, double temperature, base::S
 Weights adopt_weights(Inference& inference) {
   Weights weights = open_weights(inference.weights, inference.experiment);
   refuse_changes(inference, difference(weights.learnt, learnt_by(inference.experiment.model)));
+  if (weights.pretrained)
+    for (const std::string& line : preparation_warnings(inference.weights, inference.experiment))
+      inference.warn(line);
   if (const auto images = learnt_images(weights.learnt))
     adopt_preprocessing(inference, *images);
   else if (!weights.pretrained && classifies(inference.experiment))
@@ -248,13 +251,14 @@ LearntImages images_for(const Inference& inference, const Weights& weights) {
 }
 
 Validated evaluate(Inference inference) {
-  const Weights weights = adopt_weights(inference);
+  Weights weights = adopt_weights(inference);
   const experiment::Experiment& e = inference.experiment;
   const auto set = open_data(e, data::Split::validation);
   if (nn::model(e.model.name).usual.output != objective_of(*set)->output())
     refuse_changes(inference, fmt::format("data = {} does not fit the model", e.data.name));
   const base::Archive now = learnt_by(e, *set);
   refuse_changes(inference, difference(weights.learnt, now));
+  match_classes(weights, now);
   if (!classifies(e) && !weights.pretrained && !unchanged(weights.learnt, now))
     refuse_changes(inference, "the grid or the mean and standard deviation of the data differ");
   for (const std::string& line : data::appearance_warnings(*set)) inference.warn(line);

@@ -12,6 +12,7 @@
 #include <fmt/ranges.h>
 
 #include "base/archive_views.h"
+#include "base/find_files.h"
 #include "base/model_config.h"
 #include "parallel/layout/freeze.h"
 #include "runs/experiment/pretrained.h"
@@ -89,8 +90,16 @@ std::int64_t rows_of(const base::Archive& tensors, std::initializer_list<std::st
   return 0;
 }
 
+/// The prefix of the last layer's tensors in a classifier of any library; empty for other models.
+std::string classifier_of(const base::Archive& tensors) {
+  for (const char* layer : {"fc.", "classifier.1.", "classifier.6.", "head.fc."})
+    if (tensors.holds(layer + std::string("bias"))) return layer;
+  return "";
+}
+
 /// Each name ends with a zero byte. A class that config.json does not name has its number.
-std::string class_names(const std::filesystem::path& path, std::int64_t classes) {
+void put_class_names(const std::filesystem::path& path, std::int64_t classes,
+                     base::Archive& learnt) {
   const std::string file = experiment::config_of(path);
   const nlohmann::json whole = base::read_config(file);
   const base::ModelConfig config(whole, "{}", file);
@@ -103,7 +112,8 @@ std::string class_names(const std::filesystem::path& path, std::int64_t classes)
         labels.is_array() && i < labels.size() ? labels[i] : by_number[number.c_str()];
     (names += name.is_string() ? base::without_controls(name.get<std::string>()) : number) += '\0';
   }
-  return names;
+  learnt.put("images.classes", std::string_view(names));
+  if (!labels.is_null()) learnt.put("named_classes", classes);
 }
 
 /// An entry of float32 or float64 that throws when a NaN or an infinity is read.
@@ -218,16 +228,56 @@ Weights open_weights(const std::filesystem::path& path, const experiment::Experi
     weights.learnt.put("settings.data", data);
     weights.learnt.put("vocabulary", std::max<std::int64_t>(vocabulary, 1));
   }
-  const std::int64_t classes = rows_of(
-      weights.values, {"fc.bias", "classifier.1.bias", "classifier.6.bias", "head.fc.bias"});
+  const std::int64_t classes = rows_of(weights.values, {classifier_of(weights.values) + "bias"});
   if (const auto known = experiment::known_data(data); classes > 0 && known.channels > 0) {
     const std::int64_t size =
         data == "images" ? experiment.data.settings.whole("size") : known.size;
     weights.learnt.put("shape", std::span<const std::int64_t>(Sizes{known.channels, size, size}));
     weights.learnt.put("images.data", data);
-    weights.learnt.put("images.classes", std::string_view(class_names(path, classes)));
+    put_class_names(path, classes, weights.learnt);
   }
   return weights;
+}
+
+std::vector<std::string> preparation_warnings(const std::filesystem::path& pretrained,
+                                              const experiment::Experiment& experiment) {
+  const experiment::Choice& data = experiment.data;
+  if (data.name == "images" && !data.settings.entries().at("mean").given)
+    return {
+        "the images get the default size and normalisation, because the model's files give "
+        "none; download its preprocessor_config.json, or set images.mean and images.deviation"};
+  if (data.name != "tokens") return {};
+  const auto used = experiment::tokenizer_at(base::paths_matching(data.settings.word("path")));
+  const auto own = experiment::tokenizer_at({pretrained});
+  const auto vocabulary = [](const std::string& file) {
+    nlohmann::json all = base::config_in(base::piped_text(file), file);
+    const bool usual = all.contains("model") && all["model"].contains("vocab");
+    return std::move(usual ? all["model"]["vocab"] : all);
+  };
+  if (!used || !own || vocabulary(*used) == vocabulary(*own)) return {};
+  return {fmt::format("the tokens are not the model's own: {} has another vocabulary than {}",
+                      used->string(), own->string())};
+}
+
+void match_classes(Weights& weights, const base::Archive& learnt_now) {
+  const auto then = learnt_images(weights.learnt), now = learnt_images(learnt_now);
+  if (!then || !now || !weights.learnt.holds("named_classes")) return;
+  std::map<std::string, std::size_t> rows;
+  for (std::size_t row = 0; const std::string& name : then->classes) rows[name] = row++;
+  const std::size_t classes = then->classes.size();
+  if (now->classes.size() != classes ||
+      !std::ranges::all_of(now->classes, [&](const auto& name) { return rows.contains(name); }))
+    return;
+  const std::string layer = classifier_of(weights.values);
+  for (auto& [name, entry] : weights.values.entries()) {
+    if (!name.starts_with(layer)) continue;
+    const std::size_t width = entry.size() / base::bytes_of(entry.element) / classes;
+    std::vector<base::Range> order;
+    order.reserve(classes);
+    for (const std::string& one : now->classes)
+      order.push_back({rows[one] * width, (rows[one] + 1) * width});
+    entry.source = base::selected(entry, order).source;
+  }
 }
 
 Fitted fit(const Weights& weights, nn::Net& net, const FitOptions& options) {
@@ -255,7 +305,9 @@ Fitted first_weights(const experiment::Experiment& experiment, nn::Net& net,
   std::string source = "start_from = " + experiment.start_from;
   if (const std::string changed = difference(weights.learnt, now); !changed.empty())
     source += ": " + changed;
+  match_classes(weights, now);
   Fitted fitted = fit(weights, net, {source, element, experiment.seed});
+  if (weights.pretrained) fitted.warnings = preparation_warnings(experiment.start_from, experiment);
   if (const auto names = net.body().named_parameters().keys();
       fitted.new_classes && layout::frozen_by(experiment.freeze, names)[names.size() - 2])
     throw experiment::wrong(
@@ -264,7 +316,8 @@ Fitted first_weights(const experiment::Experiment& experiment, nn::Net& net,
   // The changes already tell of these two.
   weights.learnt.entries().erase("settings.gpt2.context");
   if (fitted.new_classes) weights.learnt.entries().erase("settings.classes");
-  fitted.other_settings = difference(weights.learnt, now);
+  if (const std::string changed = difference(weights.learnt, now); !changed.empty())
+    fitted.warnings.push_back("those weights were trained with other settings: " + changed);
   return fitted;
 }
 

@@ -28,11 +28,19 @@ base::Archive::Entry stored_by(Naming naming, const std::string& ours, base::Arc
 /// Error{input}.
 Weights open_weights(const std::filesystem::path& path, const experiment::Experiment& experiment);
 
+/// Warnings if the experiment's data may not be prepared as this pretrained model expects them.
+std::vector<std::string> preparation_warnings(const std::filesystem::path& pretrained,
+                                              const experiment::Experiment& experiment);
+
+/// If a pretrained model names the classes of the data in another order, its last layer gets
+/// theirs.
+void match_classes(Weights& weights, const base::Archive& learnt_now);
+
 struct Fitted {
   base::Archive values;                   ///< exactly those of the net, read on demand
   std::vector<std::string> changes = {};  ///< for the user
   bool new_classes = false;
-  std::string other_settings = {};  ///< of their training, as `difference` tells them
+  std::vector<std::string> warnings = {};
 };
 
 struct FitOptions {
