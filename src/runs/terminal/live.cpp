@@ -38,6 +38,10 @@ std::string short_number(double value) {
   return fmt::format("{:.3g}", value);
 }
 
+std::string speed_text(const Standing& s) {
+  return fmt::format("{:.{}f}", s.samples_per_second, s.samples_per_second < 10 ? 2 : 0);
+}
+
 std::string watts(base::Watts power) { return fmt::format("{:.1f}", power.value); }
 
 std::string short_watt_hours(base::Joules energy) { return short_number(energy.value / 3600); }
@@ -60,7 +64,7 @@ std::vector<Column> columns_of(const Standing& s) {
     columns.push_back({"top-1 error", fmt::format("{:.1f} %", *s.top1_error_percent), 7, 3});
   }
   const bool paced = s.samples_per_second > 0;
-  columns.push_back({"samples/s", paced ? fmt::format("{:.0f}", s.samples_per_second) : "", 6, 5});
+  columns.push_back({"samples/s", paced ? speed_text(s) : "", 6, 5});
   add_drawn(columns, s.measured, "measured", 4);
   add_drawn(columns, s.modelled, "modelled", s.measured ? 7 : 4);
   // Always there, so that the heading stays the same when the estimate comes.
@@ -103,7 +107,7 @@ std::string plain_text(const Standing& s) {
   std::string text = fmt::format("epoch {} step {} loss {}", of(s.epoch, s.epochs),
                                  of(s.step, s.steps), short_number(s.loss));
   if (s.top1_error_percent) text += fmt::format(" top-1 error {:.1f} %", *s.top1_error_percent);
-  if (s.samples_per_second > 0) text += fmt::format(" {:.0f} samples/s", s.samples_per_second);
+  if (s.samples_per_second > 0) text += fmt::format(" {} samples/s", speed_text(s));
   const auto add = [&](const std::optional<Drawn>& drawn, std::string_view label) {
     if (!drawn) return;
     text +=
