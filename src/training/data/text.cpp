@@ -121,7 +121,7 @@ TokenFile npy_tokens(const OpenFile& file, std::string_view head) {
 void check_raw_tokens(const OpenFile& file, std::string_view head, std::size_t bytes) {
   constexpr std::size_t enough = 256;
   if (head.size() < enough) return;
-  const bool padding = head.starts_with(head.substr(bytes));  // one token, repeated
+  const bool padding = head[0] != head[1] && head.starts_with(head.substr(bytes));  // one token
   if (!padding && std::ranges::all_of(head, [](unsigned char c) { return c >= '\t'; }))
     data::refuse(
         file.path(),
