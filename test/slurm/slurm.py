@@ -114,10 +114,13 @@ def study(bench):
 
 def array(bench):
     """The same as job arrays, one for each number of ranks."""
-    bench.write_study("repeats = 2\n[axes]\nranks = [1, 2]\n", "array = true\nat_once = 1")
+    bench.write_study("repeats = 2\n[axes]\nranks = [1, 2]\n",
+                      "array = true\nat_once = 1\nsetup = 'until [ -e go ]; do sleep 0.1; done'")
     said = bench.sweep()
     assert len(re.findall(r"^job \d+: 2 runs of [12] ranks", said, re.MULTILINE)) == 2, said
-    assert "0 runs submitted, 4 already in the queue" in bench.sweep()
+    said = bench.sweep()
+    assert "0 runs submitted, 4 already in the queue" in said, said
+    (bench.folder / "go").touch()
     bench.wait_for_jobs()
     bench.all_done(4)
 
