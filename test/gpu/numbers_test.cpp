@@ -151,6 +151,8 @@ class OnGpus : public Train {
 
 /// With these, ten steps reach all parts of a method.
 Given short_periods(const methods::Entry& method) {
+  if (method.name == "streaming_diloco")  // It refuses the compressions that make ranks wait.
+    return {{"period", 4L}, {"fragments", 2L}};
   return offered(method, {{"period", 2L},
                           {"chunk", 50L},
                           {"fast_steps", 3L},
@@ -197,7 +199,9 @@ TEST_P(Method, HasThemWithEveryChoice) {
       Given given = usual;
       given[std::string(option.name)] = std::string(word);
       if (option.name == "type") given["compression"] = "half"s;
-      if (!runs_on_gpus(method, given)) continue;
+      const bool waits =
+          word == "half" || word == "topk" || word == "one_bit" || word == "powersgd";
+      if (!runs_on_gpus(method, given) || (waits && method.name == "streaming_diloco")) continue;
       Experiment made = small(method.name, given);
       made.precision = "float64";
       if (method.name == "daso") made.ranks_per_node = 1;
