@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cmath>
-#include <cstring>
 #include <map>
 #include <sstream>
 #include <utility>
@@ -120,14 +118,7 @@ void put_class_names(const std::filesystem::path& path, std::int64_t classes,
 Stored only_finite(const Stored& entry, const std::string& name) {
   const auto source = [=](std::size_t offset, std::span<std::byte> to) {
     entry.read(offset, to);
-    const auto all_finite = [&](auto value) {
-      for (std::size_t at = 0; at + sizeof value <= to.size(); at += sizeof value) {
-        std::memcpy(&value, &to[at], sizeof value);
-        if (!std::isfinite(value)) return false;
-      }
-      return true;
-    };
-    if (!(entry.element == base::Element::float64 ? all_finite(0.0) : all_finite(0.F)))
+    if (!base::Vector(to.data(), to.size() / base::bytes_of(entry.element), entry.element).finite())
       throw base::Error(base::Fault::input,
                         fmt::format("the stored weights are damaged: {} is not finite", name));
   };
