@@ -26,20 +26,24 @@ std::string near_parameters(std::string_view pattern, std::span<const std::strin
   return base::hint(pattern, base::nearest(pattern, all) ? all : outermost);
 }
 
-/// To a shell, `[0-10]` is one digit. This gives a pattern for each number of the first such range.
-std::vector<std::string> with_numbers(const std::string& pattern) {
+/// To a shell, `[0-10]` is one digit. Here, a range that ends above 9 means its numbers.
+bool matches_name(const std::string& pattern, const std::string& name) {
+  const auto shell = [&](const std::string& one) {
+    return fnmatch(one.c_str(), name.c_str(), 0) == 0;
+  };
   const char* const end = pattern.data() + pattern.size();
   for (std::size_t at = pattern.find('['); at != pattern.npos; at = pattern.find('[', at + 1)) {
     std::uint16_t first = 0, last = 0;
     const char* const dash = std::from_chars(&pattern[at + 1], end, first).ptr;
     const char* const close = *dash == '-' ? std::from_chars(dash + 1, end, last).ptr : end;
     if (*close != ']' || last < 10) continue;
-    std::vector<std::string> all;
-    for (int number = first; number <= last; ++number)
-      all.push_back(fmt::format("{}{}{}", pattern.substr(0, at), number, close + 1));
-    return all;
+    for (int number = first; number <= last; ++number) {
+      const std::string prefix = pattern.substr(0, at) + std::to_string(number);
+      if (shell(prefix + '*') && matches_name(prefix + (close + 1), name)) return true;
+    }
+    return false;
   }
-  return {pattern};
+  return shell(pattern) || shell(pattern + ".*");
 }
 
 }  // namespace
@@ -49,12 +53,7 @@ std::vector<bool> frozen_by(std::span<const std::string> patterns,
   std::vector<bool> frozen(parameters.size());
   for (const std::string& given : patterns) {
     const std::string pattern = given.substr(given.starts_with('!') ? 1 : 0);
-    const auto matches = [all = with_numbers(pattern)](const std::string& name) {
-      return std::ranges::any_of(all, [&](const std::string& one) {
-        return fnmatch(one.c_str(), name.c_str(), 0) == 0 ||
-               fnmatch((one + ".*").c_str(), name.c_str(), 0) == 0;
-      });
-    };
+    const auto matches = [&](const std::string& name) { return matches_name(pattern, name); };
     if (std::ranges::none_of(parameters, matches))
       throw base::Error(base::Fault::usage,
                         fmt::format("freeze: '{}' matches no parameter or module{}",

@@ -29,6 +29,12 @@ TEST(Freeze, PatternsMeanParametersAndModules) {
   EXPECT_EQ(frozen({"*", "!*.bias", "fc"}), "10111");
 }
 
+TEST(Freeze, EveryRangeMeansNumbers) {
+  const std::vector<std::string> patterns{"layer[2-10].[0-12]"},
+      names{"layer1.0.bias", "layer3.0.bias", "layer3.5.bias", "layer10.12.bias", "layer3.13.bias"};
+  EXPECT_EQ(frozen_by(patterns, names), (std::vector{false, true, true, true, false}));
+}
+
 TEST(Freeze, MistakesAreNamed) {
   EXPECT_EQ(frozen({"*", "!fc.bais"}),
             "freeze: 'fc.bais' matches no parameter or module; did you mean 'fc.bias'?");
