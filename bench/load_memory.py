@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """The memory that each rank takes, and the bytes that it reads, while it loads a pretrained GPT-2.
 
-    bench/load_memory.py PARAJOULE FOLDER     a folder with config.json and a model.safetensors in float32
+    bench/load_memory.py PARAJOULE FOLDER     a folder with config.json, tokenizer.json and a model.safetensors in float32
 
 A rank counts as loading while it has that file open; /proc is read every few milliseconds."""
 
 import contextlib
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -52,6 +53,7 @@ def main(program: str, model: str) -> None:
     for case in CASES:
         with tempfile.TemporaryDirectory() as folder:
             Path(folder, "t.bin").write_bytes(bytes(range(160)) * 2)
+            shutil.copy(Path(model, "tokenizer.json"), folder)
             Path(folder, "e.toml").write_text('version = 1\nsteps = 1\nglobal_batch_size = 4\ngpt2.context = 8\n'
                                               'tokens.path = "t.bin"\nthreads = 1\n')
             settings = [f"--set={one}" for one in (f"start_from={Path(model).resolve()}", *case.split())]

@@ -121,9 +121,10 @@ class Tiny(Case):
         numpy.testing.assert_allclose(self.predicted("image.png --from out")[1], self.predicted("image.png")[1],
                                       atol=1e-4)
         self.add_class(2)
-        said = self.command("train e.toml", "name=second start_from=first")
+        said = self.command("train e.toml", "name=second start_from=first images.resize=36")
         self.assertIn("fc, is new: the data have 3 classes, and the weights 2", said)
-        self.assertNotIn("other settings", said)
+        self.assertEqual(re.findall(r"\nwarning +(.*trained with.*)", said),
+                         ["images.resize = 36: those weights were trained with 40"])
 
     def test_classes_are_matched_by_name(self):
         self.experiment('images.folder = "set"\n')
@@ -144,6 +145,12 @@ class Tiny(Case):
         for number, folder in enumerate((self.folder, self.folder / "gpt2")):
             (folder / "tokenizer.json").write_text(json.dumps({"model": {"vocab": {"a": number}}}))
         self.assertIn("not the model's own", self.command("evaluate e.toml --from gpt2", "tokens.path=t.npy"))
+        self.assertIn("not the model's own",
+                      self.command("train e.toml", "start_from=gpt2 tokens.path=t.npy steps=1 global_batch_size=4"))
+
+    def test_an_adapter_is_refused(self):
+        (self.folder / "gpt2/config.json").rename(self.folder / "gpt2/adapter_config.json")
+        self.assertIn("merge_and_unload()", self.command("train e.toml", status=2))
 
     def test_tensors_that_do_not_fit_are_named(self):
         for setting, message in (("layers=3", "h.2.ln_1.weight is missing (and 11 more)"),

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "parallel/methods/normalisation.h"
 #include "parallel/methods/own_pace.h"
+#include "runs/experiment/pretrained.h"
 #include "training/data/appearance.h"
 #include "training/nn/archived.h"
 #include "training/nn/backend.h"
@@ -39,6 +40,9 @@ void take_first_weights(Job& job, Recorder& recorder) {
   recorder.note(store::Severity::note, fmt::format("started from the weights in {}", file));
   for (const std::string& line : first.changes) recorder.note(store::Severity::note, line);
   for (const std::string& line : first.warnings) recorder.note(store::Severity::warning, line);
+  if (!experiment::is_pretrained(file)) return;
+  for (const std::string& line : preparation_warnings(file, job.experiment))
+    recorder.note(store::Severity::warning, line);
 }
 
 /// Earlier releases accepted the same data in both sets, and their runs must still resume.

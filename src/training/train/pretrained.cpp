@@ -298,7 +298,6 @@ Fitted first_weights(const experiment::Experiment& experiment, nn::Net& net,
     source += ": " + changed;
   match_classes(weights, now);
   Fitted fitted = fit(weights, net, {source, element, experiment.seed});
-  if (weights.pretrained) fitted.warnings = preparation_warnings(experiment.start_from, experiment);
   if (const auto names = net.body().named_parameters().keys();
       fitted.new_classes && layout::frozen_by(experiment.freeze, names)[names.size() - 2])
     throw experiment::wrong(
@@ -309,6 +308,13 @@ Fitted first_weights(const experiment::Experiment& experiment, nn::Net& net,
   if (fitted.new_classes) weights.learnt.entries().erase("settings.classes");
   if (const std::string changed = difference(weights.learnt, now); !changed.empty())
     fitted.warnings.push_back("those weights were trained with other settings: " + changed);
+  if (const auto was = learnt_images(weights.learnt), is = learnt_images(now); was && is)
+    for (const auto& [key, value] : is->preprocessing)
+      if (const auto old = was->preprocessing.find(key);
+          old != was->preprocessing.end() && old->second != value)
+        fitted.warnings.push_back(fmt::format("{}.{} = {}: those weights were trained with {}",
+                                              is->data_set, key, value,
+                                              base::shown(old->second, 200)));
   return fitted;
 }
 
