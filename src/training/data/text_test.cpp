@@ -138,11 +138,9 @@ std::string safetensors(const std::string& name, const std::string& type) {
 }
 
 TEST_F(Texts, PaddingIsNotText) {
-  const weather::made::Folder folder;
   std::string tokens;
   for (int i = 0; i < 3000; ++i) tokens += "\x50\xc4";
-  weather::made::write(folder.path() / "padded", tokens);
-  EXPECT_EQ(token_file(folder.path() / "padded", 2).read(2999, 1).at(0), 50256);
+  EXPECT_EQ(token_file(file("padded", tokens), 2).read(2999, 1).at(0), 50256);
 }
 
 TEST_F(Texts, HeadersAreNotTokens) {
