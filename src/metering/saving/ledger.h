@@ -1,0 +1,60 @@
+#pragma once
+
+// How much more a run has cost than it would have under the limits that were found.
+//
+// Round j has n_j steps, which cost a_j each in its reference window and b_j in the others:
+//
+//   added = sum (spent_j - n_j a_j)        y_j = b_j / a_j - 1
+//   variance = sum (n_j a_j)^2 (y_j - y_{j-1})^2 / 2
+//
+// Differences between successive rounds keep a slow drift out of the variance.
+
+#include <span>
+
+#include "metering/saving/window.h"
+
+namespace parajoule::saving {
+
+/// A number with its 95 % interval.
+struct Estimate {
+  double value = 0;
+  double low = 0;
+  double high = 0;
+};
+
+class Ledger {
+ public:
+  explicit Ledger(Cost cost) : cost_(cost) {}
+
+  /// Returns the round's y. A round without a reference is taken to have that of the one before.
+  double book(const Round& round);
+
+  /// Seconds or joules. Interrupted windows may have changed like their rounds, or not at all.
+  Estimate added() const;
+
+  double noise() const;  ///< the standard deviation of a recent y
+  int references() const { return references_; }
+
+ private:
+  Cost cost_;
+  double added_ = 0, interrupted_ = 0, delays_ = 0, variance_ = 0;
+  double squared_weights_ = 0, fourth_weights_ = 0;
+  double last_ = 0, recent_variance_ = 0;
+  int references_ = 0;
+};
+
+Ledger ledger_of(std::span<const Round> rounds, Cost cost);
+
+/// The slowdown of a run that took `seconds`, as a share of its time without lower limits.
+Estimate slowdown_of(std::span<const Round> rounds, double seconds);
+
+/// The same for the energy that a run of `joules` has saved.
+Estimate saving_of(std::span<const Round> rounds, Cost cost, double joules);
+
+/// With fewer reference windows, the variance is not known well enough for any claim.
+inline constexpr int least_references = 5;
+
+/// Whether the interval's lower end is above zero when it is rounded down to a tenth of a percent.
+inline bool is_proven(const Estimate& saving) { return saving.low >= 0.001; }
+
+}  // namespace parajoule::saving
