@@ -22,7 +22,10 @@ namespace {
 
 extern "C" {
 
-int nvmlDeviceGetTotalEnergyConsumption(void* /*gpu*/, long long* millijoules) {
+int stub_energy(void* gpu, long long* millijoules);
+
+int nvmlDeviceGetTotalEnergyConsumption(void* gpu, long long* millijoules) {
+  if (std::getenv("NVML_STUB_GPUS")) return stub_energy(gpu, millijoules);
   using namespace std::chrono_literals;
   *millijoules = std::chrono::steady_clock::now().time_since_epoch() / 1ms * 250;
   return 0;

@@ -10,7 +10,12 @@ set(cases
   where_the_record_is recomputed wall few_files tmpdir full_disks many_left python_exits
   conversions stopped_while_idle scontrol killed_keeper
   unreadable_meter grace one_machine mpiexec
-  power_cap lost_cap refused_cap killed_with_cap killed_guard tasks_with_cap)
+  power_cap lost_cap refused_cap killed_with_cap killed_guard tasks_with_cap
+  saves saving_refused saving_lets_go failing_script admin_script saving_on_nodes saving_hint
+  plan_with_clocks)
+set(long_cases hanging_script saving_suspended saving_apart saving_loses_node saving_killed
+  saving_agrees saving_agrees_on_hosts)
+list(APPEND cases ${long_cases})
 if(PARAJOULE_TRAIN)
   list(APPEND cases mpirun aborted)
 endif()
@@ -26,5 +31,8 @@ foreach(case IN LISTS cases)
   add_test(NAME measure.${case}
     COMMAND ${measure} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
   set_tests_properties(measure.${case} PROPERTIES LABELS measure TIMEOUT 120
-    ENVIRONMENT NVML_STUB=$<TARGET_FILE:nvml_stub>)
+    ENVIRONMENT "NVML_STUB=$<TARGET_FILE:nvml_stub>;TORCH_PYTHON=${PARAJOULE_PACKAGES}/bin/python3")
+  if(case IN_LIST long_cases)
+    set_tests_properties(measure.${case} PROPERTIES LABELS stress TIMEOUT 900)
+  endif()
 endforeach()

@@ -22,6 +22,7 @@ import time
 
 import caps
 import narrow
+import saving
 import terminal
 import together
 from bench import Bench, Record, default_signals, own_group, sent, wait_for
@@ -626,6 +627,7 @@ CASES = {
     "wall": wall,
     **caps.CASES,
     **narrow.CASES,
+    **saving.CASES,
     **terminal.CASES,
     **together.CASES,
 }

@@ -115,6 +115,9 @@ class Recorder:
             self._course.steps.ranks = self._place[1]
         else:
             self._place = (os.environ.get("RANK", "0"), os.environ.get("WORLD_SIZE", "1"))
+        # With --save-energy, the nodes of one torchrun find each other by this.
+        if os.environ.get("LOCAL_WORLD_SIZE") not in (None, str(self._place[1])):
+            self.facts["job"] = f"{os.environ.get('MASTER_ADDR')}:{os.environ.get('MASTER_PORT')}"
         # A process of multiprocessing ends without what atexit knows.
         if "multiprocessing.util" in sys.modules:
             sys.modules["multiprocessing.util"].Finalize(None, self.finish, exitpriority=100)

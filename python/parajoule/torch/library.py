@@ -49,7 +49,7 @@ class Traits(ctypes.Structure):
     _fields_ = [("answers", _Int), ("own_pace", _Int), ("counts_samples", _Int), ("servers", _Int),
                 ("servers_update", _Int), ("server", _Int), ("fences", _Int),
                 ("needs_rates", _Int), ("gradients_only", _Int), ("scratch_gradients", _Int),
-                ("outer_optimizer", _Int), ("own_gradients", _Int)]
+                ("outer_optimizer", _Int), ("own_gradients", _Int), ("period", _Long)]
 
 
 class Progress(ctypes.Structure):

@@ -8,6 +8,7 @@
 
 #include "base/shell.h"
 #include "base/text.h"
+#include "metering/measure/saving_record.h"
 
 namespace parajoule::metrics {
 namespace {
@@ -86,6 +87,8 @@ Arguments arguments_of(const store::Reader& record) {
     arguments.emplace_back("nodes", fmt::format("{} nodes", nodes));
   if (const auto tasks = record.setting("tasks"); tasks && *tasks != "1")
     arguments.emplace_back("tasks", *tasks + " processes");
+  if (const auto percent = record.setting(measure::allowed_key))
+    arguments.emplace_back("save energy", fmt::format("--save-energy {}%", *percent));
   return arguments;
 }
 

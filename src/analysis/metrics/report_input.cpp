@@ -16,6 +16,7 @@
 #include "analysis/metrics/report_run.h"
 #include "analysis/metrics/report_traced.h"
 #include "analysis/metrics/run_account.h"
+#include "analysis/metrics/saving_claim.h"
 #include "analysis/report/page.h"
 #include "analysis/report/ranks.h"
 #include "analysis/report/study_csv.h"
@@ -368,6 +369,11 @@ void keep_gpu_peak(const store::Reader& record, ReportInput& input) {
   }
 }
 
+void keep_saving(const store::Reader& record, const RunAccount& account, ReportInput& input) {
+  if (const auto proof = measure::proof_in(record.rows<store::Setting>(), account.whole.nodes))
+    input.saved.push_back(saved_run(record.run(), *proof));
+}
+
 }  // namespace
 
 bool is_record(const fs::path& path) { return base::file_kind(path) == base::FileKind::sqlite; }
@@ -418,6 +424,7 @@ void add_record(const store::Reader& record, ReportInput& input) {
     input.staleness.push_back({ranks.front().run, std::move(stale)});
   for (report::RunRanks& generation : ranks)
     if (!generation.ranks.empty()) input.ranks.push_back(std::move(generation));
+  keep_saving(record, account, input);
   keep_gpu_peak(record, input);
   tell_partial(account.whole.totals, who, input);
   if (const auto doubt = record.setting("import.doubt")) input.lacking[*doubt].push_back(who);

@@ -15,6 +15,7 @@
 #include "analysis/report/profile.h"
 #include "analysis/report/published.h"
 #include "analysis/report/ranks.h"
+#include "analysis/report/saved_run.h"
 #include "analysis/report/uses.h"
 #include "base/tables/notation.h"
 #include "metering/store/reader.h"
@@ -30,6 +31,7 @@ struct ReportInput {
   std::vector<report::RunUses> uses = {};
   std::vector<report::Profiled> profiles = {};       ///< of the first run of some configurations
   std::vector<report::RunStaleness> staleness = {};  ///< likewise
+  std::vector<report::SavedRun> saved = {};
   std::vector<report::RunRanks> ranks = {};
   std::vector<report::Finding> findings = {};
   std::vector<report::Published> published = {};

@@ -17,10 +17,6 @@ using Align = terminal::Table::Align;
 
 constexpr std::size_t most_rows = 7;
 
-std::string cap_text(const std::optional<double>& cap) {
-  return cap ? fmt::format("{} W", *cap) : "-";
-}
-
 double most_joules(const std::vector<Choice>& choices) {
   double most = 0;
   for (const Choice& choice : choices) most = std::max(most, choice.joules.value);
@@ -61,7 +57,8 @@ std::string table_text(const Answer& answer, terminal::Look look) {
         fmt::format("{}", choice.setup.nodes), fmt::format("{}", choice.devices),
         answer.known.counted ? fmt::format("{}", choice.setup.batch) : "?"};
     if (methods) cells.push_back(answer.known.methods[choice.method].name);
-    if (caps) cells.push_back(cap_text(choice.setup.cap));
+    if (caps)
+      cells.push_back(choice.setup.cap ? cap_text(*choice.setup.cap, answer.known.cap_kind) : "-");
     cells.push_back(time_text(choice.seconds));
     cells.push_back(energy_text(choice.joules, unit));
     cells.push_back(three_digits(choice.joules.value / 3.6e6 / choice.device_hours()));
@@ -171,13 +168,15 @@ json json_of(const Choice& choice, const Answer& answer) {
            each.setup.batch == choice.setup.batch && each.setup.cap == choice.setup.cap;
   });
   const bool shown = row != answer.table.end();
+  const bool clock = answer.known.cap_kind == CapKind::clock;
   return {{"run", shown ? json(row - answer.table.begin() + 1) : json(nullptr)},
           {"method", answer.known.methods[choice.method].name},
           {"nodes", choice.setup.nodes},
           {"ranks", choice.devices},
           {"local_batch_size", answer.known.counted ? choice.setup.batch : 0},
           {"global_batch_size", answer.known.counted ? choice.global_batch() : 0},
-          {"power_cap_watts", choice.setup.cap},
+          {"power_cap_watts", clock ? std::nullopt : choice.setup.cap},
+          {"gpu_freq_megahertz", clock ? choice.setup.cap : std::nullopt},
           {"steps", choice.steps},
           {"seconds", choice.seconds},
           {"joules", choice.joules},
@@ -268,8 +267,9 @@ std::vector<std::string> assumptions(const Answer& answer) {
         fmt::format("these keys have the values of the pilot runs, not of the experiment: {}",
                     fmt::join(answer.known.differing_keys, ", ")));
   if (answer.known.limit)
-    lines.push_back(fmt::format("without a cap, devices may draw {} W each, as in the pilot runs",
-                                *answer.known.limit));
+    lines.push_back(fmt::format("without a cap, devices may {} {} each, as in the pilot runs",
+                                answer.known.cap_kind == CapKind::power ? "draw" : "run at",
+                                cap_text(*answer.known.limit, answer.known.cap_kind)));
   if (std::ranges::any_of(answer.table, [](const Choice& each) { return each.setup.nodes > 1; }))
     lines.emplace_back("data reach many nodes as fast as one");
   if (std::ranges::any_of(answer.known.methods, [](const Method& method) {

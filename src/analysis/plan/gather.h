@@ -57,7 +57,8 @@ struct Known {
   std::vector<Method> methods = {};
   energy::Label label = energy::Label::measured;  ///< of the energies that it rests on
   std::string machine = {};
-  std::optional<double> limit = {};       ///< watts that a device may draw without a cap, if known
+  std::optional<double> limit = {};  ///< of a device without a cap, if known
+  CapKind cap_kind = CapKind::power;
   bool pretended = false;                 ///< the nodes of some pilot runs are parts of one machine
   bool programs = false;                  ///< the pilot runs are of `measure --torch`
   std::vector<std::string> sources = {};  ///< pilot runs that were used

@@ -88,7 +88,10 @@ std::vector<std::string> left_to_do(const Answer& answer, std::size_t row) {
   const Choice& choice = answer.table.at(row);
   const Method& method = answer.known.methods[choice.method];
   std::vector<std::string> lines;
-  if (choice.setup.cap)
+  if (choice.setup.cap && answer.known.cap_kind == CapKind::clock)
+    lines.push_back(
+        fmt::format("devices limited to {0} MHz: sbatch --gpu-freq={0}", *choice.setup.cap));
+  else if (choice.setup.cap)
     lines.push_back(fmt::format("devices limited to {0} W: nvidia-smi -pl {0}", *choice.setup.cap));
   // A table has only the name of a method, and options only as a part of that.
   const bool options = method.name.find(',') != std::string::npos;

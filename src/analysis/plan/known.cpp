@@ -28,11 +28,16 @@ namespace {
 struct Pooling {
   energy::Label label;
   int base_nodes;                   ///< the fewest of any run
-  double no_cap;                    ///< the power limit that counts as none
+  double no_cap;                    ///< the limit that counts as none
   std::optional<base::Watts> idle;  ///< of a node, if it was metered
   int evaluations;                  ///< of the run that is planned
   Interims interims;                ///< likewise
+  CapKind cap_kind;
 };
+
+std::optional<double> cap_of(const Pilot& run, CapKind kind) {
+  return kind == CapKind::power ? run.limit : run.clock;
+}
 
 struct Pooled {
   Pilots pilots;
@@ -126,13 +131,14 @@ void add_setup(const Setup& setup, const Repeats& repeats, Pilots& pilots) {
 Pilots steps_of(std::span<const Pilot* const> runs, const Pooling& how) {
   std::map<Setup, std::vector<const Pilot*>> by_setup;
   for (const Pilot* run : runs) {
-    const bool capped = run->limit.value_or(how.no_cap) < how.no_cap;
-    by_setup[{run->nodes, run->batch, capped ? run->limit : std::nullopt}].push_back(run);
+    const auto cap = cap_of(*run, how.cap_kind);
+    by_setup[{run->nodes, run->batch, cap < how.no_cap ? cap : std::nullopt}].push_back(run);
   }
   Pilots pilots{.devices = runs.front()->devices,
                 .waiting_guessed = !how.idle,
                 .nodes = by_setup.rbegin()->first.nodes,
-                .base_nodes = how.base_nodes};
+                .base_nodes = how.base_nodes,
+                .cap_kind = how.cap_kind};
   Variation within_runs, between_runs;
   for (const auto& [setup, repeats] : by_setup) {
     add_setup(setup, repeats_of(repeats, how.label), pilots);
@@ -311,6 +317,7 @@ class Assembly {
 
   std::variant<Known, Unknown> assembled() {
     keep_full_nodes();
+    choose_cap_kind();
     no_cap_ = no_cap();
     if (std::isfinite(no_cap_)) known_.limit = no_cap_;
     idle_power_ = waiting();
@@ -418,11 +425,23 @@ class Assembly {
     });
   }
 
+  /// Pilot runs with different clocks are compared by these, at the highest power limit.
+  void choose_cap_kind() {
+    if (std::ranges::count(runs_, runs_.front()->clock, &Pilot::clock) == std::ssize(runs_)) return;
+    no_cap_ = no_cap();
+    std::erase_if(runs_, [&](const Pilot* run) {
+      if (is_capped(*run)) leave_out(*run, "had a power cap, and this plan compares clocks");
+      return is_capped(*run);
+    });
+    known_.cap_kind = CapKind::clock;
+  }
+
   /// What devices may draw without a cap: nothing limits those that say nothing.
   double no_cap() const {
     double highest = 0;
     for (const Pilot* run : runs_)
-      highest = std::max(highest, run->limit.value_or(std::numeric_limits<double>::infinity()));
+      highest = std::max(
+          highest, cap_of(*run, known_.cap_kind).value_or(std::numeric_limits<double>::infinity()));
     return highest;
   }
 
@@ -438,7 +457,9 @@ class Assembly {
     return count > 0 ? std::optional(sum / count) : std::nullopt;
   }
 
-  bool is_capped(const Pilot& run) const { return run.limit.value_or(no_cap_) < no_cap_; }
+  bool is_capped(const Pilot& run) const {
+    return cap_of(run, known_.cap_kind).value_or(no_cap_) < no_cap_;
+  }
 
   /// Why a run tells nothing beside those of its method that had these batches on the base nodes.
   std::optional<std::string> alone(const Pilot& run, int base_nodes,
@@ -449,8 +470,8 @@ class Assembly {
     if (run.nodes <= base_nodes && !run.power.contains(known_.label))
       return "has no energy, which the runs on the fewest nodes need";
     if (is_capped(run) && !batches.contains(run.batch))
-      return fmt::format("had a cap of {} W, and no run without one had its local batch of {}",
-                         *run.limit, run.batch);
+      return fmt::format("had a cap of {}, and no run without one had its local batch of {}",
+                         cap_text(*cap_of(run, known_.cap_kind), known_.cap_kind), run.batch);
     if (run.batch < *batches.begin() || run.batch > *batches.rbegin())
       return fmt::format("ran on {} nodes, and no run on {} tells of its local batch of {}",
                          run.nodes, base, run.batch);
@@ -480,7 +501,7 @@ class Assembly {
       known_.pretended = known_.pretended || run->settings.contains("ranks_per_node");
     }
     Pooled all = pooled(runs, {known_.label, base_nodes, no_cap_, idle_power_, wanted_.evaluations,
-                               wanted_.interims});
+                               wanted_.interims, known_.cap_kind});
     if (wanted_.network && traffic > 0) all.pilots.sum = base::Seconds(traffic / *wanted_.network);
     known_.methods.push_back({.name = name,
                               .model = Model(std::move(all.pilots)),

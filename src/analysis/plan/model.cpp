@@ -123,10 +123,12 @@ std::optional<Unknown> Model::unknown(const Setup& setup) const {
         .kind = setup.batch < pilots_.full.begin()->first ? "smaller batch" : "larger batch",
         .distance = std::abs(doublings(double(pilots_.full.begin()->first), double(setup.batch)))};
   if (setup.cap && !pilots_.caps.contains(*setup.cap))
-    return Unknown{.why = fmt::format("no pilot run had a power cap of {} W", *setup.cap),
-                   .pilot = fmt::format("{} with a cap of {} W, with a local batch that was run "
+    return Unknown{.why = fmt::format("no pilot run had a {} cap of {}",
+                                      pilots_.cap_kind == CapKind::power ? "power" : "clock",
+                                      cap_text(*setup.cap, pilots_.cap_kind)),
+                   .pilot = fmt::format("{} with a cap of {}, with a local batch that was run "
                                         "without a cap too",
-                                        base, *setup.cap),
+                                        base, cap_text(*setup.cap, pilots_.cap_kind)),
                    .kind = "cap"};
   return unknown_network(setup);
 }
@@ -186,8 +188,12 @@ Model::OnOneNode Model::on_one_node(const Setup& setup) const {
   // A smaller batch may leave the device idle for part of a step, which the cap then only fills.
   const double least = std::max(step.seconds, capped.time.count() * batch / double(at));
   // A larger batch draws more, so a cap that hardly held the pilot run back may do so now.
+  // Under a clock, it may be slowed in proportion.
+  constexpr double fastest_clock = 2000;  // MHz; an H100 reaches 1980
   const double allowed = std::max(capped.power.value, pilots_.devices * *setup.cap) - waiting;
-  if (setup.batch > at && allowed > 0)
+  if (setup.batch > at && pilots_.cap_kind == CapKind::clock)
+    step.longest = step.seconds * std::max(capped.time / free.time, fastest_clock / *setup.cap);
+  else if (setup.batch > at && allowed > 0)
     step.longest = step.seconds * std::pow(std::max(1.0, step.work / step.seconds / allowed), 0.6);
   step.seconds *= capped.time / free.time;
   if (setup.batch < at && least < step.seconds) step.saved = step.seconds - least;
@@ -259,13 +265,18 @@ bool Model::ran_on_several(const Setup& setup) const {
   return ran(*this) || std::ranges::any_of(narrower_, ran);
 }
 
+std::string cap_text(double cap, CapKind kind) {
+  return fmt::format("{} {}", cap, kind == CapKind::power ? "W" : "MHz");
+}
+
 std::string Model::narrowing_pilot(const Setup& setup) const {
   const std::string batch = fmt::format("a local batch of {}", setup.batch);
   const std::string base = nodes_text(pilots_.base_nodes) + " with " + batch;
+  const std::string cap = cap_text(setup.cap.value_or(0), pilots_.cap_kind);
   if (!pilots_.full.contains(setup.batch))
-    return setup.cap ? fmt::format("{}, with and without a cap of {} W", base, *setup.cap) : base;
+    return setup.cap ? fmt::format("{}, with and without a cap of {}", base, cap) : base;
   if (setup.cap && !pilots_.caps.at(*setup.cap).contains(setup.batch))
-    return fmt::format("{} and a cap of {} W", base, *setup.cap);
+    return fmt::format("{} and a cap of {}", base, cap);
   if (setup.nodes == pilots_.base_nodes || ran_on_several(setup)) return {};
   // Caps are measured on one node.
   return fmt::format("{} nodes with {}{}", setup.nodes, batch, setup.cap ? ", without a cap" : "");

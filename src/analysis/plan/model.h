@@ -23,11 +23,17 @@ struct MeasuredStep {
   base::Watts power = {};  ///< of a node, its mean over the step
 };
 
+/// What the caps of a plan limit: the watts of a device, or its megahertz.
+enum class CapKind : std::uint8_t { power, clock };
+
+/// "250 W" or "1200 MHz".
+std::string cap_text(double cap, CapKind kind);
+
 /// How a run is set up.
 struct Setup {
   int nodes = 1;
   std::int64_t batch = 1;
-  std::optional<double> cap = {};  ///< watts a device
+  std::optional<double> cap = {};  ///< of a device; see `CapKind`
 
   auto operator<=>(const Setup&) const = default;
 };
@@ -46,7 +52,7 @@ struct Pilots {
   std::map<std::int64_t, MeasuredStep> full = {};   ///< by batch: one full node without a cap
   int nodes = 1;                                    ///< of the runs on most nodes
   std::map<std::int64_t, base::Seconds> wide = {};  ///< by batch: steps on `nodes`, if several
-  /// By watts of the cap and by batch: steps on one full node.
+  /// By cap and by batch: steps on one full node.
   std::map<double, std::map<std::int64_t, MeasuredStep>> caps = {};
   /// What a sum of the gradients over very many nodes takes by their network's speed alone. Only
   /// asked for if there is no run on several nodes; none: not known.
@@ -57,6 +63,7 @@ struct Pilots {
   /// The nodes of the runs in `full` and `caps`: more than 1 only if none had a single node.
   int base_nodes = 1;
   std::map<Setup, Repeats> repeats = {};
+  CapKind cap_kind = CapKind::power;
 };
 
 /// Why there is no prediction, and the pilot run that would give one.

@@ -17,6 +17,7 @@
 #include "metering/energy/account.h"
 #include "metering/measure/account.h"
 #include "metering/measure/cap_guard.h"
+#include "metering/measure/saving_record.h"
 #include "metering/measure/series.h"
 #include "metering/measure/settings.h"
 #include "metering/store/stages.h"
@@ -185,6 +186,20 @@ std::string method_of(const std::vector<store::Setting>& settings) {
       options +=
           fmt::format(", {} {}", setting.key.substr(setting.key.find('.') + 1), setting.value);
   return method + options;
+}
+
+/// Reads the value of --gpu-freq, such as `1200,verbose`. Returns why it cannot.
+std::optional<std::string> add_clock(const std::string& value, Pilot& pilot) {
+  for (std::string_view rest = value; !rest.empty();) {
+    std::string_view part = rest.substr(0, rest.find(','));
+    rest.remove_prefix(std::min(part.size() + 1, rest.size()));
+    if (part.starts_with("graphics=")) part.remove_prefix(part.find('=') + 1);
+    if (const auto megahertz = base::parse_number<int>(part); megahertz > 0)
+      pilot.clock = *megahertz;
+    else if (part != "verbose" && part != "high" && part != "memory=high")
+      return fmt::format("had --gpu-freq={}; give only the GPU's clock, in MHz", value);
+  }
+  return {};
 }
 
 /// Of GPUs with different limits the lowest one holds up the others.
@@ -429,6 +444,8 @@ std::optional<double> number_of(const experiment::Recorded& settings, const std:
 std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
   Pilot pilot{.source = record.path().string(), .settings = settings_in(record)};
   pilot.machine = machine_of(record);
+  if (record.setting(measure::allowed_key)) return "its power limits varied under --save-energy";
+  if (auto why = add_clock(record.setting("slurm.gpu_freq").value_or(""), pilot)) return *why;
   if (record.run().kind == store::Kind::measure) return command_pilot(record, std::move(pilot));
   if (record.run().kind != store::Kind::run) return "is not of a run that was measured";
   if (record.standing() != store::Standing::done) return "is of a run that did not come to its end";

@@ -55,6 +55,7 @@ struct Pilot {
   std::vector<std::string> unread_columns = {};  ///< of its table, in which it has a value
   bool counted = true;  ///< false: its samples are not known, and a step counts as a batch of 1
   std::optional<WholeRun> whole = {};  ///< none for a row of a table
+  std::optional<double> clock = {};    ///< the megahertz of Slurm's --gpu-freq
 };
 
 experiment::Recorded settings_in(const store::Reader& record);

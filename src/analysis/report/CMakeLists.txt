@@ -5,7 +5,7 @@ part(report SEQUENTIAL
     target.cpp tidy.cpp whole_node.cpp
   COLD advice.cpp answer.cpp caveats.cpp cost.cpp findings.cpp hardware.cpp html.cpp inputs.cpp
     page.cpp plot.cpp power_section.cpp predictions.cpp published_section.cpp ranks_section.cpp runs_section.cpp
-    stages_section.cpp staleness_section.cpp study_page.cpp svg.cpp target_section.cpp
+    saving_section.cpp stages_section.cpp staleness_section.cpp study_page.cpp svg.cpp target_section.cpp
     units.cpp uses.cpp uses_section.cpp words.cpp write_page.cpp
   USES base store tables terminal
   TESTS answer_test.cpp bootstrap_test.cpp chance_test.cpp findings_test.cpp comparison_test.cpp decimal_test.cpp difference_test.cpp maps_test.cpp moments_test.cpp

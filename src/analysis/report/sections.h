@@ -30,6 +30,7 @@ void add_hardware(const Request& request, Page& page);     // hardware.cpp
 void add_coverage(const Request& request, Page& page);     // coverage.cpp
 void add_cost(const Request& request, Page& page);         // cost.cpp
 void add_predictions(const Request& request, Page& page);  // predictions.cpp
+void add_saving(const Request& request, Page& page);       // saving_section.cpp
 void add_stages(const Request& request, Page& page);       // stages_section.cpp
 void add_staleness(const Request& request, Page& page);    // staleness_section.cpp
 void add_uses(const Request& request, Page& page);         // uses_section.cpp
@@ -40,10 +41,10 @@ void add_published(const Request& request, Page& page);  // published_section.cp
 
 /// In the order of the page. With a target, `add_cost` puts its section first.
 inline constexpr void (*sections[])(const Request&, Page&) = {
-    add_answer,  add_caveats,     add_runs,      add_published,  add_findings,
-    add_ranks,   add_predictions, add_uses,      add_stages,     add_staleness,
-    add_scaling, add_energy_line, add_intensity, add_node_model, add_hardware,
-    add_cost,    add_profiles,    add_coverage,  add_inputs};
+    add_answer,    add_caveats, add_runs,        add_published, add_findings,
+    add_saving,    add_ranks,   add_predictions, add_uses,      add_stages,
+    add_staleness, add_scaling, add_energy_line, add_intensity, add_node_model,
+    add_hardware,  add_cost,    add_profiles,    add_coverage,  add_inputs};
 
 /// The columns that say which configuration a row is of, with `more` behind them.
 std::vector<Column> configuration_columns(const std::vector<Column>& more = {});

@@ -14,6 +14,7 @@
 #include "analysis/report/profile.h"
 #include "analysis/report/published.h"
 #include "analysis/report/ranks.h"
+#include "analysis/report/saved_run.h"
 #include "analysis/report/units.h"
 #include "analysis/report/uses.h"
 
@@ -62,6 +63,7 @@ struct Request {
   std::vector<Profiled> profiles = {};       ///< of some of them
   Predictions predictions = {};              ///< of some of them, too
   std::vector<RunStaleness> staleness = {};  ///< of the first run of some configurations
+  std::vector<SavedRun> saved = {};
   std::vector<RunRanks> ranks = {};
   std::vector<Finding> findings = {};
   std::vector<Published> published = {};

@@ -12,6 +12,7 @@
 #include "analysis/metrics/run_account.h"
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/quality.h"
+#include "analysis/summary/saving_text.h"
 #include "analysis/summary/summary.h"
 #include "analysis/summary/training.h"
 #include "analysis/summary/whole_training.h"
@@ -56,6 +57,10 @@ void add_energy_rows(Ending& ending, const energy::Totals& totals, const termina
   else if (!totals.measured)
     texts.front() += "; no device measured";
   for (std::string& text : texts) ending.answer.push_back({"energy", std::move(text)});
+}
+
+void add_saving_rows(Ending& ending, const std::optional<measure::Proof>& proof) {
+  for (const NamedLine& line : saving_lines(proof)) ending.answer.push_back({line.name, line.text});
 }
 
 /// The meters of whole nodes, which are in no total: the first one of each node, added up.
@@ -138,6 +143,12 @@ void add_warnings(Ending& ending, const std::vector<store::Note>& notes,
     if (note.severity != store::Severity::note && std::ranges::count(warnings, note.text) == 0)
       warnings.push_back(note.text);
   for (std::string& text : sensor_warnings(nodes)) warnings.push_back(std::move(text));
+}
+
+void make_room_for_warnings(Ending& ending) {
+  constexpr std::size_t most_answers = 9;
+  for (; ending.answer.size() > most_answers; ending.answer.pop_back())
+    ending.extras.insert(ending.extras.begin(), ending.answer.back());
 }
 
 /// The work of a language model is counted in tokens.
@@ -226,6 +237,7 @@ Ending train_ending(const std::filesystem::path& file) {
   if (const GpuUse gpus = gpu_use_in(record); !gpus.text.empty())
     ending.answer.push_back({"device", gpus.text});
   add_energy_rows(ending, account.whole.totals, watt_hours, work.length());
+  add_saving_rows(ending, measure::proof_in(record.rows<store::Setting>(), account.whole.nodes));
   if (const auto tokens = account.whole.tokens)
     ending.answer.push_back({"per token", energy_per_token(account.whole.totals, *tokens)});
   ending.answer.push_back({"time use", largest_shares(work.shares)});
@@ -245,6 +257,7 @@ Ending train_ending(const std::filesystem::path& file) {
   if (const std::string bad = bad_samples_line(account.bad_samples); !bad.empty())
     ending.warnings.push_back(bad);
   add_warnings(ending, account.notes, account.whole.nodes);
+  make_room_for_warnings(ending);
   return ending;
 }
 
@@ -260,6 +273,7 @@ Ending measure_ending(const measure::Account& account, const Conversions& conver
                                                         command_columns))},
                    {"time", times_text(account)}};
   add_energy_rows(ending, account.totals, unit, account.wall);
+  add_saving_rows(ending, proof_of(account));
   std::vector<energy::NodeAccount> nodes;
   for (const measure::NodeEnergy& node : account.nodes) nodes.push_back(node.command);
   ending.extras.push_back({"whole nodes", wholes_line(nodes, unit)});
@@ -268,11 +282,13 @@ Ending measure_ending(const measure::Account& account, const Conversions& conver
     ending.extras.push_back({"in total", line});
   for (const NamedLine& line : job_lines(account)) ending.extras.push_back({line.name, line.text});
   add_training_rows(ending, account);
+  ending.extras.push_back({"hint", saving_hint(account)});
   add_region_rows(ending, account, unit);
   if (int(account.nodes.size()) < account.expected_nodes)
     ending.warnings.push_back(fmt::format("only {} of {} nodes are counted", account.nodes.size(),
                                           account.expected_nodes));
   add_warnings(ending, account.notes, nodes);
+  make_room_for_warnings(ending);
   return ending;
 }
 

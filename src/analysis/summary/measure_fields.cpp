@@ -6,6 +6,7 @@
 #include <fmt/ranges.h>
 
 #include "analysis/summary/measure_parts.h"
+#include "analysis/summary/saving_text.h"
 #include "analysis/summary/training.h"
 #include "metering/meter/source.h"
 #include "metering/store/csv.h"
@@ -139,7 +140,8 @@ json conversions_of(const measure::Account& account, const Conversions& conversi
 
 json settings_of(const measure::Account& account) {
   json settings = json::object();
-  for (const store::Setting& setting : account.settings) settings[setting.key] = setting.value;
+  for (const store::Setting& setting : account.settings)
+    if (!setting.key.starts_with(measure::round_key)) settings[setting.key] = setting.value;
   return settings;
 }
 
@@ -183,6 +185,7 @@ json fields_of(const measure::Account& account, const Conversions& conversions) 
           {"devices", std::move(devices)},
           {"regions", regions_of(account)},
           {"training", training_json(account)},
+          {"saving", saving_json(proof_of(account))},
           {"converted", converted(account, conversions)},
           {"conversions", conversions_of(account, conversions)},
           {"settings", settings_of(account)},

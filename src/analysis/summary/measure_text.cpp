@@ -9,6 +9,7 @@
 
 #include "analysis/summary/energy_text.h"
 #include "analysis/summary/measure_parts.h"
+#include "analysis/summary/saving_text.h"
 #include "analysis/summary/training.h"
 #include "metering/store/tables.h"
 #include "runs/terminal/energy_unit.h"
@@ -196,6 +197,8 @@ std::string measure_text(const measure::Account& account, const TextOptions& opt
   if (const auto parts = unmetered_parts(account); !parts.empty())
     add(text, "not counted",
         fmt::format("neither measured nor modelled: {}", fmt::join(parts, ", ")));
+  for (const NamedLine& line : saving_lines(proof_of(account))) add(text, line.name, line.text);
+  add(text, "hint", saving_hint(account));
   add(text, "devices", device_hours(account));
   for (const std::string& line : converted(account, options.conversions)) add(text, "", line);
   text += "\n" + devices_text(account, unit, options);

@@ -16,6 +16,7 @@
 #include "analysis/summary/energy_text.h"
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/measure_text.h"
+#include "analysis/summary/saving_text.h"
 #include "analysis/summary/summary.h"
 #include "analysis/summary/told.h"
 #include "analysis/summary/whole_training.h"
@@ -151,7 +152,12 @@ std::string run_text(const std::filesystem::path& file, terminal::Look look, std
   if (record.run().kind == store::Kind::rehearsal) return simulation_summary(record, again, look);
   const metrics::RunWithSeries read = metrics::account_with_series(record);
   const metrics::RunAccount& account = read.account;
+  std::vector<std::string> saved;
+  for (const NamedLine& line :
+       saving_lines(measure::proof_in(record.rows<store::Setting>(), account.whole.nodes)))
+    saved.push_back(line.name + ": " + line.text);
   return summary_text(account, again, look, gpu_use_in(record)) +
+         section("lower power limits", lines_text(saved), look) +
          section("stages", stages_text(metrics::stage_uses_in(record, read), look), look) +
          section("ranks", rank_paces_text(record, look), look) +
          section("staleness of gradients", staleness_text(record, look), look) +

@@ -1,6 +1,7 @@
 #include "analysis/summary/told.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <map>
 
@@ -8,7 +9,9 @@
 
 #include "analysis/metrics/run_account.h"
 #include "analysis/summary/energy_text.h"
+#include "analysis/summary/saving_text.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "metering/measure/settings.h"
 #include "metering/store/amend.h"
 #include "runs/terminal/energy_unit.h"
@@ -96,7 +99,38 @@ std::string verdict(std::span<const Recomputed> sources) {
   return "All numbers are equal to the saved ones.\n";
 }
 
+constexpr const char* claim_key = "told.saving";
+
+/// Intervals are not compared, because their formulas may get better after the run.
+bool same_claim(const nlohmann::json& told, const nlohmann::json& now) {
+  constexpr double visible = 1e-4;
+  const auto value = [](const nlohmann::json& claim, const char* name) {
+    const bool has =
+        claim.contains(name) && claim[name].contains("value") && claim[name]["value"].is_number();
+    return has ? claim[name]["value"].get<double>() : 0.0;
+  };
+  return std::ranges::all_of(
+      std::array{"slowdown", "measured", "gpus", "modelled"},
+      [&](auto name) { return std::abs(value(told, name) - value(now, name)) < visible; });
+}
+
 }  // namespace
+
+RecomputedSaving recomputed_saving(const store::Reader& record) {
+  if (!record.setting(measure::allowed_key)) return {};
+  const auto proof = measure::proof_in(measure::with_recomputed_windows(record),
+                                       metrics::account_of(record).whole.nodes);
+  RecomputedSaving again{.text = "\n"};
+  if (const auto told = record.setting(claim_key)) {
+    again.differs = !same_claim(base::parse_json(*told), saving_json(proof));
+    again.text += again.differs
+                      ? "The windows and readings do not give the saving that was reported:\n"
+                      : "The windows and readings give the saving that was reported:\n";
+  }
+  for (const NamedLine& line : saving_lines(proof))
+    again.text += fmt::format("{:<13}{}\n", line.name, line.text);
+  return again;
+}
 
 bool Recomputed::differs() const {
   if (told.has_value() != now.energy.has_value()) return true;
@@ -120,6 +154,8 @@ void keep_told(const std::filesystem::path& file, std::span<const energy::NodeAc
     add(energy_word, *accounts[i].energy);
     add(uncertainty, accounts[i].uncertainty.whole());
   }
+  if (const auto proof = measure::proof_in(store::Reader(file).rows<store::Setting>(), nodes))
+    told.settings.push_back({claim_key, base::json_text(saving_json(proof)), "told"});
   if (!told.settings.empty()) store::amend(file, told);
 }
 

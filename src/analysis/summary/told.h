@@ -48,4 +48,12 @@ Recount recount_of(std::span<const Recomputed> sources);
 std::string recomputed_text(const store::Reader& record, std::span<const Recomputed> sources,
                             terminal::Look look);
 
+/// The same for the claim of `--save-energy`, which is kept as `told.saving`. The text is empty for
+/// other runs.
+struct RecomputedSaving {
+  std::string text = {};
+  bool differs = false;
+};
+RecomputedSaving recomputed_saving(const store::Reader& record);
+
 }  // namespace parajoule::summary

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iostream>
 #include <memory>
+#include <sstream>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -128,7 +129,9 @@ std::string admin_text(const std::vector<AdminLine>& lines) {
     for (const std::string& line :
          terminal::wrapped(terminal::shown("Opens " + each.opens) + ".", columns))
       text += "# " + line + "\n";
-    text += fmt::format("{}{}\n", each.needed ? "" : "#   ", each.line);
+    std::istringstream commands(each.line);
+    for (std::string line; std::getline(commands, line);)
+      text += fmt::format("{}{}\n", each.needed ? "" : "#   ", line);
   }
   return text;
 }

@@ -173,6 +173,26 @@ void look_at_nvidia(const Patient& patient, Findings& findings) {
   }
 }
 
+/// Installs the script for `--set-limit-with`, and its line for sudo.
+constexpr const char* limit_script =
+    R"sh(sudo tee /usr/local/sbin/parajoule-set-limit >/dev/null <<'END'
+#!/bin/sh
+# parajoule-set-limit UUID WATTS
+PATH=/usr/sbin:/usr/bin:/sbin:/bin
+[ $# = 2 ] || exit 2
+case $1 in GPU-*[!0-9a-f-]*) exit 2 ;; GPU-?*) ;; *) exit 2 ;; esac
+case $2 in *[!0-9.]* | *.*.*) exit 2 ;; [1-9]*) ;; *) exit 2 ;; esac
+most=$(timeout 4 nvidia-smi -i "$1" --query-gpu=power.default_limit \
+  --format=csv,noheader,nounits) || exit 1
+awk -v w="$2" -v most="$most" 'BEGIN { exit !(w + 0 <= most + 0) }' ||
+  { echo "above $most W"; exit 2; }
+exec timeout 5 nvidia-smi -i "$1" -pl "$2"
+END
+sudo chmod 755 /usr/local/sbin/parajoule-set-limit && sudo groupadd -f gpupower
+echo '%gpupower ALL=(root) NOPASSWD: /usr/local/sbin/parajoule-set-limit' |
+  sudo tee /etc/sudoers.d/parajoule
+sudo chmod 440 /etc/sudoers.d/parajoule)sh";
+
 }  // namespace
 
 Findings meter_findings(const Patient& patient) {
@@ -208,6 +228,12 @@ std::vector<AdminLine> admin_lines(const Patient& patient) {
                "| sudo tee /etc/udev/rules.d/61-parajoule-ipmi.rules && sudo modprobe ipmi_devintf "
                "&& sudo udevadm control --reload && sudo udevadm trigger --subsystem-match=ipmi",
        .needed = access_to(patient.dev / "ipmi0", O_RDWR) == Access::closed},
+      {.opens =
+           "the power limits of NVIDIA GPUs, up to their defaults, to the group gpupower, whose "
+           "members can then also slow the GPUs of others. They use --set-limit-with 'sudo -n "
+           "/usr/local/sbin/parajoule-set-limit'",
+       .line = limit_script,
+       .needed = nvidia_module(patient).has_value()},
   };
 }
 

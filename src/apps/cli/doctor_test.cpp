@@ -376,13 +376,13 @@ TEST(Doctor, ForAnAdministratorItPrintsAScriptOfWhatIsNeeded) {
   healthy.tree.write("sys/bus/event_source/devices/power/type", "24\n");
   healthy.tree.write("proc/sys/kernel/perf_event_paranoid", "2\n");
   const auto lines = admin_lines(healthy.patient());
-  ASSERT_EQ(lines.size(), 4u);
+  ASSERT_EQ(lines.size(), 5u);
   EXPECT_FALSE(lines[0].needed);
   EXPECT_TRUE(lines[1].needed);
   const std::string text = admin_text(lines);
   EXPECT_THAT(text, HasSubstr("\necho 'kernel.perf_event_paranoid = 0' | sudo tee"));
   EXPECT_THAT(text, HasSubstr("\n#   echo 'SUBSYSTEM==\"powercap\""));
-  EXPECT_EQ(nlohmann::json::parse(admin_json(lines)).at("lines").size(), 4u);
+  EXPECT_EQ(nlohmann::json::parse(admin_json(lines)).at("lines").size(), 5u);
 }
 
 TEST(Asked, AnAnswerItsEndAndATimeLimit) {

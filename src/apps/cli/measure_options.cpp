@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/parse.h"
 #include "base/shell.h"
+#include "metering/measure/saving_record.h"
 #include "metering/store/folder.h"
 #include "runs/terminal/output_file.h"
 #include "runs/terminal/parse.h"
@@ -62,30 +63,29 @@ base::Watts power_cap_in(std::string_view text) {
 }
 
 void add_torch_options(CLI::App& app, MeasureArguments& arguments) {
-  CLI::Option* torch =
-      app.add_flag("--torch", arguments.torch,
-                   "also report the time and energy of each phase of training in PyTorch programs");
+  app.add_flag("--torch", arguments.torch,
+               "also report the time and energy of each phase of training in PyTorch programs");
   add_typed(app, "--samples-per-step", arguments.samples_per_step, "N",
-            "samples of all ranks in a step, if --torch cannot count them")
-      ->needs(torch);
-  add_typed(app, "--tokens-per-step", arguments.tokens_per_step, "N", "the same for tokens")
-      ->needs(torch);
+            "samples of all ranks in a step, if --torch cannot count them");
+  add_typed(app, "--tokens-per-step", arguments.tokens_per_step, "N", "the same for tokens");
   add_typed(app, "--flops-per-token", arguments.flops_per_token, "N",
-            "the model's FLOPs for training on a token, for the utilisation (MFU)")
-      ->needs(torch);
+            "the model's FLOPs for training on a token, for the utilisation (MFU)");
   add_typed(app, "--peak-flops", arguments.peak_flops, "N",
-            "the peak FLOP/s of a rank's device, such as 989e12, if it is not known")
-      ->needs(torch);
+            "the peak FLOP/s of a rank's device, such as 989e12, if it is not known");
   add_typed(app, "--prediction", arguments.prediction, "FILE",
-            "keep this prediction of `plan --write` in the record, for `validate`")
-      ->needs(torch);
+            "keep this prediction of `plan --write` in the record, for `validate`");
 }
 
 void add_torch_settings(const MeasureArguments& arguments, std::vector<store::Setting>& settings) {
-  const auto add = [&](const char* key, std::string value) {
+  const bool torch = arguments.torch || arguments.saving.slowdown;
+  const auto add = [&](std::string key, std::string value) {
+    if (!torch) {
+      std::ranges::replace(key, '_', '-');
+      throw base::Error(base::Fault::usage, fmt::format("--{} requires --torch", key));
+    }
     settings.push_back({key, std::move(value), "command line"});
   };
-  if (arguments.torch) add("torch", "true");
+  if (torch) settings.push_back({"torch", "true", "command line"});
   require_positive("--samples-per-step", std::optional<double>(arguments.samples_per_step), 1);
   require_positive("--tokens-per-step", std::optional<double>(arguments.tokens_per_step), 1);
   if (const auto samples = arguments.samples_per_step)
@@ -102,7 +102,36 @@ void add_torch_settings(const MeasureArguments& arguments, std::vector<store::Se
   if (!arguments.prediction.empty()) add("prediction", plan::prediction_file(arguments.prediction));
 }
 
+void add_limits(const MeasureArguments& arguments, measure::Measurement& measurement) {
+  const auto add = [&](std::string_view key, double value) {
+    measurement.meter.settings.push_back({std::string(key), fmt::to_string(value), "command line"});
+  };
+  measurement.limit_command = arguments.saving.command();
+  measurement.slowdown_percent = arguments.saving.percent();
+  if (arguments.power_cap)
+    add("power_cap_watts", measurement.power_cap.emplace(power_cap_in(*arguments.power_cap)).value);
+  if (!measurement.slowdown_percent) return;
+  if (arguments.power_cap)
+    throw base::Error(base::Fault::usage,
+                      "--save-energy chooses the limits; leave out --power-cap");
+  if (measurement.meter.hertz < 5)
+    throw refused("--rate", arguments.rate, "--save-energy needs at least 5hz");
+  add(measure::allowed_key, *measurement.slowdown_percent);
+  measurement.phases_of_torch = true;
+}
+
 }  // namespace
+
+void add_saving_options(CLI::App& app, measure::SavingOptions& options) {
+  app.add_option_function<std::string>(
+         "--save-energy", [&options](const std::string& text) { options.slowdown = text; },
+         "lower the GPUs' power limits within this slowdown, such as 5%, and report the saving")
+      ->type_name("PERCENT");
+  app.add_option_function<std::string>(
+         "--set-limit-with", [&options](const std::string& text) { options.set_with = text; },
+         "without root: set power limits by running COMMAND UUID WATTS; see `doctor --admin`")
+      ->type_name("COMMAND");
+}
 
 void add_other_meters(CLI::App& app, OtherMeters& meters, WallFiles wall) {
   add_typed(app, "--meters", meters.file, "FILE",
@@ -129,6 +158,7 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
          "--power-cap", [&arguments](const std::string& watts) { arguments.power_cap = watts; },
          "limit the power of each NVIDIA GPU of the command while it runs; needs root")
       ->type_name("WATTS");
+  add_saving_options(app, arguments.saving);
   for (const Exporter& exporter : exporters()) {
     const auto take = [&](const std::string& file) {
       arguments.outputs.push_back({exporter, file});
@@ -186,7 +216,6 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
   measure::Measurement measurement{.command = arguments.command};
   measurement.idle = duration_in(arguments.idle);
   measurement.phases_of_torch = arguments.torch;
-  if (arguments.power_cap) measurement.power_cap = power_cap_in(*arguments.power_cap);
   for (const Output& output : arguments.outputs)
     if (const auto given = terminal::given_open(output.file))
       measurement.kept_files.push_back(*given);
@@ -206,9 +235,7 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
                                 {"idle_seconds", fmt::format("{}", measurement.idle.count()),
                                  origin(measurement.idle > base::Seconds(0))}};
   add_torch_settings(arguments, measurement.meter.settings);
-  if (const auto cap = measurement.power_cap)
-    measurement.meter.settings.push_back(
-        {"power_cap_watts", fmt::format("{}", cap->value), "command line"});
+  add_limits(arguments, measurement);
   for (store::Setting& setting : summary::settings_of(conversions))
     measurement.meter.settings.push_back(std::move(setting));
   return measurement;

@@ -338,11 +338,13 @@ void write_prediction(const plan::Answer& answer, std::size_t row) {
   fs::create_directories(file.parent_path(), failed);
   terminal::write_file(file, plan::planned_program(answer, row - 1));
   const plan::Choice& choice = answer.table[row - 1];
+  const bool clock = choice.setup.cap && answer.known.cap_kind == plan::CapKind::clock;
   std::cerr << fmt::format(
-      "run {} is written; train {} steps under: parajoule measure --torch --prediction {}{} -- "
+      "run {} is written; train {} steps under: {}parajoule measure --torch --prediction {}{} -- "
       "...\n",
-      row, choice.steps, file.string(),
-      choice.setup.cap ? fmt::format(" --power-cap {}", *choice.setup.cap) : "");
+      row, choice.steps, clock ? fmt::format("srun --gpu-freq={} ", *choice.setup.cap) : "",
+      file.string(),
+      choice.setup.cap && !clock ? fmt::format(" --power-cap {}", *choice.setup.cap) : "");
 }
 
 /// The row as an experiment, and with [slurm] as a job, in a folder of its own.

@@ -57,6 +57,7 @@ report::Request request_of(const ReportArguments& arguments, metrics::ReportInpu
                           .profiles = std::move(input.profiles),
                           .predictions = std::move(input.predictions),
                           .staleness = std::move(input.staleness),
+                          .saved = std::move(input.saved),
                           .ranks = std::move(input.ranks),
                           .findings = std::move(input.findings),
                           .published = std::move(input.published),

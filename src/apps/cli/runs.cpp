@@ -383,6 +383,9 @@ int recompute(const Arguments& arguments) {
   const store::Reader record(named_record(arguments.records, arguments.run));
   const std::vector<summary::Recomputed> sources = summary::recomputed(record);
   std::cout << summary::recomputed_text(record, sources, terminal::look_of(STDOUT_FILENO));
+  const summary::RecomputedSaving saving = summary::recomputed_saving(record);
+  std::cout << saving.text;
+  if (saving.differs) return launch::worse;
   switch (summary::recount_of(sources)) {
     case summary::Recount::differs:
       return launch::worse;

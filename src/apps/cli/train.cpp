@@ -41,6 +41,7 @@ struct TrainArguments {
   bool keys = false;
   bool settings = false;
   OtherMeters meters;
+  measure::SavingOptions saving;
 };
 
 /// What stands on the command line of parajoule-train, beside what it is to do.
@@ -49,6 +50,9 @@ std::vector<std::string> words(const TrainArguments& arguments) {
   if (arguments.ranks) words.push_back(fmt::format("--ranks={}", *arguments.ranks));
   for (const std::string& assignment : arguments.set) words.push_back("--set=" + assignment);
   add_words(arguments.meters, words);
+  const measure::SavingOptions& saving = arguments.saving;
+  if (saving.percent()) words.push_back("--save-energy=" + *saving.slowdown);
+  if (!saving.command().empty()) words.push_back("--set-limit-with=" + *saving.set_with);
   words.push_back("--");
   words.push_back(arguments.file);
   return words;
@@ -248,6 +252,7 @@ void add_train(CLI::App& app, Chosen& chosen) {
   command->add_flag("--fresh", arguments->fresh,
                     "start from scratch, even if an unfinished run could be resumed");
   add_other_meters(*command, arguments->meters, WallFiles::taken);
+  add_saving_options(*command, arguments->saving);
   command->add_flag("--example", arguments->example,
                     "print an experiment file that explains every key, with the values of --set");
   command->add_flag("--settings", arguments->settings,

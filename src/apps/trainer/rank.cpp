@@ -132,13 +132,15 @@ train::Neighbours neighbours_in(comm::Communicator& world) {
 /// This process as one rank: what it knows before and after it has met the others.
 class Rank {
  public:
-  explicit Rank(const RankOptions& options)
+  Rank(const RankOptions& options, const measure::CapGuard* guard)
       : options_(options),
         place_(options.join ? std::nullopt : launch::place_in(base::environment)),
         rank_(place_ ? place_->rank : 0) {
     if (announces_stop())
       stop_.announce(isatty(STDERR_FILENO) ? "\nparajoule: stopping after the current step\n"
                                            : "parajoule: stopping after the current step\n");
+    hardware_.guard = guard;
+    hardware_.slowdown_percent = options.saving.percent();
     load(place_ ? place_->ranks : 1);
     if (!options.folder) return;
     note_.emplace(launch::notes_in(*options.folder), rank_);
@@ -544,7 +546,13 @@ int run_rank(const RankOptions& options) {
   // A launcher repeats the wish to stop until we are gone: it must not kill us on our way out.
   std::signal(SIGUSR1, SIG_IGN);
   try {
-    return Rank(options).run();
+    std::optional<measure::CapGuard> guard;  // is forked before CUDA and MPI are in use
+    if (options.saving.slowdown || options.saving.set_with)
+      guard.emplace(measure::CapGuard::Wanted{.varies = true, .command = options.saving.command()},
+                    meter::Options());
+    const int status = Rank(options, guard ? &*guard : nullptr).run();
+    if (guard) std::ranges::for_each(guard->end(), say);
+    return status;
   } catch (...) {
     const launch::Cause cause = launch::cause_of(std::current_exception());
     std::cerr << fmt::format("parajoule: {}\n", cause.text) << std::flush;

@@ -69,6 +69,8 @@ void declare(CLI::App& app, Words& words) {
   app.add_option("--redfish", words.run.meters.redfish);
   app.add_option("--credentials", words.run.meters.credentials);
   app.add_option("--wall", words.run.meters.wall)->expected(1)->take_all();
+  app.add_option("--save-energy", words.run.saving.slowdown);
+  app.add_option("--set-limit-with", words.run.saving.set_with);
   app.add_option("--run", words.folder);
   app.add_option("--join", words.run.join);
   app.add_option("--name", words.name);

@@ -17,7 +17,8 @@ part(measure
         global_steps.cpp measurement.cpp merge.cpp node_meter.cpp
         region_files.cpp rows.cpp series.cpp signals.cpp slurm_energy.cpp spans.cpp together.cpp
         sharing.cpp training.cpp witness.cpp cap_guard.cpp
-  USES base energy meter store tables
+        mailbox.cpp saver.cpp saving_node.cpp saving_options.cpp saving_record.cpp
+  USES base energy meter saving store tables
   TESTS account_test.cpp gathering_test.cpp inherited_test.cpp job_test.cpp join_test.cpp left_test.cpp
         merge_test.cpp region_files_test.cpp sharing_test.cpp training_test.cpp
   NO_THREADS inherited_test.cpp job_test.cpp left_test.cpp region_files_test.cpp sharing_test.cpp)

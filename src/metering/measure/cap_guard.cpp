@@ -18,6 +18,10 @@
 #include "metering/measure/inherited.h"
 #include "metering/meter/power_cap.h"
 
+namespace parajoule::meter {
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(LimitRange, uuid, lowest, found)
+}  // namespace parajoule::meter
+
 namespace parajoule::measure {
 namespace {
 
@@ -35,56 +39,96 @@ void send_message(int line, std::string_view text) {
   send(line, text.data(), text.size(), MSG_NOSIGNAL);
 }
 
-constexpr std::string_view check = "check", holds = "holds", leave = "leave";
+/// The guard's process. Requests and answers are JSON objects.
+class Holder {
+ public:
+  Holder(CapGuard::Wanted wanted, meter::Options options)
+      : wanted_(std::move(wanted)), options_(std::move(options)) {}
 
-/// Until the parent says so, or is gone. Its end of the line also closes if it becomes the command.
-void serve_parent(const meter::PowerCap& cap, int line, pid_t parent) {
-  constexpr int look_again_milliseconds = 50;
-  std::string message;
-  while ((message = message_from(line)) == check) {
-    const std::string change = cap.change();
-    send_message(line, change.empty() ? holds : change);
+  /// Until the parent says so, or is gone. Its end of the line also closes if it becomes the
+  /// command.
+  void serve(int line, pid_t parent) {
+    constexpr int look_again_milliseconds = 50, lease_milliseconds = 30'000;
+    while (true) {
+      pollfd file{line, POLLIN, 0};
+      if (poll(&file, 1, lease_milliseconds) == 0) answer({{"set", nlohmann::json::array()}});
+      const nlohmann::json request = base::parse_json(message_from(line));
+      if (request.contains("leave")) return;
+      if (!request.is_object()) break;
+      send_message(line, base::json_text(answer(request)));
+    }
+    while (wanted_.cap && getppid() == parent) poll(nullptr, 0, look_again_milliseconds);
   }
-  if (message == leave) return;
-  while (getppid() == parent) poll(nullptr, 0, look_again_milliseconds);
-}
 
-void hold_cap(std::optional<base::Watts> cap, const meter::Options& options, int line,
-              pid_t parent) {
-  const std::filesystem::path folder = meter::power_caps_folder();
-  nlohmann::json answer = {{"troubles", meter::restore_power_limits(options, folder)}};
-  std::optional<meter::PowerCap> held;
-  try {
-    if (cap) held.emplace(*cap, options, folder);
-  } catch (const base::Error& error) {
-    answer["error"] = error.what();
-    answer["fault"] = int(error.fault);
+ private:
+  nlohmann::json answer(const nlohmann::json& request) {
+    nlohmann::json result;
+    try {
+      if (request.contains("restore"))
+        result = meter::restore_power_limits(options_, folder_, wanted_.command);
+      if (request.contains("cap") && wanted_.cap)
+        held_.emplace(*wanted_.cap, options_, folder_, wanted_.command);
+      if (request.contains("claim"))
+        result = claim(request["claim"], request["processes"].get<int>());
+      if (request.contains("check") && held_) result = held_->change();
+      if (request.contains("set") && held_) held_->vary(request["set"].get<std::vector<double>>());
+      if (request.contains("release")) held_.reset();
+    } catch (const base::Error& error) {
+      return {{"error", error.what()}, {"fault", int(error.fault)}};
+    }
+    return {{"result", result}};
   }
-  send_message(line, base::json_text(answer));
-  if (held) serve_parent(*held, line, parent);
+
+  nlohmann::json claim(const nlohmann::json& ranks, int own_processes) {
+    auto& variables = options_.gpu_variables.emplace(ranks.size());
+    for (std::size_t rank = 0; rank < ranks.size(); ++rank)
+      if (ranks[rank].is_string()) variables[rank].cuda = ranks[rank].get<std::string>();
+    return held_
+        .emplace(meter::PowerCap::Varying{own_processes}, options_, folder_, wanted_.command)
+        .ranges();
+  }
+
+  const CapGuard::Wanted wanted_;
+  meter::Options options_;
+  const std::filesystem::path folder_ = meter::power_caps_folder();
+  std::optional<meter::PowerCap> held_;
+};
+
+/// Throws what the guard has met.
+nlohmann::json ask_guard(int line, const nlohmann::json& request) {
+  send_message(line, base::json_text(request));
+  const nlohmann::json answer = base::parse_json(message_from(line));
+  if (!answer.is_object())
+    throw base::Error(base::Fault::environment,
+                      "the process that held the power limits was killed");
+  if (answer.contains("error"))
+    throw base::Error(base::Fault(answer["fault"].get<int>()), answer["error"].get<std::string>());
+  return answer["result"];
 }
 
 }  // namespace
 
-CapGuard::CapGuard(std::optional<base::Watts> cap, meter::Options options)
-    : options_(std::move(options)) {
-  if (!cap && !meter::any_power_cap(meter::power_caps_folder())) return;
-  start(cap);
-  const std::string why = process_ < 0 ? std::strerror(errno) : "its process has died";
-  const auto answer = base::parse_json(message_from(line_));
-  if (answer.is_object()) troubles_ = answer.at("troubles").get<std::vector<std::string>>();
-  if (cap && answer.is_object() && !answer.contains("error")) return;
-  stop();
-  if (!cap) return;
-  if (!answer.is_object())
-    throw base::Error(base::Fault::environment, "cannot set the power cap: " + why);
-  throw base::Error(base::Fault(answer.at("fault").get<int>()),
-                    answer.at("error").get<std::string>());
+CapGuard::CapGuard(Wanted wanted, meter::Options options)
+    : wanted_(std::move(wanted)), options_(std::move(options)) {
+  const bool stays = wanted_.cap || wanted_.varies;
+  if (!stays && !meter::any_power_cap(meter::power_caps_folder())) return;
+  try {
+    start();
+    if (process_ < 0)
+      throw base::Error(base::Fault::environment,
+                        std::string("cannot set the power cap: ") + std::strerror(errno));
+    ask_guard(line_, {{"restore", true}}).get_to(troubles_);
+    ask_guard(line_, {{"cap", true}});
+  } catch (const base::Error&) {
+    stop();
+    if (stays) throw;
+  }
+  if (!stays) stop();
 }
 
 CapGuard::~CapGuard() { stop(); }
 
-void CapGuard::start(std::optional<base::Watts> cap) {
+void CapGuard::start() {
   std::array<int, 2> ends{};
   if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0) return;
   sigset_t all;
@@ -96,8 +140,9 @@ void CapGuard::start(std::optional<base::Watts> cap) {
   if (process_ == 0) {
     close(ends[0]);
     detach(ends[1]);
+    signal(SIGCHLD, SIG_DFL);  // If it were ignored, a command's status would be lost.
     try {
-      hold_cap(cap, options_, ends[1], parent);
+      Holder(wanted_, options_).serve(ends[1], parent);
     } catch (const std::exception&) {
       _exit(1);  // the parent gets no answer, and says so
     }
@@ -114,25 +159,49 @@ void CapGuard::start(std::optional<base::Watts> cap) {
 
 void CapGuard::stop() {
   if (line_ < 0) return;
-  send_message(line_, leave);
+  send_message(line_, R"({"leave": true})");
   message_from(line_);  // until it has exited
   close(std::exchange(line_, -1));
   if (process_ > 0) waitpid(std::exchange(process_, -1), nullptr, 0);
 }
 
 std::optional<std::string> CapGuard::doubt() const {
-  if (line_ < 0) return {};
-  send_message(line_, check);
-  const std::string answer = message_from(line_);
-  if (answer == holds) return {};
-  return std::string(cap_lost) + (answer.empty() ? "the process that held it was killed" : answer);
+  if (!wanted_.cap) return {};
+  try {
+    const auto change = ask_guard(line_, {{"check", true}}).get<std::string>();
+    return change.empty() ? std::nullopt : std::optional(std::string(cap_lost) + change);
+  } catch (const base::Error& error) {
+    return std::string(cap_lost) + error.what();
+  }
+}
+
+std::vector<meter::LimitRange> CapGuard::claim(const std::vector<meter::GpuVariables>& ranks,
+                                               int own_processes) const {
+  nlohmann::json visible = nlohmann::json::array();
+  for (const meter::GpuVariables& rank : ranks)
+    visible.push_back(rank.cuda ? nlohmann::json(*rank.cuda) : nlohmann::json());
+  return ask_guard(line_, {{"claim", visible}, {"processes", own_processes}})
+      .get<std::vector<meter::LimitRange>>();
+}
+
+void CapGuard::set(const std::vector<double>& limits) const { ask_guard(line_, {{"set", limits}}); }
+
+void CapGuard::release() const {
+  try {
+    ask_guard(line_, {{"release", true}});
+  } catch (const base::Error&) {
+    // A process that is killed may close its line before it gives up its locks.
+    waitpid(process_, nullptr, 0);
+    meter::restore_power_limits(options_, meter::power_caps_folder(), wanted_.command);
+  }
 }
 
 std::vector<std::string> CapGuard::end() {
   if (line_ < 0) return troubles_;
   stop();
   // Finds what the guard could not do, or all of it if the guard was killed.
-  for (std::string& line : meter::restore_power_limits(options_, meter::power_caps_folder()))
+  for (std::string& line :
+       meter::restore_power_limits(options_, meter::power_caps_folder(), wanted_.command))
     troubles_.push_back(std::move(line));
   return troubles_;
 }

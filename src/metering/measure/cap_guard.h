@@ -1,7 +1,7 @@
 #pragma once
 
-// `measure --power-cap`: a process of its own holds the cap, so that it is lifted even if we are
-// killed.
+// `--power-cap` and `--save-energy`: a process of its own sets the limits, so that they are
+// restored even if we are killed.
 
 #include <optional>
 #include <string>
@@ -12,6 +12,7 @@
 
 #include "base/quantity.h"
 #include "metering/meter/open.h"
+#include "metering/meter/power_cap.h"
 
 namespace parajoule::measure {
 
@@ -22,10 +23,16 @@ inline constexpr std::string_view cap_lost = "the power cap may not have held: "
 /// keeps NVML out of this process, which may still have to fork.
 class CapGuard {
  public:
+  struct Wanted {
+    std::optional<base::Watts> cap = {};
+    bool varies = false;  ///< There may be a `claim`.
+    meter::LimitCommand command = {};
+  };
+
   /// Returns when the GPUs have the cap. With or without one, it first lifts the caps of runs that
   /// were killed together with their guards. To be called by a process that has no threads. Throws
   /// as `meter::PowerCap` does.
-  CapGuard(std::optional<base::Watts> cap, meter::Options options);
+  CapGuard(Wanted wanted, meter::Options options);
   ~CapGuard();
   CapGuard(const CapGuard&) = delete;
   CapGuard& operator=(const CapGuard&) = delete;
@@ -36,13 +43,22 @@ class CapGuard {
   /// A line with `cap_lost` unless the GPUs still have the cap, or were to have none.
   std::optional<std::string> doubt() const;
 
+  /// These three are the constructor of a `meter::PowerCap` that varies, its `vary`, and its
+  /// destructor. `ranks` say which GPUs are taken. Limits are lifted unless `set` is repeated
+  /// within 30 s, and after `release` it does nothing.
+  std::vector<meter::LimitRange> claim(const std::vector<meter::GpuVariables>& ranks,
+                                       int own_processes) const;
+  void set(const std::vector<double>& limits) const;
+  void release() const;
+
   /// Returns when the cap is lifted. Gives what a person must be told, a line each.
   std::vector<std::string> end();
 
  private:
-  void start(std::optional<base::Watts> cap);
+  void start();
   void stop();
 
+  const Wanted wanted_;
   const meter::Options options_;
   pid_t process_ = -1;
   int line_ = -1;

@@ -176,6 +176,12 @@ std::vector<store::Setting> slurm_settings(const Environment& environment) {
   for (const auto& [variable, key] : known)
     if (auto value = environment(variable))
       settings.push_back({std::string(key), std::move(*value), std::string(variable)});
+  // srun's own --gpu-freq shows only in the first, as "gpu:1200". sbatch and salloc set the second.
+  for (const char* variable : {"SLURMD_TRES_FREQ", "SLURM_GPU_FREQ"})
+    if (const auto value = environment(variable)) {
+      settings.push_back({"slurm.gpu_freq", value->substr(value->find(':') + 1), variable});
+      break;
+    }
   return settings;
 }
 

@@ -87,12 +87,21 @@ class Keeping {
     add_what_tasks_use(gathering_.pages(), options.sources);
     const meter::Options metered = options.sources;
     RegionFiles regions = RegionFiles::in(gathering_.regions());
+    std::optional<CapGuard> guard;  // is forked before the meter has threads
+    std::vector<meter::LimitRange> gpus;
+    if (wanted_.slowdown_percent)
+      gpus =
+          guard.emplace(CapGuard::Wanted{.varies = true, .command = wanted_.limit_command}, metered)
+              .claim(*metered.gpu_variables, 0);
     NodeMeter meter(std::move(options));
     if (wanted_.idle > Seconds(0)) {
       const Seconds begin = meter.now();
       std::this_thread::sleep_for(wanted_.idle);
       meter.add(idle_span, {begin, meter.now()});
     }
+    if (guard)
+      meter.save_energy({*wanted_.slowdown_percent, *guard, std::move(gpus), regions.folder(),
+                         wanted_.meter.record.folder, task_.job});
     meter.begin(command_span, meter.now());
     leave_word({.record = meter.path().string(), .troubles = {std::string(was_killed)}},
                gathering_);

@@ -80,9 +80,14 @@ class Run {
       : wanted_(measurement), guard_(guard), inherited_(inherited()) {}
 
   Outcome to_the_end() {
+    std::vector<meter::LimitRange> gpus;
+    if (wanted_.slowdown_percent) gpus = guard_.claim({meter::own_gpu_variables()}, 0);
     start_meter();
     if (const int status = wait_idle()) return interrupted(status);
     regions_ = RegionFiles::make();
+    if (meter_ && wanted_.slowdown_percent)
+      meter_->save_energy({*wanted_.slowdown_percent, guard_, std::move(gpus), regions_.folder(),
+                           wanted_.meter.record.folder});
     try {
       return with_command();
     } catch (const NotStarted& error) {
@@ -221,7 +226,9 @@ std::map<std::string, std::string> environment_for(const Measurement& measuremen
 }
 
 Outcome run(const Measurement& measurement) {
-  CapGuard guard(measurement.power_cap, measurement.meter.sources);
+  CapGuard guard(
+      {measurement.power_cap, measurement.slowdown_percent.has_value(), measurement.limit_command},
+      measurement.meter.sources);
   Outcome outcome = run_alone_or_together(measurement, guard);
   for (std::string& trouble : guard.end()) outcome.troubles.push_back(std::move(trouble));
   return outcome;

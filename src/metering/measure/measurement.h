@@ -20,8 +20,10 @@ struct Measurement {
   NodeMeter::Options meter = {};
   base::Seconds idle{0};         ///< for so long the machine is metered before the command starts
   bool phases_of_torch = false;  ///< PyTorch programs tell the phases of their training
-  std::vector<int> kept_files = {};           ///< of those given to us: open until the end
-  std::optional<base::Watts> power_cap = {};  ///< of each GPU of the command
+  std::vector<int> kept_files = {};             ///< of those given to us: open until the end
+  std::optional<base::Watts> power_cap = {};    ///< of each GPU of the command
+  std::optional<double> slowdown_percent = {};  ///< that may be spent to save energy
+  meter::LimitCommand limit_command = {};
 };
 
 struct Outcome {
@@ -38,7 +40,7 @@ std::map<std::string, std::string> environment_for(const Measurement& measuremen
 
 /// Runs the command and meters it. What goes wrong with the metering changes nothing for the
 /// command. To be called by a process that has no threads and has opened no files. Throws
-/// Error before the command starts if the power cap cannot be set.
+/// Error before the command starts if power limits cannot be set.
 Outcome run(const Measurement& measurement);
 
 }  // namespace parajoule::measure

@@ -19,6 +19,7 @@
 #include "base/error.h"
 #include "metering/energy/account.h"
 #include "metering/measure/rows.h"
+#include "metering/measure/saving_record.h"
 #include "metering/measure/series.h"
 #include "metering/measure/settings.h"
 #include "metering/measure/sharing.h"
@@ -272,6 +273,8 @@ void set(std::vector<store::Setting>& settings, std::string key, std::string val
 
 /// Slurm tells each part the energy of the job so far, so the largest is the one of the last part.
 void add_settings(const Part& part, Whole& whole) {
+  if (find(part.settings, allowed_key))
+    set(whole.settings, shift_key + part.node.boot_id, fmt::to_string(part.shift.count()));
   constexpr std::string_view so_far = "slurm.consumed_energy_joules";
   for (const store::Setting& setting : part.settings) {
     if (of_part(setting)) continue;

@@ -43,6 +43,7 @@ NodeMeter::NodeMeter(Options options)
                               .deliver_every = waits,
                               .sink =
                                   [this](std::span<const energy::Row> rows) {
+                                    saver_.add(rows);
                                     std::vector<store::Reading> readings;
                                     for (const energy::Row& row : rows)
                                       readings.push_back(row_of(row, 0));
@@ -116,7 +117,23 @@ void NodeMeter::note(store::Severity severity, std::string text) {
   });
 }
 
+void NodeMeter::save_energy(Saver::Job job) {
+  const auto keep = [this](store::Setting setting) {
+    try {
+      record_->add(std::move(setting));
+    } catch (const base::Error& error) {
+      if (error.fault == base::Fault::bug) throw;  // The record keeps the row, and tries again.
+    }
+  };
+  saver_.start(std::move(job), {this_node(own_node).boot_id, start().time_since_epoch(),
+                                sampler_->descriptions(), keep});
+}
+
 void NodeMeter::stop() {
+  if (const std::string why = saver_.stop(); !why.empty()) {
+    note(store::Severity::warning, why);
+    add_trouble(why);  // A node of several may print no summary.
+  }
   attempt([&] { sampler_->stop(); });
   note(store::Severity::note, cost_text(sampler_->cost(), ""));
   if (const auto set = clock_text(sampler_->cost())) note(store::Severity::warning, *set);
@@ -162,6 +179,7 @@ void NodeMeter::add_trouble(const std::string& text) {
 }
 
 void NodeMeter::discard() {
+  saver_.stop();
   sampler_.reset();
   attempt([&] { record_->finish(store::State::failed, "the command was not started"); });
   std::error_code nothing;

@@ -12,6 +12,7 @@
 
 #include "base/quantity.h"
 #include "metering/measure/region_files.h"
+#include "metering/measure/saver.h"
 #include "metering/measure/spans.h"
 #include "metering/meter/open.h"
 #include "metering/meter/sampler.h"
@@ -49,6 +50,9 @@ class NodeMeter {
   void add(RegionFiles& regions);
   void note(store::Severity severity, std::string text);
 
+  /// Lowers the job's power limits until `stop`.
+  void save_energy(Saver::Job job);
+
   /// Reads all sources once more and keeps it. Under Slurm, asks it for its own count.
   void stop();
   /// The last call. Takes in the files of wall meters.
@@ -77,6 +81,7 @@ class NodeMeter {
 
   std::unique_ptr<store::Record> record_;
   std::vector<std::string> troubles_;
+  Saver saver_;
   std::unique_ptr<meter::Sampler> sampler_;  ///< last, so it stops first
 };
 

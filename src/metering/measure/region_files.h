@@ -65,6 +65,8 @@ class RegionFiles {
   RegionFiles(RegionFiles&& other) noexcept;
   RegionFiles& operator=(RegionFiles&& other) noexcept;
 
+  const std::filesystem::path& folder() const { return folder_; }  ///< empty if there is none
+
   /// For the command.
   std::map<std::string, std::string> environment() const;
 

@@ -93,6 +93,11 @@ class Together {
         if (there(gathering_.ready())) return signals_.wants_end();
         seen = true;
       } else if (auto lock = Lock::take(gathering_.meter_lock())) {
+        if (seen && wanted_.slowdown_percent) {
+          // The last task to leave says why the limits cannot be set.
+          constexpr int no_environment = 3;
+          return no_environment;
+        }
         if (seen) {
           outcome_.troubles.emplace_back("the meter of this node ended before it was ready");
           return signals_.wants_end();

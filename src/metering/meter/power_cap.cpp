@@ -58,7 +58,37 @@ class Locked {
 struct Change {
   Watts earlier;
   Watts cap;
+  std::optional<Watts> leaving = {};  ///< A cap that varies may still be at this value.
+
+  bool made(Watts limit) const { return same(limit, cap) || same(limit, leaving.value_or(cap)); }
 };
+
+/// One write of a fixed length replaces the line, so that no kill leaves half of it.
+bool write_change(const path& file, const Change& change) {
+  std::string line = fmt::format("{:.3f} {:.3f}", change.earlier.value, change.cap.value);
+  if (change.leaving) line += fmt::format(" {:.3f}", change.leaving->value);
+  const base::Descriptor out(open(file.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644));
+  return out >= 0 && base::write_all(out, fmt::format("{:<47}\n", line));
+}
+
+constexpr std::string_view needs_root =
+    "only root may change a GPU's power limit; use --set-limit-with and the script of `parajoule "
+    "doctor --admin`, or under Slurm give `parajoule plan` pilot runs at several --gpu-freq";
+
+/// Returns what went wrong.
+std::optional<std::string> set_limit(const NvmlLibrary& library, const LimitCommand& command,
+                                     const Gpu& gpu, Watts limit) {
+  if (command.empty()) {
+    const auto failed = library.set_power_limit(gpu.device, limit);
+    if (!failed) return {};
+    return failed->code == NvmlFailure::no_permission ? std::string(needs_root) : failed->text;
+  }
+  if (auto failed = run_limit_command(command, gpu.names.uuid, limit)) return failed;
+  const Watts now = library.power_limit(gpu.device).value_or(Watts{0});
+  if (same(now, limit)) return {};
+  return fmt::format("the command of --set-limit-with left the limit at {:g} W instead of {:g} W",
+                     now.value, limit.value);
+}
 
 std::optional<Change> change_in(const path& file) {
   std::error_code failed;
@@ -67,6 +97,7 @@ std::optional<Change> change_in(const path& file) {
   const std::string line = base::text_if_any(file);
   std::istringstream text(line);
   const bool whole = line.ends_with('\n') && text >> change.earlier.value >> change.cap.value;
+  if (Watts leaving; text >> leaving.value) change.leaving = leaving;
   if (whole && Watts{0} < change.cap && change.cap.value < change.earlier.value + 1e-3)
     return change;
   return {};
@@ -78,7 +109,8 @@ path file_of(const Gpu& gpu, const path& folder) {
 }
 
 /// The caller holds the lock of the folder.
-std::vector<std::string> restore(const NvmlLibrary& library, const path& folder) {
+std::vector<std::string> restore(const NvmlLibrary& library, const path& folder,
+                                 const LimitCommand& command) {
   std::vector<std::string> lines;
   Opened unused;
   for (const Gpu& gpu : all_gpus(library, unused)) {
@@ -91,18 +123,19 @@ std::vector<std::string> restore(const NvmlLibrary& library, const path& folder)
           fmt::format("{} may still have a power cap, because '{}' was damaged; check "
                       "it with nvidia-smi -q -d POWER",
                       gpu.title(), file.string()));
-    if (change && (!gpu.limit || same(*gpu.limit, change->cap))) {
-      if (const auto failed = library.set_power_limit(gpu.device, change->earlier)) {
-        lines.push_back(fmt::format(
-            "{} still has a power cap of {:g} W: {}; run nvidia-smi -i {} "
-            "-pl {:g}",
-            gpu.title(), change->cap.value, failed->text, gpu.index, change->earlier.value));
+    const Watts now = gpu.limit.value_or(change ? change->cap : Watts{0});
+    if (change && change->made(now) && !same(now, change->earlier)) {
+      if (const auto failed = set_limit(library, command, gpu, change->earlier)) {
+        lines.push_back(
+            fmt::format("{} still has a power cap of {:g} W: {}; run nvidia-smi -i {} "
+                        "-pl {:g}",
+                        gpu.title(), now.value, *failed, gpu.index, change->earlier.value));
         continue;
       }
       lines.push_back(
           fmt::format("{} still had the power cap of {:g} W of a run that was killed; "
                       "its limit is {:g} W again",
-                      gpu.title(), change->cap.value, change->earlier.value));
+                      gpu.title(), now.value, change->earlier.value));
     }
     unlink(file.c_str());
   }
@@ -155,52 +188,66 @@ Watts require_supported(const NvmlLibrary& library, const Gpu& gpu, Watts cap) {
   return *gpu.limit;
 }
 
-constexpr std::string_view needs_root =
-    "only root may change a GPU's power limit; else ask an administrator to run nvidia-smi -pl";
-
 }  // namespace power_cap
 
 class PowerCap::Capped {
  public:
-  Capped(const Options& options, std::filesystem::path folder)
-      : library_(power_cap::library_of(options)), folder_(std::move(folder)) {}
+  Capped(const Options& options, std::filesystem::path folder, LimitCommand command)
+      : library_(power_cap::library_of(options)),
+        folder_(std::move(folder)),
+        command_(std::move(command)) {}
   ~Capped() {
     const power_cap::Locked folder(folder_, LOCK_EX);
     files_.clear();
     for (const auto& [gpu, change] : changes_) {
       const bool forgotten = !power_cap::change_in(power_cap::file_of(gpu, folder_));
-      if (forgotten && has(gpu, change.cap)) library_.set_power_limit(gpu.device, change.earlier);
+      const auto now = library_.power_limit(gpu.device);
+      if (forgotten && now && change.made(*now))
+        power_cap::set_limit(library_, command_, gpu, change.earlier);
     }
-    if (folder) power_cap::restore(library_, folder_);
+    if (folder) power_cap::restore(library_, folder_, command_);
   }
   Capped(const Capped&) = delete;
   Capped& operator=(const Capped&) = delete;
 
-  void set(base::Watts cap, const Options& options) {
+  template <class Cap>
+  void set(Cap cap, const Options& options) {
     if (mkdir(folder_.c_str(), 0700) != 0 && errno != EEXIST) refuse_folder();
     const power_cap::Locked folder(folder_, LOCK_EX);
     if (!folder) refuse_folder();
-    power_cap::restore(library_, folder_);
+    power_cap::restore(library_, folder_, command_);
     for (const Gpu& gpu : power_cap::gpus_to_cap(library_, options)) set(cap, gpu);
   }
 
   std::string change() const {
     for (const auto& [gpu, change] : changes_) {
       auto now = library_.power_limit(gpu.device);
-      const auto enforced = library_.enforced_power_limit(gpu.device);
-      if (now && enforced) now = std::min(*now, *enforced);
-      if (now && !power_cap::same(*now, change.cap))
+      base::Watts expected = change.cap;
+      if (now && power_cap::same(*now, expected)) {
+        now = std::min(*now, library_.enforced_power_limit(gpu.device).value_or(*now));
+        expected = std::min(expected, gpu.enforced.value_or(expected));
+      }
+      if (now && !power_cap::same(*now, expected))
         return fmt::format("{} has a limit of {:g} W now", gpu.title(), now->value);
     }
     return {};
   }
 
- private:
-  bool has(const Gpu& gpu, base::Watts limit) const {
-    const auto now = library_.power_limit(gpu.device);
-    return now && power_cap::same(*now, limit);
+  void vary(const std::vector<double>& limits) {
+    for (std::size_t i = 0; i < ranges.size(); ++i) {
+      const bool lowers = !limits.empty() && limits.at(i) < ranges[i].found;
+      const base::Watts limit =
+          lowers ? base::Watts{std::max(limits[i], ranges[i].lowest)} : changes_[i].second.earlier;
+      const bool stays = power_cap::same(limit, changes_[i].second.cap);
+      if (const std::string other = i == 0 || !stays ? change() : ""; !other.empty())
+        throw base::Error(base::Fault::environment, "somebody else has changed a limit: " + other);
+      if (!stays) apply(changes_[i].first, changes_[i].second, limit);
+    }
   }
 
+  std::vector<LimitRange> ranges;
+
+ private:
   [[noreturn]] void refuse_folder() const {
     const int code = errno;
     throw power_cap::cannot_cap(
@@ -209,50 +256,100 @@ class PowerCap::Capped {
                                      folder_.string(), std::strerror(code)));
   }
 
+  [[noreturn]] static void refuse_shared(const std::string& why) {
+    throw power_cap::cannot_cap(
+        why + "; wait for its end, or choose other GPUs with CUDA_VISIBLE_DEVICES");
+  }
+
   void set(base::Watts cap, const Gpu& gpu) {
-    using power_cap::cannot_cap;
-    const std::filesystem::path file = power_cap::file_of(gpu, folder_);
-    const auto other = power_cap::change_in(file);
-    if (other && !power_cap::same(other->cap, cap))
-      throw cannot_cap(
-          fmt::format("another run has capped {} at {:g} W; wait for its end, or "
-                      "choose other GPUs with CUDA_VISIBLE_DEVICES",
-                      gpu.title(), other->cap.value));
+    const auto other = power_cap::change_in(power_cap::file_of(gpu, folder_));
+    if (other && (other->leaving || !power_cap::same(other->cap, cap)))
+      refuse_shared(
+          fmt::format("another run has capped {} at {:g} W", gpu.title(), other->cap.value));
     const base::Watts limit = power_cap::require_supported(library_, gpu, cap);
-    // The file comes first: a crash in between must not leave a cap that nobody knows of.
     const base::Watts earlier = other && power_cap::same(limit, cap) ? other->earlier : limit;
-    base::write_text(file, fmt::format("{} {}\n", earlier.value, cap.value));
-    changes_.emplace_back(gpu, power_cap::Change{.earlier = earlier, .cap = cap});
-    if (!files_.emplace_back(file, LOCK_SH)) refuse_folder();
-    const auto failed = library_.set_power_limit(gpu.device, cap);
-    if (!failed) return;
-    throw cannot_cap(failed->code == NvmlFailure::no_permission
-                         ? std::string(power_cap::needs_root)
-                         : fmt::format("{}: {}", gpu.title(), failed->text));
+    apply(gpu, hold(gpu, {.earlier = earlier, .cap = cap}), cap);
+  }
+
+  void set(Varying varying, const Gpu& gpu) {
+    if (power_cap::change_in(power_cap::file_of(gpu, folder_)))
+      refuse_shared("another run sets the limit of " + gpu.title());
+    const base::Watts limit = gpu.limit.value_or(base::Watts{0});
+    const base::Watts found = std::min(limit, gpu.enforced.value_or(limit));
+    power_cap::require_supported(library_, gpu, found);
+    const auto processes = library_.processes(gpu.device);
+    if (const auto* count = std::get_if<double>(&processes);
+        count && *count > varying.own_processes)
+      refuse_shared("another program computes on " + gpu.title());
+    if (!gpu.names.parts.empty()) throw power_cap::cannot_cap(gpu.title() + " is divided by MIG");
+    // Only a real change shows that we may set limits.
+    const base::Watts trial{std::ceil(found.value) - 1};
+    const base::Watts lowest = library_.lowest_power_limit(gpu.device).value_or(found);
+    if (trial < lowest) throw power_cap::cannot_cap(gpu.title() + " has its lowest limit already");
+    ranges.push_back({gpu.names.uuid, lowest.value, found.value});
+    power_cap::Change& change = hold(gpu, {.earlier = limit, .cap = limit, .leaving = limit});
+    apply(gpu, change, trial);
+    apply(gpu, change, limit);
+  }
+
+  power_cap::Change& hold(const Gpu& gpu, const power_cap::Change& change) {
+    const std::filesystem::path file = power_cap::file_of(gpu, folder_);
+    if (!power_cap::write_change(file, change) || !files_.emplace_back(file, LOCK_SH))
+      refuse_folder();
+    return changes_.emplace_back(gpu, change).second;
+  }
+
+  void apply(const Gpu& gpu, power_cap::Change& change, base::Watts cap) {
+    // The file comes first: a crash in between must not leave a cap that nobody knows of.
+    const std::filesystem::path file = power_cap::file_of(gpu, folder_);
+    change.cap = cap;
+    if (!power_cap::write_change(file, change)) refuse_folder();
+    const auto failed = power_cap::set_limit(library_, command_, gpu, cap);
+    // A command may have set another limit than it was asked to, which must be restored too.
+    if (failed && !command_.empty())
+      change.leaving = library_.power_limit(gpu.device);
+    else if (!failed && change.leaving)
+      change.leaving = cap;
+    power_cap::write_change(file, change);
+    if (failed) throw power_cap::cannot_cap(fmt::format("{}: {}", gpu.title(), *failed));
   }
 
   const NvmlLibrary library_;  // keeps the driver loaded, and with it the cap
   const std::filesystem::path folder_;
+  const LimitCommand command_;
   std::list<power_cap::Locked> files_;
   std::vector<std::pair<Gpu, power_cap::Change>> changes_;  // in case the files are lost
 };
 
-PowerCap::PowerCap(base::Watts cap, const Options& options, const std::filesystem::path& folder)
-    : capped_(std::make_unique<Capped>(options, folder)) {
+PowerCap::PowerCap(base::Watts cap, const Options& options, const std::filesystem::path& folder,
+                   LimitCommand command)
+    : capped_(std::make_unique<Capped>(options, folder, std::move(command))) {
   capped_->set(cap, options);
+}
+
+PowerCap::PowerCap(Varying varying, const Options& options, const std::filesystem::path& folder,
+                   LimitCommand command)
+    : capped_(std::make_unique<Capped>(options, folder, std::move(command))) {
+  capped_->set(varying, options);
 }
 
 PowerCap::~PowerCap() = default;
 
 std::string PowerCap::change() const { return capped_->change(); }
 
+std::vector<LimitRange> PowerCap::ranges() const { return capped_->ranges; }
+
+void PowerCap::vary(const std::vector<double>& limits) { capped_->vary(limits); }
+
 std::vector<std::string> restore_power_limits(const Options& options,
-                                              const std::filesystem::path& folder) {
+                                              const std::filesystem::path& folder,
+                                              const LimitCommand& command) {
   if (!any_power_cap(folder)) return {};
   const auto library = NvmlLibrary::open(options.nvml);
   const auto* opened = std::get_if<NvmlLibrary>(&library);
   const power_cap::Locked locked(folder, LOCK_EX);
-  return opened && locked ? power_cap::restore(*opened, folder) : std::vector<std::string>();
+  return opened && locked ? power_cap::restore(*opened, folder, command)
+                          : std::vector<std::string>();
 }
 
 bool any_power_cap(const std::filesystem::path& folder) {
@@ -262,7 +359,13 @@ bool any_power_cap(const std::filesystem::path& folder) {
 }
 
 std::filesystem::path power_caps_folder() {
-  return base::environment("PARAJOULE_RUNTIME_DIR").value_or("/run/parajoule");
+  if (const auto named = base::environment("PARAJOULE_RUNTIME_DIR")) return *named;
+  const char* const common = "/run/parajoule";
+  if (geteuid() == 0 || access(common, W_OK) == 0) return common;
+  // Files that another user has put there must not decide our limits.
+  const std::string own = fmt::format("/dev/shm/parajoule-limits-{}", geteuid());
+  struct stat status {};
+  return lstat(own.c_str(), &status) != 0 || status.st_uid == geteuid() ? own : common;
 }
 
 }  // namespace parajoule::meter

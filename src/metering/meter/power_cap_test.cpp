@@ -189,5 +189,40 @@ TEST_F(Caps, ThatCannotBeLiftedAreToldAndTriedAgain) {
   EXPECT_TRUE(any_power_cap(folder));
 }
 
+TEST_F(Caps, VaryBetweenTheLowestLimitAndTheOneFound) {
+  gpu().outside_limit_milliwatts = 300'000;
+  {
+    PowerCap cap(PowerCap::Varying{}, options({"0,1"}), folder);
+    EXPECT_EQ(cap.ranges().at(0).found, 300);
+    cap.vary({20, 390});
+    EXPECT_THAT(limits(), ElementsAre(100'000, 350'500, 400'000));
+    EXPECT_THAT(refusal(100, options({"0"})), HasSubstr("another run"));
+    cap.vary({300, 200});
+    EXPECT_THAT(limits(), ElementsAre(400'000, 200'000, 400'000));
+    gpu().limit_milliwatts = 100'000;
+    EXPECT_THROW(cap.vary({250, 250}), base::Error);
+  }
+  EXPECT_THAT(limits(), ElementsAre(100'000, 350'500, 400'000));
+}
+
+TEST_F(Caps, DoNotVaryOnAGpuThatOthersUse) {
+  gpu().others_result = 0;
+  gpu().processes = 1;
+  stub->gpus[1].parts = 2;
+  EXPECT_THROW(PowerCap(PowerCap::Varying{0}, options({"0"}), folder), base::Error);
+  EXPECT_NO_THROW(PowerCap(PowerCap::Varying{1}, options({"0"}), folder));
+  EXPECT_THROW(PowerCap(PowerCap::Varying{1}, options({}), folder), base::Error);
+  EXPECT_FALSE(any_power_cap(folder));
+}
+
+TEST_F(Caps, OfARunThatWasKilledWithinAChangeAreLifted) {
+  for (const unsigned milliwatts : {250'000, 270'000}) {
+    abandon(milliwatts);
+    base::write_text(folder / gpu().uuid, "400 250 270\n");
+    restore_power_limits(options({}), folder);
+    EXPECT_EQ(gpu().limit_milliwatts, 400'000);
+  }
+}
+
 }  // namespace power_cap_test
 }  // namespace parajoule::meter

@@ -1,13 +1,18 @@
 #include "metering/testing/nvml_stub.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
+#include <mutex>
 #include <sstream>
+#include <string>
 #include <utility>
+
+#include <unistd.h>
 
 using Gpu = parajoule::meter::NvmlStub::Gpu;
 
@@ -23,6 +28,27 @@ std::uintptr_t part_of(const void* device) { return number(device) >> 8; }
 Gpu& gpu_of(const void* device) { return nvml_stub.gpus[(number(device) & 0xff) - 1]; }
 void* handle(std::uintptr_t gpu, std::uintptr_t part) {
   return reinterpret_cast<void*>((part << 8) + gpu + 1);
+}
+
+/// A GPU of NVML_STUB_GPUS. Its file has the limit in milliwatts, and the counter at a moment.
+/// `limit` is a new one, or 0.
+bool follow_the_file(unsigned index, unsigned limit = 0) {
+  const char* folder = std::getenv("NVML_STUB_GPUS");
+  if (!folder) return false;
+  static std::mutex mutex;
+  const std::lock_guard lock(mutex);
+  const std::string file = std::string(folder) + '/' + std::to_string(index);
+  unsigned before = 0;
+  double counter = 0, then = 0;
+  if (!(std::ifstream(file) >> before >> counter >> then)) return false;
+  const std::chrono::duration<double> now = std::chrono::steady_clock::now().time_since_epoch();
+  Gpu& gpu = nvml_stub.gpus[index];
+  gpu.limit_milliwatts = gpu.milliwatts = gpu.instant_milliwatts = before;
+  gpu.millijoules = static_cast<unsigned long long>(counter + (now.count() - then) * before);
+  if (limit == 0) return true;
+  const std::string draft = file + '.' + std::to_string(getpid());
+  std::ofstream(draft) << limit << ' ' << gpu.millijoules << ' ' << std::fixed << now.count();
+  return std::rename(draft.c_str(), file.c_str()) == 0;
 }
 
 /// With NVML_STUB_WATTS, the counters follow the monotonic clock, alike in all processes.
@@ -70,6 +96,12 @@ extern "C" {
 
 int nvmlInit_v2() {
   follow_the_clock();
+  for (unsigned n = 0; n < nvml_stub.most_gpus && follow_the_file(n); ++n) {
+    std::string uuid = "GPU-xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
+    std::ranges::replace(uuid, 'x', char('1' + n));
+    uuid.copy(nvml_stub.gpus[n].uuid, uuid.size());
+    nvml_stub.count = n + 1;
+  }
   if (nvml_stub.init_result == 0) ++nvml_stub.uses;
   return nvml_stub.init_result;
 }
@@ -127,6 +159,7 @@ int nvmlDeviceGetArchitecture(void* device, unsigned* architecture) {
 }
 
 int nvmlDeviceGetPowerManagementLimit(void* device, unsigned* milliwatts) {
+  follow_the_file(unsigned(number(device) - 1));
   *milliwatts = gpu_of(device).limit_milliwatts;
   if (const char* file = std::getenv("NVML_STUB_LIMIT")) std::ifstream(file) >> *milliwatts;
   return 0;
@@ -155,6 +188,8 @@ int nvmlDeviceSetPowerManagementLimit(void* device, unsigned milliwatts) {
   Gpu& gpu = gpu_of(device);
   if (gpu.set_limit_result != 0) return gpu.set_limit_result;
   if (milliwatts < lowest_limit || milliwatts > highest_limit) return 2;
+  if (std::getenv("NVML_STUB_NO_ROOT")) return nvml_stub.no_permission;
+  follow_the_file(unsigned(number(device) - 1), milliwatts);
   gpu.limit_milliwatts = milliwatts;
   // All limits have six digits, so a reader never finds the file empty or mixed.
   if (const char* file = std::getenv("NVML_STUB_LIMIT")) std::fstream(file) << milliwatts;
@@ -175,6 +210,7 @@ int nvmlDeviceGetMigDeviceHandleByIndex(void* device, unsigned index, void** par
 int nvmlDeviceGetTotalEnergyConsumption(void* device, unsigned long long* millijoules) {
   ++nvml_stub.readings;
   follow_the_clock();
+  follow_the_file(unsigned(number(device) - 1));
   *millijoules = gpu_of(device).millijoules;
   return gpu_of(device).energy_result;
 }

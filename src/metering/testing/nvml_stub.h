@@ -4,6 +4,8 @@
 // this; the test finds `nvml_stub` in the library it loads. If NVML_STUB_LIMIT names a file, the
 // power limit is kept there, in milliwatts, for all processes. NVML_STUB_WATTS="250 300" gives
 // two GPUs that draw this power, until the file that NVML_STUB_LOST names exists.
+// NVML_STUB_GPUS names a folder with the files 0, 1, ..., which begin as "400000 0 0". These GPUs
+// draw their limits, in all processes. NVML_STUB_NO_ROOT forbids setting a limit.
 
 namespace parajoule::meter {
 

@@ -147,6 +147,7 @@ typedef struct parajoule_traits {
   int32_t outer_optimizer;
   int32_t
       own_gradients; /* the method has no vector of gradients: an update applies the program's */
+  int64_t period;    /* steps after which its communication repeats */
 } parajoule_traits;
 
 /* methods::Progress, of the step that begins. */

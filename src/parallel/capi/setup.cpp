@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/public_names.h"
 #include "parallel/methods/compression/compressor.h"
+#include "parallel/methods/period.h"
 #include "parallel/methods/server/parameter_server.h"
 
 namespace parajoule::capi {
@@ -161,7 +162,8 @@ parajoule_traits Setup::traits() const {
       .gradients_only = stated.gradients_only,
       .scratch_gradients = stated.scratch_gradients,
       .outer_optimizer = stated.outer_optimizer,
-      .own_gradients = !model.has_gradients};
+      .own_gradients = !model.has_gradients,
+      .period = methods::period_of(stated, settings)};
   for (int server = 0; server < servers; ++server)
     if (process_of(trainers + server) == place.rank) traits.server = server;
   return traits;

@@ -3,7 +3,7 @@ set_source_files_properties(../testing/failing_disk.cpp PROPERTIES SKIP_UNITY_BU
 # What a run keeps and decides by itself: without torch, so that it is built and tested under the
 # sanitizers too.
 part(train_state
-  FILES agreement.cpp broadcast.cpp checkpoint.cpp checkpoint_file.cpp fault.cpp handover.cpp
+  FILES agreement.cpp broadcast.cpp checkpoint.cpp checkpoint_file.cpp energy_saving.cpp fault.cpp handover.cpp
     memory_limits.cpp nan_guard.cpp pace.cpp phases.cpp place.cpp recorder.cpp rows.cpp stop.cpp
     weights.cpp
   USES base comm energy experiment launch layout measure meter store LINKS ZLIB::ZLIB

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "metering/measure/cap_guard.h"
 #include "metering/meter/open.h"
 #include "training/train/memory_limits.h"
 #include "training/train/place.h"
@@ -21,7 +22,9 @@ struct Hardware {
   std::string transport = {};
   /// This rank's interface, such as "eth0" or "eth0, link of 1 Gbit/s". Empty: not recorded.
   std::string network = {};
-  std::vector<MemoryLimit> memory = {};  ///< They bound the workspace of convolutions.
+  std::vector<MemoryLimit> memory = {};         ///< They bound the workspace of convolutions.
+  std::optional<double> slowdown_percent = {};  ///< of `--save-energy`, which needs the guard
+  const measure::CapGuard* guard = nullptr;
 };
 
 }  // namespace parajoule::train

@@ -13,10 +13,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/environment.h"
 #include "base/error.h"
 #include "metering/energy/account.h"
+#include "metering/measure/job.h"
 #include "metering/measure/join.h"
 #include "metering/measure/rows.h"
+#include "metering/measure/saving_record.h"
 #include "metering/store/file_name.h"
 #include "metering/store/spare_folder.h"
 #include "training/train/memory_limits.h"
@@ -174,6 +177,8 @@ void Recorder::open_record(const experiment::Experiment& experiment) {
   for (const std::string& remark : record_->remarks()) reporter_.note(remark);
   for (const experiment::Setting& setting : experiment.settings)
     record_->add(store::Setting{setting.key, setting.value, setting.origin});
+  for (const store::Setting& setting : measure::slurm_settings(base::environment))
+    if (setting.key == "slurm.gpu_freq") record_->add(setting);
   if (!experiment.folder.empty()) place_in_training(experiment.folder);
 }
 
@@ -290,7 +295,18 @@ void Recorder::start_sampler(std::vector<std::unique_ptr<meter::Source>> sources
                               .start = std::chrono::steady_clock::time_point(since_boot)});
 }
 
+void Recorder::save_energy(const experiment::Experiment& experiment, const Hardware& hardware,
+                           const EnergySaving::Work& work) {
+  const double percent = hardware.slowdown_percent.value();
+  const auto keep = [this](store::Setting setting) { put(std::move(setting)); };
+  if (record_) keep({std::string(measure::allowed_key), fmt::to_string(percent), "command line"});
+  saving_.start(group_, place_, work,
+                {{percent, *hardware.guard, {}, {}, experiment.records, path_},
+                 {hardware.machine.boot_id, origin_, descriptions_, keep}});
+}
+
 void Recorder::take_readings(std::span<const energy::Row> sampled) {
+  saving_.saver().add(sampled);
   std::vector<store::Reading> rows;
   for (const energy::Row& row : sampled) rows.push_back(measure::row_of(row, first_source_));
   // The record takes rows from any thread; those of other machines travel with the next step.
@@ -318,6 +334,7 @@ void Recorder::found_here(const std::map<std::string, std::string>& settings) {
 }
 
 void Recorder::step(store::Step row, const std::vector<Phases::Interval>& phases) {
+  saving_.step(origin_ + row.seconds, row.waited);
   stream_.waiting().steps.push_back(row);
   this->phases(phases);
 }
@@ -421,6 +438,8 @@ void Recorder::write() {
 }
 
 void Recorder::finish(store::State state, std::string_view why) {
+  if (std::string warning = saving_.saver().stop(); !warning.empty())
+    add_note(store::Severity::warning, std::move(warning));
   if (sampler_) {
     sampler_->stop();
     say_cost();
@@ -450,6 +469,7 @@ void Recorder::fail(std::string_view why, store::State state) noexcept {
     }
   };
   attempt([&] {
+    saving_.saver().stop();
     if (sampler_) sampler_->stop();
   });
   if (!record_ || finished_) return;  // what ended the run is that it could not be finished

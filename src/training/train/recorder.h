@@ -24,6 +24,7 @@
 #include "parallel/comm/communicator.h"
 #include "runs/experiment/experiment.h"
 #include "training/data/loader.h"
+#include "training/train/energy_saving.h"
 #include "training/train/hardware.h"
 #include "training/train/phases.h"
 #include "training/train/place.h"
@@ -183,6 +184,10 @@ class Recorder {
            const Hardware& hardware = {});
   ~Recorder();
 
+  /// Collective. Lowers the GPUs' power limits until the end. Throws as `EnergySaving::start`.
+  void save_energy(const experiment::Experiment& experiment, const Hardware& hardware,
+                   const EnergySaving::Work& work);
+
   /// What was not set but found, and by rank 0: a row of the record's settings.
   void found(std::string_view key, std::string_view value);
 
@@ -275,7 +280,8 @@ class Recorder {
   int first_source_ = 0;
   int numbered_ = 0;                               ///< sources of all nodes so far
   std::vector<energy::Description> descriptions_;  ///< of this node's sources
-  std::unique_ptr<meter::Sampler> sampler_;        ///< on owners of a node; last, so it stops first
+  EnergySaving saving_;
+  std::unique_ptr<meter::Sampler> sampler_;  ///< on owners of a node; last, so it stops first
 };
 
 }  // namespace parajoule::train

@@ -15,6 +15,7 @@
 
 #include "base/error.h"
 #include "parallel/comm/everyone.h"
+#include "parallel/methods/period.h"
 #include "training/nn/catalog.h"
 #include "training/train/agreement.h"
 #include "training/train/convolutions.h"
@@ -465,6 +466,23 @@ std::unique_ptr<Job> make_job(const experiment::Experiment& experiment, comm::Co
   return job;
 }
 
+/// Collective.
+void save_energy(Training& run, const DeviceChoice& choice, const Hardware& hardware) {
+  const experiment::Experiment& experiment = run.experiment;
+  const char* const needs =
+      !choice.gpu ? "GPUs; set device = \"cuda\""
+      : experiment.elastic || !run.job.all_train()
+          ? "ranks that all train from start to end, so neither servers nor `elastic`"
+      : experiment.sampling_hertz < 5 ? "sampling_hertz = 5 or more"
+                                      : nullptr;
+  if (needs) throw base::Error(base::Fault::usage, fmt::format("--save-energy needs {}", needs));
+  run.recorder.save_energy(
+      experiment, hardware,
+      {.gpu = choice.gpu->uuid,
+       .period = methods::period_of(run.job.traits, experiment.strategy.settings),
+       .pipeline = bool(run.job.traits.stages)});
+}
+
 /// With a `handover` it is one generation of an elastic run. The record says why it throws.
 Outcome run_rank(const experiment::Experiment& experiment, comm::Communicator& world,
                  Reporter& reporter, const AskedToStop& asked_to_stop, const Hardware& hardware,
@@ -482,6 +500,7 @@ Outcome run_rank(const experiment::Experiment& experiment, comm::Communicator& w
   run.checkpoints.on_unwritten([&](auto why) { recorder.unwritten_checkpoint(why); });
   Elasticity elasticity(run, handover);
   try {
+    if (hardware.slowdown_percent) save_energy(run, choice, hardware);
     Outcome outcome;
     explaining_gpu_errors(experiment, [&] { outcome = train_to_end(run, elasticity, hardware); });
     elasticity.hand_over();

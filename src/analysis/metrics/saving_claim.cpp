@@ -1,0 +1,63 @@
+#include "analysis/metrics/saving_claim.h"
+
+#include <algorithm>
+#include <cmath>
+
+#include <fmt/format.h>
+
+namespace parajoule::metrics {
+namespace {
+
+/// In percent, with the interval rounded outwards.
+std::string estimate_text(const saving::Estimate& share) {
+  return fmt::format("{:.1f} % ({:.1f} to {:.1f})", std::round(1000 * share.value) / 10 + 0.0,
+                     std::floor(1000 * share.low) / 10 + 0.0,
+                     std::ceil(1000 * share.high) / 10 + 0.0);
+}
+
+}  // namespace
+
+std::string saved_text(const measure::Proof& proof) {
+  using saving::Cost;
+  if (proof.rounds.empty()) return "unknown: no windows; only rank 0's node records them";
+  if (!proof.saved.contains(Cost::measured))
+    return fmt::format("unknown: it takes {} reference windows, and the run had {}",
+                       saving::least_references, proof.references);
+  const saving::Estimate saved = proof.saved.at(Cost::measured);
+  std::string text = estimate_text(saved) + " of the measured energy";
+  if (saved.high < 0) return "nothing: " + text;
+  if (!saving::is_proven(saved)) return text + "; may be chance";
+  if (!proof.saved.contains(Cost::gpus)) return text;
+  const double gpus = proof.saved.at(Cost::gpus).value;
+  return gpus == saved.value ? text + ", that of GPUs only"
+                             : fmt::format("{}; GPUs alone {:.1f} %", text, 100 * gpus);
+}
+
+std::string slowdown_text(const measure::Proof& proof) {
+  if (!proof.slowdown) return {};
+  return fmt::format("{}, of {:g} % allowed; {} reference windows", estimate_text(*proof.slowdown),
+                     100 * proof.allowed, proof.references);
+}
+
+std::string modelled_saving_text(const measure::Proof& proof) {
+  if (!proof.saved.contains(saving::Cost::modelled)) return {};
+  const double saved = proof.saved.at(saving::Cost::modelled).value;
+  return fmt::format("{:.1f} % {} modelled energy, which is not in the saving",
+                     100 * std::abs(saved), saved > 0 ? "less" : "more");
+}
+
+report::SavedRun saved_run(const store::Run& run, const measure::Proof& proof) {
+  report::SavedRun saved{run.id, run.name, saved_text(proof), slowdown_text(proof),
+                         modelled_saving_text(proof)};
+  for (const saving::Round& round : proof.rounds)
+    for (const saving::Window& window : round) {
+      const double step = window.per_step(saving::Cost::seconds);
+      saved.windows.push_back({window.lowered, window.nodes[0].end, step,
+                               window.per_step(saving::Cost::measured) / step});
+      for (const saving::NodeWindow& node : window.nodes)
+        std::ranges::copy(node.limits, std::back_inserter(saved.windows.back().limits));
+    }
+  return saved;
+}
+
+}  // namespace parajoule::metrics

@@ -1,0 +1,20 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace parajoule::report {
+
+/// A run under `--save-energy`.
+struct SavedRun {
+  struct Window {
+    bool lowered;
+    double end_seconds, step_seconds, measured_watts;
+    std::vector<double> limits = {};  ///< watts of each GPU; at least one
+  };
+  std::string id, name;
+  std::string saved, slowdown, host;  ///< as in its summary
+  std::vector<Window> windows = {};
+};
+
+}  // namespace parajoule::report

@@ -1,0 +1,27 @@
+#pragma once
+
+// What summaries, JSON and `runs recompute` say about `--save-energy`.
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "analysis/summary/measure_text.h"
+#include "metering/measure/saving_record.h"
+
+namespace parajoule::summary {
+
+std::optional<measure::Proof> proof_of(const measure::Account& account);
+
+/// The rows `saved`, `slowdown` and `host`, as far as they are known.
+std::vector<NamedLine> saving_lines(const std::optional<measure::Proof>& proof);
+
+/// Null without a proof.
+nlohmann::json saving_json(const std::optional<measure::Proof>& proof);
+
+/// A line that recommends the option, if it would probably pay; else empty.
+std::string saving_hint(const measure::Account& account);
+
+}  // namespace parajoule::summary

@@ -1,0 +1,61 @@
+#pragma once
+
+// `--save-energy` while a job runs. Each node has a saver in the process that meters it. That of
+// rank 0's node has the controller, and leads the others through the same windows.
+
+#include <filesystem>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <span>
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "metering/energy/reading.h"
+#include "metering/measure/cap_guard.h"
+#include "metering/store/rows.h"
+
+namespace parajoule::measure {
+
+class SavingNode;
+
+class Saver {
+ public:
+  struct Job {
+    double percent;  ///< of allowed slowdown
+    const CapGuard& guard;
+    std::vector<meter::LimitRange> gpus;  ///< that the guard has claimed
+    std::filesystem::path steps;          ///< where the node's ranks write, as in region_files.h
+    std::filesystem::path records;        ///< where nodes find each other
+    std::string name = {};                ///< the same on all nodes; empty: the ranks may tell one
+  };
+  struct Meter {
+    std::string boot_id;
+    base::Seconds origin;  ///< of the readings' clock, on CLOCK_MONOTONIC
+    std::vector<energy::Description> sources;
+    std::function<void(store::Setting)> keep;  ///< is called by the leader's thread
+  };
+
+  Saver();
+  ~Saver();
+
+  void start(Job job, Meter meter);
+
+  /// Takes readings from any thread, and ignores them unless it is running.
+  void add(std::span<const energy::Row> rows);
+
+  /// Returns when the limits are those that were found. Gives a warning if it had let go of them
+  /// earlier, which it has then also printed; else nothing.
+  std::string stop();
+
+ private:
+  void run(SavingNode& node);
+
+  std::mutex mutex_;
+  std::unique_ptr<SavingNode> node_;  ///< under mutex_
+  std::string warning_;
+  std::thread thread_;
+};
+
+}  // namespace parajoule::measure

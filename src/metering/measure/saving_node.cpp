@@ -1,0 +1,154 @@
+#include "metering/measure/saving_node.h"
+
+#include <algorithm>
+#include <cmath>
+#include <stdexcept>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/json.h"
+#include "base/parse.h"
+#include "metering/measure/gathering.h"
+#include "metering/measure/mailbox.h"
+#include "metering/measure/region_files.h"
+#include "metering/measure/saving_options.h"
+#include "metering/measure/saving_record.h"
+
+namespace parajoule::measure {
+
+SavingNode::SavingNode(Saver::Job of, Saver::Meter by)
+    : job(std::move(of)), meter(std::move(by)), log_(window_seconds()) {
+  for (const energy::Description& source : meter.sources) series_.push_back({source, {}});
+  for (const meter::LimitRange& gpu : job.gpus) limits_.push_back(gpu.found);
+}
+
+double SavingNode::now() const { return (monotonic_now() - meter.origin).count(); }
+
+void SavingNode::add(std::span<const energy::Row> rows) {
+  if (ended_) return;
+  const std::lock_guard lock(mutex_);
+  for (const energy::Row& row : rows) series_.at(row.source).rows.push_back(row);
+}
+
+void SavingNode::read_steps() {
+  for (const auto& entry : std::filesystem::directory_iterator(job.steps)) {
+    File& file = files_[entry.path()];
+    ToldRegions told = regions_in(new_lines(entry.path(), file.read), 0, {});
+    if (told.trains) {
+      file.rank = told.trains;
+      all_ranks = told.ranks;
+      if (gpu_of_rank_.emplace(*told.trains, told.gpu).second && !ranks_of_gpu_.empty())
+        throw std::runtime_error(fmt::format("rank {} began later than the others", *told.trains));
+    }
+    pipeline_ = pipeline_ || told.stage || told.facts.contains("follows");
+    if (job.name.empty()) job.name = told.facts["job"];
+    if (const auto period = base::parse_number<unsigned>(told.facts["period"]); period > 0U)
+      log_.set_period(*period);
+    for (const store::Step& step : told.steps)
+      if (file.rank &&
+          !log_.add(*file.rank, (step.seconds - meter.origin).count(), step.waited.count()))
+        throw std::runtime_error(fmt::format("two processes train as rank {}", *file.rank));
+  }
+}
+
+void SavingNode::set_limits() {
+  job.guard.set(paused_ ? std::vector<double>() : limits_);
+  set_at_ = now();
+}
+
+void SavingNode::tick() {
+  std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  if (ended_) throw Over();
+  read_steps();
+  const bool was_paused = std::exchange(paused_, measures_ && log_.pauses(now()));
+  // Setting the same limits again shows whether somebody else has changed one.
+  if (paused_ != was_paused || now() > set_at_ + 1) set_limits();
+  if (was_paused && !paused_) log_.switched(now());
+  const base::Seconds needed(needed_from_.value_or(measures_ ? log_.begin() : now()));
+  const std::lock_guard lock(mutex_);
+  for (auto& [description, rows] : series_)
+    rows.erase(rows.begin(),
+               std::ranges::lower_bound(rows, needed - readings_before, {}, &energy::Row::at));
+}
+
+bool SavingNode::await(const std::function<bool()>& arrived) {
+  const double patience = 12 + 12 * window_seconds() + 3 * longest_window_;
+  for (double since = now(); !arrived(); tick()) {
+    if (paused_ || (!measures_ && log_.is_overdue(now()))) since = now();
+    if (now() > since + patience) return false;
+  }
+  return true;
+}
+
+nlohmann::json SavingNode::introduction() {
+  while (!log_.has_begun(gpu_of_rank_.size())) tick();
+  std::size_t place = 0;
+  for (const auto& [rank, uuid] : gpu_of_rank_) {
+    // Older versions of PyTorch do not tell the UUID, and later ones leave out "GPU-".
+    bool found = false;
+    for (std::size_t gpu = 0; gpu < job.gpus.size(); ++gpu)
+      if (uuid == "-" || job.gpus[gpu].uuid.ends_with(uuid)) {
+        ranks_of_gpu_[gpu].push_back(place);
+        found = true;
+      }
+    if (!found)
+      throw std::runtime_error(
+          fmt::format("rank {} trains on {}, which is not among the metered GPUs", rank, uuid));
+    ++place;
+  }
+  std::vector<double> deepest;
+  for (const auto& [gpu, ranks] : ranks_of_gpu_)
+    deepest.push_back(1 - job.gpus[gpu].lowest / job.gpus[gpu].found);
+  return {{"ranks", gpu_of_rank_.size()}, {"deepest", deepest}, {"pipeline", pipeline_}};
+}
+
+nlohmann::json SavingNode::answer(const nlohmann::json& order) {
+  if (!order.contains("depths")) {
+    if (order.at("switched").get<bool>()) log_.switched(now());
+    measures_ = true;
+    return window_json(window());
+  }
+  std::size_t place = 0;
+  for (const auto& [gpu, ranks] : ranks_of_gpu_) {
+    const meter::LimitRange& range = job.gpus[gpu];
+    const double watts = std::ceil((1 - order["depths"].at(place++).get<double>()) * range.found);
+    limits_[gpu] = std::clamp(watts, range.lowest, range.found);
+  }
+  set_limits();
+  return nlohmann::json::object();
+}
+
+bool SavingNode::has_readings(base::Seconds until) {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::all_of(series_, [&](const energy::Series& series) {
+    return !is_read_for_windows(series.description) ||
+           (!series.rows.empty() && series.rows.back().at >= until);
+  });
+}
+
+saving::NodeWindow SavingNode::window() {
+  constexpr int attempts = 3;
+  constexpr double latest_reading = 5;  // seconds after a window
+  for (int attempt = 0; attempt < attempts; ++attempt) {
+    std::optional<saving::NodeWindow> window;
+    while (!(window = log_.cut())) tick();
+    needed_from_ = window->begin;
+    while (!has_readings(base::Seconds(window->end)) && now() < window->end + latest_reading)
+      tick();
+    needed_from_.reset();
+    longest_window_ = std::max(longest_window_, window->end - window->begin);
+    window->node = meter.boot_id;
+    const std::vector<double> waits = std::exchange(window->waits, {});
+    for (const auto& [gpu, ranks] : ranks_of_gpu_) {
+      const auto busiest = std::ranges::min(ranks, {}, [&](auto rank) { return waits.at(rank); });
+      window->waits.push_back(waits.at(busiest));
+      window->limits.push_back(limits_[gpu]);
+    }
+    const std::lock_guard lock(mutex_);
+    if (add_energy(series_, *window)) return *window;
+  }
+  throw std::runtime_error("a meter gives no readings");
+}
+
+}  // namespace parajoule::measure
