@@ -25,7 +25,7 @@ if(PARAJOULE_TESTS)
 endif()
 
 # CUDA and NCCL are looked up at run time.
-part(comm_gpu FILES gpu/cuda.cpp gpu/nccl.cpp gpu/nccl_stream.cpp USES comm LINKS ${CMAKE_DL_LIBS})
+part(comm_gpu FILES gpu/cuda.cpp gpu/nccl.cpp gpu/nccl_stream.cpp gpu/staged.cpp USES comm LINKS ${CMAKE_DL_LIBS})
 
 # Ranks as processes. Apart, so that what needs no OpenSSL links none.
 if(NOT TARGET cluster_libraries)

@@ -146,8 +146,10 @@ Request Summing::start(const Collective& call) {
   work_->push();
   const bool own = call.codec || (algorithm_ && size() > 1);
   if (call.kind != Collective::Kind::sum || !own) return passed(inner_->start(call));
-  if (!call.values.empty() && call.values.place() == base::Place::device)
-    base::ensure(false, "values that ranks exchange lie on the host");
+  if (!call.values.empty() && call.values.place() == base::Place::device) {
+    base::ensure(call.codec != nullptr, "values that ranks exchange lie on the host");
+    return passed(inner_->start(call));  // gpu/staged.h runs the ring on a copy.
+  }
   if (call.factor != 1) call.values.scale(call.factor);
   SumAlgorithm algorithm = algorithm_;
   if (const Codec* codec = call.codec) {

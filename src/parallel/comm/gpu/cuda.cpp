@@ -12,7 +12,7 @@ namespace {
 
 // These numbers are those of driver_types.h.
 constexpr int insufficient_driver = 35, no_device = 100, not_ready = 600;
-constexpr int host_to_device = 1, capability_major = 75;
+constexpr int host_to_device = 1, device_to_host = 2, capability_major = 75;
 constexpr unsigned stream_non_blocking = 1, event_blocking_sync = 1, event_disable_timing = 2;
 
 /// cudaDeviceProp has begun like this since CUDA 10, and has about 1,000 bytes.
@@ -128,6 +128,10 @@ Stream Stream::create() {
 
 void Stream::upload(void* to, const void* pinned, std::size_t bytes) const {
   call("cudaMemcpyAsync", to, pinned, bytes, host_to_device, handle());
+}
+
+void Stream::download(void* pinned, const void* from, std::size_t bytes) const {
+  call("cudaMemcpyAsync", pinned, from, bytes, device_to_host, handle());
 }
 
 Event::Event(const Stream& stream, Kind kind) {

@@ -49,6 +49,7 @@ class Stream {
 
   void* handle() const { return handle_.get(); }
   void upload(void* to, const void* pinned, std::size_t bytes) const;
+  void download(void* pinned, const void* from, std::size_t bytes) const;
 
  private:
   std::shared_ptr<void> handle_;

@@ -256,6 +256,9 @@ class GpuGroup final : public Communicator {
     return std::make_unique<GpuGroup>(gpu_, host_.group(ranks), std::move(members));
   }
 
+  /// A service keeps no order with its rank, so it has only the host's transfers.
+  std::unique_ptr<Service> beside() override { return host_.beside(); }
+
   Traffic traffic() const override {
     const Traffic host = host_.traffic();
     return {host.bytes + gpu_.traffic.bytes, host.messages + gpu_.traffic.messages};
