@@ -7,7 +7,6 @@
 #include "event_waits.h"
 #include "gpu_vectors.h"
 #include "parallel/comm/gpu/nccl.h"
-#include "parallel/methods/gpus.h"
 #include "training/nn/cuda_backend.h"
 #include "training/testing/small_run.h"
 
@@ -41,6 +40,26 @@ testing::AssertionResult agree(const Numbers& found, const Numbers& wanted,
                << fmt::format("{}[{}] is {}, not {}", name, i, found.at(name)[i], values[i]);
   }
   return testing::AssertionSuccess();
+}
+
+/// It is 0 if the method needs another number of ranks.
+int trainers_among(int ranks, const experiment::Choice& method) try {
+  const comm::Nodes one_node{std::vector<int>(std::size_t(ranks))};
+  int trainers = 0;
+  for (int rank = 0; rank < ranks; ++rank)
+    if (methods::method(method.name).role(rank, ranks, one_node, method.settings).trains)
+      ++trainers;
+  return trainers;
+} catch (const base::Error&) {
+  return 0;
+}
+
+/// Whether the result depends on which rank is quicker.
+bool races(const experiment::Choice& method) {
+  const methods::Traits traits = methods::method(method.name).traits(method.settings);
+  return traits.services ||
+         (traits.serving != methods::Serving::none && traits.pace != methods::Pace::common) ||
+         std::ranges::count(traits.needs, methods::Need::Kind::clock, &methods::Need::kind) > 0;
 }
 
 class OnGpus : public Train {
@@ -146,6 +165,28 @@ class OnGpus : public Train {
     }
   }
 
+  /// Ten steps at this rate move the weights by about 1e-6, and staleness by the square of that.
+  void expect_near_cpus(Experiment made, int ranks, double tolerance) const {
+    made.precision = "float64";
+    made.learning_rate = 1e-6;
+    made.optimizer = choice(optimize::optimizer("sgd"), {{"momentum", 0.0}});
+    trained(made, ranks, "cpu");
+    const Numbers wanted = weights_of(made);
+    for (const char* mode : standin::modes) {
+      standin::use_streams(mode);
+      trained(made, ranks, "cuda");
+      EXPECT_TRUE(agree(weights_of(made), wanted, tolerance))
+          << made.strategy.name << ", " << ranks << " ranks, " << mode;
+    }
+  }
+
+  /// Servers come in addition. Of ranks that race, it shows only that no wrong values get in.
+  void expect_on_gpus(const Experiment& made, int gpus, Modes modes = mixed) const {
+    const int ranks = gpus + int(trainers_among(gpus, made.strategy) < gpus);
+    if (gpus > 1 && races(made.strategy)) return expect_near_cpus(made, ranks, 1e-5);
+    expect_like_cpus(made, ranks, modes);
+  }
+
   const experiment::Choice pictures_ = small_pictures();
 };
 
@@ -161,19 +202,13 @@ Given short_periods(const methods::Entry& method) {
                           {"cooldown_epochs", 1L},
                           {"global_skip", 2L},
                           {"downcast", "none"s},
-                          {"generator", "static"s},
+                          {"backups", 0L},
                           {"microbatches", 3L}});
 }
 
-bool runs_on_gpus(const methods::Entry& method, const Given& given) {
-  return methods::why_not_on_gpus(method, choice(method, given).settings).empty();
-}
-
-std::vector<std::string_view> methods_on_gpus() {
+std::vector<std::string_view> all_methods() {
   std::vector<std::string_view> names;
-  for (const methods::Entry& method : methods::methods())
-    if (runs_on_gpus(method, {}) || runs_on_gpus(method, short_periods(method)))
-      names.push_back(method.name);
+  for (const methods::Entry& method : methods::methods()) names.push_back(method.name);
   return names;
 }
 
@@ -181,10 +216,10 @@ class Method : public OnGpus, public testing::WithParamInterface<std::string_vie
 
 TEST_P(Method, HasTheNumbersOfCpus) {
   Experiment made = small(GetParam(), short_periods(methods::method(GetParam())));
-  expect_like_cpus(made, 1, Modes(standin::modes).first(2));
-  expect_like_cpus(made, 2, standin::modes);
+  expect_on_gpus(made, 1, Modes(standin::modes).first(2));
+  expect_on_gpus(made, 2, standin::modes);
   if (GetParam() == "daso") made.ranks_per_node = 2;
-  expect_like_cpus(made, 4, standin::modes);
+  expect_on_gpus(made, 4, standin::modes);
 }
 
 // In float32, a last bit could decide which value a compression keeps, or how it is rounded.
@@ -201,15 +236,16 @@ TEST_P(Method, HasThemWithEveryChoice) {
       if (option.name == "type") given["compression"] = "half"s;
       const bool waits =
           word == "half" || word == "topk" || word == "one_bit" || word == "powersgd";
-      if (!runs_on_gpus(method, given) || (waits && method.name == "streaming_diloco")) continue;
+      if (waits && method.name == "streaming_diloco") continue;
       Experiment made = small(method.name, given);
       made.precision = "float64";
       if (method.name == "daso") made.ranks_per_node = 1;
-      expect_like_cpus(made, 2);
+      if (races(made.strategy)) expect_on_gpus(made, 1);
+      expect_on_gpus(made, 2);
     }
 }
 
-INSTANTIATE_TEST_SUITE_P(OnGpus, Method, testing::ValuesIn(methods_on_gpus()),
+INSTANTIATE_TEST_SUITE_P(OnGpus, Method, testing::ValuesIn(all_methods()),
                          [](const auto& method) { return std::string(method.param); });
 
 TEST_F(OnGpus, OverlapsAndCompressions) {
@@ -224,6 +260,28 @@ TEST_F(OnGpus, OverlapsAndCompressions) {
   }
 }
 
+// These apply each gradient once, and their averages keep the mean of all ranks.
+TEST_F(OnGpus, RanksThatRaceLoseNoUpdate) {
+  for (Experiment made : {small("asp", {{"servers", 2L}}), small("ssp"), small("dssp"),
+                          small("adpsgd"), small("hierarchical_adpsgd"), small("prague"),
+                          small("hierarchical_parallel_sgd", {{"adaptive", true}})}) {
+    made.ranks_per_node = 2;
+    expect_near_cpus(made, 4, 1e-9);
+  }
+}
+
+TEST_F(OnGpus, ServersAndServicesWithRunningStatistics) {
+  Experiment made = with_model("resnet20");
+  made.clip_norm = 0.5;
+  made.evaluation_batch_size = 9;
+  for (const Experiment& other :
+       {small("bsp", {{"servers", 2L}}), small("lsgd", {{"ranks_per_group", 2L}}),
+        small("backup_workers", {{"backups", 0L}}), small("hierarchical_adpsgd")}) {
+    made.strategy = other.strategy;
+    expect_like_cpus(made, 4, mixed.first(1));
+  }
+}
+
 TEST_F(OnGpus, Groups) {
   Experiment made =
       small("streaming_diloco", {{"period", 4L}, {"fragments", 2L}, {"compression", "four_bits"s}});
@@ -234,6 +292,8 @@ TEST_F(OnGpus, Groups) {
 
 TEST_F(OnGpus, SlowRanksAndOtherTopologies) {
   expect_like_cpus(small("biased_local_sgd", {{"slow_ranks", Wholes{1}}, {"fast_steps", 3L}}), 2);
+  expect_like_cpus(small("prague", {{"generator", "static"s}}), 4, standin::modes);
+  expect_on_gpus(small("backup_workers"), 3);
   expect_like_cpus(small("sgp", {{"late", 2L}}), 4);
   for (const std::string topology : {"exponential", "shuffled_ring", "complete"})
     expect_like_cpus(small("dpsgd", {{"topology", topology}}), 4);
@@ -319,7 +379,9 @@ TEST_F(OnGpus, CheckpointsMoveBothWays) {
   // NOLINTNEXTLINE(performance-for-range-copy): the loop changes the copy.
   for (Experiment made :
        {small(), small("zero"), small("pipeline"), small("pipe_sgd"), small("cocod_sgd"),
-        small("synchronous", {{"compression", "powersgd"s}})}) {
+        small("synchronous", {{"compression", "powersgd"s}}),
+        small("asp", {{"staleness", "compensated"s}}), small("easgd", {{"period", 2L}}),
+        small("lsgd"), small("hierarchical_adpsgd")}) {
     made.checkpoint_every_steps = 6;
     for (const auto& [first, second] : {std::pair{"cpu", "cuda"}, {"cuda", "cpu"}}) {
       SCOPED_TRACE(made.strategy.name + " from " + first);
@@ -327,7 +389,7 @@ TEST_F(OnGpus, CheckpointsMoveBothWays) {
       const Numbers wanted = weights_of(made);
       forget_the_end(made, std::stol(train::weights_in(made.folder, Wanted::last).value().stem()));
       made.device = second;
-      EXPECT_EQ(run(made, 2).steps.size(), 2U * 4U);
+      EXPECT_EQ(std::ssize(run(made, 2).steps), 4 * trainers_among(2, made.strategy));
       EXPECT_TRUE(agree(weights_of(made), wanted));
     }
   }
@@ -361,6 +423,7 @@ TEST_F(OnGpus, StreamsWaitForEachOther) {
     ASSERT_TRUE(a_last_sum_arrives()) << mode;
     ASSERT_TRUE(agree(trained(made, 2, "cuda"), wanted)) << mode;
   }
+  expect_like_cpus(small("bsp"), 2);
 }
 
 // Each trial has its own process, because a label that is read too early may crash it.

@@ -227,8 +227,8 @@ class Failures(Case):
     def test_more_ranks_than_gpus(self) -> None:
         self.check_line(Run("mlp", STANDIN_GPUS=1), "need 2 GPUs, but 1 is visible; start")
 
-    def test_a_refused_method(self) -> None:
-        self.check_line(Run("mlp", "method=asp"), "does not run on GPUs, because.*; use", status=2)
+    def test_a_refused_setting(self) -> None:
+        self.check_line(Run("mlp", "allreduce=ring"), "NCCL has its own all-reduce", status=2)
 
     def test_a_lost_gpu(self) -> None:
         self.check_line(Run("mlp", "steps=30", STANDIN_LOST_AFTER=300), "launch failure; check")

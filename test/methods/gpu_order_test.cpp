@@ -1,4 +1,4 @@
-// Every method that claims GPUs keeps the rules of comm/gpu/nccl.h. It runs on device vectors
+// Every method that uses only NCCL keeps the rules of comm/gpu/nccl.h. It runs on device vectors
 // without elements, and its starts are replayed under the strictest reading of NCCL: a launch
 // blocks its rank until all launches that it is linked with, also through other ranks, are the next
 // ones.
@@ -325,9 +325,9 @@ void expect_one_order(const Case& made, base::Stream& random) {
   EXPECT_EQ(replay(launches), "") << name;
 }
 
-std::string why_not(std::string_view name, const Given& given = {}) {
+methods::GpuRoute route_of(std::string_view name, const Given& given = {}) {
   const methods::Entry& method = methods::method(name);
-  return why_not_on_gpus(method, {method.name, method.options, given});
+  return gpu_route(method.traits({method.name, method.options, given}));
 }
 
 /// Each row of a schedule gets one rank, and up to three more ranks are replicas.
@@ -372,12 +372,12 @@ TEST(GpuOrder, TheReplayFindsCrossedMessagesAndUnequalGroups) {
   EXPECT_NE(replay({apart, {with(0, {"up", "down"})}}), "");
 }
 
-TEST(GpuOrder, HoldsForEveryMethodThatClaimsGpus) {
+TEST(GpuOrder, HoldsForEveryMethodOverNccl) {
   base::Stream random{1};
   std::set<std::string_view> names;
   for (const int ranks : {1, 3, 4})
     for (const Case& each : every_method(ranks)) {
-      if (!why_not(each.method, each.settings).empty()) continue;
+      if (route_of(each.method, each.settings) != methods::GpuRoute::nccl) continue;
       expect_one_order(each, random);
       names.insert(methods::method(each.method).name);
     }
@@ -385,6 +385,7 @@ TEST(GpuOrder, HoldsForEveryMethodThatClaimsGpus) {
   const std::vector<std::pair<std::string_view, Given>> more{
       {"synchronous", {{"overlap", std::string("merged")}, {"merge_by", std::string("times")}}},
       {"biased_local_sgd", {{"slow_ranks", Wholes{1}}, {"fast_steps", std::int64_t(2)}}},
+      {"hierarchical_parallel_sgd", {{"adaptive", true}}},
       {"dpsgd", {{"topology", std::string("exponential")}}},
       {"hybrid", {{"groups", std::int64_t(1)}}},
       {"hybrid", {{"groups", std::int64_t(2)}}}};
@@ -425,19 +426,6 @@ TEST(GpuOrder, HoldsWheneverAContinuousPipelineDrains) {
                           .ranks = ranks,
                           .steps = steps},
                          random);
-}
-
-TEST(GpuOrder, OtherMethodsAreRefusedWithAnAlternative) {
-  EXPECT_THAT(why_not("asp"), HasSubstr("a server receives from any rank"));
-  EXPECT_THAT(why_not("lsgd"), HasSubstr("use method = \"synchronous\""));
-  EXPECT_THAT(why_not("adpsgd"), HasSubstr("use method = \"dpsgd\""));
-  EXPECT_THAT(why_not("prague"), HasSubstr("use prague.generator = \"static\""));
-  EXPECT_THAT(why_not("gossip_pull", {{"mode", std::string("free")}}),
-              HasSubstr("use gossip_pull.mode = \"rounds\""));
-  EXPECT_THAT(why_not("pipe_sgd", {{"codec", std::string("scale8")}}),
-              HasSubstr("use pipe_sgd.codec = \"none\""));
-  EXPECT_THAT(why_not("hierarchical_parallel_sgd", {{"adaptive", true}}),
-              HasSubstr("adaptive = false, or device = \"cpu\""));
 }
 
 }  // namespace parajoule::method_tests::gpu_order_test

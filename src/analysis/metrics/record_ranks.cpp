@@ -203,8 +203,10 @@ report::RunRanks ranks_in(const store::Reader& record) {
   report::RunRanks run{.run = fmt::format("{} ({})", record.run().name, record.run().id),
                        .ranks = {},
                        .transport = record.setting("transport_used").value_or("")};
-  // Between GPUs, `transport_used` carries only the control messages.
-  if (!run.transport.empty() && record.setting("device_used") == "cuda") run.transport = "NCCL";
+  // Beside NCCL, `transport_used` carries only the control messages.
+  if (!run.transport.empty() && record.setting("device_used") == "cuda" &&
+      record.setting("gpu_messages") != "host")
+    run.transport = "NCCL";
   const store::Kind kind = record.run().kind;
   if (kind != store::Kind::run && kind != store::Kind::measure) return run;
   auto steps = record.rows<store::Step>();
@@ -234,11 +236,14 @@ std::map<int, std::int64_t> gpu_peaks_in(const store::Reader& record) {
   const store::Standing standing = record.standing();
   if (standing != store::Standing::done && standing != store::Standing::stopped) return {};
   std::map<int, std::int64_t> peaks;
-  for (int rank = 0;; ++rank) {
-    const auto bytes = number_setting(record, fmt::format("rank.{}.gpu_peak_bytes", rank));
-    if (!bytes) return peaks;
-    peaks[rank] = std::int64_t(std::clamp(*bytes, 0.0, 1e18));
+  for (const auto& [key, value, origin] : record.rows<store::Setting>()) {
+    if (!key.starts_with("rank.") || !key.ends_with(".gpu_peak_bytes")) continue;
+    const std::size_t begin = key.find('.') + 1;
+    const auto rank = base::parse_number<int>(key.substr(begin, key.rfind('.') - begin));
+    if (const auto bytes = number_setting(record, key); rank && bytes)
+      peaks[*rank] = std::int64_t(std::clamp(*bytes, 0.0, 1e18));
   }
+  return peaks;
 }
 
 std::vector<report::RankStaleness> staleness_in(const store::Reader& record) {

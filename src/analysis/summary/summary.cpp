@@ -235,11 +235,11 @@ GpuUse gpu_use_in(const store::Reader& record) {
     return {.text = "trained on CPUs; the energy includes idle GPUs"};
   if (device != "cuda") return {};
   std::set<std::string> names;
-  int count = 0;
-  while (const auto name = record.setting(fmt::format("rank.{}.gpu_name", count))) {
-    names.insert(terminal::shown(*name));
-    ++count;
-  }
+  std::set<std::string> ranks;  // Servers have no GPU, and may lie between the others.
+  for (const auto& [key, value, origin] : record.rows<store::Setting>())
+    if (key.starts_with("rank.") && key.ends_with(".gpu_name") && ranks.insert(key).second)
+      names.insert(terminal::shown(value));
+  const std::size_t count = ranks.size();
   GpuUse use{.trained = true, .peak_bytes = metrics::gpu_peaks_in(record)};
   if (count > 0)
     use.text = fmt::format("trained on {} GPU{} ({})", count, count == 1 ? "" : "s",

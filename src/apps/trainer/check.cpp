@@ -22,8 +22,8 @@ launch::BackendFacts::Line gpus_line() {
       ++kinds[fmt::format("{} with {:.3g} GB", gpu.name, double(gpu.bytes) / 1e9)];
     std::string text;
     for (const auto& [kind, count] : kinds) text += fmt::format("{} x {}, ", count, kind);
-    return {LineState::ok,
-            fmt::format("{}CUDA {}; each rank needs one", text, comm::cuda::runtime_version())};
+    return {LineState::ok, fmt::format("{}CUDA {}; each rank that trains needs one", text,
+                                       comm::cuda::runtime_version())};
   } catch (const base::Error& error) {
     return {LineState::worth_knowing, error.what()};
   }

@@ -1,14 +1,19 @@
 #pragma once
 
-// Which methods run over NCCL, under the rules of comm/gpu/nccl.h.
+// How a method's vectors travel between GPUs.
 
-#include <string>
+#include <cstdint>
 
 #include "parallel/methods/catalog.h"
 
 namespace parajoule::methods {
 
-/// One line with the reason and an alternative; empty if the method runs on GPUs.
-std::string why_not_on_gpus(const Entry& method, const base::Settings& settings);
+enum class GpuRoute : std::uint8_t {
+  nccl,              ///< The method keeps the rules of comm/gpu/nccl.h.
+  nccl_collectives,  ///< Only its ranks' collectives do, and the rest goes through the host.
+  host,              ///< All goes through the host (comm/gpu/staged.h). Servers have no GPU.
+};
+
+GpuRoute gpu_route(const Traits& traits);
 
 }  // namespace parajoule::methods

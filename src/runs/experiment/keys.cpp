@@ -266,7 +266,7 @@ std::vector<Key> trouble() {
 
 std::vector<Key> machine() {
   return {key("device", &E::device, "cpu",
-              "cuda: one NVIDIA GPU for each rank (docs/gpus.md); auto: cuda where possible",
+              "cuda: one NVIDIA GPU per training rank (docs/gpus.md); auto: cuda where possible",
               {"cpu", "cuda", "auto"})
               .is(not_simulated, step),
           key("convolutions", &E::convolutions, "estimated",

@@ -105,7 +105,7 @@ void choose_convolutions(Training& run, const std::vector<MemoryLimit>& limits) 
   const auto note = [&](std::string_view text) {
     if (run.control.rank() == 0) run.recorder.note(store::Severity::note, text);
   };
-  const bool possible = job.device->place() == base::Place::host &&
+  const bool possible = job.device->place_of_passes() == base::Place::host &&
                         nn::can_choose_convolutions(job.model.net, job.model.precision);
   const std::string key = possible ? run.experiment.convolutions : "libtorch";
   if (!possible && run.experiment.convolutions == "measured")

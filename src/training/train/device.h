@@ -22,6 +22,10 @@ class Device {
   virtual ~Device() = default;
 
   virtual base::Place place() const = 0;
+  /// The place of the run's passes. It differs on a server of ranks that have GPUs.
+  virtual base::Place place_of_passes() const { return place(); }
+  /// Whether transfers copy its vectors to the host and back.
+  virtual bool stages_transfers() const { return false; }
   /// All ranks. Its vectors are on this device.
   virtual comm::Communicator& world() = 0;
   /// Zeros that no other rank needs. They live as long as this object.
@@ -46,9 +50,11 @@ class Device {
 
 class Cpu final : public Device {
  public:
-  explicit Cpu(comm::Communicator& world) : world_(world) {}
+  explicit Cpu(comm::Communicator& world, base::Place passes = base::Place::host)
+      : world_(world), passes_(passes) {}
 
   base::Place place() const override { return base::Place::host; }
+  base::Place place_of_passes() const override { return passes_; }
   comm::Communicator& world() override { return world_; }
   base::Vector allocate(base::Element element, std::size_t count) override {
     return {blocks_.emplace_back(count * base::bytes_of(element)).data(), count, element};
@@ -63,10 +69,11 @@ class Cpu final : public Device {
 
  private:
   comm::Communicator& world_;
+  base::Place passes_;
   std::deque<std::vector<std::byte>> blocks_;
 };
 
-/// Collective. Makes `gpu` the calling thread's.
+/// Collective if the method uses NCCL. Makes `gpu` the calling thread's.
 std::unique_ptr<Device> open_gpu(int gpu, const experiment::Experiment& experiment,
                                  comm::Communicator& host);
 

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "parallel/comm/collectives/sums.h"
-#include "parallel/methods/gpus.h"
+#include "parallel/methods/catalog.h"
 #include "training/nn/cuda_backend.h"
 #include "training/nn/precision.h"
 
@@ -19,14 +19,31 @@ std::string why_only_cpus(const experiment::Experiment& experiment) {
         "NCCL has its own all-reduce algorithms; leave out allreduce = \"{}\", and "
         "choose one with NCCL_ALGO",
         experiment.sum.name);
-  return methods::why_not_on_gpus(methods::method(experiment.strategy.name),
-                                  experiment.strategy.settings);
+  return {};
+}
+
+/// Servers stay on CPUs.
+bool needs_gpu(const experiment::Experiment& experiment, int rank, const comm::Nodes& nodes) {
+  const methods::Entry& method = methods::method(experiment.strategy.name);
+  const base::Settings& settings = experiment.strategy.settings;
+  return method.traits(settings).serving == methods::Serving::none ||
+         method.role(rank, int(nodes.node.size()), nodes, settings).trains.has_value();
+}
+
+/// The GPUs of the first machine, if each has so many ranks.
+int gpus_needed(const experiment::Experiment& experiment, int ranks) {
+  comm::Nodes nodes;
+  for (int rank = 0; rank < std::max(ranks, experiment.ranks); ++rank)
+    nodes.node.push_back(rank / experiment.ranks_per_node.value_or(ranks));
+  int needed = 0;
+  for (int rank = 0; rank < ranks; ++rank) needed += int(needs_gpu(experiment, rank, nodes));
+  return needed;
 }
 
 std::string too_few_gpus(std::ptrdiff_t ranks, std::ptrdiff_t gpus) {
   return fmt::format(
       "{0} ranks on this node need {0} GPUs, but {1} {2} visible; start at most {1} on each node "
-      "(--ranks)",
+      "(--ranks), not counting servers",
       ranks, gpus, gpus == 1 ? "is" : "are");
 }
 
@@ -96,7 +113,10 @@ DeviceChoice choose_device(const experiment::Experiment& experiment, const Machi
                            int ranks) {
   check_device(experiment);
   DeviceChoice own;
-  if (experiment.device != "cpu") own = local_choice(experiment, machine, ranks - 1, ranks);
+  if (experiment.device != "cpu") {
+    const int needed = gpus_needed(experiment, ranks);
+    own = local_choice(experiment, machine, needed - 1, needed);
+  }
   return own.gpu ? own : without_gpus(experiment, has_gpu(machine), own.remark);
 }
 
@@ -107,10 +127,13 @@ DeviceChoice choose_device(const experiment::Experiment& experiment, const Machi
   check_device(experiment);
   if (const std::string why = why_only_cpus(experiment); !why.empty())
     return without_gpus(experiment, has_gpu(machine), why);
-  const auto seen = gathered(world, machine.boot_id + visible_uuids(machine));
+  const bool trains = needs_gpu(experiment, world.rank(), world.nodes());
+  const auto seen = gathered(world, trains ? machine.boot_id + visible_uuids(machine) : "server");
   const auto here = seen.begin() + world.rank();
-  DeviceChoice own = local_choice(experiment, machine, std::count(seen.begin(), here, *here),
-                                  std::ranges::count(seen, *here));
+  DeviceChoice own{.serves_gpus = true};
+  if (trains)
+    own = local_choice(experiment, machine, std::count(seen.begin(), here, *here),
+                       std::ranges::count(seen, *here));
   const auto taken = gathered(world, own.gpu ? machine.boot_id + own.gpu->uuid : "");
   if (own.gpu && std::ranges::count(taken, taken[std::size_t(world.rank())]) > 1)
     own.remark = fmt::format("two ranks would share {}; check CUDA_VISIBLE_DEVICES", own.gpu->uuid);

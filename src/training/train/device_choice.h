@@ -15,6 +15,7 @@ namespace parajoule::train {
 struct DeviceChoice {
   std::optional<comm::cuda::Description> gpu = {};  ///< none: the CPUs
   std::string remark = {};                          ///< why a GPU stands idle
+  bool serves_gpus = false;                         ///< It has none, but the ranks that train do.
 };
 
 /// Throws Error{usage} for settings that the experiment's device cannot have on any machine.
@@ -25,10 +26,10 @@ bool has_gpu(const Machine& machine);
 /// Throws Error{environment} with a remedy if there is none that libtorch can use.
 std::vector<comm::cuda::Description> usable_gpus();
 
-/// The choice of the last of `ranks` that this process is going to start on its machine.
+/// The choice of the last that trains, of `ranks` that this process will start on its machine.
 DeviceChoice choose_device(const experiment::Experiment& experiment, const Machine& machine,
                            int ranks);
-/// Collective. Either all ranks get a GPU or none does, and all throw alike.
+/// Collective. Either all ranks that train get a GPU or none does, and all throw alike.
 DeviceChoice choose_device(const experiment::Experiment& experiment, const Machine& machine,
                            comm::Communicator& world);
 

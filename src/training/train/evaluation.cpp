@@ -15,7 +15,9 @@ std::optional<std::vector<nn::Score>> Evaluation::run(
   // Each chunk's sums stand in one place on one rank and are zero elsewhere, so the order in which
   // ranks are added does not matter. The last number says that a rank was interrupted.
   std::vector<double> sums(std::size_t(chunks) * metrics * 2 + 1);
-  const methods::Ranks dealt = readers.value_or(methods::Ranks::consecutive(0, group_.size()));
+  const methods::Ranks dealt =
+      readers.value_or(options_.readers.value_or(methods::Ranks::consecutive(0, group_.size())));
+  const bool together = split || options_.readers;
   const int reader = dealt.index_of(group_.rank());
   data::Loader loader(
       dataset_, data::evaluation_pass(dataset_.size(), options_.chunk_size, reader, dealt.count()),
@@ -23,10 +25,10 @@ std::optional<std::vector<nn::Score>> Evaluation::run(
   const nn::Task::Forward whole = [&](const at::Tensor& inputs) { return net.forward(inputs); };
   const auto interrupted = [&] {
     const double own = between.interrupted();
-    return (sums.back() = split ? group_.maximum(own) : own) > 0;
+    return (sums.back() = together ? group_.maximum(own) : own) > 0;
   };
   // Asked once more than there are chunks: a rank that was dealt none is asked too.
-  for (std::int64_t chunk = split ? 0 : group_.rank(); !interrupted() && chunk < chunks;
+  for (std::int64_t chunk = together ? 0 : group_.rank(); !interrupted() && chunk < chunks;
        chunk += dealt.count()) {
     data::Loader::Batch batch{};
     if (loader.remaining() > 0) between.taken(batch = loader.take());

@@ -33,7 +33,8 @@ class Evaluation {
     nn::Precision precision;
     data::Loader::Options loader;
     std::function<BatchTensors(const BatchTensors&)> upload =
-        std::identity();  ///< to the net's device
+        std::identity();                         ///< to the net's device
+    std::optional<methods::Ranks> readers = {};  ///< unless `run` names others
   };
 
   Evaluation(comm::Communicator& group, const data::Dataset& dataset, const nn::Task& task,
@@ -48,7 +49,9 @@ class Evaluation {
 
   /// For each metric of the task the sum over all samples, equal on all ranks. `split` replaces the
   /// net's forward pass if no rank has all weights. All ranks call it together; one without samples
-  /// passes an undefined tensor. The chunks go to the `readers`, or else to all ranks.
+  /// passes an undefined tensor. The chunks go to the `readers`, or else to all ranks. With
+  /// readers, all meet after each chunk, so that the others do not take a long evaluation for a
+  /// stall.
   std::optional<std::vector<nn::Score>> run(nn::Net& net, const Between& between,
                                             const nn::Task::Forward& split = {},
                                             const std::optional<methods::Ranks>& readers = {});

@@ -8,6 +8,8 @@
 
 #include "parallel/comm/gpu/cuda.h"
 #include "parallel/comm/gpu/nccl.h"
+#include "parallel/comm/gpu/staged.h"
+#include "parallel/methods/gpus.h"
 #include "training/nn/cuda_backend.h"
 #include "training/nn/device_operations.h"
 #include "training/nn/libtorch.h"
@@ -118,17 +120,49 @@ BatchTensors GpuUploads::upload(const BatchTensors& batch) {
   return result;
 }
 
+/// libtorch keeps freed pinned memory for the next call.
+std::shared_ptr<void> pinned_bytes(std::size_t bytes) {
+  const auto block = std::make_shared<at::Tensor>(
+      at::empty(std::int64_t(bytes), at::dtype(at::kByte).pinned_memory(true)));
+  return {block, block->data_ptr()};
+}
+
+/// This thread's kernels go to `stream` while the result lives. Unlike c10::cuda::CUDAStreamGuard,
+/// libtorch's C interface needs no headers of CUDA.
+std::shared_ptr<void> stream_guard(int gpu, const comm::cuda::Stream& stream) {
+  using comm::cuda::function;
+  comm::cuda::use_gpu(gpu);
+  const auto create = reinterpret_cast<int (*)(void*, int, void**)>(
+      function("aoti_torch_create_cuda_stream_guard"));
+  void* guard = nullptr;
+  if (create(stream.handle(), gpu, &guard) != 0)
+    throw comm::cuda::failure("libtorch cannot change its stream");
+  return {guard, reinterpret_cast<int (*)(void*)>(function("aoti_torch_delete_cuda_stream_guard"))};
+}
+
 class Gpu final : public Device {
  public:
   Gpu(int gpu, const experiment::Experiment& experiment, comm::Communicator& host)
-      : gpu_(gpu),
-        rank_(host.rank()),
-        nccl_(host, {.gpu = gpu,
-                     .allocate = std::bind_front(&Gpu::allocate, this),
-                     .give_up = experiment.give_up}) {}
+      : gpu_(gpu), rank_(host.rank()) {
+    const methods::GpuRoute route =
+        gpu_route(methods::method(experiment.strategy.name).traits(experiment.strategy.settings));
+    const auto zeros = std::bind_front(&Gpu::allocate, this);
+    if (route != methods::GpuRoute::host)
+      nccl_ = std::make_unique<comm::Nccl>(
+          host, comm::Nccl::Options{.gpu = gpu, .allocate = zeros, .give_up = experiment.give_up});
+    if (route == methods::GpuRoute::nccl) return;
+    const auto run_on = [gpu, &experiment](const comm::cuda::Stream& stream, const auto& body) {
+      const auto guard = stream_guard(gpu, stream);
+      explaining_gpu_errors(experiment, body);
+    };
+    staged_ = comm::staged(
+        nccl_ ? nccl_->world() : host,
+        {.allocate = zeros, .pinned = pinned_bytes, .run_on = run_on, .collectives = !nccl_});
+  }
 
   base::Place place() const override { return base::Place::device; }
-  comm::Communicator& world() override { return nccl_.world(); }
+  bool stages_transfers() const override { return staged_ != nullptr; }
+  comm::Communicator& world() override { return staged_ ? *staged_ : nccl_->world(); }
 
   base::Vector allocate(base::Element element, std::size_t count) override {
     const at::Tensor& block = blocks_.emplace_back(at::zeros(
@@ -143,21 +177,24 @@ class Gpu final : public Device {
   /// After an abort the GPU goes on with wrong numbers, so NCCL is asked after the GPU.
   void poll() override {
     const std::size_t passed = clock_.passed();
-    nccl_.poll();
+    if (nccl_) nccl_->poll();
     clock_.deliver(passed);
   }
 
   void drain() override {
-    nccl_.poll();
+    if (nccl_) nccl_->poll();
     comm::cuda::Event(comm::cuda::Stream::compute()).wait();
     poll();
   }
 
-  void finish() override { nccl_.finish(); }
+  void finish() override {
+    if (nccl_) nccl_->finish();
+  }
 
   void throw_own_failure() override {
     try {
-      nccl_.poll();
+      comm::cuda::Event(comm::cuda::Stream::compute()).passed();
+      if (nccl_) nccl_->poll();
     } catch (const base::Error& error) {
       if (error.fault != base::Fault::peer) throw;
     }
@@ -172,7 +209,8 @@ class Gpu final : public Device {
     if (rank_ == 0)
       all.insert({{"cuda", comm::cuda::runtime_version()},
                   {"cudnn_version", nn::cudnn_version()},
-                  {"nccl", comm::Nccl::version()}});
+                  {"nccl", comm::Nccl::version()},
+                  {"gpu_messages", staged_ ? "host" : "nccl"}});
     return all;
   }
 
@@ -181,7 +219,8 @@ class Gpu final : public Device {
   std::deque<at::Tensor> blocks_;
   GpuUploads uploads_;
   GpuClock clock_;
-  comm::Nccl nccl_;  ///< last, so that its kernels end before their memory is freed
+  std::unique_ptr<comm::Nccl> nccl_;  ///< Its kernels end before the memory above is freed.
+  std::unique_ptr<comm::Communicator> staged_;
 };
 
 }  // namespace

@@ -60,7 +60,19 @@ std::vector<int> trainers_of(const experiment::Experiment& experiment,
   return trainers;
 }
 
+std::unique_ptr<Device> open_device(const experiment::Experiment& experiment,
+                                    comm::Communicator& world, const DeviceChoice& choice) {
+  if (choice.gpu) return open_gpu(choice.gpu->index, experiment, world);
+  return std::make_unique<Cpu>(world, choice.serves_gpus ? base::Place::device : base::Place::host);
+}
+
 }  // namespace
+
+std::optional<Phases::Span> Timed::copying(base::Vector values) {
+  if (!device_.stages_transfers() || values.place() != base::Place::device || !phases_.idle())
+    return {};
+  return phases_.enter(Phase::exposed_communication);
+}
 
 comm::Request Timed::timed(comm::Request pending) {
   return comm::Request(std::make_unique<TimedTransfer>(std::move(pending), phases_));
@@ -68,10 +80,12 @@ comm::Request Timed::timed(comm::Request pending) {
 
 comm::Request Timed::start(const comm::Collective& call) {
   fault_.reach(FaultPlace::communication, step_);
+  const auto span = copying(call.values);
   return timed(inner_->start(call));
 }
 
 comm::Request Timed::start_send(base::Vector values, int to, int tag) {
+  const auto span = copying(values);
   return timed(inner_->start_send(values, to, tag));
 }
 
@@ -86,7 +100,7 @@ comm::Communicator::Arrived Timed::await(int from, int tag) {
 }
 
 std::unique_ptr<comm::Communicator> Timed::group(std::span<const int> ranks) {
-  return std::unique_ptr<comm::Communicator>(new Timed(inner_->group(ranks), phases_, fault_));
+  return std::unique_ptr<comm::Communicator>(new Timed(inner_->group(ranks), *this));
 }
 
 std::unique_ptr<data::Dataset> open_data(const experiment::Experiment& experiment,
@@ -99,12 +113,12 @@ std::unique_ptr<data::Dataset> open_data(const experiment::Experiment& experimen
 }
 
 Job::Job(const experiment::Experiment& experiment, comm::Communicator& world,
-         std::optional<int> gpu)
+         const DeviceChoice& choice)
     : experiment(experiment),
-      device(gpu ? open_gpu(*gpu, experiment, world) : std::make_unique<Cpu>(world)),
+      device(open_device(experiment, world, choice)),
       phases(std::bind_front(&Device::when_done, device.get())),
       fault(InjectedFault::of_environment(world.rank())),
-      group(device->world(), phases, fault),
+      group(*device, phases, fault),
       traits(methods::method(experiment.strategy.name).traits(experiment.strategy.settings)),
       part(part_of(experiment, world, world.rank())),
       rounds(rounds_of(experiment, world)),
@@ -185,6 +199,8 @@ std::optional<std::vector<nn::Score>> Job::evaluate(const data::Dataset& dataset
                                                     const Evaluation::Between& between) {
   Evaluation::Options options = evaluation_options(experiment, epoch, model.net, model.precision);
   options.upload = std::bind_front(&Device::upload, device.get());
+  if (!all_train() && device->place_of_passes() == base::Place::device)  // Servers have no GPU.
+    std::ranges::sort(options.readers.emplace(methods::Ranks{trainers}).all);
   Evaluation evaluation(group, dataset, *task, options);
   return model.evaluate(evaluation, between, [this](const at::Tensor& inputs) {
     return worker.blocks().evaluate(driver, inputs);

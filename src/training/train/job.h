@@ -21,6 +21,7 @@
 #include "training/data/order.h"
 #include "training/nn/task.h"
 #include "training/train/batches.h"
+#include "training/train/device_choice.h"
 #include "training/train/fault.h"
 #include "training/train/model_state.h"
 #include "training/train/phases.h"
@@ -32,8 +33,8 @@ namespace parajoule::train {
 /// exposed communication, unless another phase is under way, in which the wait then lies.
 class Timed final : public comm::Communicator {
  public:
-  Timed(comm::Communicator& inner, Phases& phases, InjectedFault& fault)
-      : inner_(&inner), phases_(phases), fault_(fault) {}
+  Timed(Device& device, Phases& phases, InjectedFault& fault)
+      : inner_(&device.world()), device_(device), phases_(phases), fault_(fault) {}
 
   /// The step under way, for faults.
   void begin_step(std::int64_t step) { step_ = step; }
@@ -55,12 +56,19 @@ class Timed final : public comm::Communicator {
   Traffic traffic() const override { return inner_->traffic(); }
 
  private:
-  Timed(std::unique_ptr<comm::Communicator> owned, Phases& phases, InjectedFault& fault)
-      : owned_(std::move(owned)), inner_(owned_.get()), phases_(phases), fault_(fault) {}
+  Timed(std::unique_ptr<comm::Communicator> owned, const Timed& parent)
+      : owned_(std::move(owned)),
+        inner_(owned_.get()),
+        device_(parent.device_),
+        phases_(parent.phases_),
+        fault_(parent.fault_) {}
+  /// A start that copies `values` to the host is a wait too.
+  std::optional<Phases::Span> copying(base::Vector values);
   comm::Request timed(comm::Request pending);
 
   std::unique_ptr<comm::Communicator> owned_;
   comm::Communicator* inner_;
+  const Device& device_;
   Phases& phases_;
   InjectedFault& fault_;
   std::int64_t step_ = 0;
@@ -73,9 +81,9 @@ std::unique_ptr<data::Dataset> open_data(const experiment::Experiment& experimen
 class Job {
  public:
   /// Opens the data, makes the model with its first weights, and gives it memory of `group`, or of
-  /// `gpu`.
+  /// the chosen GPU.
   Job(const experiment::Experiment& experiment, comm::Communicator& group,
-      std::optional<int> gpu = {});
+      const DeviceChoice& choice = {});
 
   bool all_train() const { return int(trainers.size()) == group.size(); }
   /// Whether all that train take the same number of steps, whatever is measured.

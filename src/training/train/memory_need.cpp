@@ -160,7 +160,8 @@ void MemoryPlan::require_fit(const DeviceChoice& device, Neighbours neighbours, 
   if (device.gpu)
     return require_fit({{"the GPU", MemoryLimit::Covers::all, double(device.gpu->bytes)}},
                        ranks_on_node);
-  nn::precision(experiment_.precision);  // `auto` has come to CPUs, which may lack it
+  // `auto` may have come to CPUs, which may lack the precision.
+  if (!device.serves_gpus) nn::precision(experiment_.precision);
   require_fit(memory_limits(neighbours), ranks_on_node);
 }
 

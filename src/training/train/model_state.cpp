@@ -91,7 +91,7 @@ nn::Replica allocate_replica(comm::Communicator& group, const layout::Layout& la
 
 ModelState::ModelState(const experiment::Experiment& experiment, const data::Dataset& training,
                        comm::Communicator& group, Device& device)
-    : precision(nn::precision(experiment.precision, device.place())),
+    : precision(nn::precision(experiment.precision, device.place_of_passes())),
       element(nn::element_of(precision)),
       loss_scale(precision),
       net(make_net(experiment.model, training)),

@@ -444,6 +444,7 @@ Outcome train_to_end(Training& run, Elasticity& elasticity, const Hardware& hard
 Hardware narrowed(Hardware hardware, const DeviceChoice& choice) {
   std::optional<std::string>& visible = hardware.machine.gpus.cuda;
   if (choice.gpu && !visible.value_or("").starts_with("MIG-")) visible = choice.gpu->uuid;
+  if (choice.serves_gpus) visible = "";
   return hardware;
 }
 
@@ -452,11 +453,11 @@ std::unique_ptr<Job> make_job(const experiment::Experiment& experiment, comm::Co
   recorder.found("device_used", choice.gpu ? "cuda" : "cpu");
   if (world.rank() == 0 && !choice.remark.empty())
     recorder.note(store::Severity::note, choice.remark);
-  if (!choice.gpu) return std::make_unique<Job>(experiment, world);
+  if (!choice.gpu) return std::make_unique<Job>(experiment, world, choice);
   std::unique_ptr<Job> job;
   try {
-    explaining_gpu_errors(
-        experiment, [&] { job = std::make_unique<Job>(experiment, world, choice.gpu->index); });
+    explaining_gpu_errors(experiment,
+                          [&] { job = std::make_unique<Job>(experiment, world, choice); });
   } catch (const std::exception& error) {
     recorder.fail(error.what());
     throw;

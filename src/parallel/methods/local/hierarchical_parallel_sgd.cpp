@@ -86,6 +86,8 @@ void HierarchicalParallelSgd::step(Worker& worker) {
   if (at.samples > 0)
     sum_->add(worker.gradients(), double(at.samples * group_.size()) / double(at.samples_of_all));
   ++steps_;
+  // The host runs ahead of a GPU. Reading a value makes it wait for the end of this step.
+  if (adaptive_ && !arrived_after_ && sum_->place() == base::Place::device) (*sum_)[{0, 1}].sum();
   if (!arrived_after_ && arriving_.done()) arrived_after_ = steps_;
   if (steps_ < period_) {
     if (at.samples > 0) worker.update();

@@ -82,9 +82,12 @@ void ParameterServer::exchange(Worker& worker, base::Vector values, base::Vector
   for (int server = 0; server < servers_; ++server) {
     const int to = workers_ + server;
     const base::Range range = ranges_[std::size_t(server)];
+    // A server that has the announcement would wait for the copy from a GPU, and serve nobody.
+    const bool copied = values.place() == base::Place::device;
+    if (copied) under_way.push_back(world_.start_send(values[range], to, push_of_values));
     under_way.push_back(
         world_.start_send(base::Vector(std::span<double>(numbers)), to, announcement));
-    under_way.push_back(world_.start_send(values[range], to, push_of_values));
+    if (!copied) under_way.push_back(world_.start_send(values[range], to, push_of_values));
     under_way.push_back(world_.start_receive(answer[range], to, answer_to_push));
   }
   for (comm::Request& one : under_way) one.wait();
