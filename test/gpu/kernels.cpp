@@ -2,6 +2,8 @@
 // the arguments and allocates the results; then the CPU's operator is put into the stream. Like a
 // kernel, it has only addresses and keeps no tensor alive, so memory that is reused too early gives
 // wrong numbers. 16-bit floats are computed in float32. This needs the newest PyTorch's headers.
+//
+// Without queues, launches are only counted (counts.cpp), and nothing is computed.
 #ifdef STANDIN_HAS_HEADERS
 
 #include <set>
@@ -192,12 +194,22 @@ class Wrapper final : public c10::OperatorKernel {
     else
       real_.callBoxed(op, keys, &results);
     const PlainDispatch plain;
-    const auto kernel = std::make_shared<Kernel>(op, with_tensors(given, raw_view),
-                                                 with_tensors(results, raw_view), seed, compute_);
     void* const stream = c10::impl::VirtualGuardImpl(at::kCUDA).getStream(device).native_handle();
     trace("kernel", queue_of(stream).number, name_ + " " + type_of(results));
+    if (!queued()) return with_tensors(results, [&](const Tensor& x) { return made_up(x); });
+    const auto kernel = std::make_shared<Kernel>(op, with_tensors(given, raw_view),
+                                                 with_tensors(results, raw_view), seed, compute_);
     in_order(stream, [kernel] { kernel->run(); });
     return results;
+  }
+
+  /// A loss or a norm is 1, so that the training takes its usual path. Each result of a convolution
+  /// counts as one kernel.
+  Tensor made_up(const Tensor& result) const {
+    if (allocate_) trace("launch", 0, name_);
+    if (result.numel() <= 4 && (result.is_floating_point() || result.dtype() == at::kBool))
+      raw_view(result).fill_(1);
+    return result;
   }
 
   static const char* type_of(const Values& results) {

@@ -19,6 +19,7 @@ extern "C" int cudaGetDeviceProperties(cudaDeviceProp* properties, int gpu) {
   own.totalGlobalMem = standin::memory_of_gpu();
   own.maxThreadsPerBlock = 1024;
   own.maxThreadsPerMultiProcessor = 2048;
+  own.maxBlocksPerMultiProcessor = 32;
   own.regsPerMultiprocessor = 65536;
   own.sharedMemPerBlock = 49152;
   own.sharedMemPerMultiprocessor = own.sharedMemPerBlockOptin = 166912;

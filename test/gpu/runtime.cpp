@@ -107,7 +107,8 @@ int in_context(Body body) {
 void load_kernels() {
   static std::once_flag once;
   std::call_once(once, [] {
-    if (!queued() || !dlopen("libtorch_cuda.so", RTLD_LAZY | RTLD_NOLOAD)) return;
+    if (!std::getenv("STANDIN_KERNELS") || !dlopen("libtorch_cuda.so", RTLD_LAZY | RTLD_NOLOAD))
+      return;
     if (!dlopen(variable("STANDIN_KERNELS", "kernels.so").c_str(), RTLD_NOW)) fatal(dlerror());
     runtime().computes = true;
   });
@@ -305,7 +306,8 @@ int cudaMemcpyAsync(char* to, const char* from, std::size_t bytes, int, Stream s
     if (!on_device(from)) trace("upload", queue_of(stream).number, std::to_string(bytes));
     if (!current_operator())
       in_order(stream, [=] {
-        if (!skipped(to, bytes)) std::memmove(bytes_at(to), bytes_at(from), bytes);
+        if (!skipped(to, bytes) && !skipped(from, bytes))
+          std::memmove(bytes_at(to), bytes_at(from), bytes);
       });
     for (const char* end : {from, static_cast<const char*>(to)})
       if (!on_device(end) && !is_pinned(end)) pageable = end_of(stream);

@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""Counts the kernels, copies and waits of one steady step on the stand-in for CUDA, beside PyTorch.
+
+The models have their full size. libtorch's host code runs, and no kernel does, so the machine need
+not be quiet. The exit status is 1 if a case exceeds its limit.
+"""
+
+from __future__ import annotations
+
+import argparse
+import collections
+import contextlib
+import functools
+import os
+import signal
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).resolve().parents[1]
+BATCH, SIDE, CLASSES, TOKENS = 2, 64, 256, 1024
+STEADY = 12  # DDP times its first ten steps, and waits for that.
+STEP_MARK = "kernel 0 aten::nll_loss_backward"
+MODELS = {
+    "resnet50": ["data=idx", "optimizer=sgd", "sgd.weight_decay=1e-4"],
+    "gpt2": ["data=text", "text.path=text", "gpt2.vocabulary=50257", "optimizer=adamw"]}
+
+
+class Case(NamedTuple):
+    settings: tuple[str, ...]
+    peer: str = ""
+    adds: bool = False  # The limit is on what the case adds to `synchronous`, or the peer to DDP.
+    limit: int | None = None  # without a peer
+
+
+CASES = {
+    "synchronous": Case((), "DDP"),
+    "zero": Case(("method=zero", "zero.stage=3"), "FSDP2"),
+    "half": Case(("compression=half",), "fp16_compress_hook", adds=True),
+    "powersgd": Case(("compression=powersgd",), "powerSGD_hook", adds=True),
+    "topk": Case(("compression=topk",), adds=True, limit=300),
+    "one_bit": Case(("compression=one_bit",), adds=True, limit=300),
+    "four_bits": Case(("compression=four_bits",))}
+
+
+class Step:
+    """The lines of a trace from one backward pass to the next."""
+
+    def __init__(self, text: str) -> None:
+        lines = [line.split() for line in text.splitlines()[1:]]
+        kinds = collections.Counter(line[0] for line in lines)
+        self.kernels, self.copies = kinds["launch"] + kinds["nccl"], kinds["copy"]
+        self.launches, self.waits = self.kernels + self.copies, kinds["wait"]
+        self.operators = collections.Counter(
+            "NCCL" if line[0] == "nccl" else line[2].removeprefix("aten::")
+            for line in lines if line[0] in ("launch", "copy", "nccl"))
+
+    def __str__(self) -> str:
+        return f"{self.kernels:7} {self.copies:6} {self.waits:5}"
+
+
+def write_data(folder: Path) -> None:
+    (folder / "run.toml").write_text(
+        f'version = 1\ndevice = "cuda"\nlocal_batch_size = {BATCH}\nthreads = 1\nrecords = "records"\n')
+    (folder / "text").write_text("".join(f"{i} squared is {i * i}. " for i in range(50000)))
+    for part in ("train", "t10k"):
+        (folder / f"{part}-images-idx3-ubyte").write_bytes(
+            struct.pack(">5I", 0x804, CLASSES, 3, SIDE, SIDE) + os.urandom(CLASSES * 3 * SIDE * SIDE))
+        (folder / f"{part}-labels-idx1-ubyte").write_bytes(
+            struct.pack(">2I", 0x801, CLASSES) + bytes(range(CLASSES)))
+
+
+@functools.cache
+def counted(build: Path, *command: str) -> Step:
+    """Runs a training until one of its ranks has taken a steady step."""
+    standin = build / "test/standin"
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
+        folder = Path(name)
+        write_data(folder)
+        variables = {"STANDIN": name, "STANDIN_TRACE": "1", "STANDIN_GPUS": "8", "TMPDIR": name,
+                     "STANDIN_SKIP_BYTES": "65536", "STANDIN_KERNELS": f"{standin}/kernels.so",
+                     "LD_PRELOAD": f"{standin}/counts.so {standin}/libcuda.so.1",
+                     "OMP_NUM_THREADS": "1", "PYTHONDONTWRITEBYTECODE": "1", "HF_HUB_OFFLINE": "1"}
+        with (folder / "output").open("w") as output:
+            process = subprocess.Popen(command, cwd=folder, env=os.environ | variables, stdout=output,
+                                       stderr=output, start_new_session=True)
+        try:
+            deadline = time.monotonic() + 900
+            while process.poll() is None and time.monotonic() < deadline:
+                time.sleep(0.5)
+                for trace in folder.glob("*.trace"):
+                    if len(steps := trace.read_text().split(STEP_MARK)) > STEADY + 1:
+                        return Step(steps[STEADY])
+            sys.exit(f"no steady step of {' '.join(command)}:\n{(folder / 'output').read_text()}")
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
+
+
+def row(options: argparse.Namespace, model: str, name: str) -> bool:
+    """Prints a case; false if it exceeds its limit."""
+    def ours(*settings: str) -> Step:
+        keys = dict(each.split("=", 1) for each in (
+            f"model={model}", f"precision={options.precision}", *MODELS[model], *settings, *options.set))
+        return counted(options.build, f"{options.build}/bin/parajoule", "train", "run.toml",
+                       f"--ranks={options.ranks}", *(f"--set={k}={v}" for k, v in keys.items()))
+
+    def theirs(peer: str) -> Step:
+        python = subprocess.check_output([ROOT / ".ci/python-torch", "newest"], text=True).strip()
+        return counted(options.build, python, str(ROOT / "bench/launches_peer.py"), model, peer,
+                       options.precision, str(options.ranks))
+
+    case = CASES[name]
+    steps, limit = [ours(*case.settings)], case.limit
+    found = steps[0].launches - (ours().launches if case.adds else 0)
+    if case.peer and not options.no_peers:
+        steps.append(theirs(case.peer))
+        limit = steps[1].launches - (theirs("DDP").launches if case.adds else 0)
+    sign, holds = "+" * case.adds, limit is None or found <= limit
+    print(f"{model:9}{name:14}{found:{sign}8} {'' if limit is None else format(limit, sign):>6} "
+          f"{'' if holds else 'OVER':4} {steps[0]}",
+          *(f" {step}  {case.peer}" for step in steps[1:]), flush=True)
+    for step in steps if options.operators else []:
+        print("   ", ", ".join(f"{each} {count}" for each, count in step.operators.most_common()))
+    return holds
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", type=lambda text: Path(text).resolve(),
+                        help="a build with the libtorch of .ci/newer-torch")
+    parser.add_argument("--model", nargs="+", choices=MODELS, default=list(MODELS))
+    parser.add_argument("--case", nargs="+", choices=CASES, default=list(CASES))
+    parser.add_argument("--precision", choices=["float32", "bfloat16"], default="bfloat16")
+    parser.add_argument("--ranks", type=int, choices=range(2, 9), default=8)
+    parser.add_argument("--set", action="append", default=[], help="a further key of our runs")
+    parser.add_argument("--no-peers", action="store_true", help="do not run PyTorch")
+    parser.add_argument("--operators", action="store_true", help="list the launches by operator")
+    options = parser.parse_args()
+    subprocess.run([ROOT / "test/gpu/libraries", options.build], check=True)
+    print(f"{'':23}launches  limit      kernels copies waits  kernels copies waits  of the peer")
+    results = [row(options, model, name) for model in options.model for name in options.case]
+    sys.exit(not all(results))
+
+
+if __name__ == "__main__":
+    main()
