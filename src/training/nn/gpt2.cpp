@@ -108,94 +108,20 @@ class AttentionPass {
   std::vector<std::pair<Span, at::Tensor>> probabilities_;  ///< (heads, keys, queries)
 };
 
-/// A pass that takes each tile of all samples and heads at once, and keeps only qkv.
-class BatchedAttentionPass {
- public:
-  BatchedAttentionPass(const at::Tensor& qkv, std::int64_t heads, const Masks& masks)
-      : samples_(qkv.size(0)),
-        tokens_(qkv.size(1)),
-        heads_(heads),
-        depth_(qkv.size(2) / 3 / heads),
-        qkv_(by_head(qkv.detach())),
-        masks_(of_tiles(masks), qkv.device()),
-        later_(at::ones({most, most}, qkv.options().dtype(at::kBool)).triu_(1)) {}
-
-  at::Tensor forward() const {
-    std::vector<at::Tensor> y;
-    for (std::int64_t begin = 0; begin < tokens_; begin += most) {
-      const Tile t = tile(begin);
-      y.push_back(masks_.dropped(t.p, t.kept).bmm(t.values));
-    }
-    return by_token(at::cat(y, 1));
+/// The factors by which `AttentionPass` drops, as (B, heads, queries, keys).
+at::Tensor dropout_factors(const Masks& masks, std::int64_t heads, std::int64_t tokens) {
+  constexpr std::int64_t most = token_loops::Tile::most_queries;
+  at::Tensor all = at::zeros({std::ssize(masks), heads, tokens, tokens}, at::kDouble);
+  for (std::int64_t begin = 0; begin < tokens; begin += most) {
+    const std::int64_t end = std::min(begin + most, tokens);
+    const at::Tensor tiles = at::ones({all.size(0) * heads, end, end - begin}, at::kDouble);
+    for_slices(tiles, tiles, [&, n = std::size_t(heads)](std::size_t i, auto* from, auto to) {
+      token_loops::drop(from, to, tile_mask(masks[i / n], i % n, begin));
+    });
+    all.flatten(0, 1).slice(1, begin, end).slice(2, 0, end).copy_(tiles.mT());
   }
-
-  at::Tensor backward(const at::Tensor& gradient) const {
-    const at::Tensor dy = by_head(gradient)[0];
-    const at::ScalarType type = qkv_.scalar_type();
-    const at::Tensor dqkv = at::zeros_like(qkv_, at::promote_types(type, at::kFloat));
-    for (std::int64_t begin = 0; begin < tokens_; begin += most) {
-      const Tile t = tile(begin);
-      const at::Tensor dy_own = dy.slice(1, begin, t.end);
-      const at::Tensor dp = masks_.dropped(dy_own.bmm(t.values.mT()), t.kept);
-      const at::Tensor ds = at::_softmax_backward_data(dp, t.p, 2, type);
-      dqkv[0].slice(1, begin, t.end).add_(ds.bmm(t.keys), scale());
-      dqkv[1].slice(1, 0, t.end).add_(ds.mT().bmm(t.scaled_queries));
-      dqkv[2].slice(1, 0, t.end).add_(masks_.dropped(t.p, t.kept).mT().bmm(dy_own));
-    }
-    return by_token(dqkv.to(type));
-  }
-
- private:
-  static constexpr std::int64_t most = token_loops::Tile::most_queries;
-
-  struct Tile {
-    std::int64_t end;
-    at::Tensor scaled_queries, keys, values;
-    at::Tensor p, kept;  ///< (B heads, queries, keys)
-  };
-
-  Tile tile(std::int64_t begin) const {
-    const std::int64_t end = std::min(begin + most, tokens_), count = end - begin;
-    const at::Tensor queries = qkv_[0].slice(1, begin, end) * scale();
-    const at::Tensor keys = qkv_[1].slice(1, 0, end), scores = queries.bmm(keys.mT());
-    scores.slice(2, begin).masked_fill_(later_.slice(0, 0, count).slice(1, 0, count),
-                                        -std::numeric_limits<double>::infinity());
-    // A mask counts its elements key by key.
-    const at::Tensor indices =
-        at::arange(end * count, qkv_.options().dtype(at::kInt)).view({end, count}).t().flatten();
-    const at::Tensor kept = masks_.kept(begin / most * qkv_.size(1), qkv_.size(1), indices);
-    return {end, queries, keys, qkv_[2].slice(1, 0, end), scores.softmax(2), kept};
-  }
-
-  Masks of_tiles(const Masks& samples) const {
-    Masks all;
-    for (std::int64_t begin = 0; begin < tokens_; begin += most)
-      for (const token_loops::Mask& sample : samples)
-        for (std::size_t head = 0; head < std::size_t(heads_); ++head)
-          all.push_back(tile_mask(sample, head, begin));
-    return all;
-  }
-
-  /// (B, T, parts D) -> (parts, B heads, T, depth)
-  at::Tensor by_head(const at::Tensor& x) const {
-    return x.reshape({samples_, tokens_, -1, heads_, depth_})
-        .permute({2, 0, 3, 1, 4})
-        .flatten(1, 2);
-  }
-
-  /// The reverse. The result is no view, so it can be given a backward pass.
-  at::Tensor by_token(const at::Tensor& x) const {
-    const at::Tensor parts = x.reshape({-1, samples_, heads_, tokens_, depth_});
-    return at::_unsafe_view(parts.permute({1, 3, 0, 2, 4}).contiguous(), {samples_, tokens_, -1});
-  }
-
-  double scale() const { return 1 / std::sqrt(double(depth_)); }
-
-  std::int64_t samples_, tokens_, heads_, depth_;
-  at::Tensor qkv_;
-  TensorMasks masks_;
-  at::Tensor later_;  ///< whether a key comes after a query of the same tile
-};
+  return all;
+}
 
 class Attention final : public TokenLayer {
  public:
@@ -308,15 +234,19 @@ class Gpt2Body final : public Body {
 
 at::Tensor tensor_attention(const at::Tensor& qkv, std::int64_t heads, const Masks& masks) {
   const Unlowered unlowered;
-  if (masks.empty()) {
-    const auto parts = qkv.reshape({qkv.size(0), qkv.size(1), 3, heads, -1}).unbind(2);
-    const at::Tensor y = torch_versions::fused_causal_attention(
-        parts[0].transpose(1, 2), parts[1].transpose(1, 2), parts[2].transpose(1, 2));
-    return y.transpose(1, 2).flatten(2);
+  const std::int64_t tokens = qkv.size(1);
+  const auto parts = qkv.reshape({qkv.size(0), tokens, 3, heads, -1}).unbind(2);
+  const at::Tensor q = parts[0].transpose(1, 2), k = parts[1].transpose(1, 2),
+                   v = parts[2].transpose(1, 2);
+  if (!masks.empty() && qkv.scalar_type() == at::kDouble) {
+    const at::Tensor later = q.new_full({tokens, tokens}, -std::numeric_limits<double>::infinity());
+    const at::Tensor scores = q.matmul(k.mT()) / std::sqrt(double(q.size(3))) + later.triu(1);
+    const at::Tensor factors = dropout_factors(masks, heads, tokens).to(q.device());
+    return (scores.softmax(3) * factors).matmul(v).transpose(1, 2).flatten(2);
   }
-  const BatchedAttentionPass pass(qkv, heads, masks);
-  return with_backward(qkv, pass.forward(),
-                       [pass](const at::Tensor& dy) { return pass.backward(dy); });
+  if (!masks.empty()) seed_device(q.device(), masks);
+  const double dropout = masks.empty() ? 0 : masks.front().probability;
+  return torch_versions::fused_causal_attention(q, k, v, dropout).transpose(1, 2).flatten(2);
 }
 
 at::Tensor causal_attention(const at::Tensor& qkv, std::int64_t heads, Masks masks) {

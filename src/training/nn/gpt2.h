@@ -23,9 +23,8 @@ namespace parajoule::nn {
 /// which saves up to half of the work and memory.
 at::Tensor causal_attention(const at::Tensor& qkv, std::int64_t heads, Masks masks = {});
 
-/// The same by tensor operations, in the type of qkv; `causal_attention` calls it on a GPU. Without
-/// masks it is libtorch's fused kernel. That kernel draws its own random numbers, so with masks the
-/// tiles are computed one by one, and again in the backward pass: slower, but in as little memory.
+/// The same by tensor operations, in the type of qkv; `causal_attention` calls it on a GPU. It is
+/// libtorch's fused kernel, except for masks in float64 (see dropout.h).
 at::Tensor tensor_attention(const at::Tensor& qkv, std::int64_t heads, const Masks& masks);
 
 struct Gpt2 {

@@ -60,16 +60,17 @@ TEST(Attention, IsTheSameByTensorOperations) {
     }
 }
 
-TEST(Dropout, IsTheSameByTensorOperations) {
-  Body body;
-  body.noise = {1, 2, numbers};
-  const at::Tensor x = torch::randn({3, 70001});
-  for (const double probability : {0.1, 0.5, 0.9}) {
-    const Dropout dropout{&body, 4, probability};
-    const TensorMasks masks(dropout.masks(3), at::kCPU);
-    const at::Tensor kept = masks.kept(0, 3, at::arange(x.size(1), at::kInt));
-    EXPECT_TRUE(masks.dropped(x, kept).equal(dropout(x))) << probability;
-  }
+TEST(Attention, FusedDropoutFollowsTheKeysAndTheProbability) {
+  if (!toy::can_test(torch_versions::supports_gpus, "fused attention")) return;
+  // A single token has the weight 1, so each of these 4,000 heads shows its mask.
+  const at::Tensor qkv = torch::ones({2, 1, 6000});
+  const auto y = [&](std::uint64_t a, std::uint64_t b) {
+    return tensor_attention(qkv, 2000, {{a, 0.25}, {b, 0.25}});
+  };
+  EXPECT_TRUE(y(1, 2).equal(y(1, 2)));
+  EXPECT_NEAR(y(1, 2).mean().item<double>(), 1, 0.04);
+  for (const at::Tensor& other : {y(1, 3), y(3, 2)})
+    EXPECT_NEAR((y(1, 2) + other).eq(0).sum().item<double>() / 4000, 0.25 * 0.25, 0.015);
 }
 
 TEST(Dropout, DropsItsShareIndependently) {

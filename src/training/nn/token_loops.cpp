@@ -13,9 +13,9 @@ namespace {
 /// A counter-based generator in 32 bits, which vector units multiply: the finaliser of Appleby's
 /// MurmurHash3, with half of the key before each of its rounds.
 [[gnu::always_inline]] inline std::uint32_t random_bits(std::uint64_t key, std::uint32_t index) {
-  std::uint32_t x = index * mask_factors[0] + std::uint32_t(key);
-  x = (x ^ x >> 16) * mask_factors[1] + std::uint32_t(key >> 32);
-  return (x ^ x >> 13) * mask_factors[2];
+  std::uint32_t x = index * 0x9e3779b9 + std::uint32_t(key);
+  x = (x ^ x >> 16) * 0x85ebca6b + std::uint32_t(key >> 32);
+  return (x ^ x >> 13) * 0xc2b2ae35;
 }
 
 template <class T>

@@ -2,7 +2,6 @@
 
 // The loops of dropout and of attention's softmax.
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -14,9 +13,6 @@ struct Mask {
   std::uint64_t key;
   double probability;  ///< of being dropped; below 1
 };
-
-/// The factors of the generator's three rounds, which `TensorMasks` computes too.
-inline constexpr std::array<std::uint32_t, 3> mask_factors = {0x9e3779b9, 0x85ebca6b, 0xc2b2ae35};
 
 /// out = 0 where dropped, else in / (1 - probability). `out` may be `in`.
 void drop(const float* in, std::span<float> out, Mask mask);

@@ -52,6 +52,22 @@ void lower_to(Type type) {
   }
 }
 
+template <class Device>
+at::ScalarType lowered_type([[maybe_unused]] Device device) {
+  if constexpr (requires { get_autocast_dtype(device); })
+    return get_autocast_dtype(device);
+  else
+    throw base::Error(base::Fault::bug, "an old libtorch is refused for GPUs");
+}
+
+template <class Tensors>
+void copy_each(const Tensors& to, const Tensors& from) {
+  if constexpr (requires { _foreach_copy_(to, from); })
+    _foreach_copy_(to, from);
+  else
+    for (std::size_t i = 0; i < to.size(); ++i) to[i].copy_(from[i]);
+}
+
 /// Where the memory of tensors comes from: a class of one's own has `memory`.
 class Allocator : public c10::Allocator {
  public:
@@ -116,9 +132,10 @@ void start_cuda(Context& context) {
 
 /// All are (B, heads, T, depth).
 template <class Tensor>
-Tensor fused_causal_attention(const Tensor& queries, const Tensor& keys, const Tensor& values) {
+Tensor fused_causal_attention(const Tensor& queries, const Tensor& keys, const Tensor& values,
+                              double dropout) {
   if constexpr (requires { scaled_dot_product_attention(queries, keys, values); })
-    return scaled_dot_product_attention(queries, keys, values, {}, 0.0, /*is_causal=*/true);
+    return scaled_dot_product_attention(queries, keys, values, {}, dropout, /*is_causal=*/true);
   else
     throw base::Error(base::Fault::bug, "this libtorch has no fused attention");
 }
