@@ -61,7 +61,7 @@ constexpr std::size_t four_bit_bytes(std::size_t count) {
 /// Rounds factor × x to the nearest magnitude; a tie goes up. s is the least power of two above the
 /// chunk's largest magnitude, and at least 2^-119. If a value is not finite or reaches 2^127, its
 /// whole chunk stands for NaN. `x` may have 16 bits. On a device, this and the next kernel have
-/// temporaries of up to three times as many float32 values as `x`.
+/// temporaries of up to three times as many float32 values as `x`, for each row.
 void pack_four_bits(base::Vector x, base::Vector bytes, double factor);
 /// x = factor × the sum of the rows, which are added in order and in at least float32.
 void sum_four_bits(base::Vector x, const Matrix& bytes, double factor);

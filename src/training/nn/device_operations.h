@@ -9,7 +9,7 @@
 
 namespace parajoule::nn {
 
-/// The table of vectors with Place::device; it is also a kernels::Runner and an optimize::Updater.
+/// The table of vectors with Place::device; it is also DeviceKernels and an optimize::Updater.
 /// It has no state that changes, and computes with CPU tensors for vectors on the host.
 ///
 /// The host waits for the GPU only in operations that return a number or use host memory: `copy`
@@ -17,8 +17,8 @@ namespace parajoule::nn {
 /// A cast to integers does not check that the values fit.
 const base::Operations& device_operations();
 
-/// The same table for another size of temporary tensors: `piece` elements, a multiple of
-/// kernels::sign_block, and four times as many in updates.
+/// The same table for another size of temporary tensors: `piece` elements, and four times as many
+/// in updates.
 std::unique_ptr<base::Operations> make_device_operations(std::size_t piece);
 
 }  // namespace parajoule::nn

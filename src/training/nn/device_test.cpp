@@ -15,7 +15,7 @@
 
 #include "base/error.h"
 #include "base/seed.h"
-#include "parallel/kernels/kernels.h"
+#include "parallel/kernels/batched.h"
 #include "parallel/optimize/catalog.h"
 #include "training/nn/device_operations.h"
 
@@ -197,32 +197,69 @@ kernels::Matrix gathered(Side& side, std::size_t columns, Element element) {
   return {side.drawn(3 * (columns + 8), element), 3, {4, 4 + columns}};
 }
 
-TEST(DeviceKernels, SelectZeroAndAddTheLargest) {
-  compare_lengths(wide_types, [](Side& side, std::size_t n) {
-    if (n == 0) return kernels::zero_at(side.drawn(5), side.zeros(0, Element::byte));
-    const std::size_t k = n / 3 + 1;
-    const auto values = gathered(side, k, side.element);
-    const auto indices = gathered(side, k * kernels::index_bytes, Element::byte);
-    side.results.clear();  // The order of the selected elements is free.
-    for (std::size_t row = 0; row < values.rows; ++row) {
-      const Vector x = side.drawn(n);
-      kernels::select_largest(x, values.row(row), indices.row(row));
-      kernels::zero_at(x, indices.row(row));
-    }
-    kernels::add_at(side.drawn(n), values, indices, 0.3);
-  });
+using Sizes = std::vector<std::size_t>;
+using PartList = std::vector<kernels::Part>;
+
+/// Adds a part after the last one.
+void append(PartList& parts, std::size_t x, std::size_t first, std::size_t second) {
+  const kernels::Part last = parts.empty() ? kernels::Part() : parts.back();
+  parts.push_back({{last.x.end, last.x.end + x},
+                   {last.first.end, last.first.end + first},
+                   {last.second.end, last.second.end + second}});
 }
 
-TEST(DeviceKernels, PackAndAddSigns) {
-  compare_lengths(wide_types, [](Side& side, std::size_t n) {
-    const auto means = gathered(side, kernels::sign_means(n), side.element);
-    const auto bits = gathered(side, kernels::sign_bytes(n), Element::byte);
-    for (std::size_t row = 0; row < bits.rows; ++row) {
-      const Vector x = side.drawn(n);
-      on_host(x)[{0, n / 2}].fill(double(row) - 1);  // Some blocks have only one sign, or zeros.
-      kernels::pack_signs(x, means.row(row), bits.row(row));
-    }
-    kernels::add_signs(side.drawn(n), means, bits, -0.3);
+const Sizes models[] = {{1}, {1024}, {37, 1, 512, 2601, 3, 513, 700, 64, 9001, 5}, Sizes(300, 3)};
+
+void exchange_largest(Side& side, const Sizes& sizes, std::size_t ranks) {
+  PartList parts;
+  for (const std::size_t n : sizes) append(parts, n, n / 3 + 1, (n / 3 + 1) * kernels::index_bytes);
+  const kernels::Matrix values(side.drawn(ranks * parts.back().first.end), ranks);
+  const kernels::Matrix indices(side.drawn(ranks * parts.back().second.end, Element::byte), ranks);
+  side.results.clear();  // The order of the selected elements is free.
+  const std::size_t n = parts.back().x.end;
+  const kernels::Batched& batched = kernels::batched(values.memory);
+  for (std::size_t row = 0; row < 2; ++row)
+    batched.take_largest(side.drawn(n), values.row(row), indices.row(row), side.drawn(row * n),
+                         parts);
+  for (std::size_t row = 2; row < ranks; ++row) on_host(indices.row(row)).copy(indices.row(0));
+  on_host(values.memory)[{2 * values.columns.end, values.memory.count()}].fill(0.5);
+  batched.add_at(side.drawn(n), values, indices, 0.3, parts);
+}
+
+void exchange_signs(Side& side, const Sizes& sizes, std::size_t ranks) {
+  PartList parts;
+  for (const std::size_t n : sizes)
+    append(parts, n, kernels::sign_means(n), kernels::sign_bytes(n));
+  const kernels::Matrix means(side.drawn(ranks * parts.back().first.end), ranks);
+  const kernels::Matrix bits(side.drawn(ranks * parts.back().second.end, Element::byte), ranks);
+  const std::size_t n = parts.back().x.end;
+  for (std::size_t row = 0; row < 3; ++row) {
+    const Vector x = side.drawn(n);
+    on_host(x)[{n / 8, n / 2}].fill(double(row) - 1);  // Some blocks have only one sign, or zeros.
+    kernels::batched(x).take_signs(x, means.row(row), bits.row(row), parts);
+  }
+  kernels::batched(means.memory).add_signs(side.drawn(n), means, bits, -0.3, parts);
+}
+
+TEST(DeviceKernels, TakeAndAddTheLargest) {
+  for (const Sizes& sizes : models)
+    compare(wide_types, [&](Side& side) { exchange_largest(side, sizes, 3); });
+}
+
+TEST(DeviceKernels, TakeAndAddSigns) {
+  for (const Sizes& sizes : models)
+    compare(wide_types, [&](Side& side) { exchange_signs(side, sizes, 4); });
+}
+
+TEST(DeviceKernels, MovePartsAndRowsAndMeasureChunks) {
+  compare(wide_types, [](Side& side) {
+    const PartList parts = {{{3, 40}, {50, 87}}, {{41, 42}, {0, 1}}, {{90, 100}, {7, 17}}};
+    const kernels::Batched& batched = kernels::batched(side.drawn(1));
+    batched.take(side.drawn(100), side.drawn(90), parts);
+    batched.put(side.drawn(100), side.drawn(90), parts);
+    batched.cast_rows(gathered(side, 5, side.element), {side.drawn(15, Element::bfloat16), 3});
+    for (const std::size_t chunk : {1U, 25U, 37U, 200U})
+      batched.chunk_norms(side.drawn(100), chunk, side.drawn(99 / chunk + 1));
   });
 }
 
@@ -239,18 +276,26 @@ TEST(DeviceKernels, PackAndSumFourBits) {
   });
 }
 
+/// The matrices have these rows, and 13 columns.
+void factorise(Side& side, const Sizes& heights, std::size_t rank) {
+  PartList parts;
+  for (const std::size_t rows : heights) append(parts, 13 * rows, rank * rows, rank * 13);
+  const auto [x, p, q] = parts.back();
+  const kernels::Batched& batched = kernels::batched(side.drawn(1));
+  const auto drawn = [&, last = parts.back()] {
+    return kernels::LowRank{side.drawn(last.x.end), side.drawn(last.first.end),
+                            side.drawn(last.second.end), rank, parts};
+  };
+  batched.project(drawn(), side.drawn(q.end));
+  batched.project_transposed(drawn(), side.drawn(p.end));
+  batched.subtract_product(drawn(), side.drawn(x.end));
+}
+
 TEST(DeviceKernels, MultiplyThinMatrices) {
-  compare(wide_types, [](Side& side) {
-    const auto drawn = [&](std::size_t rows, std::size_t columns) {
-      return kernels::Matrix{side.drawn(rows * columns), rows};
-    };
-    for (const std::size_t rank : {1U, 3U}) {
-      const auto m = drawn(13, 37), p = drawn(rank, 13), q = drawn(rank, 37);
-      kernels::multiply(m, drawn(rank, 13), q);
-      kernels::multiply_transposed(m, p, drawn(rank, 37));
-      kernels::subtract_product(m, p, q, drawn(13, 37).memory);
-    }
-  });
+  for (const std::size_t rank : {1U, 3U})
+    compare(wide_types, [&](Side& side) {
+      factorise(side, {37, 7, 37, 7, 37, 37, 900, 7, 13}, rank);
+    });
 }
 
 TEST(DeviceKernels, OrthonormaliseOnlyIndependentRows) {
@@ -261,7 +306,9 @@ TEST(DeviceKernels, OrthonormaliseOnlyIndependentRows) {
     on_host(from.row(3)).copy(from.row(0));
     on_host(from.row(2)).scale(huge);
     on_host(from.row(4)).scale(1 / huge);
-    kernels::orthonormalise(basis, from);
+    const PartList parts = {{{0, 37}, {0, 6}, {0, 222}}};
+    kernels::batched(from.memory)
+        .project({side.drawn(37), side.drawn(6), basis.memory, 6, parts}, from.memory);
   });
 }
 
@@ -359,6 +406,22 @@ std::map<std::string, int> calls_of(const std::function<void()>& act) {
   at::removeCallback(handle);
   for (const char* name : {"aten::narrow", "aten::select", "aten::expand"}) calls.erase(name);
   return calls;
+}
+
+TEST(DeviceKernels, ReadNoNumberAndMakeNoMoreCallsForMoreParametersOrRanks) {
+  const std::unique_ptr<const base::Operations> table = make_device_operations(512);
+  const auto calls_with = [&](std::size_t parameters, std::size_t ranks) {
+    Side side{*table, Element::float32};
+    return calls_of([&] {
+      exchange_largest(side, Sizes(parameters, 100), ranks);
+      exchange_signs(side, Sizes(parameters, 100), ranks);
+      factorise(side, Sizes(parameters, 9), 2);
+    });
+  };
+  const auto many = calls_with(900, 32);
+  EXPECT_TRUE(many.contains("aten::sort"));
+  EXPECT_FALSE(many.contains("aten::item"));
+  EXPECT_EQ(many, calls_with(161, 3));
 }
 
 TEST(DeviceUpdates, ReadNoNumberAndMakeNoMoreCallsForMoreLayers) {

@@ -10,7 +10,7 @@
 // paper reduces in stripes and quantises the sum again; here the ranks all-gather.
 #include <vector>
 
-#include "parallel/kernels/kernels.h"
+#include "parallel/kernels/batched.h"
 #include "parallel/methods/compression/error_feedback.h"
 
 namespace parajoule::methods {
@@ -21,45 +21,34 @@ class OneBit final : public ErrorFeedback {
   OneBit(comm::Communicator& group, const base::Settings&) : ErrorFeedback(group) {}
 
  private:
-  /// A parameter, and where it lies in what a rank sends.
-  struct Part {
-    base::Range range, means, bits;
-  };
-
   void prepare(Worker& worker) override;
   void exchange(const layout::Layout&, base::Vector values, double weight) override;
 
-  std::vector<Part> parts_;
+  std::vector<kernels::Part> parts_;
   base::Vector means_, bits_;  ///< of all ranks
 };
 
 void OneBit::exchange(const layout::Layout&, base::Vector values, double weight) {
   residual_->add(values, weight);
   const auto rank = std::size_t(group_.rank());
-  for (const Part& part : parts_) {
-    const base::Vector means = kernels::Matrix{means_, ranks_, part.means}.row(rank);
-    const base::Vector bits = kernels::Matrix{bits_, ranks_, part.bits}.row(rank);
-    kernels::pack_signs((*residual_)[part.range], means, bits);
-    kernels::add_signs((*residual_)[part.range], {means}, {bits}, -1);
-  }
+  const kernels::Matrix means(means_, ranks_), bits(bits_, ranks_);
+  kernels::batched(values).take_signs(*residual_, means.row(rank), bits.row(rank), parts_);
   all_gather(means_, bits_);
   values.fill(0);
-  for (const Part& part : parts_)
-    kernels::add_signs(values[part.range], {means_, ranks_, part.means}, {bits_, ranks_, part.bits},
-                       1 / double(ranks_));
+  kernels::batched(values).add_signs(values, means, bits, 1 / double(ranks_), parts_);
 }
 
 void OneBit::prepare(Worker& worker) {
-  Part last;
+  kernels::Part last;
   for (const layout::Parameter& parameter : worker.layout().parameters) {
     const std::size_t count = parameter.range.size();
     last = {parameter.range,
-            {last.means.end, last.means.end + kernels::sign_means(count)},
-            {last.bits.end, last.bits.end + kernels::sign_bytes(count)}};
+            {last.first.end, last.first.end + kernels::sign_means(count)},
+            {last.second.end, last.second.end + kernels::sign_bytes(count)}};
     if (count > 0) parts_.push_back(last);
   }
-  means_ = new_values(ranks_ * last.means.end);
-  bits_ = group_.allocate(base::Element::byte, ranks_ * last.bits.end);
+  means_ = new_values(ranks_ * last.first.end);
+  bits_ = group_.allocate(base::Element::byte, ranks_ * last.second.end);
 }
 
 }  // namespace

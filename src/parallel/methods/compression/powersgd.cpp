@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "base/seed.h"
-#include "parallel/kernels/kernels.h"
+#include "parallel/kernels/batched.h"
 #include "parallel/methods/compression/error_feedback.h"
 #include "parallel/methods/options.h"
 
@@ -40,21 +40,12 @@ class PowerSgd final : public ErrorFeedback {
   }
 
  private:
-  struct Part {
-    base::Range range, p, q = {};
-  };
-
   void prepare(Worker& worker) override;
   void exchange(const layout::Layout&, base::Vector values, double weight) override;
   void draw_start(std::uint64_t seed);
 
-  kernels::Matrix m(const Part& part) const {
-    return {(*residual_)[part.range], part.p.size() / rank_};
-  }
-  kernels::Matrix thin(base::Vector all, base::Range range) const { return {all[range], rank_}; }
-
   std::size_t rank_;  ///< r
-  std::vector<Part> matrices_, uncompressed_;
+  std::vector<kernels::Part> matrices_, uncompressed_;
   OwnVector q_;
   base::Vector p_, unit_p_, unit_q_, random_q_;
 };
@@ -63,26 +54,17 @@ void PowerSgd::exchange(const layout::Layout&, base::Vector values, double weigh
   unit_q_.copy(random_q_);
   residual_->add(values, weight);
   p_.fill(0);
-  for (const Part& part : uncompressed_) {
-    p_[part.p].copy((*residual_)[part.range]);
-    (*residual_)[part.range].fill(0);
-  }
-  for (const Part& part : matrices_) {
-    kernels::orthonormalise(thin(unit_q_, part.q), thin(*q_, part.q));
-    kernels::multiply(m(part), thin(p_, part.p), thin(unit_q_, part.q));
-  }
+  const kernels::Batched& batched = kernels::batched(values);
+  batched.take(*residual_, p_, uncompressed_);
+  batched.project({*residual_, p_, unit_q_, rank_, matrices_}, *q_);
   group_.mean(p_);
-  for (const Part& part : uncompressed_) values[part.range].copy(p_[part.p]);
+  batched.put(values, p_, uncompressed_);
   if (matrices_.empty()) return;
   unit_p_.fill(0);
-  for (const Part& part : matrices_) {
-    kernels::orthonormalise(thin(unit_p_, part.p), thin(p_, part.p));
-    kernels::multiply_transposed(m(part), thin(unit_p_, part.p), thin(*q_, part.q));
-  }
+  const kernels::LowRank factors{*residual_, unit_p_, *q_, rank_, matrices_};
+  batched.project_transposed(factors, p_);
   group_.mean(*q_);
-  for (const Part& part : matrices_)
-    kernels::subtract_product(m(part), thin(unit_p_, part.p), thin(*q_, part.q),
-                              values[part.range]);
+  batched.subtract_product(factors, values);
 }
 
 void PowerSgd::prepare(Worker& worker) {

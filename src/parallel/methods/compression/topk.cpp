@@ -16,7 +16,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "parallel/kernels/kernels.h"
+#include "parallel/kernels/batched.h"
 #include "parallel/methods/compression/error_feedback.h"
 #include "parallel/methods/options.h"
 
@@ -62,10 +62,7 @@ class TopK final : public ErrorFeedback {
   void load(const base::Archive& archive) override;
 
  private:
-  /// A parameter, and where its k elements lie among those that a rank sends.
-  struct Part {
-    base::Range range, sent;
-  };
+  using Part = kernels::Part;
 
   void prepare(Worker& worker) override;
   void exchange(const layout::Layout& layout, base::Vector values, double weight) override;
@@ -84,26 +81,17 @@ class TopK final : public ErrorFeedback {
 };
 
 void TopK::exchange(const layout::Layout& layout, base::Vector values, double weight) {
-  using kernels::index_bytes;
   accumulate(values, weight);
   const std::vector<Part> parts = parts_of(layout);
-  const std::size_t count = ranks_ * parts.back().sent.end, rank = std::size_t(group_.rank());
-  const base::Vector sent = sent_[{0, count}], indices = indices_[{0, count * index_bytes}];
-  const auto sent_of = [&](const Part& part) { return kernels::Matrix{sent, ranks_, part.sent}; };
-  const auto indices_of = [&](const Part& part) {
-    return kernels::Matrix{
-        indices, ranks_, {part.sent.begin * index_bytes, part.sent.end * index_bytes}};
-  };
-  for (const Part& part : parts) {
-    const base::Vector own = indices_of(part).row(rank);
-    kernels::select_largest((*residual_)[part.range], sent_of(part).row(rank), own);
-    kernels::zero_at((*residual_)[part.range], own);
-    if (momentum_ > 0 && masking_) kernels::zero_at((*velocity_)[part.range], own);
-  }
-  all_gather(sent, indices);
+  const std::size_t count = ranks_ * parts.back().first.end, rank = std::size_t(group_.rank());
+  const kernels::Matrix sent(sent_[{0, count}], ranks_);
+  const kernels::Matrix indices(indices_[{0, count * kernels::index_bytes}], ranks_);
+  const base::Vector masked = momentum_ > 0 && masking_ ? *velocity_ : base::Vector();
+  kernels::batched(values).take_largest(*residual_, sent.row(rank), indices.row(rank), masked,
+                                        parts);
+  all_gather(sent.memory, indices.memory);
   values.fill(0);
-  for (const Part& part : parts)
-    kernels::add_at(values[part.range], sent_of(part), indices_of(part), 1 / double(ranks_));
+  kernels::batched(values).add_at(values, sent, indices, 1 / double(ranks_), parts);
   ++exchanges_;
 }
 
@@ -120,6 +108,7 @@ void TopK::accumulate(base::Vector values, double weight) {
 }
 
 std::vector<TopK::Part> TopK::parts_of(const layout::Layout& layout) const {
+  using kernels::index_bytes;
   constexpr std::size_t most_indexed = 1U << 31;
   const double density = density_at(double(exchanges_), density_, warmup_steps_);
   std::vector<Part> parts;
@@ -129,7 +118,7 @@ std::vector<TopK::Part> TopK::parts_of(const layout::Layout& layout) const {
       const base::Range range{begin, std::min(begin + most_indexed, each.range.end)};
       // A product that should be whole may lie a little above.
       const auto k = std::size_t(std::ceil(density * double(range.size()) * (1 - 1e-12)));
-      parts.push_back({range, {sent, sent + k}});
+      parts.push_back({range, {sent, sent + k}, {sent * index_bytes, (sent + k) * index_bytes}});
       sent += k;
     }
   return parts;
@@ -138,7 +127,7 @@ std::vector<TopK::Part> TopK::parts_of(const layout::Layout& layout) const {
 /// No later exchange sends more than the first.
 void TopK::prepare(Worker& worker) {
   if (momentum_ > 0) velocity_.make(new_values(residual_->count()));
-  sent_ = new_values(ranks_ * parts_of(worker.layout()).back().sent.end);
+  sent_ = new_values(ranks_ * parts_of(worker.layout()).back().first.end);
   indices_ = group_.allocate(base::Element::byte, sent_.count() * kernels::index_bytes);
 }
 

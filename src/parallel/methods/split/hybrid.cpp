@@ -15,10 +15,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <numeric>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
 
+#include "parallel/kernels/batched.h"
 #include "parallel/methods/blocks.h"
 #include "parallel/methods/options.h"
 #include "parallel/methods/split/balance.h"
@@ -132,17 +134,11 @@ void Activations::rearrange(base::Vector whole, base::Vector strips, Direction d
   if (whole.empty()) return strips.fill(0);
   if (strips.place() == base::Place::nowhere) return strips.cast(whole);
   const std::size_t width = whole.count() / samples_.size();
-  base::Range in_strips;
   for (int rank = 0; rank < group_.size(); ++rank) {
-    const base::Range columns = layout::even_part(width, group_.size(), rank);
-    for (std::size_t row = 0; row < whole.count(); row += width) {
-      in_strips = {in_strips.end, in_strips.end + columns.size()};
-      const base::Vector of_whole = whole[{row + columns.begin, row + columns.end}];
-      if (direction == Direction::into_strips)
-        strips[in_strips].cast(of_whole);
-      else
-        of_whole.copy(strips[in_strips]);
-    }
+    kernels::Matrix from(whole, samples_.size(), layout::even_part(width, group_.size(), rank));
+    kernels::Matrix to(strips[strip_of(rank, width)], samples_.size());
+    if (direction == Direction::into_whole) std::swap(from, to);
+    kernels::batched(strips).cast_rows(to, from);
   }
 }
 

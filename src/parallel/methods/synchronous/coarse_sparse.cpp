@@ -34,6 +34,7 @@
 #include <utility>
 #include <vector>
 
+#include "parallel/kernels/batched.h"
 #include "parallel/methods/compression/compressor.h"
 #include "parallel/methods/options.h"
 #include "parallel/methods/own_vector.h"
@@ -75,7 +76,6 @@ class CoarseSparse final : public Method {
   void begin(Worker& worker);
   void compute_gradients(Worker& worker, double weight);
   comm::Request start_all_reduce(const Region& region, Worker& worker, double weight);
-  void measure(base::Vector gradients);
   void hold_back(base::Vector gradients, double momentum);
   void choose(std::int64_t step);
   std::vector<Region> regions() const;
@@ -115,7 +115,8 @@ void CoarseSparse::step(Worker& worker) {
   compute_gradients(worker,
                     weighs ? double(at.samples * group_.size()) / double(at.samples_of_all) : 1);
   const Vector gradients = worker.gradients();
-  measure(gradients);
+  kernels::batched(gradients).chunk_norms(gradients, std::size_t(chunk_), norms_);
+  group_.all_reduce(norms_);
   hold_back(gradients, *worker.momentum());
   for (const Range& range : ranges(true)) worker.update(worker.weights(), gradients, range);
   choose(at.step + 1);
@@ -182,15 +183,6 @@ std::vector<CoarseSparse::Region> CoarseSparse::regions() const {
   next.all = {0, end};
   if (end > 0) regions.push_back(std::move(next));
   return regions;
-}
-
-void CoarseSparse::measure(Vector gradients) {
-  const std::size_t chunk = std::size_t(chunk_);
-  for (std::size_t c = 0; c < norms_.count(); ++c) {
-    const Range range{c * chunk, std::min((c + 1) * chunk, gradients.count())};
-    norms_[{c, c + 1}].fill(gradients[range].sum_of_magnitudes());
-  }
-  group_.all_reduce(norms_);
 }
 
 /// Afterwards all ranks hold the same gradients: zero where they have been held back.
