@@ -260,7 +260,7 @@ TEST_F(OnGpus, PipelineOrdersAndReplicas) {
 }
 
 TEST_F(OnGpus, TiedWeights) {
-  Experiment made = with_model("gpt2");
+  Experiment made = with_model("gpt2", {{"dropout", 0.0}});
   for (const Experiment& other :
        {small("zero"), small("hybrid"),
         small("pipeline",
@@ -268,6 +268,25 @@ TEST_F(OnGpus, TiedWeights) {
     made.strategy = other.strategy;
     expect_like_cpus(made, 4);
   }
+}
+
+// On one rank, these methods take the same step, so they draw the same fused dropout.
+TEST_F(OnGpus, BlocksHaveTheGradientsOfAWholePass) {
+  standin::use_streams("late");
+  for (Experiment made :
+       {with_model("gpt2"), with_model("resnet20", {{"zero_gamma", false}}), small()})
+    for (const char* precision : {"float32", "bfloat16", "float16"}) {
+      SCOPED_TRACE(made.model.name + " " + precision);
+      made.precision = precision;
+      made.steps = made.model.name == "gpt2" ? 2 : 6;
+      made.strategy = small().strategy;
+      Numbers wanted = trained(made, 1, "cuda");
+      for (const Experiment& other :
+           {small("zero"), small("pipeline", {{"recompute", true}, {"microbatches", 1L}})}) {
+        made.strategy = other.strategy;
+        EXPECT_TRUE(agree(trained(made, 1, "cuda"), wanted, 1e-4)) << other.strategy.name;
+      }
+    }
 }
 
 TEST_F(OnGpus, FrozenLayers) {

@@ -14,7 +14,7 @@ set_source_files_properties(${fused} ${parts} PROPERTIES
 
 # Each translation unit instantiates much of libtorch's templates, so all FILES are one.
 part(nn
-  FILES ${parts} archived.cpp backend.cpp backward.cpp block_product.cpp body.cpp
+  FILES ${parts} archived.cpp backend.cpp backward.cpp block_copies.cpp block_product.cpp body.cpp
     catalog.cpp chain.cpp convolution.cpp convolution_choice.cpp cuda_backend.cpp
     device_four_bits.cpp device_kernels.cpp device_low_rank.cpp device_operations.cpp
     dropout.cpp forecast.cpp fourcastnet.cpp gpt2.cpp gradients.cpp initialise.cpp landing.cpp

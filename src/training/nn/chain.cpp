@@ -10,7 +10,10 @@
 namespace parajoule::nn {
 
 Chain::Chain(Net& net, const layout::Layout& layout)
-    : net_(net), layout_(layout), parameters_(net.body().trained_parameters()) {
+    : net_(net),
+      layout_(layout),
+      parameters_(net.body().trained_parameters()),
+      copies_(std::make_shared<BlockCopies>()) {
   std::size_t end = 0;
   for (const layout::Block& block : layout.blocks) {
     const std::size_t begin = end;
@@ -33,6 +36,9 @@ void Chain::bind(int block, base::Vector weights, base::Vector gradients) {
     link.landings.push_back(make_landing(
         parameters_[i], view(gradients[range], shape, net_.order()), layout_.parameters[i]));
   }
+  if (weights.place() != base::Place::device) return;
+  const at::Tensor all = view(weights, {std::int64_t(weights.count())});
+  for (const auto& landing : link.landings) landing->share(copies_, all);
 }
 
 void Chain::begin_gradients(int block, double scale) {
@@ -54,7 +60,9 @@ void Chain::discard(int block, int microbatch) {
 at::Tensor Chain::forward(int block, const at::Tensor& input, int microbatch) {
   const auto compute = [&](const at::Tensor& x) {
     Body& body = net_.body();
-    return body.is_chain() ? body.blocks()[std::size_t(block)].forward(x) : body.forward(x);
+    at::Tensor y = body.is_chain() ? body.blocks()[std::size_t(block)].forward(x) : body.forward(x);
+    copies_->flush();
+    return y;
   };
   const layout::Block& whole = layout_.blocks[std::size_t(block)];
   if (!torch::GradMode::is_enabled() || !whole.has_backward()) return compute(input);
@@ -70,6 +78,7 @@ at::Tensor Chain::backward(int block, const at::Tensor& gradient, std::vector<st
   const auto [input, output] = link.graphs.at(microbatch);
   discard(block, microbatch);
   if (output.requires_grad()) output.backward(gradient.to(output.scalar_type()));
+  copies_->flush();
   for (std::size_t i = 0; i < link.landings.size(); ++i) {
     if (link.landings[i]->landed()) continue;
     const std::string& name = layout_.parameters[link.parameters.begin + i].name;

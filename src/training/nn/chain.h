@@ -14,6 +14,7 @@
 
 namespace parajoule::nn {
 
+class BlockCopies;
 class Landing;
 
 class Chain {
@@ -54,6 +55,7 @@ class Chain {
   const layout::Layout& layout_;
   std::vector<at::Tensor> parameters_;
   std::vector<Link> links_;
+  std::shared_ptr<BlockCopies> copies_;
 };
 
 }  // namespace parajoule::nn

@@ -102,7 +102,7 @@ at::Tensor convolve(const ConvolutionAlgorithm& algorithm, const at::Tensor& x,
   const bool wide = x.scalar_type() == at::kFloat || x.scalar_type() == at::kDouble;
   if (algorithm.float32 == nullptr || !x.is_cpu() || !wide || torch_versions::lowered() ||
       x.numel() == 0)
-    return convolve_by_libtorch(x, weight, bias, stride);
+    return convolve_by_libtorch(x, for_product(weight), for_product(bias), stride);
   const ConvolutionShape shape{.batch = x.size(0),
                                .in = x.size(1),
                                .out = weight.size(0),

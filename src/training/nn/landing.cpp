@@ -2,6 +2,7 @@
 
 #include <cstdint>
 
+#include "training/nn/backward.h"
 #include "training/nn/matrix_product.h"
 #include "training/nn/torch_versions.h"
 
@@ -28,7 +29,27 @@ void Landing::end() {
   claimed_ = true;
 }
 
-void Landing::give_up() { land(at::zeros({}, place_.options())); }
+void Landing::share(std::shared_ptr<BlockCopies> copies, at::Tensor weights) {
+  copies_ = std::move(copies);
+  block_weights_ = std::move(weights);
+}
+
+// The gradient goes around autograd, which would cast it. The graph keeps this node alive.
+at::Tensor Landing::lowered(const at::Tensor& parameter) {
+  const at::Tensor copy = copies_ ? copies_->lowered(parameter, block_weights_) : at::Tensor();
+  if (!copy.defined()) return parameter;
+  return with_backward(parameter, copy, [this](const at::Tensor& gradient) {
+    land(gradient);
+    return at::Tensor();
+  });
+}
+
+const at::Tensor& Landing::settled() {
+  if (copies_) copies_->flush();
+  return place_;
+}
+
+void Landing::give_up() { land(place_.zero_()); }
 
 at::Tensor Landing::claim() {
   if (claimed_ || landed_) return {};
@@ -38,13 +59,13 @@ at::Tensor Landing::claim() {
 
 bool Landing::add_product(const at::Tensor& a, const at::Tensor& b) {
   if (ready_ == nullptr || !landed_ || scale_ != 1) return false;
-  matrix_product(a, b, place_, /*adds=*/true);
+  matrix_product(a, b, settled(), /*adds=*/true);
   return true;
 }
 
 bool Landing::add_rows(const at::Tensor& indices, const at::Tensor& rows) {
   if (ready_ == nullptr || !(claimed_ || landed_)) return false;
-  place_.index_add_(0, indices, rows, landed_ ? 1 / scale_ : 1);
+  settled().index_add_(0, indices, rows, landed_ ? 1 / scale_ : 1);
   return true;
 }
 
@@ -56,11 +77,15 @@ torch::autograd::variable_list Landing::apply(torch::autograd::variable_list&& g
 void Landing::land(const at::Tensor& gradient) {
   const torch::NoGradGuard no_grad;
   if (landed_) {
-    place_.add_(gradient, 1 / scale_);
+    settled().add_(gradient, 1 / scale_);
     return;
   }
-  if (gradient.data_ptr() != place_.data_ptr()) place_.copy_(gradient);
-  if (scale_ != 1) place_.mul_(1 / scale_);
+  if (const bool apart = gradient.data_ptr() != place_.data_ptr(); apart && copies_)
+    copies_->defer(place_, gradient, scale_);
+  else if (scale_ != 1)
+    at::mul_out(place_, apart ? gradient : place_, at::scalar_tensor(1 / scale_, at::kDouble));
+  else if (apart)
+    place_.copy_(gradient);
   landed_ = true;
   if (ready_ != nullptr && *ready_) (*ready_)(range_);
 }
@@ -74,6 +99,12 @@ std::shared_ptr<Landing> make_landing(const at::Tensor& parameter, at::Tensor pl
 
 Landing* landing_of(const at::Tensor& parameter) {
   return dynamic_cast<Landing*>(torch::autograd::impl::try_get_grad_accumulator(parameter).get());
+}
+
+at::Tensor for_product(const at::Tensor& parameter) {
+  if (!parameter.defined() || !torch_versions::lowered()) return parameter;
+  Landing* const landing = landing_of(parameter);
+  return landing ? landing->lowered(parameter) : parameter;
 }
 
 at::Tensor place_of(const at::Tensor& parameter) {

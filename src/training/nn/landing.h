@@ -8,6 +8,7 @@
 
 #include "base/vector.h"
 #include "parallel/layout/layout.h"
+#include "training/nn/block_copies.h"
 #include "training/nn/libtorch.h"
 
 namespace parajoule::nn {
@@ -25,6 +26,11 @@ class Landing final : public torch::autograd::Node {
   /// Begins a pass over `scale` times the loss. `ready` must outlive it.
   void begin(const Ready& ready, double scale);
   void end();
+
+  /// Lets `copies` cast the parameter with all `weights` of its block, and store its gradient.
+  void share(std::shared_ptr<BlockCopies> copies, at::Tensor weights);
+  /// See `for_product`.
+  at::Tensor lowered(const at::Tensor& parameter);
 
   /// No gradient will come: lands zeros.
   void give_up();
@@ -45,8 +51,12 @@ class Landing final : public torch::autograd::Node {
 
  private:
   void land(const at::Tensor& gradient);
+  /// The place, with all that has landed.
+  const at::Tensor& settled();
 
   at::Tensor place_;
+  std::shared_ptr<BlockCopies> copies_;
+  at::Tensor block_weights_;
   base::Range range_;
   const Ready* ready_ = nullptr;
   double scale_ = 1;
@@ -61,6 +71,10 @@ std::shared_ptr<Landing> make_landing(const at::Tensor& parameter, at::Tensor pl
 
 /// The landing of a parameter, if it has one and a pass is under way.
 Landing* landing_of(const at::Tensor& parameter);
+
+/// What a product under autocast takes for `parameter`, which may be undefined: its copy in 16 bits
+/// if its block has one, otherwise itself.
+at::Tensor for_product(const at::Tensor& parameter);
 
 /// Memory for the gradient of `parameter`: its place in the replica, if nobody has it yet.
 at::Tensor place_of(const at::Tensor& parameter);

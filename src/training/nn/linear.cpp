@@ -125,7 +125,7 @@ bool separate(const at::Tensor& x, const at::Tensor& weight) {
 at::Tensor linear(const at::Tensor& x, const at::Tensor& weight, const at::Tensor& bias,
                   Activation activation) {
   if (separate(x, weight)) {
-    const at::Tensor y = at::linear(x, weight, bias);
+    const at::Tensor y = at::linear(x, for_product(weight), for_product(bias));
     return activation == Activation::relu ? y.relu() : y;
   }
   at::Tensor y = product(x, weight, bias, activation);
