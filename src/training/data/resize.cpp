@@ -78,9 +78,13 @@ class Pen {
       shift_[c] = canvas.normalisation.channels[std::size_t(c)].shift;
     }
   }
-  void write(std::size_t at, Pixel pixel) const {
+  /// Unless it is the `last` of its row, the next pixel must be written after it.
+  void write(std::size_t at, Pixel pixel, bool last) const {
     pixel = pixel * scale_ + shift_;
-    for (std::size_t c = 0; c < channels; ++c) out_[at * pixel_ + c * channel_] = pixel[c];
+    if (pixel_ == channels && !last)
+      std::memcpy(out_ + at * channels, &pixel, sizeof pixel);
+    else
+      for (std::size_t c = 0; c < channels; ++c) out_[at * pixel_ + c * channel_] = pixel[c];
   }
 
  private:
@@ -91,17 +95,28 @@ class Pen {
   Pixel shift_{};
 };
 
-/// `row` begins at input pixel `left`.
-void write_row(const Taps& columns, const float* row, int left, const Pen& pen, std::size_t at) {
-  for (int x = 0; x < columns.size(); ++x) {
-    const Taps::Tap tap = columns[x];
-    const float* from = row + channels * (tap.first - left);
-    Pixel sum{};
+/// Rows that are resized vertically, but not yet horizontally.
+struct Band {
+  static constexpr int most_rows = 8;
+  const float* values;
+  std::size_t stride;
+  int left;  ///< the input pixel that they begin at
+  int top;   ///< the output row of the first
+};
+
+/// The rows share each weight, and the loop whose length a processor cannot predict.
+template <int rows>
+void write_rows(const Taps& columns, const Band band, const Pen pen) {
+  const auto width = std::size_t(columns.size());
+  for (std::size_t x = 0; x < width; ++x) {
+    const Taps::Tap tap = columns[int(x)];
+    const float* from = band.values + channels * (tap.first - band.left);
+    Pixel sums[rows] = {};
     for (const float weight : tap.weights) {
-      sum += weight * load(from);
+      for (int y = 0; y < rows; ++y) sums[y] += weight * load(from + y * band.stride);
       from += channels;
     }
-    pen.write(at + std::size_t(x), sum);
+    for (int y = 0; y < rows; ++y) pen.write((band.top + y) * width + x, sums[y], x + 1 == width);
   }
 }
 
@@ -172,11 +187,6 @@ Taps::Taps(const Axis& axis, int shrink) {
   }
 }
 
-Taps::Tap Taps::operator[](int output) const {
-  const auto k = std::size_t(output);
-  return {firsts_[k], std::span(weights_).subspan(k * most_, std::size_t(counts_[k]))};
-}
-
 void Taps::reverse() {
   std::ranges::reverse(firsts_);
   std::ranges::reverse(counts_);
@@ -195,19 +205,25 @@ void resize(const Part& part, const Window& window, std::vector<float>& row, con
   if (window.mirrored) columns.reverse();
   const std::size_t stride = std::size_t(part.box.width) * channels;
   const std::size_t begin = std::size_t(left - part.box.left) * channels;
-  row.resize(std::size_t(width) * channels + 1);
+  const std::size_t floats = std::size_t(width) * channels;
+  row.resize(Band::most_rows * floats + 1);
   base::ensure(part.box.left <= left && left + width <= part.box.right() &&
                    part.box.top <= rows[0].first &&
                    rows[rows.size() - 1].first + int(rows[rows.size() - 1].weights.size()) <=
                        part.box.bottom(),
                "the part holds all that the window looks at");
   const Pen pen(canvas, std::size_t(rows.size()) * std::size_t(columns.size()));
-  for (int y = 0; y < rows.size(); ++y) {
-    const Taps::Tap tap = rows[y];
-    const std::uint8_t* first =
-        part.pixels.data() + std::size_t(tap.first - part.box.top) * stride + begin;
-    blend({first, stride, tap.weights}, std::span(row).first(std::size_t(width) * channels));
-    write_row(columns, row.data(), left, pen, std::size_t(y) * std::size_t(columns.size()));
+  for (int top = 0; top < rows.size();) {
+    const int count = rows.size() - top < Band::most_rows ? 1 : Band::most_rows;
+    for (int y = 0; y < count; ++y) {
+      const Taps::Tap tap = rows[top + y];
+      const std::uint8_t* first =
+          part.pixels.data() + std::size_t(tap.first - part.box.top) * stride + begin;
+      blend({first, stride, tap.weights}, std::span(row).subspan(y * floats, floats));
+    }
+    const auto write = count == 1 ? write_rows<1> : write_rows<Band::most_rows>;
+    write(columns, {row.data(), floats, left, top}, pen);
+    top += count;
   }
 }
 

@@ -51,7 +51,10 @@ class Taps {
     int first = 0;                   ///< input pixel
     std::span<const float> weights;  ///< of it and those that follow; their sum is 1
   };
-  Tap operator[](int output) const;
+  Tap operator[](int output) const {
+    const auto k = std::size_t(output);
+    return {firsts_[k], {weights_.data() + k * most_, std::size_t(counts_[k])}};
+  }
   int size() const { return int(firsts_.size()); }
   void reverse();
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cmath>
 
 #include <gtest/gtest.h>
@@ -107,6 +108,25 @@ TEST(Resize, MirroringAndAxesMoveValuesOnly) {
         ASSERT_EQ(mirrored[(c * 12 + y) * 16 + 15 - x], value);
         ASSERT_EQ(last[(y * 16 + x) * 3 + c], value);
       }
+}
+
+// A resumed run must see the pixels that it began with.
+TEST(Resize, GivesTheBitsOfEarlierReleases) {
+  Picture noise{.height = 60, .width = 70, .channels = 3};
+  std::uint32_t state = 1;
+  for (int i = 0; i < 60 * 70 * 3; ++i)
+    noise.pixels.push_back(std::uint8_t((state = state * 1664525 + 1013904223) >> 24));
+  const Whole whole(noise);
+  const Normalisation scaled{.channels = {{0.017f, -2.1f}, {0.018f, -2}, {0.019f, 0}}};
+  std::uint64_t hash = 0;
+  for (const Axes axes : {Axes::channels_first, Axes::channels_last})
+    for (const int size : {1, 7, 16, 27, 90}) {
+      Window window = resized({3, 4, 65, 51}, size, size);
+      window.mirrored = size % 3 == 0;
+      for (const float value : resized_picture(whole.part, window, axes, scaled))
+        hash = hash * 1000003 + std::bit_cast<std::uint32_t>(value);
+    }
+  EXPECT_EQ(hash, 7372618642269134884U);
 }
 
 TEST(Resize, NormalisesEachChannel) {
