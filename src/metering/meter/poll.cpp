@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "base/no_signals.h"
-#include "metering/meter/thread_time.h"
+#include "base/thread_time.h"
 
 namespace parajoule::meter {
 
@@ -158,7 +158,7 @@ void Poll::run() {
       next = *asked_ + pause;
     }
     std::unique_lock lock(mutex_);
-    cpu_ = thread_cpu_time();
+    cpu_ = base::thread_cpu_time();
     wake_.wait_until(lock, next, [this] { return stopping_; });
   }
 }

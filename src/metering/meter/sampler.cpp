@@ -7,7 +7,7 @@
 
 #include "base/error.h"
 #include "base/no_signals.h"
-#include "metering/meter/thread_time.h"
+#include "base/thread_time.h"
 
 namespace parajoule::meter {
 
@@ -94,13 +94,13 @@ void Sampler::publish(Seconds since_start) {
   for (const energy::Row& row : fresh_) live_.add(row);
   if (options_.sink) std::ranges::move(fresh_, std::back_inserter(undelivered_));
   fresh_.clear();
-  cost_ = {
-      .cpu = since_start > Seconds(0) ? thread_cpu_time() + sweep_.cpu_elsewhere() : Seconds(0),
-      .wall = since_start,
-      .rounds = sweep_.rounds(),
-      .left_out = sweep_.left_out(),
-      .longest_round = sweep_.longest(),
-      .clock_sets = sweep_.clock_sets()};
+  cost_ = {.cpu = since_start > Seconds(0) ? base::thread_cpu_time() + sweep_.cpu_elsewhere()
+                                           : Seconds(0),
+           .wall = since_start,
+           .rounds = sweep_.rounds(),
+           .left_out = sweep_.left_out(),
+           .longest_round = sweep_.longest(),
+           .clock_sets = sweep_.clock_sets()};
 }
 
 /// A round that wakes a processor touches as little as it can: what can wait is done for several.
@@ -130,7 +130,7 @@ void Sampler::sample() {
     }
   }
   const std::lock_guard lock(mutex_);
-  cost_.cpu = thread_cpu_time() + sweep_.cpu_elsewhere();
+  cost_.cpu = base::thread_cpu_time() + sweep_.cpu_elsewhere();
   sampled_ = true;
   wake_.notify_all();
 }
@@ -141,7 +141,7 @@ void Sampler::deliver() {
     wake_.wait(lock, [this] { return sampled_ || !undelivered_.empty(); });
     last = sampled_;
     offer(lock);
-    delivery_cpu_ = thread_cpu_time();
+    delivery_cpu_ = base::thread_cpu_time();
   }
 }
 

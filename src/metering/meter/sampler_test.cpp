@@ -16,7 +16,7 @@
 #include <time.h>
 
 #include "base/error.h"
-#include "metering/meter/thread_time.h"
+#include "base/thread_time.h"
 #include "metering/testing/made_up_source.h"
 #include "metering/testing/running_threads.h"
 
@@ -185,8 +185,8 @@ TEST(Sampler, CountsItsOwnCost) {
   std::atomic<int> reads = 0;
   std::vector<std::unique_ptr<Source>> sources;
   sources.push_back(made_up(energy::described("x", energy::Quantity::power), [&](Seconds) {
-    const Seconds end = thread_cpu_time() + Seconds(0.002);
-    while (thread_cpu_time() < end) {
+    const Seconds end = base::thread_cpu_time() + Seconds(0.002);
+    while (base::thread_cpu_time() < end) {
     }
     ++reads;
     return 1.0;

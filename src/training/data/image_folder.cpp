@@ -4,6 +4,8 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/error.h"
 #include "base/nearest.h"
@@ -33,6 +35,17 @@ std::vector<std::int64_t> numbers_of(const ImageIndex& index,
   return numbers;
 }
 
+/// Returns the pages beyond 2 MiB to the system, or each thread would keep those of the largest
+/// picture. Freeing them would not do: the trainer tells malloc to keep all memory.
+void release_excess(std::span<std::uint8_t> buffer) {
+  constexpr std::size_t kept = std::size_t(2) << 20;
+  if (buffer.size() <= kept) return;
+  const auto page = std::size_t(getpagesize());
+  void* begin = buffer.data() + kept;
+  std::size_t bytes = buffer.size() - kept;
+  if (std::align(page, page, begin, bytes)) madvise(begin, bytes / page * page, MADV_DONTNEED);
+}
+
 }  // namespace
 
 /// A desk for as long as one picture is read.
@@ -48,6 +61,8 @@ class ImageFolder::Lent {
     }
   }
   ~Lent() {
+    release_excess(desk_->file);
+    release_excess(desk_->pixels.used());
     const std::lock_guard lock(folder_.mutex_);
     folder_.desks_.push_back(std::move(desk_));
   }

@@ -1,7 +1,6 @@
 #include "training/data/loader.h"
 
 #include <algorithm>
-#include <chrono>
 #include <memory>
 #include <new>
 #include <utility>
@@ -10,6 +9,7 @@
 
 #include "base/error.h"
 #include "base/seed.h"
+#include "base/thread_time.h"
 
 namespace parajoule::data {
 
@@ -24,6 +24,16 @@ constexpr std::size_t floats_a_claim = 16384;
 constexpr int replacements = 10;
 
 constexpr std::size_t floats_a_cache_line = 16;
+
+/// Each thread should find two samples to read. Beyond `batches_ahead`, that may take 128 MiB.
+std::size_t batches_to_read_ahead(const Loader::Options& options, std::size_t samples,
+                                  std::size_t floats) {
+  constexpr std::size_t most_floats = std::size_t(32) << 20;
+  if (options.threads == 0) return 0;
+  const std::size_t wanted = (2 * std::size_t(options.threads) + samples - 1) / samples;
+  return std::max(std::size_t(options.batches_ahead),
+                  std::min(wanted, most_floats / floats / samples));
+}
 
 /// What a thread met, as the caller shall see it.
 std::exception_ptr told(std::exception_ptr met, std::int64_t index) {
@@ -54,7 +64,7 @@ struct Loader::Slot {
   std::optional<std::int64_t> batch;  // that is in it, or being read into it
   std::size_t left = 0;               // samples still to read
   std::int64_t warnings = 0;
-  base::Seconds waited{0};
+  base::Seconds cpu_time{0};
   std::vector<std::pair<std::size_t, Bad>> bad;                      // by position
   std::vector<std::pair<std::size_t, std::exception_ptr>> failures;  // by position
 
@@ -77,6 +87,7 @@ struct Loader::Slot {
     left = planned.samples.size();
     base::ensure(left <= indices.size(), "a pass knows its largest batch");
     warnings = 0;
+    cpu_time = {};
     bad.clear();
     failures.clear();
   }
@@ -100,16 +111,18 @@ Loader::Loader(const Dataset& dataset, Pass pass, const Options& options)
       pass_(std::move(pass)),
       options_(options) {
   base::ensure(options.threads >= 0 && options.batches_ahead >= 1, "a loader can read ahead");
-  const std::size_t floats = floats_ + target_.shape.count();
-  portion_size_ = std::max<std::size_t>(1, floats_a_claim / std::max<std::size_t>(1, floats));
-  const auto largest = std::size_t(pass_.largest);
-  const std::size_t ahead = options.threads == 0 ? 0 : std::size_t(options.batches_ahead);
+  const std::size_t floats = std::max<std::size_t>(1, floats_ + target_.shape.count());
+  portion_size_ = std::max<std::size_t>(1, floats_a_claim / floats);
+  const auto largest = std::max<std::size_t>(1, std::size_t(pass_.largest));
+  const std::size_t ahead = batches_to_read_ahead(options, largest, floats);
   const std::size_t slots =
       std::min(ahead + 1, std::max<std::size_t>(1, std::size_t(pass_.batches)));
   slots_.reserve(slots);
   for (std::size_t i = 0; i < slots; ++i) slots_.emplace_back(largest, floats_, target_);
+  const std::size_t portions = slots * ((largest + portion_size_ - 1) / portion_size_);
   try {
-    for (int i = 0; i < options.threads; ++i) threads_.emplace_back([this] { work(); });
+    while (threads_.size() < std::min(portions, std::size_t(options.threads)))
+      threads_.emplace_back([this] { work(); });
   } catch (...) {  // no room for so many
     end();
     throw;
@@ -150,12 +163,8 @@ void Loader::work() {
       work_to_do_.wait(lock);
       continue;
     }
-    lock.unlock();
-    read(*portion);
-    lock.lock();
-    Slot& slot = this->slot(portion->batch);
-    slot.left -= portion->count;
-    if (slot.left == 0) batch_ready_.notify_one();
+    work_to_do_.notify_one();  // The threads wake each other, so that `take` has to wake only one.
+    read(*portion, lock);
   }
 }
 
@@ -180,10 +189,18 @@ std::optional<Loader::Portion> Loader::next_portion() {
   return std::nullopt;
 }
 
-void Loader::read(const Portion& portion) {
+// The lock is released while the samples are read.
+void Loader::read(const Portion& portion, std::unique_lock<std::mutex>& lock) {
   Slot& slot = this->slot(portion.batch);
+  lock.unlock();
+  const base::Seconds began = base::thread_cpu_time();
   for (std::size_t i = portion.first; i < portion.first + portion.count; ++i)
     read_sample(slot, i, slot.planned.samples[i]);
+  const base::Seconds spent = base::thread_cpu_time() - began;
+  lock.lock();
+  slot.cpu_time += spent;
+  slot.left -= portion.count;
+  if (slot.left == 0) batch_ready_.notify_one();
 }
 
 void Loader::read_sample(Slot& slot, std::size_t position, std::int64_t index) {
@@ -251,24 +268,16 @@ Loader::Batch Loader::take() {
 
 // Waits until the next batch is complete, and gives back the memory of the one before.
 Loader::Slot& Loader::next_slot() {
-  const auto began = std::chrono::steady_clock::now();
   std::unique_lock lock(mutex_);
   base::ensure(taken_ < pass_.batches, "a pass has a batch left to take");
   const std::int64_t number = taken_++;
-  work_to_do_.notify_all();
+  work_to_do_.notify_one();
   Slot& slot = this->slot(number);
   const auto complete = [&] { return slot.batch == number && slot.left == 0; };
   while (threads_.empty() && !stopped_ && !complete())
-    if (const auto portion = next_portion()) {
-      lock.unlock();
-      read(*portion);
-      lock.lock();
-      slot.left -= portion->count;
-    }
+    if (const auto portion = next_portion()) read(*portion, lock);
   batch_ready_.wait(lock, [&] { return stopped_ || complete(); });
   if (stopped_) throw base::Error(base::Fault::bug, "a batch was taken from a stopped loader");
-  slot.waited = std::chrono::steady_clock::now() - began;
-  waited_ += slot.waited;
   return slot;
 }
 
@@ -279,7 +288,7 @@ Loader::Batch Loader::hand_out(Slot& slot) {
               .planned = std::int64_t(planned.samples.size()),
               .target = target_,
               .warnings = slot.warnings,
-              .waited = slot.waited};
+              .cpu_time = slot.cpu_time};
   std::ranges::sort(slot.bad, {}, [](auto& bad) { return bad.first; });
   std::vector<bool> skipped(planned.samples.size());
   for (auto& [position, bad] : slot.bad) {

@@ -26,8 +26,8 @@ class Loader {
  public:
   struct Options {
     View view = {};
-    int threads = 1;  ///< 0: `take` itself reads
-    int batches_ahead = 2;
+    int threads = 1;        ///< at most; 0: `take` itself reads
+    int batches_ahead = 2;  ///< More are read if these are too small to keep the threads busy.
     OnBadSample on_bad_sample = OnBadSample::abort;
   };
 
@@ -49,7 +49,7 @@ class Loader {
     std::span<std::int64_t> indices = {};  ///< (N), in the data set
     std::vector<Bad> bad = {};             ///< in the order of the pass
     std::int64_t warnings = 0;             ///< damage that decoders mended
-    base::Seconds waited{0};               ///< that `take` had to wait
+    base::Seconds cpu_time{0};             ///< that all threads spent on it
   };
 
   /// Begins to read at once. `dataset` must outlive the loader.
@@ -62,9 +62,6 @@ class Loader {
   /// the loader is of no more use then.
   Batch take();
   std::int64_t remaining() const;
-
-  /// All waits of `take` so far.
-  base::Seconds waited() const { return waited_; }
 
   /// Ends the threads after the samples under way; a `take` that waits, and any later one, throws.
   /// From any thread.
@@ -83,7 +80,7 @@ class Loader {
   void end();  ///< stops, and waits for the threads
   void work();
   std::optional<Portion> next_portion();
-  void read(const Portion& portion);
+  void read(const Portion& portion, std::unique_lock<std::mutex>& lock);
   void read_sample(Slot& slot, std::size_t position, std::int64_t index);
   void fill(Slot& slot, std::size_t position, std::int64_t index);
   void mend(Slot& slot, std::size_t position, Bad bad);
@@ -100,7 +97,6 @@ class Loader {
   std::size_t portion_size_;
   std::vector<Slot> slots_;
   std::vector<std::thread> threads_;
-  base::Seconds waited_{0};
 
   mutable std::mutex mutex_;  // guards what follows, and the slots' counts
   std::condition_variable work_to_do_;

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <atomic>
+#include <barrier>
 #include <chrono>
+#include <filesystem>
 #include <functional>
 #include <future>
 #include <latch>
@@ -16,6 +18,7 @@
 
 #include "base/error.h"
 #include "base/seed.h"
+#include "base/thread_time.h"
 
 namespace parajoule::data {
 namespace loader_test {
@@ -31,7 +34,7 @@ class Told final : public Pictures {
   explicit Told(std::int64_t size) : size_(size) {}
 
   std::int64_t size() const override { return size_; }
-  Shape shape() const override { return {.channels = 3, .height = 1, .width = 1}; }
+  Shape shape() const override { return {.channels = 3, .height = side, .width = side}; }
   const std::vector<std::string>& class_names() const override { return class_names_; }
   std::int64_t label(std::int64_t index) const override { return index % 7; }
   Picture picture(std::int64_t) const override { return {}; }
@@ -51,6 +54,7 @@ class Told final : public Pictures {
     return {.label = label(index), .warnings = mended.contains(index) ? 2 : 0};
   }
 
+  int side = 1;
   std::set<std::int64_t> bad;
   std::set<std::int64_t> mended;
   std::map<std::int64_t, std::function<void()>> failing;
@@ -189,14 +193,43 @@ TEST(Loader, ABatchHoldsUntilTheNextIsTaken) {
   EXPECT_TRUE(std::equal(before.begin(), before.end(), batch.inputs.begin()));
 }
 
-TEST(Loader, TellsHowLongItWasWaitedFor) {
+TEST(Loader, TellsTheCpuTimeOfEachBatch) {
   Told set(4);
-  set.before = [](std::int64_t) { std::this_thread::sleep_for(15ms); };
+  set.before = [](std::int64_t) {
+    for (const auto end = base::thread_cpu_time() + 1ms; base::thread_cpu_time() < end;) continue;
+  };
   for (const int threads : {0, 1}) {
-    Loader loader(set, pass_of({{0, 1}, {2, 3}}), {.threads = threads});
-    EXPECT_GT(loader.take().waited, 25ms);
-    EXPECT_GT(loader.waited(), 25ms);
+    Loader loader(set, pass_of({{0, 1}, {}, {}, {}}), {.threads = threads});
+    EXPECT_GE(loader.take().cpu_time, 2ms);
+    while (loader.remaining() > 0) EXPECT_EQ(loader.take().cpu_time, 0ms);
   }
+}
+
+// No sample is finished until all threads are reading one.
+TEST(Loader, KeepsAllThreadsBusyWithSmallAndLargeBatches) {
+  constexpr int threads = 16;
+  std::barrier together(threads);
+  Told set(20 * threads);
+  set.side = 100;
+  set.before = [&](std::int64_t) { together.arrive_and_wait(); };
+  for (const int batch : {1, threads, 2 * threads}) {
+    Loader loader(set, epoch_of(set.size(), batch), {.threads = threads});
+    while (loader.remaining() > 0) EXPECT_EQ(loader.take().count, batch);
+  }
+}
+
+TEST(Loader, TakesNeitherMemoryNorThreadsForManyHugeSamples) {
+  const auto threads = [] {
+    return std::ranges::distance(std::filesystem::directory_iterator("/proc/self/task"));
+  };
+  Told set(200);
+  set.side = 2000;
+  const auto before = threads();
+  Loader loader(set, epoch_of(200, 1), {.threads = 64});
+  EXPECT_LE(threads() - before, 4) << "one for each batch, and one of a sanitizer";
+  std::set<const float*> buffers;
+  while (loader.remaining() > 0) buffers.insert(loader.take().inputs.data());
+  EXPECT_EQ(buffers.size(), 3U);
 }
 
 std::string failure(Loader& loader, base::Fault fault) {

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
+#include <malloc.h>
 #include <sys/resource.h>
 
 #include "base/error.h"
@@ -19,14 +20,16 @@ namespace memory_test {
 constexpr std::size_t megabyte = 1 << 20;
 constexpr std::size_t allowed = 40 * megabyte;  // with the threads' stacks, 8 of them each
 
-/// What this process may write to now, in bytes.
-std::size_t data_bytes() {
+std::size_t status_bytes(const std::string& field) {
   std::ifstream status("/proc/self/status");
   for (std::string word; status >> word;)
-    if (std::size_t kilobytes = 0; word == "VmData:" && status >> kilobytes)
+    if (std::size_t kilobytes = 0; word == field + ":" && status >> kilobytes)
       return kilobytes * 1024;
-  throw std::runtime_error("no VmData");
+  throw std::runtime_error("no " + field);
 }
+
+/// What this process may write to now, in bytes.
+std::size_t data_bytes() { return status_bytes("VmData"); }
 
 /// Whether the limit holds: so much cannot be had at once.
 bool refused(std::size_t bytes) {
@@ -72,6 +75,24 @@ TEST(Memory, AnEpochMayBeLargerThanIt) {
       images.open(base::Settings("images", images.options, {{"folder", folder.path().string()}}),
                   Split::training);
   EXPECT_EXIT(read_all(*dataset, count * file.size()), testing::ExitedWithCode(0), "");
+}
+
+TEST(Memory, OfALargePictureIsNotKept) {
+  const weather::made::Folder folder;
+  const Picture grey{2800, 2800, 3, std::vector<std::uint8_t>(2800 * 2800 * 3, 99)};
+  weather::made::write(folder / "train/a/0.png", made::png(grey));
+  std::filesystem::resize_file(folder / "train/a/0.png", 20 * megabyte);
+  const Kind& images = kind("images");
+  const auto dataset = images.open({"images", images.options, {{"folder", folder.path().string()}}},
+                                   Split::training);
+  const auto resident = [] {
+    malloc_trim(0);
+    return status_bytes("RssAnon");
+  };
+  const std::size_t before = resident();
+  for (int i = 0; i < 2; ++i)
+    EXPECT_TRUE(dynamic_cast<const Pictures&>(*dataset).picture(0).pixels == grey.pixels);
+  EXPECT_LT(resident(), before + 12 * megabyte);
 }
 
 /// Ends the process with 0, or with 2 and the message of an error.

@@ -37,11 +37,12 @@ std::string_view format_of(std::span<const std::uint8_t> bytes) {
 std::span<std::uint8_t> PixelMemory::room(std::size_t count) {
   if (count > capacity_) {
     bytes_.reset();
-    capacity_ = 0;
+    capacity_ = used_ = 0;
     bytes_ = std::make_unique_for_overwrite<std::uint8_t[]>(count);
     capacity_ = count;
   }
-  return {bytes_.get(), count};
+  used_ = count;
+  return used();
 }
 
 std::unique_ptr<PictureFile> open_picture(std::span<const std::uint8_t> bytes,

@@ -26,10 +26,12 @@ class PixelMemory {
  public:
   /// Room for `count` bytes of any content; what was given out before is lost.
   std::span<std::uint8_t> room(std::size_t count);
+  /// What `room` gave out last.
+  std::span<std::uint8_t> used() { return {bytes_.get(), used_}; }
 
  private:
   std::unique_ptr<std::uint8_t[]> bytes_;
-  std::size_t capacity_ = 0;
+  std::size_t capacity_ = 0, used_ = 0;
 };
 
 /// A decoded part of a picture: 8-bit red, green, blue, row by row without gaps. 16 more bytes

@@ -1,9 +1,9 @@
 #include <algorithm>
-#include <ctime>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "base/thread_time.h"
 #include "runs/launch/run_folder.h"
 #include "training/nn/archived.h"
 #include "training/train/training.h"
@@ -17,13 +17,6 @@ bool keeps_a_copy(const Job& job) {
   const auto far = std::ranges::find_if(
       job.trainers, [&](int rank) { return node[std::size_t(rank)] != node.front(); });
   return job.group.rank() == (far == job.trainers.end() ? job.trainers.back() : *far);
-}
-
-/// This clock stands still while other processes have the core.
-base::Seconds time_of_this_thread() {
-  timespec time{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-  return base::Seconds(double(time.tv_sec) + 1e-9 * double(time.tv_nsec));
 }
 
 bool is_a_lost_rank(const std::exception& error) {
@@ -64,7 +57,7 @@ void Rescue::renew(const Position& position) {
                                              : steps % job_.rounds.length != 0)
     return;
   job_.device->drain();
-  const base::Seconds before = time_of_this_thread();
+  const base::Seconds before = base::thread_cpu_time();
   if (job_.worker.weights().finite() && job_.worker.buffers().finite()) {
     copy_.reset();
     Checkpoint lent = gather_alone(job_, position);
@@ -72,8 +65,8 @@ void Rescue::renew(const Position& position) {
     copy_ = std::move(lent);
   }
   constexpr double share_of_time = 0.005;
-  due_ =
-      monotonic_now() + std::max(least_interval_, (time_of_this_thread() - before) / share_of_time);
+  due_ = monotonic_now() +
+         std::max(least_interval_, (base::thread_cpu_time() - before) / share_of_time);
 }
 
 std::optional<Checkpoint> Rescue::take() {
