@@ -6,7 +6,8 @@
 //
 //   samples EPOCH      file, left, top, width, height of the crop, 1 if mirrored, scale of decoding
 //   write EPOCH FILE   all samples (N,3,SIZE,SIZE) float32; EPOCH may be `evaluation`
-//   time EPOCH         seconds of the processor and of the clock for reading all samples once
+//   time EPOCH THREADS seconds of CPU time and of the clock in which a loader reads all samples,
+//                      with the channels last, as for a GPU
 
 #include <chrono>
 #include <ctime>
@@ -15,24 +16,22 @@
 #include <string>
 #include <vector>
 
+#include <malloc.h>
+
 #include "base/error.h"
 #include "training/data/image_folder.h"
+#include "training/data/loader.h"
 
 namespace {
 
 using namespace parajoule;
 
 constexpr std::uint64_t seed = 1;
+constexpr int batch_size = 32;
 
 data::View view_of(const std::string& epoch) {
   if (epoch == "evaluation") return data::View::evaluation();
   return data::View::training(seed, std::stoll(epoch));
-}
-
-double processor_seconds() {
-  timespec time;
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-  return double(time.tv_sec) + 1e-9 * double(time.tv_nsec);
 }
 
 class Show {
@@ -73,12 +72,15 @@ class Show {
     std::cout << (file ? "written" : "failed") << std::endl;
   }
 
-  void time(const data::View& view) {
-    const double before = processor_seconds();
+  void time(data::View view, int threads) {
+    view.axes = data::Axes::channels_last;
+    const std::clock_t before = std::clock();
     const auto began = std::chrono::steady_clock::now();
-    for (std::int64_t i = 0; i < set_.size(); ++i) set_.read(i, view, out_);
+    data::Loader loader(set_, data::evaluation_pass(set_.size(), batch_size, 0, 1),
+                        {.view = view, .threads = threads});
+    while (loader.remaining() > 0) loader.take();
     const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
-    std::cout << processor_seconds() - before << ' ' << took.count() << std::endl;
+    std::cout << double(std::clock() - before) / CLOCKS_PER_SEC << ' ' << took.count() << std::endl;
   }
 
  private:
@@ -96,7 +98,8 @@ void answer(Show& show) {
   while (std::cin >> command >> epoch) {
     if (command == "samples") show.samples(view_of(epoch));
     if (command == "write" && std::cin >> path) show.write(view_of(epoch), path);
-    if (command == "time") show.time(view_of(epoch));
+    if (int threads = 0; command == "time" && std::cin >> threads)
+      show.time(view_of(epoch), threads);
   }
 }
 
@@ -107,6 +110,8 @@ int main(int count, char** words) {
     std::cerr << "usage: show_pictures FOLDER SIZE SHORTER_SIDE\n";
     return 2;
   }
+  mallopt(M_MMAP_MAX, 0);  // as in the trainer
+  mallopt(M_TRIM_THRESHOLD, -1);
   try {
     Show show(words[1], std::stoi(words[2]), std::stoi(words[3]));
     answer(show);
