@@ -63,6 +63,8 @@ std::map<std::string, std::string> settings_of(const store::Reader& record) {
     if ((std::ranges::find(told, setting.origin) != std::end(told) && !apart(setting.key)) ||
         (setting.origin == "rehearsal" && setting.key == "model"))
       settings[setting.key] = setting.value;
+    else if (setting.key == "loader_threads")
+      settings[setting.key] = "by cores";  // The number changes with the ranks of a series.
   return settings;
 }
 

@@ -98,6 +98,19 @@ TEST(ReportInput, ShowsNcclAndBothMemoriesOfARunOnGpus) {
               testing::ContainsRegex("host memory of a rank, MB . 345.*peak GPU memory.* 789"));
 }
 
+TEST(ReportInput, KeepsLoadersWithAllCoresApartFromThoseWithOneThread) {
+  const store::TemporaryFolder folder;
+  for (const auto& [threads, origin] :
+       {std::pair("1", "default"), {"7", "cores and ranks"}, {"15", "cores and ranks"}}) {
+    store::Record record(store::options_in(folder));
+    record.add(store::Setting{"loader_threads", threads, origin});
+    record.add(store::Step{0, 0, base::Seconds(2), 250, 1, 0, base::Seconds(0)});
+    record.finish(store::State::done);
+  }
+  EXPECT_THAT(series_in(folder),
+              UnorderedElementsAre(testing::Pair(testing::_, 1), testing::Pair(testing::_, 2)));
+}
+
 TEST(ReportInput, SaysWhatAStudyLacksAndGoesOn) {
   const store::TemporaryFolder folder;
   const auto file = folder.path() / "unswept.toml";

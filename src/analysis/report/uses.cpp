@@ -92,7 +92,8 @@ std::string change_for(const std::string& use, const Traced& run) {
     return "Evaluation takes long; try a larger evaluate_every_steps.";
   if (use == "evaluation")
     return "Evaluation takes long; try a larger evaluation_batch_size, or longer epochs.";
-  if (use == "data wait") return "The ranks wait for data; try more loader_threads.";
+  if (use == "data wait")
+    return "The ranks wait for data; try more loader_threads, with a core for each.";
   if (use == "exposed communication" && run.could_overlap)
     return "The ranks wait for communication; try overlap = \"layer\", or a method that exchanges "
            "less often.";

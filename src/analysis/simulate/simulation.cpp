@@ -19,6 +19,7 @@
 #include "parallel/methods/compression/compressor.h"
 #include "parallel/optimize/catalog.h"
 #include "parallel/optimize/learning_rate.h"
+#include "runs/experiment/loader_threads.h"
 #include "runs/experiment/memory.h"
 
 namespace parajoule::simulate {
@@ -137,16 +138,19 @@ std::string source_of_times(const Simulation& s, const layout::Profile& profile)
                      base::shown(measured->device), measured->batch_sizes.back());
 }
 
+int cores_of_rank(const Rehearsal& r) {
+  return std::max(1, r.machine.cores / std::min(r.ranks, r.ranks_per_node));
+}
+
 /// The time of a rank's loader for one sample; 0 if the machine has no rate for the data. Threads
 /// beyond the rank's share of the cores gain nothing.
 base::Seconds loading_time(const Experiment& e, const Rehearsal& r) {
   const Machine& machine = r.machine;
-  const int cores = std::max(1, machine.cores / std::min(r.ranks, r.ranks_per_node));
   double seconds = 0;
   if (machine.loading.contains(e.data.name)) seconds = 1 / machine.loading.at(e.data.name);
   if (const auto rate = machine.loading_per_thread.find(e.data.name);
       rate != machine.loading_per_thread.end())
-    seconds = std::max(seconds, 1 / (std::min(e.loader_threads, cores) * rate->second));
+    seconds = std::max(seconds, 1 / (std::min(e.loader_threads, cores_of_rank(r)) * rate->second));
   return base::Seconds(seconds);
 }
 
@@ -222,6 +226,9 @@ std::vector<store::Setting> recorded_settings(const Experiment& e, const Collect
                       .origin = entry.given ? "given" : "default"});
   };
   add({"", e.top});
+  for (const auto& [key, value, origin] : e.settings)
+    if (key == "loader_threads" && !e.top.entries().at(key).given)
+      *std::ranges::find(rows, key, &store::Setting::key) = {key, value, origin};
   add(e.strategy);
   std::set<std::string> left_out{"model", "data"};
   if (methods::method(e.strategy.name).offers("compression"))
@@ -334,6 +341,8 @@ Simulation Inputs::simulation(const Given& given, std::optional<std::int64_t> ti
        .expand = request_.expand,
        .machine = machine_,
        .plan = {}};
+  if (machine_.device_kind == "gpu" && machine_.loading_per_thread.contains(e.data.name))
+    give_cores_to_loader(s.experiment, cores_of_rank(r));
   s.format = format_of(e, machine_, profile());
   s.length = {e.epochs, samples_of_epoch(e), steps_of_run, e.evaluate_training_set};
   s.course = {.epochs = e.epochs,

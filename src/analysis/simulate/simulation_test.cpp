@@ -206,11 +206,14 @@ TEST_F(Simulations, LoadAtTheRateOfEachThreadThatHasACore) {
   EXPECT_NEAR(step(4, "gpu"), 1.6, 1e-6);
   EXPECT_NEAR(step(100, "gpu"), 0.8, 1e-6) << "a rank has 8 cores";
   EXPECT_NEAR(step(4, "capped"), 2, 1e-6);
+  EXPECT_NEAR(outcome({"data=cifar10"}, "gpu").per_step.count(), 6.4 / 7, 1e-6);
+  EXPECT_NEAR(outcome({"data=cifar10"}, "cpu").per_step.count(), 6.4, 1e-6);
 }
 
 TEST_F(Simulations, BlameSlowLoadingOnTheThreadsAndNotOnScaling) {
   const Simulation s = of({"data=cifar10"});
-  EXPECT_THAT(s.remarks, Contains(HasSubstr("loader_threads = 1 takes longer")));
+  EXPECT_THAT(s.remarks, Contains(HasSubstr("loader_threads = 7 takes longer")));
+  EXPECT_THAT(s.settings, Contains(store::Setting{"loader_threads", "7", "cores and ranks"}));
   EXPECT_NEAR(limits_of(s.rehearsal, run(s.rehearsal, s.course), 0.8).efficiency, 1, 1e-6);
   EXPECT_THAT(of({}).remarks, testing::IsEmpty());
 }

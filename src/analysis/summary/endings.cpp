@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include "analysis/metrics/run_account.h"
+#include "analysis/summary/loader_advice.h"
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/quality.h"
 #include "analysis/summary/summary.h"
@@ -229,6 +230,7 @@ Ending train_ending(const std::filesystem::path& file) {
   if (const auto tokens = account.whole.tokens)
     ending.answer.push_back({"per token", energy_per_token(account.whole.totals, *tokens)});
   ending.answer.push_back({"time use", largest_shares(work.shares)});
+  ending.answer.push_back({"advice", loader_advice(record, account.summary)});
   ending.extras.push_back({"whole nodes", wholes_line(account.whole.nodes, watt_hours)});
   if (const auto whole = whole_training(record))
     ending.extras.push_back(

@@ -14,6 +14,7 @@
 #include "analysis/simulate/output.h"
 #include "analysis/summary/beside.h"
 #include "analysis/summary/energy_text.h"
+#include "analysis/summary/loader_advice.h"
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/measure_text.h"
 #include "analysis/summary/summary.h"
@@ -151,7 +152,9 @@ std::string run_text(const std::filesystem::path& file, terminal::Look look, std
   if (record.run().kind == store::Kind::rehearsal) return simulation_summary(record, again, look);
   const metrics::RunWithSeries read = metrics::account_with_series(record);
   const metrics::RunAccount& account = read.account;
+  const std::string advice = loader_advice(record, account.summary);
   return summary_text(account, again, look, gpu_use_in(record)) +
+         section("advice", advice.empty() ? "" : indented(advice), look) +
          section("stages", stages_text(metrics::stage_uses_in(record, read), look), look) +
          section("ranks", rank_paces_text(record, look), look) +
          section("staleness of gradients", staleness_text(record, look), look) +

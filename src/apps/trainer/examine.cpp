@@ -107,7 +107,9 @@ study::Settings settings_of_run(const experiment::Experiment& experiment) {
   study::Settings settings;
   for (const experiment::Setting& setting : experiment.settings) {
     const bool usual = std::ranges::find(asked, setting.origin) == asked.end();
-    const bool of_machine = setting.key == "threads" && usual;
+    const bool of_machine =
+        usual && (setting.key == "threads" ||
+                  (setting.key == "loader_threads" && experiment.device != "cpu"));
     if (!of_machine && !is(setting.key, experiment::Key::label) &&
         !is(setting.key, experiment::Key::describes_file))
       settings[setting.key] = {setting.value, usual};

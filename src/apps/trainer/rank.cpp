@@ -87,8 +87,8 @@ void say_once(comm::Communicator& world, bool holds, const std::string& line) {
 
 /// Collective. Sets `threads`, unless it was given, and starts that many. Only now is it known who
 /// else computes on the same cores: MPI itself may have bound this rank. Says so if `threads` is
-/// too high, or if servers have no cores of their own.
-void choose_threads(comm::Communicator& world, experiment::Experiment& experiment) {
+/// too high, or if servers have no cores of their own. Returns this rank's share of the cores.
+int choose_threads(comm::Communicator& world, experiment::Experiment& experiment) {
   const int cores = meter::usable_cores();
   const int servers = experiment::servers_without_cores(experiment);
   const bool guest = world.rank() >= world.size() - servers;
@@ -105,6 +105,7 @@ void choose_threads(comm::Communicator& world, experiment::Experiment& experimen
            fmt::format("parajoule: {} the cores of the ranks that train; set `threads` to give "
                        "each rank its own share",
                        servers == 1 ? "the server shares" : "the servers share"));
+  return std::max(1, cores / std::max(1, sharing));
 }
 
 base::Error busy(const std::filesystem::path& folder) {
@@ -342,7 +343,7 @@ class Rank {
     together(world, [this] {
       if (unread_) std::rethrow_exception(unread_);
     });
-    choose_threads(world, experiment_);
+    hardware_.cores = choose_threads(world, experiment_);
     if (!options_.folder) return begin(world);
     experiment_.folder = options_.folder->string();
     together(world, [this] {
@@ -370,7 +371,7 @@ class Rank {
   }
 
   void meet_again(comm::Communicator& world) {
-    choose_threads(world, experiment_);
+    hardware_.cores = choose_threads(world, experiment_);
     experiment_.folder = from_first(world, experiment_.folder);
     if (experiment_.folder.empty())
       throw Refused(0, {base::Fault::peer, cluster_->change() + ", before training had begun"});

@@ -269,7 +269,10 @@ std::string example(const Vocabulary& vocabulary, const Request& request) {
     text += heading(section.title);
     for (const Key& key : section.keys) {
       if (key.option.name == "recipe") text += of_recipes(vocabulary);
-      text += explained(said.option(key.option));
+      base::Option option = key.option;
+      // The default of CPUs would hold on GPUs too, once a file states it.
+      if (option.name == "loader_threads") option.fallback = "";
+      text += explained(said.option(option));
       if (key.option.name == "version") text += of_choices(vocabulary, said);
     }
   }

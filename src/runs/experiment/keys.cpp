@@ -283,7 +283,8 @@ std::vector<Key> machine() {
               .range(1, 4096)
               .is(not_simulated, step | per_rank),
           key("loader_threads", &E::loader_threads, "1",
-              "threads of each rank that read and augment samples")
+              "threads of each rank that read and augment samples; left out: 1 on CPUs, all of "
+              "the rank's cores but one on GPUs")
               .range(1, 4096)
               .is(simulated, step | per_rank)};
 }

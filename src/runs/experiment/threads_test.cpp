@@ -1,7 +1,9 @@
-// How many compute threads each rank gets.
+// How many threads each rank gets.
 
 #include <gtest/gtest.h>
 
+#include "runs/experiment/example.h"
+#include "runs/experiment/loader_threads.h"
 #include "runs/experiment/read.h"
 #include "runs/testing/made_up_experiment.h"
 
@@ -37,6 +39,20 @@ TEST(Experiment, ThreadsFollowTheCoresThatARankFinds) {
   EXPECT_TRUE(share_cores(said, 8, 2));
   EXPECT_FALSE(share_cores(said, 8, 4));
   EXPECT_EQ(origin_of(said, "threads"), "3 by file");
+}
+
+TEST(Experiment, TheLoaderOfAGpuGetsAllCoresButOneUnlessItsThreadsAreGiven) {
+  const auto on_gpu = [](const std::string& file, int cores) {
+    auto e = made(file);
+    give_cores_to_loader(e, cores);
+    EXPECT_EQ(e.loader_threads, std::stoi(origin_of(e, "loader_threads")));
+    return origin_of(e, "loader_threads");
+  };
+  EXPECT_EQ(on_gpu("", 19), "18 by cores and ranks");
+  EXPECT_EQ(on_gpu("", 1), "1 by cores and ranks");
+  EXPECT_EQ(on_gpu("loader_threads = 1", 19), "1 by file");
+  EXPECT_EQ(on_gpu(example(made_up::small()), 19), "18 by cores and ranks");
+  EXPECT_EQ(on_gpu(example(made_up::small(), {.set = {"loader_threads=1"}}), 19), "1 by file");
 }
 
 }  // namespace threads_test

@@ -47,6 +47,8 @@ data::Loader::Batch Batches::next() {
   data::Loader::Batch batch = loader_->take();
   used_ = std::min(std::size_t(batch.planned), left().size());
   ++at_;
+  ++count_;
+  cpu_time_ += batch.cpu_time;
   taken_(batch);
   return batch;
 }

@@ -3,6 +3,7 @@
 // The batches of one rank, one after the other: in the order of the epoch, or of samples that its
 // method has chosen.
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -41,6 +42,9 @@ class Batches {
     own_ = {};
   }
 
+  /// The loader's mean CPU time for the batches that were taken.
+  base::Seconds cpu_time_per_batch() const { return cpu_time_ / std::max(1.0, double(count_)); }
+
   /// Chosen samples that are still to be taken.
   void save(base::Archive& archive) const;
   void load(const base::Archive& archive);
@@ -58,6 +62,8 @@ class Batches {
   std::vector<std::int64_t> drawn_;  ///< samples that were chosen last
   std::size_t first_ = 0;            ///< of them that the batch under way begins with
   std::size_t used_ = 0;             ///< of them that it has
+  std::int64_t count_ = 0;           ///< batches taken in all epochs
+  base::Seconds cpu_time_{0};
   std::optional<data::Loader> loader_;
 };
 

@@ -22,6 +22,7 @@ struct Hardware {
   /// This rank's interface, such as "eth0" or "eth0, link of 1 Gbit/s". Empty: not recorded.
   std::string network = {};
   std::vector<MemoryLimit> memory = {};  ///< They bound the workspace of convolutions.
+  int cores = 1;                         ///< this rank's share
 };
 
 }  // namespace parajoule::train

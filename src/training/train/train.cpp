@@ -15,6 +15,7 @@
 
 #include "base/error.h"
 #include "parallel/comm/everyone.h"
+#include "runs/experiment/loader_threads.h"
 #include "training/nn/catalog.h"
 #include "training/train/agreement.h"
 #include "training/train/convolutions.h"
@@ -411,6 +412,16 @@ void record_server_traffic(Training& run) {
                          fmt::format("{:.0f}", sent[std::size_t(rank)]));
 }
 
+/// The summary derives from these how many cores would feed the GPU.
+void record_loader(Training& run, int cores) {
+  if (run.job.device->place() != base::Place::device) return;
+  const std::string own = fmt::format("rank.{}.", run.control.rank());
+  const double seconds = run.job.batches.cpu_time_per_batch().count();
+  run.recorder.found_here({{own + "cores", fmt::to_string(cores)},
+                           {own + "loader_threads", fmt::to_string(run.experiment.loader_threads)},
+                           {own + "loader_seconds_per_batch", fmt::format("{:.4g}", seconds)}});
+}
+
 Outcome conclude(Training& run, bool elastic) {
   record_server_traffic(run);
   run.nan.see_last_weights(run.at.steps);
@@ -433,6 +444,7 @@ Outcome train_to_end(Training& run, Elasticity& elasticity, const Hardware& hard
     choose_convolutions(run, hardware.memory);
     share_by_speed(run);
     loop(run, elasticity);
+    record_loader(run, hardware.cores);
     return conclude(run, elasticity.on());
   } catch (const base::Error& error) {
     if (error.fault == base::Fault::peer) run.job.device->throw_own_failure();
@@ -466,11 +478,11 @@ std::unique_ptr<Job> make_job(const experiment::Experiment& experiment, comm::Co
 }
 
 /// With a `handover` it is one generation of an elastic run. The record says why it throws.
-Outcome run_rank(const experiment::Experiment& experiment, comm::Communicator& world,
-                 Reporter& reporter, const AskedToStop& asked_to_stop, const Hardware& hardware,
-                 Handover* handover) {
+Outcome run_rank(experiment::Experiment experiment, comm::Communicator& world, Reporter& reporter,
+                 const AskedToStop& asked_to_stop, const Hardware& hardware, Handover* handover) {
   const auto control = world.group(everyone(world));
   const DeviceChoice choice = choose_device(experiment, hardware.machine, *control);
+  if (choice.gpu) give_cores_to_loader(experiment, hardware.cores);
   Recorder recorder(experiment, *control, reporter, narrowed(hardware, choice));
   const std::unique_ptr<Job> made = make_job(experiment, world, choice, recorder);
   Job& job = *made;
