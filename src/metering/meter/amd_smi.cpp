@@ -30,6 +30,7 @@ constexpr PowerLayout layouts[] = {
     {24, 0, 1, 5},   // ROCm 6.1 to 6.3
     {25, 2, 3, 7},   // 6.4: `socket_power` of 64 bits came first
     {26, 2, 3, 10},  // 7: voltages of 64 bits
+    {27, 2, 3, 10},  // 10
 };
 
 const PowerLayout* layout_of(std::uint32_t version) {
@@ -76,7 +77,7 @@ std::optional<std::string> amd_smi_problem(const base::SharedLibrary& library, c
 }
 
 OpenedAmd AmdSmi::open(const std::string& name) {
-  auto loaded = base::SharedLibrary::open(amd_names(name, {26, 25, 24}));
+  auto loaded = base::SharedLibrary::open(amd_names(name, {27, 26, 25, 24}));
   if (auto* why = std::get_if<std::string>(&loaded)) return std::move(*why);
   base::SharedLibrary& library = std::get<base::SharedLibrary>(loaded);
   constexpr std::uint64_t gpus = 1 << 1;  // AMDSMI_INIT_AMD_GPUS

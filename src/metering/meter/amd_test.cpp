@@ -109,7 +109,7 @@ TEST_F(Amd, CountsTheAccumulatorByTheResolutionItComesWith) {
 }
 
 TEST_F(Amd, ReadsThePowerWhereEachVersionLaysIt) {
-  for (unsigned version : {24U, 25U, 26U}) {
+  for (unsigned version : {24U, 25U, 26U, 27U}) {
     stub->version = version;
     gpu().current = 310;
     open();
@@ -127,7 +127,7 @@ TEST_F(Amd, ReadsThePowerWhereEachVersionLaysIt) {
 }
 
 TEST_F(Amd, RefusesALayoutItDoesNotKnowAndThenAsksTheOlderLibrary) {
-  for (unsigned version : {3U, 23U, 27U}) {
+  for (unsigned version : {3U, 23U, 28U}) {
     stub->version = version;
     open();
     EXPECT_THAT(opened.sources, IsEmpty());

@@ -77,6 +77,10 @@ std::optional<Found> by_part(std::string_view word, std::span<const GpuNames> gp
 }
 
 std::optional<Found> find(std::string_view word, std::span<const GpuNames> gpus) {
+  // CUDA gives the UUID of a MIG instance as if it were a GPU's (cuda.h, at cuDeviceGetUuid).
+  for (std::size_t i = 0; i < gpus.size() && kind_of(word) == Kind::gpu; ++i)
+    for (const std::string& part : gpus[i].parts)
+      if (part == fmt::format("MIG-{}", word.substr(4))) return Found{part, i};
   switch (kind_of(word)) {
     case Kind::gpu:
       return word.size() > 4 ? by_uuid(word, gpus) : std::nullopt;

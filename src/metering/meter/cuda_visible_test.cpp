@@ -90,6 +90,11 @@ TEST(CudaVisible, OfMigInstancesTheWholeGpuIsMeteredOnce) {
   EXPECT_THAT(seen("MIG-GPU-99/1/0"), IsEmpty());
 }
 
+TEST(CudaVisible, TheUuidThatCudaGivesForAMigInstanceNamesItsGpu) {
+  EXPECT_THAT(seen("GPU-aabb0000-1111-2222-3333-444444444444"), ElementsAre(2));
+  EXPECT_THAT(seen("GPU-aabb"), IsEmpty());
+}
+
 TEST(CudaVisible, AnyTextGivesPlacesInTheListOnceAndInOrder) {
   const std::string letters = "0123,-+ GPUMIGabf/8932";
   base::Stream random{17};
