@@ -18,8 +18,12 @@ launch::BackendFacts::Line gpus_line() {
   try {
     const auto gpus = train::usable_gpus();
     std::map<std::string, int> kinds;
-    for (const auto& gpu : gpus)
-      ++kinds[fmt::format("{} with {:.3g} GB", gpu.name, double(gpu.bytes) / 1e9)];
+    for (const auto& gpu : gpus) {
+      if (++kinds[fmt::format("{} with {:.3g} GB", gpu.name, double(gpu.bytes) / 1e9)] > 1)
+        continue;
+      if (const std::string why = train::launch_failure(gpu); !why.empty())
+        return {LineState::worth_knowing, why};
+    }
     std::string text;
     for (const auto& [kind, count] : kinds) text += fmt::format("{} x {}, ", count, kind);
     return {LineState::ok,
@@ -39,6 +43,8 @@ launch::BackendFacts::Line experiment_line(const experiment::Request& request) {
     const int ranks = launch::most_on_a_node(base::environment, experiment.ranks);
     const train::DeviceChoice device =
         train::choose_device(experiment, train::this_machine(), ranks);
+    if (const std::string why = device.gpu ? train::launch_failure(*device.gpu) : ""; !why.empty())
+      return {experiment.device == "cuda" ? LineState::wrong : LineState::worth_knowing, why};
     train::MemoryPlan memory = make_parts(experiment, is_new_run(experiment));
     memory.require_fit(device, {ranks, ranks}, ranks);
     if (memory.exceeded_limit() != nullptr)

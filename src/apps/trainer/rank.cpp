@@ -26,7 +26,9 @@
 #include "metering/meter/machine.h"
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/comm/communicator.h"
+#include "parallel/comm/gpu/nccl_setup.h"
 #include "parallel/comm/rendezvous/cluster.h"
+#include "parallel/comm/rendezvous/sockets.h"
 #include "parallel/comm/solo.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/synchronous/overlap.h"
@@ -462,8 +464,17 @@ class Rank {
     hardware_.network = hardware_.transport == "tls" ? interface_text(cluster_->address()) : "";
   }
 
+  /// The ranks pass NCCL's variables on themselves, because ssh and mpirun do not.
+  void prepare_nccl(comm::Communicator& world) const {
+    comm::nccl::adopt_variables(from_first(world, comm::nccl::shared_variables()));
+    if (!cluster_) return;  // MPI does not tell its interface.
+    if (const auto interface = comm::interface_of(cluster_->address()))
+      comm::nccl::prefer_interface(interface->name, cluster_->address());
+  }
+
   void train(comm::Communicator& world) {
     describe_network(world);
+    if (experiment_.device != "cpu" && !handover_) prepare_nccl(world);
     hardware_.memory = train::memory_limits(neighbours_in(world));
     comm::Summing summing(world, comm::sum(experiment_.sum.name), experiment_.sum.settings);
     terminal::Live live(terminal::standard_output());

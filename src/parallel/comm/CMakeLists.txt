@@ -25,7 +25,8 @@ if(PARAJOULE_TESTS)
 endif()
 
 # CUDA and NCCL are looked up at run time.
-part(comm_gpu FILES gpu/cuda.cpp gpu/nccl.cpp gpu/nccl_stream.cpp USES comm LINKS ${CMAKE_DL_LIBS})
+part(comm_gpu SEQUENTIAL FILES gpu/cuda.cpp gpu/nccl.cpp gpu/nccl_setup.cpp gpu/nccl_stream.cpp
+  USES comm LINKS ${CMAKE_DL_LIBS} TESTS gpu/nccl_setup_test.cpp)
 
 # Ranks as processes. Apart, so that what needs no OpenSSL links none.
 if(NOT TARGET cluster_libraries)

@@ -4,6 +4,7 @@
 #include <mutex>
 #include <system_error>
 #include <typeinfo>
+#include <utility>
 
 #include <dlfcn.h>
 #include <fmt/format.h>
@@ -26,6 +27,31 @@ base::Error unusable_libtorch(const std::string& why) {
           fmt::format("libtorch {} {}; install PyTorch 2.7 or later with CUDA (`pip install "
                       "torch`) and run `./quickstart --torch python3`, or set device = \"cpu\"",
                       TORCH_VERSION, why)};
+}
+
+void* load_library(const std::filesystem::path& file, int scope) {
+  if (void* const library = dlopen(file.c_str(), RTLD_NOW | scope)) return library;
+  throw unusable_libtorch(fmt::format("cannot load CUDA: {}", dlerror()));
+}
+
+/// NVIDIA's libraries ask for these by name, and would find none, or those of another CUDA in
+/// LD_LIBRARY_PATH. `import torch` preloads them too. They lie beside the runtime, but the wheels
+/// of CUDA 12 have a folder for each package.
+void preload_cuda_libraries() {
+  void* const c10 = load_library(cuda_library().replace_filename("libc10_cuda.so"), RTLD_LOCAL);
+  Dl_info found{};
+  if (dladdr(dlsym(c10, "cudaRuntimeGetVersion"), &found) == 0) return;  // it is linked statically
+  const std::filesystem::path runtime = found.dli_fname, beside = runtime.parent_path();
+  for (const auto& [package, name] : {std::pair{"nvjitlink", "nvJitLink"},
+                                      {"cublas", "cublasLt"},
+                                      {"cuda_nvrtc", "nvrtc-builtins"},
+                                      {"cuda_nvrtc", "nvrtc"}}) {
+    const std::string same_major = fmt::format("lib{}.so{}", name, runtime.extension().string());
+    std::error_code missing;
+    for (const auto& folder : {beside, beside / "../.." / package / "lib"})
+      for (const auto& file : std::filesystem::directory_iterator(folder, missing))
+        if (file.path().filename().string().starts_with(same_major)) load_library(file, RTLD_LOCAL);
+  }
 }
 
 /// A GPU that is lost makes each destructor warn, with a stack trace. The next call throws the same
@@ -54,8 +80,8 @@ bool has_cuda() {
 void load_cuda() {
   if (!torch_versions::supports_gpus) throw unusable_libtorch("is too old for GPUs");
   if (!has_cuda()) throw unusable_libtorch("was built without CUDA");
-  if (dlopen(cuda_library().c_str(), RTLD_NOW | RTLD_GLOBAL) == nullptr)
-    throw unusable_libtorch(fmt::format("cannot load CUDA: {}", dlerror()));
+  preload_cuda_libraries();
+  load_library(cuda_library(), RTLD_GLOBAL);
   const at::CUDAHooksInterface& hooks = at::detail::getCUDAHooks();
   base::ensure(typeid(hooks) != typeid(at::CUDAHooksInterface),
                "CUDA is loaded before libtorch first looks for it");

@@ -7,6 +7,7 @@
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/methods/gpus.h"
 #include "training/nn/cuda_backend.h"
+#include "training/nn/libtorch.h"
 #include "training/nn/precision.h"
 
 namespace parajoule::train {
@@ -92,6 +93,20 @@ std::vector<comm::cuda::Description> usable_gpus() {
   return gpus;
 }
 
+std::string launch_failure(const comm::cuda::Description& gpu) {
+  try {
+    comm::cuda::use_gpu(gpu.index);
+    at::ones(1, at::Device(at::kCUDA, c10::DeviceIndex(gpu.index)));
+    return "";
+  } catch (const c10::Error& error) {
+    std::string line = error.msg().substr(0, error.msg().find('\n'));
+    if (const std::string lead = "CUDA error: "; line.starts_with(lead)) line.erase(0, lead.size());
+    return gpu.name + ": " + comm::cuda::failure(line).what();
+  } catch (const base::Error& error) {
+    return gpu.name + ": " + error.what();
+  }
+}
+
 DeviceChoice choose_device(const experiment::Experiment& experiment, const Machine& machine,
                            int ranks) {
   check_device(experiment);
@@ -114,6 +129,7 @@ DeviceChoice choose_device(const experiment::Experiment& experiment, const Machi
   const auto taken = gathered(world, own.gpu ? machine.boot_id + own.gpu->uuid : "");
   if (own.gpu && std::ranges::count(taken, taken[std::size_t(world.rank())]) > 1)
     own.remark = fmt::format("two ranks would share {}; check CUDA_VISIBLE_DEVICES", own.gpu->uuid);
+  if (own.gpu && own.remark.empty()) own.remark = launch_failure(*own.gpu);
   const auto problems = gathered(world, own.remark);
   const auto first = std::ranges::find_if_not(problems, &std::string::empty);
   if (first == problems.end()) return own;

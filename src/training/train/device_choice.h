@@ -24,6 +24,9 @@ void check_device(const experiment::Experiment& experiment);
 bool has_gpu(const Machine& machine);
 /// Throws Error{environment} with a remedy if there is none that libtorch can use.
 std::vector<comm::cuda::Description> usable_gpus();
+/// Makes `gpu` the calling thread's and launches a kernel, which fails if libtorch was not compiled
+/// for it. Returns the failure with a remedy, or an empty text.
+std::string launch_failure(const comm::cuda::Description& gpu);
 
 /// The choice of the last of `ranks` that this process is going to start on its machine.
 DeviceChoice choose_device(const experiment::Experiment& experiment, const Machine& machine,

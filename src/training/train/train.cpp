@@ -15,6 +15,7 @@
 
 #include "base/error.h"
 #include "parallel/comm/everyone.h"
+#include "parallel/comm/gpu/nccl_setup.h"
 #include "training/nn/catalog.h"
 #include "training/train/agreement.h"
 #include "training/train/convolutions.h"
@@ -453,6 +454,9 @@ std::unique_ptr<Job> make_job(const experiment::Experiment& experiment, comm::Co
   if (world.rank() == 0 && !choice.remark.empty())
     recorder.note(store::Severity::note, choice.remark);
   if (!choice.gpu) return std::make_unique<Job>(experiment, world);
+  if (world.rank() == 0 && world.size() > 1)
+    for (const std::string& line : comm::nccl::warnings(world.nodes().count()))
+      recorder.note(store::Severity::warning, line);
   std::unique_ptr<Job> job;
   try {
     explaining_gpu_errors(
