@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# What only real GPUs can tell, in a few minutes and without a network.
+# What only real GPUs can tell, without the internet.
 #
 #   bench/gpu.sh pack FILE.tar.gz     where parajoule is built: all that the next commands need
 #   bench/gpu.sh python [PYTHON [METHOD...]]
 #                                     on a machine with NVIDIA GPUs and PyTorch, in the unpacked
 #                                     archive or in a checkout: PyTorch programs on all its GPUs
 #   bench/gpu.sh train [PYTHON [CASE...]]
-#                                     the same for `parajoule train`, in at most ten minutes. It
+#                                     the same for `parajoule train`, in at most 25 minutes. It
 #                                     needs a build by `./quickstart --torch`, and the same version
-#                                     of PyTorch; CASE limits the comparisons of weights
+#                                     of PyTorch; docs/gpus.md lists the cases
 #
+# Both end with a file to send us: parajoule-gpu-python.txt or -train.txt, or GPU_REPORT.
 # PYTHON has PyTorch (default: python3). To try the script, GPU_TEST=small times a tiny model, and
 # GPU_TEST=cpu does that on CPUs. PARAJOULE_BUILD names another folder than build/release.
 set -euo pipefail
@@ -40,7 +41,7 @@ libtorch_version() {
 
 pack_python() {
   mkdir -p "$1"/{python,test/python}
-  cp "$top/bench/gpu.py" "$1/bench"
+  cp "$top"/bench/gpu{,_report}.py "$1/bench"
   cp "$top/test/python/traces.py" "$1/test/python"
   cp -r "$top/python/parajoule" "$1/python"
   cp -L "$libraries"/libparajoule_{meter,method}.so.1 "$1/lib"
@@ -49,7 +50,7 @@ pack_python() {
 # The other machine has its own PyTorch, driver and glibc, which must match its dynamic loader.
 pack_train() {
   mkdir -p "$1"/{examples,lib/train,libexec/parajoule}
-  cp "$top"/bench/{ddp,gpu_train*}.py "$1/bench"
+  cp "$top"/bench/{ddp,gpu_*}.py "$1/bench"
   cp "$top"/examples/{read_checkpoint,torch_models}.py "$1/examples"
   strip --strip-debug "$trainer" -o "$1/libexec/parajoule/parajoule-train"
   cp "${trainer%-train}-spawn" "$1/libexec/parajoule"
@@ -80,7 +81,35 @@ pack() {
 
 # part NAME COMMAND...: one that fails or hangs does not keep the next from running.
 part() {
-  timeout 600 "${@:2}" || failed+=("$1")
+  timeout 600 "${@:2}" && return
+  echo "$1 FAILED with status $?"
+  failed+=("$1")
+}
+
+python_parts() {
+  failed=()
+  for name in correct programs fast; do
+    part "$name" "$python" "$top/bench/gpu.py" "$name" "$gpus" "$@"
+  done
+  printf '\nparajoule measure --torch, of 24 steps on the last GPU:\n'
+  part measure "$build/bin/parajoule" measure --torch --records "$work" --json "$work/told.json" \
+    -- "$python" "$top/bench/gpu.py" plain "$gpus"
+  part phases "$python" -c 'import json, sys
+sys.exit((json.load(open(sys.argv[1]))["training"] or {}).get("steps") != 24)' "$work/told.json"
+  [ ${#failed[@]} -eq 0 ] || refuse "FAILED: ${failed[*]}" 1
+  echo "gpu.sh: passed"
+}
+
+# reported NAME COMMAND...: its output also goes into the file to send, unless it has none.
+reported() {
+  local file=${GPU_REPORT:-parajoule-gpu-$1.txt} status=0
+  "${@:2}" | tee "$work/output" || status=$?
+  if [ -s "$work/output" ]; then
+    "$python" "$top/bench/gpu_report.py" <"$work/output" >"$file" ||
+      refuse "cannot write $file; GPU_REPORT names another file"
+    echo "Please read $file and send it to us: it is this output without names, addresses and paths."
+  fi
+  return "$status"
 }
 
 declare -A lacking=(
@@ -106,17 +135,7 @@ case ${1:-} in
       refuse "$python has no PyTorch; name one that has: bench/gpu.sh python /path/to/python3"
     [ "${GPU_TEST:-}" = cpu ] && gpus=2
     [ "$gpus" -gt 0 ] || refuse "PyTorch finds no NVIDIA GPU here (nvidia-smi shows them)"
-    failed=()
-    for name in correct programs fast; do
-      part "$name" "$python" "$top/bench/gpu.py" "$name" "$gpus" "${@:3}"
-    done
-    printf '\nparajoule measure --torch, of 24 steps on the last GPU:\n'
-    part measure "$build/bin/parajoule" measure --torch --records "$work" --json "$work/told.json" \
-      -- "$python" "$top/bench/gpu.py" plain "$gpus"
-    part phases "$python" -c 'import json, sys
-sys.exit((json.load(open(sys.argv[1]))["training"] or {}).get("steps") != 24)' "$work/told.json"
-    [ ${#failed[@]} -eq 0 ] || refuse "FAILED: ${failed[*]}" 1
-    echo "gpu.sh: passed"
+    reported python python_parts "${@:3}"
     ;;
   train)
     python=${2:-python3}
@@ -128,7 +147,7 @@ sys.exit((json.load(open(sys.argv[1]))["training"] or {}).get("steps") != 24)' "
       version=$(libtorch_version)
     fi
     export PYTHONPATH=$top/examples${PYTHONPATH:+:$PYTHONPATH} PYTHONDONTWRITEBYTECODE=1
-    "$python" "$top/bench/gpu_train.py" "$build" "$version" "$work" "${@:3}"
+    reported train "$python" "$top/bench/gpu_train.py" "$build" "$version" "$work" "${@:3}"
     ;;
   *) refuse "pack FILE.tar.gz, python [PYTHON [METHOD...]], or train [PYTHON [CASE...]]" 2 ;;
 esac

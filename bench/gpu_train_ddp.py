@@ -1,4 +1,4 @@
-"""What gpu_train.py compares with: ResNet-50 under DistributedDataParallel, at its best without
+"""What the case speed compares with: ResNet-50 under DistributedDataParallel, at its best without
 torch.compile. Each rank writes its Speed to FOLDER/RANK.json.
 
     gpu_train_ddp.py GPUS FOLDER
@@ -18,7 +18,8 @@ from collections.abc import Iterator
 
 import torch
 import torch.distributed as dist
-from gpu_train import CLASSES, FULL_SIZE, ON_GPU, RATE, SIZE, Speed
+from gpu_machine import FULL_SIZE, ON_GPU
+from gpu_train_speed import CLASSES, RATE, SIZE, Speed
 from torch_models import build
 
 

@@ -1,13 +1,24 @@
 // Additions to the stub of NVML for bench_train.py: the stand-in's GPUs, with energy counters that
 // all processes share. This file is linked before the stub, so its definitions count.
+// STANDIN_FAULT may be stuck_counter, unrestored_limit or no_permission.
 
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <fstream>
 #include <string>
 
 #include "metering/testing/nvml_stub.h"
+
+namespace {
+
+std::string variable(const char* name) {
+  const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): only read
+  return value == nullptr ? "" : value;
+}
+
+}  // namespace
 
 // NOLINTBEGIN(readability-identifier-naming): the names are NVML's
 extern "C" {
@@ -16,9 +27,7 @@ int nvmlDeviceGetHandleByIndex_v2(unsigned index, void** device);
 
 /// The UUIDs are those of properties.cpp. GPU n takes 100 + 30 n watts.
 int nvmlInit_v2() {
-  const char* const count =
-      std::getenv("STANDIN_GPUS");  // NOLINT(concurrency-mt-unsafe): only read
-  nvml_stub.count = count == nullptr ? 0 : unsigned(std::stoi(count));
+  nvml_stub.count = unsigned(std::stoi(variable("STANDIN_GPUS")));
   for (unsigned n = 0; n < nvml_stub.count; ++n) {
     auto& gpu = nvml_stub.gpus[n];
     const std::string digits(12, char('1' + n));
@@ -40,6 +49,16 @@ int nvmlDeviceGetTotalEnergyConsumption(void* device, unsigned long long* millij
   const std::chrono::duration<double> now = std::chrono::steady_clock::now().time_since_epoch();
   const auto& gpu = nvml_stub.gpus[reinterpret_cast<std::uintptr_t>(device) - 1];
   *millijoules = std::uint64_t(now.count() * gpu.milliwatts);
+  if (variable("STANDIN_FAULT") == "stuck_counter") *millijoules = gpu.millijoules;
+  return 0;
+}
+
+int nvmlDeviceSetPowerManagementLimit(void* /*device*/, unsigned milliwatts) {
+  const std::string fault = variable("STANDIN_FAULT"), file = variable("NVML_STUB_LIMIT");
+  if (fault == "no_permission") return parajoule::meter::NvmlStub::no_permission;
+  unsigned present = 0;
+  std::ifstream(file) >> present;
+  if (fault != "unrestored_limit" || milliwatts < present) std::fstream(file) << milliwatts;
   return 0;
 }
 

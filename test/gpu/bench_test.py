@@ -29,7 +29,7 @@ def script(top: pathlib.Path, *methods: str, **variables: str) -> subprocess.Com
         return subprocess.run(
             [top / "bench/gpu.sh", "python", HERE / "python", *methods], text=True, check=False,
             env={**os.environ, "STANDIN": folder, "STANDIN_PYTHON": sys.executable, **variables},
-            capture_output=True)
+            capture_output=True, cwd=folder)
 
 
 def part(_: int, name: str, gpus: int, poisoned: bool = False) -> tuple[int, str]:

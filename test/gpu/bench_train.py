@@ -6,16 +6,15 @@
 
 from __future__ import annotations
 
-import array
 import contextlib
 import io
 import math
 import os
 import re
+import socket
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
 from unittest import mock
@@ -24,6 +23,21 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path += [str(ROOT / "bench"), str(ROOT / "examples")]
 import gpu_train
+from gpu_machine import Failure, same_release
+from gpu_report import anonymous, own_names
+from gpu_train_energy import compare
+from gpu_train_nvml import Counters, Reading
+from gpu_train_weights import equal
+
+# Its two nodes are this machine, with one GPU each.
+SRUN = """#!/bin/bash -e
+[[ $* == "--nodes=2 --ntasks=2 --ntasks-per-node=1 "* ]]
+while [[ $1 == --* ]]; do shift; done
+export SLURM_STEP_ID=0 SLURM_STEP_NUM_TASKS=2 SLURM_STEP_NUM_NODES=2 MASTER_ADDR=127.0.0.1
+SLURM_PROCID=1 CUDA_VISIBLE_DEVICES=1 "$@" --set=ranks_per_node=1 &
+SLURM_PROCID=0 CUDA_VISIBLE_DEVICES=0 "$@" --set=ranks_per_node=1
+wait $!
+"""
 
 
 class Archive(unittest.TestCase):
@@ -44,28 +58,71 @@ class Archive(unittest.TestCase):
             subprocess.run(words, cwd=cls.folder, check=True,
                            env={**os.environ, "PARAJOULE_BUILD": str(cls.build)})
 
-    def passes(self, gpus: int, case: str) -> None:
+    def script(self, gpus: int, *cases: str, status: int = 0, **variables: str) -> str:
+        """The text of the file to send."""
+        here = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (here / "limit").write_text("400000")
+        (here / "srun").write_text(SRUN)
+        (here / "srun").chmod(0o755)
+        outside = {name: value for name, value in os.environ.items() if "SLURM" not in name}
         done = subprocess.run(
-            [ROOT / "test/gpu/on", self.build, "sh", "-c",
-             'LD_LIBRARY_PATH=$0:$LD_LIBRARY_PATH exec "$@"', self.folder,
-             self.top / "bench/gpu.sh", "train", self.python, case],
-            env={**os.environ, "GPU_TEST": "small", "STANDIN_GPUS": str(gpus),
-                 "STANDIN_STREAMS": "early"}, text=True, capture_output=True, check=False)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        figures = ["ms a step", "ms of it waiting for data", "peak MiB allocated on a GPU",
-                   "joules a step", *(f"GPU {gpu}" for gpu in range(gpus))]
-        for row in (f"Measured on {gpus} x stand-in", f"  {case} .* ok$",
-                    *(rf"  {name} +[\d.]+ +[\d.]+" for name in figures)):
-            self.assertRegex(done.stdout, f"(?m)^{row}")
+            [ROOT / "test/gpu/on", self.build, self.top / "bench/gpu.sh", "train", self.python,
+             *cases], cwd=here, text=True, capture_output=True, check=False,
+            env={**outside, "GPU_TEST": "small", "STANDIN_GPUS": str(gpus),
+                 "STANDIN_STREAMS": "early", "LD_LIBRARY_PATH": str(self.folder),
+                 "NVML_STUB_LIMIT": f"{here}/limit", "PARAJOULE_RUNTIME_DIR": f"{here}/run",
+                 "PATH": f"{here}:{os.environ['PATH']}", **variables})
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        report = (here / "parajoule-gpu-train.txt").read_text()
+        print(report)
+        self.assertNotRegex(report, rf"GPU-|{tempfile.gettempdir()}|\b{socket.gethostname()}\b")
+        return report
 
-    def test_one_gpu(self) -> None:
-        self.passes(1, "resnet20")
+    def test_without_a_fault_all_cases_pass(self) -> None:
+        report = self.script(2)
+        others = " ".join(name for name in gpu_train.CASES if name != "two_nodes")
+        self.assertIn(f"gpu.sh: passed: {others}\ngpu.sh: not tried: two_nodes\n", report)
+        self.assertRegex(report, r"(?s)Measured on 2 x stand-in.*NCCL 2\.32\.3, driver 535")
+        for name in ("ms a step", "peak MiB allocated on a GPU", "joules a step", "GPU 1: .*"):
+            self.assertRegex(report, rf"{name} +[\d.]+ +[\d.]+")
 
-    def test_two_gpus(self) -> None:
-        self.passes(2, "zero")
+    def test_one_gpu_without_root(self) -> None:
+        self.assertIn("passed: resnet20 speed\ngpu.sh: not tried: sum_float16 power_cap\n",
+                      self.script(1, "resnet20", "speed", "sum_float16", "power_cap",
+                                  STANDIN_FAULT="no_permission"))
 
     def test_eight_gpus(self) -> None:
-        self.passes(8, "pipeline")
+        self.assertIn("passed: pipeline", self.script(8, "pipeline"))
+
+    def test_two_nodes(self) -> None:
+        with socket.socket() as free:
+            free.bind(("127.0.0.1", 0))
+            port = str(free.getsockname()[1])
+        self.assertIn("passed: two_nodes", self.script(
+            2, "two_nodes", SLURM_JOB_NUM_NODES="2", CUDA_VISIBLE_DEVICES="0", PARAJOULE_PORT=port))
+
+    def test_planted_wrong_sum(self) -> None:
+        self.assertRegex(self.script(2, "sum_bfloat16", status=1, STANDIN_FAULT="wrong_sum"),
+                         "its change .* WRONG")
+
+    def test_planted_lost_wait(self) -> None:
+        self.script(2, "streams", STANDIN_STREAMS="late")
+        self.assertRegex(
+            self.script(2, "streams", status=1, STANDIN_FAULT="lost_wait", STANDIN_STREAMS="late"),
+            "weights on CPUs .* WRONG|replicas may differ")
+
+    def test_planted_starved_loader(self) -> None:
+        self.assertRegex(
+            self.script(1, "loader", "meter", status=1, STANDIN_FAULT="starved_loader"),
+            "(?s)STARVED.*passed: meter")
+
+    def test_planted_stuck_counter(self) -> None:
+        self.assertRegex(self.script(1, "loader", "meter", status=1, STANDIN_FAULT="stuck_counter"),
+                         "(?s)STUCK.*passed: loader")
+
+    def test_planted_unrestored_limit(self) -> None:
+        self.assertRegex(self.script(1, "power_cap", status=1, STANDIN_FAULT="unrestored_limit"),
+                         "320 +400  NOT RESTORED: run nvidia-smi -i UUID -pl 400")
 
     def test_the_trainer_takes_only_glibc_and_pytorch_from_the_machine(self) -> None:
         told = subprocess.check_output(["ldd", self.top / "libexec/parajoule/parajoule-train"],
@@ -93,21 +150,42 @@ class Verdicts(unittest.TestCase):
         self.enterContext(contextlib.redirect_stdout(io.StringIO()))
 
     def test_a_wrong_or_missing_weight_and_nan_fail(self) -> None:
-        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        machine = mock.Mock(folder=folder, ranks=1, start=time.monotonic())
-        for last in ([2], [2.001], [math.nan], [math.inf], []):
-            found = [{"w": array.array("f", values)} for values in ([1, *last], [1, 2])]
-            with self.subTest(last), mock.patch("gpu_train.weights", side_effect=found):
-                self.assertEqual(gpu_train.compare_weights(machine, ["synchronous"]), last == [2])
+        for last in (2, 2.001, math.nan, math.inf):
+            self.assertEqual(equal({"w": [1, last, 3]}, {"w": [1, 2, 3]}, 1e-5), last == 2)
+        self.assertRaises(Failure, equal, {"w": [1]}, {"w": [1, 2]}, 1e-5)
+        self.assertRaises(Failure, equal, {}, {}, 1e-5)
 
     def test_wrong_or_missing_joules_fail(self) -> None:
-        with mock.patch.object(gpu_train.Counters, "read"):
-            counters = gpu_train.Counters(["a"])
-        counters.readings["a"] = [(0, 0), (2, 200), (4, 800)]
-        for uuid, end, joules, right in (("a", 3, 400, True), ("a", 3, 430, False),
-                                         ("b", 3, 400, False), ("a", 5, 700, False)):
-            rounds = [gpu_train.Round([], [], {uuid: gpu_train.Energy(1, end, joules)})]
-            self.assertEqual(gpu_train.compare_energy(rounds, counters), right)
+        counters = Counters(["a"])
+        counters.readings["a"] = [Reading(0, 0, 0), Reading(2, 200, 210), Reading(4, 800, 790)]
+        for end, joules, right in ((3, 400, True), (3, 430, False), (3, math.nan, False),
+                                   (5, 700, False)):
+            self.assertEqual(compare("", joules, counters.between("a", 1, end), "gpu"), right)
+
+    def test_a_counter_must_agree_with_the_power(self) -> None:
+        for counter, kind, right in ((0, "gpu", False), (80, "gpu", False), (150, "gpu", False),
+                                     (150, "platform", True), (80, "platform", False)):
+            self.assertEqual(compare("", counter, Reading(1, counter, 100), kind), right)
+
+    def test_versions_of_containers_and_nightly_builds(self) -> None:
+        for version in ("2.8.0a0+5228986c39.nv25.06", "2.8.0.dev20250330+cu126", "2.8.0"):
+            self.assertTrue(same_release(version, "2.8.0"))
+            self.assertFalse(same_release(version, "2.8.1"))
+
+    def test_the_report_loses_names_and_keeps_results(self) -> None:
+        for text, wanted in {
+            "rank 2 on c7 cannot connect to rank 1 on b at 192.0.2.7:29600: refused":
+                "rank 2 on HOST cannot connect to rank 1 on HOST at ADDRESS:29600: refused",
+            "peer n4-ib<4711>, login.uni.example, fe80::1%eth0": "peer HOST<4711>, HOST, ADDRESS",
+            "'/home/Ann Lee/x' or /scratch/lee/y: ann@uni.example": "'PATH' or PATH: ADDRESS",
+            "n01.lab: job_ann cannot run": "NAME: job_NAME cannot run",
+        }.items():
+            self.assertEqual(anonymous(text, {"ann", "n01"}), wanted)
+        kept = "gpu.sh: PyTorch 2.8.0a0+52.nv25.06, driver 535.54.03, a / b 1.2e-03, at::add 3 GB/s"
+        self.assertEqual(anonymous(kept, {"ann"}), kept)
+        with mock.patch.dict(os.environ, SUDO_USER="ann"), \
+                mock.patch("socket.gethostname", return_value="n01.lab"):
+            self.assertLessEqual({"ann", "n01"}, own_names())
 
 
 if __name__ == "__main__":
