@@ -11,7 +11,8 @@ from trainer import STEPS, Case, Run, lines, uuid
 
 class ThroughTheHost(Case):
     def test_a_server_has_no_gpu(self) -> None:
-        run = Run("resnet50", "method=asp", "precision=bfloat16", ranks=3).ends()
+        run = Run("resnet50", "method=asp", "precision=bfloat16", "ranks_per_node=1", ranks=3).ends()
+        self.assertNotIn("NCCL", run.said)
         self.assertIn("trained on 2 GPUs", run.said)
         self.assertEqual(run.setting("gpu_messages"), "host")
         self.assertTrue(math.isfinite(run.validation_loss()))
