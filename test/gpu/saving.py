@@ -47,3 +47,6 @@ class Saving(trainer.Case):
 
     def test_saving_needs_gpus(self) -> None:
         self.assertIn("needs GPUs", self.train("device=cpu", status=2))
+
+    def test_saving_refuses_servers(self) -> None:
+        self.assertIn("neither servers", self.train("method=asp", status=2))

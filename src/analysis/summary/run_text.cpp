@@ -14,6 +14,7 @@
 #include "analysis/simulate/output.h"
 #include "analysis/summary/beside.h"
 #include "analysis/summary/energy_text.h"
+#include "analysis/summary/loader_advice.h"
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/measure_text.h"
 #include "analysis/summary/saving_text.h"
@@ -156,8 +157,10 @@ std::string run_text(const std::filesystem::path& file, terminal::Look look, std
   for (const NamedLine& line :
        saving_lines(measure::proof_in(record.rows<store::Setting>(), account.whole.nodes)))
     saved.push_back(line.name + ": " + line.text);
+  const std::string advice = loader_advice(record, account.summary);
   return summary_text(account, again, look, gpu_use_in(record)) +
          section("lower power limits", lines_text(saved), look) +
+         section("advice", advice.empty() ? "" : indented(advice), look) +
          section("stages", stages_text(metrics::stage_uses_in(record, read), look), look) +
          section("ranks", rank_paces_text(record, look), look) +
          section("staleness of gradients", staleness_text(record, look), look) +

@@ -26,7 +26,9 @@
 #include "metering/meter/machine.h"
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/comm/communicator.h"
+#include "parallel/comm/gpu/nccl_setup.h"
 #include "parallel/comm/rendezvous/cluster.h"
+#include "parallel/comm/rendezvous/sockets.h"
 #include "parallel/comm/solo.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/synchronous/overlap.h"
@@ -87,8 +89,8 @@ void say_once(comm::Communicator& world, bool holds, const std::string& line) {
 
 /// Collective. Sets `threads`, unless it was given, and starts that many. Only now is it known who
 /// else computes on the same cores: MPI itself may have bound this rank. Says so if `threads` is
-/// too high, or if servers have no cores of their own.
-void choose_threads(comm::Communicator& world, experiment::Experiment& experiment) {
+/// too high, or if servers have no cores of their own. Returns this rank's share of the cores.
+int choose_threads(comm::Communicator& world, experiment::Experiment& experiment) {
   const int cores = meter::usable_cores();
   const int servers = experiment::servers_without_cores(experiment);
   const bool guest = world.rank() >= world.size() - servers;
@@ -105,6 +107,7 @@ void choose_threads(comm::Communicator& world, experiment::Experiment& experimen
            fmt::format("parajoule: {} the cores of the ranks that train; set `threads` to give "
                        "each rank its own share",
                        servers == 1 ? "the server shares" : "the servers share"));
+  return std::max(1, cores / std::max(1, sharing));
 }
 
 base::Error busy(const std::filesystem::path& folder) {
@@ -344,7 +347,7 @@ class Rank {
     together(world, [this] {
       if (unread_) std::rethrow_exception(unread_);
     });
-    choose_threads(world, experiment_);
+    hardware_.cores = choose_threads(world, experiment_);
     if (!options_.folder) return begin(world);
     experiment_.folder = options_.folder->string();
     together(world, [this] {
@@ -372,7 +375,7 @@ class Rank {
   }
 
   void meet_again(comm::Communicator& world) {
-    choose_threads(world, experiment_);
+    hardware_.cores = choose_threads(world, experiment_);
     experiment_.folder = from_first(world, experiment_.folder);
     if (experiment_.folder.empty())
       throw Refused(0, {base::Fault::peer, cluster_->change() + ", before training had begun"});
@@ -464,8 +467,17 @@ class Rank {
     hardware_.network = hardware_.transport == "tls" ? interface_text(cluster_->address()) : "";
   }
 
+  /// The ranks pass NCCL's variables on themselves, because ssh and mpirun do not.
+  void prepare_nccl(comm::Communicator& world) const {
+    comm::nccl::adopt_variables(from_first(world, comm::nccl::shared_variables()));
+    if (!cluster_) return;  // MPI does not tell its interface.
+    if (const auto interface = comm::interface_of(cluster_->address()))
+      comm::nccl::prefer_interface(interface->name, cluster_->address());
+  }
+
   void train(comm::Communicator& world) {
     describe_network(world);
+    if (experiment_.device != "cpu" && !handover_) prepare_nccl(world);
     hardware_.memory = train::memory_limits(neighbours_in(world));
     comm::Summing summing(world, comm::sum(experiment_.sum.name), experiment_.sum.settings);
     terminal::Live live(terminal::standard_output());

@@ -266,7 +266,7 @@ std::vector<Key> trouble() {
 
 std::vector<Key> machine() {
   return {key("device", &E::device, "cpu",
-              "cuda: one NVIDIA GPU for each rank (docs/gpus.md); auto: cuda where possible",
+              "cuda: one NVIDIA GPU per training rank (docs/gpus.md); auto: cuda where possible",
               {"cpu", "cuda", "auto"})
               .is(not_simulated, step),
           key("convolutions", &E::convolutions, "estimated",
@@ -283,7 +283,8 @@ std::vector<Key> machine() {
               .range(1, 4096)
               .is(not_simulated, step | per_rank),
           key("loader_threads", &E::loader_threads, "1",
-              "threads of each rank that read and augment samples")
+              "threads of each rank that read and augment samples; left out: 1 on CPUs, all of "
+              "the rank's cores but one on GPUs")
               .range(1, 4096)
               .is(simulated, step | per_rank)};
 }

@@ -15,7 +15,10 @@
 
 #include "base/error.h"
 #include "parallel/comm/everyone.h"
+#include "parallel/comm/gpu/nccl_setup.h"
+#include "parallel/methods/gpus.h"
 #include "parallel/methods/period.h"
+#include "runs/experiment/loader_threads.h"
 #include "training/nn/catalog.h"
 #include "training/train/agreement.h"
 #include "training/train/convolutions.h"
@@ -412,6 +415,16 @@ void record_server_traffic(Training& run) {
                          fmt::format("{:.0f}", sent[std::size_t(rank)]));
 }
 
+/// The summary derives from these how many cores would feed the GPU.
+void record_loader(Training& run, int cores) {
+  if (run.job.device->place() != base::Place::device) return;
+  const std::string own = fmt::format("rank.{}.", run.control.rank());
+  const double seconds = run.job.batches.cpu_time_per_batch().count();
+  run.recorder.found_here({{own + "cores", fmt::to_string(cores)},
+                           {own + "loader_threads", fmt::to_string(run.experiment.loader_threads)},
+                           {own + "loader_seconds_per_batch", fmt::format("{:.4g}", seconds)}});
+}
+
 Outcome conclude(Training& run, bool elastic) {
   record_server_traffic(run);
   run.nan.see_last_weights(run.at.steps);
@@ -434,6 +447,7 @@ Outcome train_to_end(Training& run, Elasticity& elasticity, const Hardware& hard
     choose_convolutions(run, hardware.memory);
     share_by_speed(run);
     loop(run, elasticity);
+    record_loader(run, hardware.cores);
     return conclude(run, elasticity.on());
   } catch (const base::Error& error) {
     if (error.fault == base::Fault::peer) run.job.device->throw_own_failure();
@@ -445,6 +459,7 @@ Outcome train_to_end(Training& run, Elasticity& elasticity, const Hardware& hard
 Hardware narrowed(Hardware hardware, const DeviceChoice& choice) {
   std::optional<std::string>& visible = hardware.machine.gpus.cuda;
   if (choice.gpu && !visible.value_or("").starts_with("MIG-")) visible = choice.gpu->uuid;
+  if (choice.serves_gpus) visible = "";
   return hardware;
 }
 
@@ -453,11 +468,16 @@ std::unique_ptr<Job> make_job(const experiment::Experiment& experiment, comm::Co
   recorder.found("device_used", choice.gpu ? "cuda" : "cpu");
   if (world.rank() == 0 && !choice.remark.empty())
     recorder.note(store::Severity::note, choice.remark);
-  if (!choice.gpu) return std::make_unique<Job>(experiment, world);
+  if (!choice.gpu) return std::make_unique<Job>(experiment, world, choice);
+  const experiment::Choice& method = experiment.strategy;
+  if (world.rank() == 0 && world.size() > 1 &&
+      gpu_route(methods::method(method.name).traits(method.settings)) != methods::GpuRoute::host)
+    for (const std::string& line : comm::nccl::warnings(world.nodes().count()))
+      recorder.note(store::Severity::warning, line);
   std::unique_ptr<Job> job;
   try {
-    explaining_gpu_errors(
-        experiment, [&] { job = std::make_unique<Job>(experiment, world, choice.gpu->index); });
+    explaining_gpu_errors(experiment,
+                          [&] { job = std::make_unique<Job>(experiment, world, choice); });
   } catch (const std::exception& error) {
     recorder.fail(error.what());
     throw;
@@ -470,7 +490,7 @@ std::unique_ptr<Job> make_job(const experiment::Experiment& experiment, comm::Co
 void save_energy(Training& run, const DeviceChoice& choice, const Hardware& hardware) {
   const experiment::Experiment& experiment = run.experiment;
   const char* const needs =
-      !choice.gpu ? "GPUs; set device = \"cuda\""
+      !choice.gpu && !choice.serves_gpus ? "GPUs; set device = \"cuda\""
       : experiment.elastic || !run.job.all_train()
           ? "ranks that all train from start to end, so neither servers nor `elastic`"
       : experiment.sampling_hertz < 5 ? "sampling_hertz = 5 or more"
@@ -480,15 +500,15 @@ void save_energy(Training& run, const DeviceChoice& choice, const Hardware& hard
       experiment, hardware,
       {.gpu = choice.gpu->uuid,
        .period = methods::period_of(run.job.traits, experiment.strategy.settings),
-       .pipeline = bool(run.job.traits.stages)});
+       .pipeline = run.job.traits.stages});
 }
 
 /// With a `handover` it is one generation of an elastic run. The record says why it throws.
-Outcome run_rank(const experiment::Experiment& experiment, comm::Communicator& world,
-                 Reporter& reporter, const AskedToStop& asked_to_stop, const Hardware& hardware,
-                 Handover* handover) {
+Outcome run_rank(experiment::Experiment experiment, comm::Communicator& world, Reporter& reporter,
+                 const AskedToStop& asked_to_stop, const Hardware& hardware, Handover* handover) {
   const auto control = world.group(everyone(world));
   const DeviceChoice choice = choose_device(experiment, hardware.machine, *control);
+  if (choice.gpu) give_cores_to_loader(experiment, hardware.cores);
   Recorder recorder(experiment, *control, reporter, narrowed(hardware, choice));
   const std::unique_ptr<Job> made = make_job(experiment, world, choice, recorder);
   Job& job = *made;
