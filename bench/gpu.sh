@@ -9,8 +9,11 @@
 #                                     the same for `parajoule train`, in at most 25 minutes. It
 #                                     needs a build by `./quickstart --torch`, and the same version
 #                                     of PyTorch; docs/gpus.md lists the cases
+#   bench/gpu.sh saving [PYTHON [OPTION...]]
+#                                     the claim of --save-energy beside a second run, in about ten
+#                                     minutes. It needs root, or --set-limit-with COMMAND
 #
-# Both end with a file to send us: parajoule-gpu-python.txt or -train.txt, or GPU_REPORT.
+# These three add their output to one file to send us: parajoule-gpu.txt, or GPU_REPORT.
 # PYTHON has PyTorch (default: python3). To try the script, GPU_TEST=small times a tiny model, and
 # GPU_TEST=cpu does that on CPUs. PARAJOULE_BUILD names another folder than build/release.
 set -euo pipefail
@@ -41,7 +44,7 @@ libtorch_version() {
 
 pack_python() {
   mkdir -p "$1"/{python,test/python}
-  cp "$top"/bench/gpu{,_report}.py "$1/bench"
+  cp "$top"/bench/gpu{,_report,_saving}.py "$1/bench"
   cp "$top/test/python/traces.py" "$1/test/python"
   cp -r "$top/python/parajoule" "$1/python"
   cp -L "$libraries"/libparajoule_{meter,method}.so.1 "$1/lib"
@@ -76,7 +79,7 @@ pack() {
   strip --strip-debug "$build/bin/parajoule" -o "$to/bin/parajoule"
   tar -cf "$1" -I 'gzip -1' -C "$work" --exclude=__pycache__ parajoule-gpu
   echo "$1: unpack it on a machine with GPUs and run"
-  printf '  parajoule-gpu/bench/gpu.sh %s\n' "${commands[@]}"
+  printf '  parajoule-gpu/bench/gpu.sh %s\n' "${commands[@]}" saving
 }
 
 # part NAME COMMAND...: one that fails or hangs does not keep the next from running.
@@ -100,16 +103,22 @@ sys.exit((json.load(open(sys.argv[1]))["training"] or {}).get("steps") != 24)' "
   echo "gpu.sh: passed"
 }
 
-# reported NAME COMMAND...: its output also goes into the file to send, unless it has none.
+# reported COMMAND...: its output also goes into the file to send, unless it has none.
 reported() {
-  local file=${GPU_REPORT:-parajoule-gpu-$1.txt} status=0
-  "${@:2}" | tee "$work/output" || status=$?
+  local file=${GPU_REPORT:-parajoule-gpu.txt} status=0
+  "$@" | tee "$work/output" || status=$?
   if [ -s "$work/output" ]; then
-    "$python" "$top/bench/gpu_report.py" <"$work/output" >"$file" ||
+    "$python" "$top/bench/gpu_report.py" <"$work/output" >>"$file" ||
       refuse "cannot write $file; GPU_REPORT names another file"
-    echo "Please read $file and send it to us: it is this output without names, addresses and paths."
+    echo "Please read $file and send it to us: it has this output without names, addresses and paths."
   fi
   return "$status"
+}
+
+find_python() {
+  python=${2:-python3}
+  command -v "$python" >/dev/null ||
+    refuse "there is no program $python; after $1 comes a Python that has PyTorch"
 }
 
 declare -A lacking=(
@@ -135,11 +144,10 @@ case ${1:-} in
       refuse "$python has no PyTorch; name one that has: bench/gpu.sh python /path/to/python3"
     [ "${GPU_TEST:-}" = cpu ] && gpus=2
     [ "$gpus" -gt 0 ] || refuse "PyTorch finds no NVIDIA GPU here (nvidia-smi shows them)"
-    reported python python_parts "${@:3}"
+    reported python_parts "${@:3}"
     ;;
   train)
-    python=${2:-python3}
-    command -v "$python" >/dev/null || refuse "there is no $python; name a Python that has PyTorch"
+    find_python "$@"
     if [ -e "$build/libtorch-version" ]; then
       version=$(<"$build/libtorch-version")
     else
@@ -147,7 +155,11 @@ case ${1:-} in
       version=$(libtorch_version)
     fi
     export PYTHONPATH=$top/examples${PYTHONPATH:+:$PYTHONPATH} PYTHONDONTWRITEBYTECODE=1
-    reported train "$python" "$top/bench/gpu_train.py" "$build" "$version" "$work" "${@:3}"
+    reported "$python" "$top/bench/gpu_train.py" "$build" "$version" "$work" "${@:3}"
     ;;
-  *) refuse "pack FILE.tar.gz, python [PYTHON [METHOD...]], or train [PYTHON [CASE...]]" 2 ;;
+  saving)
+    find_python "$@"
+    reported "$python" "$top/bench/gpu_saving.py" "$build" "${@:3}"
+    ;;
+  *) refuse "the commands are pack, python, train and saving; the top of this file explains them" 2 ;;
 esac

@@ -110,7 +110,7 @@ class Counters:
                     before = readings[-1] if readings else Reading(now, counter, 0)
                     added = gpus[uuid].number("PowerUsage") / 1000 * (now - before.time)
                     readings.append(Reading(now, counter, before.integral + added))
-        except (Failure, NotTried) as problem:
+        except Exception as problem:  # noqa: BLE001 - the case that needs the readings reports it
             self.problem = problem
 
     def at(self, uuid: str, moment: float) -> Reading:

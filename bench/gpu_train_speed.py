@@ -119,7 +119,7 @@ def loader(machine: Machine) -> bool:
     step, waiting, *_ = figures(run)
     settings = settings_of(run.folder)
     threads = settings.get("rank.0.loader_threads") or settings["loader_threads"]
-    row("JPEGs a second on a rank", f"{1000 * SIZE.batch / step:.0f}",
+    row("JPEGs that a rank trains on in a second", f"{1000 * SIZE.batch / step:.0f}",
         remark=f"loader_threads = {threads}")
     return verdict("share of the time that a GPU waits for them", f"{waiting / step:.2f}",
                    f"< {MOST_WAITING}",

@@ -73,7 +73,7 @@ class Archive(unittest.TestCase):
                  "NVML_STUB_LIMIT": f"{here}/limit", "PARAJOULE_RUNTIME_DIR": f"{here}/run",
                  "PATH": f"{here}:{os.environ['PATH']}", **variables})
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
-        report = (here / "parajoule-gpu-train.txt").read_text()
+        report = (here / "parajoule-gpu.txt").read_text()
         print(report)
         self.assertNotRegex(report, rf"GPU-|{tempfile.gettempdir()}|\b{socket.gethostname()}\b")
         return report
