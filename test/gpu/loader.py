@@ -52,4 +52,4 @@ class LoaderThreads(Case):
 
     def test_a_loader_that_sleeps_needs_no_more_cores(self) -> None:
         run = self.start(fault="kind=lag_data seconds=0.3").ends()
-        self.assertRegex(run.said, "advice +check the storage")
+        self.assertRegex(run.said, "advice +try larger batches, or faster storage")

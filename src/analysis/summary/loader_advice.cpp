@@ -17,7 +17,9 @@ struct SteadySteps {
   std::int64_t count = 0;
 
   double starved() const {
-    return count > 0 && compute.count() > 0 ? data / (data + compute + communication) : 0;
+    constexpr int least_steps = 5;
+    return count >= least_steps && compute.count() > 0 ? data / (data + compute + communication)
+                                                       : 0;
   }
 };
 
@@ -39,9 +41,11 @@ std::map<int, SteadySteps> steady_steps(const store::Reader& record, base::Secon
   return ranks;
 }
 
-/// `needed` and `threads` are the loader's. One more core launches kernels.
-std::string remedy(const store::Reader& record, double needed, double threads, double cores) {
-  if (needed < cores && needed <= threads) return "check the storage, or try larger batches";
+/// `load` is the number of cores that the loader would keep busy. One more core launches kernels.
+std::string remedy(const store::Reader& record, double load, double threads, double cores) {
+  const double needed = std::ceil(load);
+  if (load < 0.25 || (needed < cores && needed <= threads))
+    return "try larger batches, or faster storage if the data is not in memory";
   if (needed < cores) return fmt::format("set loader_threads to about {}", needed);
   const bool fixed = std::ranges::any_of(record.rows<store::Setting>(), [](const auto& row) {
     return row.key == "loader_threads" && row.origin != "cores and ranks";
@@ -65,11 +69,11 @@ std::string loader_advice(const store::Reader& record, const store::Summary& sum
   };
   const SteadySteps& steps = worst->second;
   // Communication gives the loader no time here, because it includes waits for other loaders.
-  const double needed =
-      std::ceil(fact("loader_seconds_per_batch") * double(steps.count) / steps.compute.count());
-  if (needed == 0) return "";  // The run has not ended, or is of an earlier release.
-  return fmt::format("{}: the GPU of rank {} waits for data {:.0f} % of a step",
-                     remedy(record, needed, fact("loader_threads"), fact("cores")), worst->first,
+  const double load =
+      fact("loader_seconds_per_batch") * double(steps.count) / steps.compute.count();
+  if (load == 0) return "";  // The run has not ended, or is of an earlier release.
+  return fmt::format("{}: the GPU of rank {} waits for data {:.0f} % of a steady step",
+                     remedy(record, load, fact("loader_threads"), fact("cores")), worst->first,
                      100 * steps.starved());
 }
 

@@ -18,7 +18,7 @@ struct GpuRun {
   int cores = 3, threads = 2;
   std::string origin = "cores and ranks";
   double load = 7.5, wait = 3;
-  int steps = 6, settling = 0;
+  int steps = 9, settling = 0;
   std::string device = "cuda";
 
   void add_steps(store::Record& record, int rank) const {
@@ -64,7 +64,7 @@ TEST(LoaderAdvice, CountsTheCoresThatKeepUpWithSteadySteps) {
   for (const int settling : {0, 3})
     EXPECT_EQ(advice({.settling = settling}),
               "give each rank about 9 cores instead of 3: the GPU of rank 1 waits for data 75 % of "
-              "a step");
+              "a steady step");
 }
 
 TEST(LoaderAdvice, NamesWhatIsLacking) {
@@ -72,14 +72,15 @@ TEST(LoaderAdvice, NamesWhatIsLacking) {
   EXPECT_THAT(advice({.threads = 16, .origin = "file"}), HasSubstr("9 cores instead of 3:"));
   EXPECT_THAT(advice({.cores = 8, .threads = 7}), HasSubstr("9 cores instead of 8:"));
   EXPECT_THAT(advice({.cores = 9, .origin = "file"}), StartsWith("set loader_threads to about 8:"));
-  EXPECT_THAT(advice({.cores = 9, .threads = 8}), StartsWith("check the storage"));
+  EXPECT_THAT(advice({.cores = 9, .threads = 8}), HasSubstr("faster storage"));
+  EXPECT_THAT(advice({.cores = 1, .threads = 1, .load = 0.01}), HasSubstr("faster storage"));
 }
 
 TEST(LoaderAdvice, NeedsAGpuThatIsKnownToStarve) {
   EXPECT_EQ(advice({.wait = 0.04}), "");
   EXPECT_EQ(advice({.device = "cpu"}), "");
   EXPECT_EQ(advice({.load = 0}), "");
-  for (const int steps : {0, 1}) EXPECT_EQ(advice({.steps = steps}), "");
+  for (const int steps : {0, 1, 4}) EXPECT_EQ(advice({.steps = steps}), "");
 }
 
 TEST(LoaderAdvice, IsInTheEndingAndTheSummary) {
