@@ -50,6 +50,7 @@ class Setup(Case):
         warned = Run("mlp", **fault("old_nccl")).ends()
         self.assertIn("NCCL 2.26 may hang at random; set NCCL_COMM_BLOCKING=1", warned.said)
         blocking = Run("mlp", "name=blocking", NCCL_COMM_BLOCKING=1, **fault("old_nccl")).ends()
+        self.assertEqual(blocking.setting("rank.1.NCCL_COMM_BLOCKING"), "1")
         self.assertNotRegex(blocking.said, "may hang|encrypted")
         self.assertEqual(blocking.losses(), warned.losses())
         self.assertIn(["variable", "0", "NCCL_SOCKET_IFNAME==lo"],

@@ -3,11 +3,13 @@
 #include <deque>
 #include <exception>
 #include <optional>
+#include <sstream>
 
 #include <fmt/format.h>
 
 #include "parallel/comm/gpu/cuda.h"
 #include "parallel/comm/gpu/nccl.h"
+#include "parallel/comm/gpu/nccl_setup.h"
 #include "parallel/comm/gpu/staged.h"
 #include "parallel/methods/gpus.h"
 #include "training/nn/cuda_backend.h"
@@ -206,6 +208,9 @@ class Gpu final : public Device {
     std::map<std::string, std::string> all{{own, gpu.uuid}, {own + "_name", gpu.name}};
     if (const auto peak = nn::peak_gpu_bytes(gpu_))
       all[own + "_peak_bytes"] = fmt::to_string(*peak);
+    std::istringstream variables(nccl_ ? comm::nccl::shared_variables() : "");
+    for (std::string name; std::getline(variables, name, '=');)
+      std::getline(variables, all[fmt::format("rank.{}.{}", rank_, name)], '\0');
     if (rank_ == 0)
       all.insert({{"cuda", comm::cuda::runtime_version()},
                   {"cudnn_version", nn::cudnn_version()},
