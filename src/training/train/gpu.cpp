@@ -11,6 +11,7 @@
 #include "parallel/comm/gpu/nccl.h"
 #include "parallel/comm/gpu/nccl_setup.h"
 #include "parallel/comm/gpu/staged.h"
+#include "parallel/methods/compression/compressor.h"
 #include "parallel/methods/gpus.h"
 #include "training/nn/cuda_backend.h"
 #include "training/nn/device_operations.h"
@@ -120,6 +121,11 @@ BatchTensors GpuUploads::upload(const BatchTensors& batch) {
   stream_.upload(slot.device.data_ptr(), slot.pinned.data_ptr(), bytes);
   slot.uploaded.emplace(stream_).block(compute);
   return result;
+}
+
+bool keeps_residual(const experiment::Choice& method) {
+  return methods::method(method.name).offers("compression") &&
+         methods::compression_in(method.settings).has_residual;
 }
 
 /// libtorch keeps freed pinned memory for the next call.
@@ -247,11 +253,13 @@ void explaining_gpu_errors(const experiment::Experiment& experiment,
     if (has("CUDA out of memory") || has("_ALLOC_FAILED"))
       throw base::Error(
           base::Fault::environment,
-          fmt::format(
-              "the GPU is out of memory; lower local_batch_size ({}) or "
-              "evaluation_batch_size ({}), {}or split the model over more ranks",
-              experiment.local_batch_size, experiment.evaluation_batch_size,
-              experiment.precision.ends_with("16") ? "" : "use precision = \"bfloat16\", "));
+          fmt::format("the GPU is out of memory; lower local_batch_size ({}) or "
+                      "evaluation_batch_size ({}), {}{}or split the model over more ranks",
+                      experiment.local_batch_size, experiment.evaluation_batch_size,
+                      experiment.precision.ends_with("16") ? "" : "use precision = \"bfloat16\", ",
+                      keeps_residual(experiment.strategy)
+                          ? "use a compression without error feedback, "
+                          : ""));
     for (const std::string_view lead :
          {"CUDA error: ", "CUDA driver error: ", "cuDNN error: ", "cuFFT error: "})
       if (line.starts_with(lead)) throw comm::cuda::failure(line.substr(lead.size()));
