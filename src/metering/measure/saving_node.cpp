@@ -40,6 +40,8 @@ void SavingNode::read_steps() {
       all_ranks = told.ranks;
       if (gpu_of_rank_.emplace(*told.trains, told.gpu).second && !ranks_of_gpu_.empty())
         throw std::runtime_error(fmt::format("rank {} began later than the others", *told.trains));
+      if (std::exchange(gpu_of_rank_[*told.trains], told.gpu) != told.gpu && !ranks_of_gpu_.empty())
+        throw std::runtime_error(fmt::format("rank {} has moved to another GPU", *told.trains));
     }
     pipeline_ = pipeline_ || told.stage || told.facts.contains("follows");
     if (job.name.empty()) job.name = told.facts["job"];
@@ -64,6 +66,7 @@ void SavingNode::tick() {
   const bool was_paused = std::exchange(paused_, measures_ && log_.pauses(now()));
   // Setting the same limits again shows whether somebody else has changed one.
   if (paused_ != was_paused || now() > set_at_ + 1) set_limits();
+  if (paused_ && !was_paused) log_.lifted(now());
   if (was_paused && !paused_) log_.switched(now());
   const base::Seconds needed(needed_from_.value_or(measures_ ? log_.begin() : now()));
   const std::lock_guard lock(mutex_);

@@ -60,6 +60,8 @@ bool StepLog::pauses(double now) {
   return paused_ = overdue;
 }
 
+void StepLog::lifted(double now) { interrupted_ += now - std::exchange(begin_, now); }
+
 void StepLog::switched(double now) {
   switched_ = now;
   if (length_ > 0) return;
@@ -85,7 +87,11 @@ std::optional<NodeWindow> StepLog::cut() {
   std::size_t settled = switched_ ? std::max(begin, after(*switched_ + window_ / 4)) : begin;
   // The wait at the end of a period depends on the limits in all of it.
   if (switched_) settled = begin + (settled - begin + 2 * (period_ - 1)) / period_ * period_;
-  if (paused_ || settled + length_ >= first.size()) return {};
+  if (paused_ || settled + period_ >= first.size()) return {};
+  // Steps that have become far longer must not keep a window, and its limits, for minutes.
+  if (first.back().end - first[settled].end > 3 * window_)
+    length_ = std::min(length_, (first.size() - 1 - settled) / period_ * period_);
+  if (settled + length_ >= first.size()) return {};
   for (std::size_t i = settled + length_; i > begin; --i)
     if (holds_pause(first, i)) {
       interrupted_ += first[i].end - std::exchange(begin_, first[i].end);

@@ -34,6 +34,9 @@ class StepLog {
   /// `switched` when they are back. No window includes a pause.
   bool pauses(double now);
 
+  /// Lifting the limits for a pause has taken until now.
+  void lifted(double now);
+
   /// The limits have changed.
   void switched(double now);
 

@@ -27,6 +27,17 @@ TEST(StepLog, CutsWholePeriods) {
   EXPECT_GT(windows, 8);
 }
 
+TEST(StepLog, KeepsWindowsShortWhenStepsGetLonger) {
+  StepLog log;
+  double now = 0, last_cut = 0;
+  for (int step = 0; now < 200; ++step) {
+    log.add(0, now += now < 30 ? 0.02 : 0.6, 0);
+    if (step == 250) log.switched(now);
+    if (step > 250 && log.cut()) last_cut = now;
+    ASSERT_LT(now - last_cut, 5 * usual_window);
+  }
+}
+
 TEST(StepLog, LeavesOutAPause) {
   StepLog log;
   const auto train = [&](int from, int to) {
@@ -37,6 +48,7 @@ TEST(StepLog, LeavesOutAPause) {
   log.switched(10);
   EXPECT_FALSE(log.pauses(12));
   EXPECT_TRUE(log.pauses(14));
+  log.lifted(15);
   train(60, 61);
   EXPECT_FALSE(log.pauses(61));
   log.switched(61);
@@ -45,7 +57,7 @@ TEST(StepLog, LeavesOutAPause) {
   EXPECT_EQ(window.begin, 61);
   EXPECT_EQ(window.settled, 62);
   EXPECT_EQ(window.end, 66);
-  EXPECT_EQ(window.interrupted, 4);
+  EXPECT_EQ(window.interrupted, 5);
   EXPECT_FALSE(log.add(0, 69, 0));
 }
 
