@@ -139,6 +139,7 @@ def saving_refused(bench):
             ([*SAVE, "--set-limit-with", " "], 2, b"needs a command"),
             ([*SAVE, "--set-limit-with", "./none"], 3, b"cannot start `./none`"),
             ([*SAVE, "--set-limit-with", "false"], 3, b"`false` failed"),
+            ([*SAVE, "--set-limit-with", "sh -ec 'seq 30000; echo no; false'"], 3, b"30000 no"),
             ([*SAVE, "--set-limit-with", "true"], 3, b"left the limit at 400 W")]:
         status, output, errors = node.run(["echo", "ran"], *options)
         assert (status, output) == (wanted, b""), (options, status, errors)
@@ -147,6 +148,9 @@ def saving_refused(bench):
                                       environment=node.environment) for rank in range(2)])
     assert statuses == [3, 3] and b"--set-limit-with" in errors, (statuses, errors)
     assert node.is_restored() and not bench.records() and not (bench.folder / "ran").exists()
+    clamps = f"sh -c 'echo 300000 0 0 >{node.files[0]}'"
+    status, _, errors = node.run(["true"], *SAVE, "--set-limit-with", clamps)
+    assert status == 3 and b"-pl 400" in errors, errors
 
 
 def saving_lets_go(bench):

@@ -74,7 +74,11 @@ class Holder {
       if (request.contains("set") && held_) held_->vary(request["set"].get<std::vector<double>>());
       if (request.contains("release")) held_.reset();
     } catch (const base::Error& error) {
-      return {{"error", error.what()}, {"fault", int(error.fault)}};
+      std::string why = error.what();
+      if (!held_ && !request.contains("restore"))  // A refused start has no other message.
+        for (const auto& line : meter::restore_power_limits(options_, folder_, wanted_.command))
+          why += "; " + line;
+      return {{"error", why}, {"fault", int(error.fault)}};
     }
     return {{"result", result}};
   }

@@ -1,6 +1,6 @@
 #include "metering/meter/limit_command.h"
 
-#include <array>
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <csignal>
@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -34,18 +35,16 @@ std::optional<std::string> run_limit_command(LimitCommand command, const std::st
   constexpr std::chrono::seconds patience{10}, grace{1};
   const std::string name = fmt::format("`{}`", base::shell_command(command));
   command.insert(command.end(), {uuid, fmt::format("{:.7g}", limit.value)});
-  std::array<int, 2> ends{-1, -1};
-  const bool piped = pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) == 0;
-  const base::Descriptor output(ends[0]), input(ends[1]);
+  const base::Descriptor output(memfd_create("output", MFD_CLOEXEC));  // A pipe could fill up.
   const auto prepare = [&] {
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGTERM);  // It must not set a limit after somebody has restored it.
     base::unblock_signals();
-    dup2(input, STDOUT_FILENO);
-    dup2(input, STDERR_FILENO);
+    dup2(output, STDOUT_FILENO);
+    dup2(output, STDERR_FILENO);
     base::redirect(STDIN_FILENO, "/dev/null", O_RDONLY);
   };
-  const pid_t child = piped ? base::start_program(command, {}, prepare) : -1;
+  const pid_t child = output >= 0 ? base::start_program(command, {}, prepare) : -1;
   if (child < 0)
     return fmt::format("cannot start {}: {}", name, std::generic_category().message(errno));
   const auto status = status_within(child, patience);
@@ -57,9 +56,12 @@ std::optional<std::string> run_limit_command(LimitCommand command, const std::st
     status_within(child, grace);
     return fmt::format("{} did not end within {} s", name, patience.count());
   }
-  const std::string said = base::read_all(output).substr(0, 200);
-  return fmt::format("{} failed{}{}", name, said.empty() ? "" : ": ",
-                     said.substr(0, said.find('\n')));
+  constexpr off_t shown = 200;
+  lseek(output, std::max<off_t>(0, lseek(output, 0, SEEK_END) - shown), SEEK_SET);
+  std::string said = base::read_all(output);
+  said.erase(said.find_last_not_of('\n') + 1);
+  std::ranges::replace(said, '\n', ' ');
+  return fmt::format("{} failed{}{}", name, said.empty() ? "" : ": ", said);
 }
 
 }  // namespace parajoule::meter
