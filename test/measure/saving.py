@@ -117,7 +117,10 @@ def saves(bench):
     assert "varied under --save-energy" in command(bench, "plan", "--samples", "1000")[1]
     # Energy moves between windows, and the run's total stays.
     reference, = (w["nodes"][0] for w in rounds(bench)[3] if not w["lowered"])
+    scale = """UPDATE setting SET value = json_set(value, '$[0].nodes[0].energy.measured',
+        {} * json_extract(value, '$[0].nodes[0].energy.measured')) WHERE key = 'saving.round.3'"""
     for change, wanted, words in [
+            (scale.format(2), 1, "do not give the saving"), (scale.format(0.5), 0, "give the saving"),
             (f"""UPDATE reading SET value = value + 20
                  WHERE value > 1000 AND abs(seconds - {reference['end']}) < 0.1""", 1, "do not give the saving"),
             ("UPDATE setting SET value = '[{}]' WHERE key = 'saving.round.2'", 2, "is damaged")]:

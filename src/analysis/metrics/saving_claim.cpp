@@ -19,7 +19,10 @@ std::string estimate_text(const saving::Estimate& share) {
 
 std::string saved_text(const measure::Proof& proof) {
   using saving::Cost;
-  if (proof.rounds.empty()) return "unknown: no windows; only rank 0's node records them";
+  if (proof.rounds.empty()) return "unknown: too few steps were seen, or rank 0 is on another node";
+  constexpr std::size_t searched = 20;  // rounds
+  if (proof.references < saving::least_references && proof.rounds.size() >= searched)
+    return "nothing: lower limits did not pay, and were tried only briefly";
   if (!proof.saved.contains(Cost::measured))
     return fmt::format("unknown: it takes {} reference windows, and the run had {}",
                        saving::least_references, proof.references);

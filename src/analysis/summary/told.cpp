@@ -118,17 +118,25 @@ bool same_claim(const nlohmann::json& told, const nlohmann::json& now) {
 
 RecomputedSaving recomputed_saving(const store::Reader& record) {
   if (!record.setting(measure::allowed_key)) return {};
-  const auto proof = measure::proof_in(measure::with_recomputed_windows(record),
-                                       metrics::account_of(record).whole.nodes);
+  const auto nodes = metrics::account_of(record).whole.nodes;
+  const auto proof = measure::proof_in(measure::with_recomputed_windows(record), nodes);
+  const auto stored = measure::proof_in(record.rows<store::Setting>(), nodes);
   RecomputedSaving again{.text = "\n"};
   if (const auto told = record.setting(claim_key)) {
-    again.differs = !same_claim(base::parse_json(*told), saving_json(proof));
+    again.differs = !same_claim(base::parse_json(*told), saving_json(proof)) ||
+                    !same_claim(base::parse_json(*told), saving_json(stored));
     again.text += again.differs
                       ? "The windows and readings do not give the saving that was reported:\n"
                       : "The windows and readings give the saving that was reported:\n";
   }
   for (const NamedLine& line : saving_lines(proof))
     again.text += fmt::format("{:<13}{}\n", line.name, line.text);
+  const auto known = record.rows<store::Node>();
+  const auto is_missing = [&](const saving::NodeWindow& part) {
+    return std::ranges::count(known, part.node, &store::Node::boot_id) == 0;
+  };
+  if (proof && !proof->rounds.empty() && std::ranges::any_of(proof->rounds[0][0].nodes, is_missing))
+    again.text += "The energy of other nodes was not checked; merge their records first.\n";
   return again;
 }
 

@@ -32,8 +32,8 @@ saving::Energy joules_in(const energy::NodeAccount& node) {
 
 bool is_sound(const saving::Window& window) {
   return !window.nodes.empty() && std::ranges::all_of(window.nodes, [](const auto& node) {
-    return node.begin <= node.settled && node.settled < node.end && node.settled_steps > 0 &&
-           !node.limits.empty();
+    return node.begin <= node.settled && node.settled < node.end && node.settled_steps > 1e-6 &&
+           node.steps >= node.settled_steps && node.steps < 1e12 && !node.limits.empty();
   });
 }
 
