@@ -190,13 +190,14 @@ std::vector<meter::LimitRange> CapGuard::claim(const std::vector<meter::GpuVaria
 
 void CapGuard::set(const std::vector<double>& limits) const { ask_guard(line_, {{"set", limits}}); }
 
-void CapGuard::release() const {
+std::vector<std::string> CapGuard::release() const {
   try {
     ask_guard(line_, {{"release", true}});
+    return ask_guard(line_, {{"restore", true}}).get<std::vector<std::string>>();
   } catch (const base::Error&) {
     // A process that is killed may close its line before it gives up its locks.
     waitpid(process_, nullptr, 0);
-    meter::restore_power_limits(options_, meter::power_caps_folder(), wanted_.command);
+    return meter::restore_power_limits(options_, meter::power_caps_folder(), wanted_.command);
   }
 }
 

@@ -49,7 +49,8 @@ class CapGuard {
   std::vector<meter::LimitRange> claim(const std::vector<meter::GpuVariables>& ranks,
                                        int own_processes) const;
   void set(const std::vector<double>& limits) const;
-  void release() const;
+  /// Returns a line for each limit that the first attempt has left.
+  std::vector<std::string> release() const;
 
   /// Returns when the cap is lifted. Gives what a person must be told, a line each.
   std::vector<std::string> end();

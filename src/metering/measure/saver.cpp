@@ -142,12 +142,14 @@ void Saver::run(SavingNode& node) {
   } catch (const SavingNode::Over&) {
     warning_.clear();
   } catch (const std::exception& error) {
-    warning_ = fmt::format("--save-energy has stopped: {}", error.what());
+    warning_ = fmt::format(
+        "--save-energy has stopped: {}; its claim leaves out the rest of the run", error.what());
     base::write_all(STDERR_FILENO, fmt::format("parajoule: {}\n", warning_));
   }
   node.end();
   for (const Mailbox& box : boxes) box.close();
-  node.job.guard.release();
+  for (const std::string& line : node.job.guard.release())
+    if (!warning_.empty()) base::write_all(STDERR_FILENO, fmt::format("parajoule: {}\n", line));
 }
 
 void Saver::add(std::span<const energy::Row> rows) {
