@@ -19,20 +19,22 @@ std::string estimate_text(const saving::Estimate& share) {
 
 std::string saved_text(const measure::Proof& proof) {
   using saving::Cost;
-  if (proof.rounds.empty()) return "unknown: too few steps were seen, or rank 0 is on another node";
+  if (proof.rounds.empty())
+    return "unknown: too few steps without a pause, or rank 0 is on another node";
   constexpr std::size_t searched = 20;  // rounds
   if (proof.references < saving::least_references && proof.rounds.size() >= searched)
     return "nothing: lower limits did not pay, and were tried only briefly";
   if (!proof.saved.contains(Cost::measured))
-    return fmt::format("unknown: it takes {} reference windows, and the run had {}",
-                       saving::least_references, proof.references);
+    return fmt::format(
+        "unknown: {} of the {} reference windows needed; train longer, or with fewer pauses",
+        proof.references, saving::least_references);
   const saving::Estimate saved = proof.saved.at(Cost::measured);
   std::string text = estimate_text(saved) + " of the measured energy";
   if (saved.high < 0) return "nothing: " + text;
   if (!saving::is_proven(saved)) return text + "; may be chance";
   if (!proof.saved.contains(Cost::gpus)) return text;
   const double gpus = proof.saved.at(Cost::gpus).value;
-  return gpus == saved.value ? text + ", that of GPUs only"
+  return gpus == saved.value ? text + " (only GPUs are measured)"
                              : fmt::format("{}; GPUs alone {:.1f} %", text, 100 * gpus);
 }
 

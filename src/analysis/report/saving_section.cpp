@@ -62,6 +62,10 @@ void add_saving(const Request& request, Page& page) {
     section.say(std::move(text));
     if (!run.slowdown.empty() && left_to_draw-- > 0) add_window_figures(run, section);
   }
+  section.say(
+      "Now and then, the GPUs get their old limits back for a few seconds. These reference windows "
+      "show what the run would have taken. They are the marks in the figures; the lines join only "
+      "the windows with lowered limits.");
   page.sections.push_back(std::move(section));
 }
 
