@@ -59,7 +59,7 @@ class Messages::Send final : public Moving {
   void load(Note& note, std::span<const std::byte> values) {
     if (values.size() <= Note::room) {
       note.carried = std::uint8_t(values.size());
-      std::memcpy(note.payload.data(), values.data(), values.size());
+      if (!values.empty()) std::memcpy(note.payload.data(), values.data(), values.size());
       finished_ = true;
       return all_.seat_.post(to_, note);
     }
@@ -113,7 +113,7 @@ class Messages::Receive final : public Moving {
     agree(note);
     const auto member = all_.seat_.node.member_of(note.from);
     if (note.count <= Note::room) {
-      std::memcpy(values_.data(), note.payload.data(), values_.bytes());
+      std::copy_n(note.payload.data(), values_.bytes(), static_cast<char*>(values_.data()));
     } else if (member) {
       std::memcpy(values_.data(), all_.seat_.node.at(*member, note.place), values_.bytes());
       all_.seat_.node.post(*member, {.number = note.number, .kind = Note::Kind::taken});
