@@ -23,16 +23,18 @@ SAVE = ["--save-energy", "5%"]
 JOB = [sys.executable, "-S", saving_job.__file__, "lines", "1", "0.8"]
 FOUND = [400, 400]
 SCRIPT = f"""#!{sys.executable} -S
-import ctypes, os, sys, time
+import os, sys, time
 open("arguments", "w").write(repr(sys.argv[1:-2]))
 if os.path.exists("hang"):
     os.remove("hang")
     time.sleep(100)
 if os.path.exists("fail"):
     sys.exit("not today")
-del os.environ["NVML_STUB_NO_ROOT"]
-sys.exit(ctypes.CDLL("libnvidia-ml.so.1").nvmlDeviceSetPowerManagementLimit(
-    ctypes.c_void_p(int(sys.argv[-2][-1])), round(1000 * float(sys.argv[-1]))))
+file = os.path.join(os.environ["NVML_STUB_GPUS"], str(int(sys.argv[-2][-1]) - 1))
+(limit, counter, then), now = map(float, open(file).read().split()), time.monotonic()
+with open(file + str(now), "w") as draft:
+    print(round(1000 * float(sys.argv[-1])), int(counter + (now - then) * limit), now, file=draft)
+os.rename(draft.name, file)
 """
 
 
