@@ -550,7 +550,7 @@ def recomputed(bench):
     assert bench.run(["sleep", "0.3"], ["--rate", "100hz"])[0] == 0
     again = [bench.program, "runs", "recompute"]
     status, output, errors = bench.run([], words=again)
-    assert status == 0 and b"All numbers are equal to the saved ones." in output, (status, output, errors)
+    assert status == 0 and b"All numbers are equal to the stored ones." in output, (status, output, errors)
     database = sqlite3.connect(bench.records()[-1])
     database.execute("UPDATE reading SET value = value + 1 WHERE source IN (SELECT source FROM "
                      "source WHERE quantity IN ('energy', 'power')) AND rowid IN (SELECT "
@@ -558,7 +558,7 @@ def recomputed(bench):
     database.commit()
     database.close()
     status, output, errors = bench.run([], words=again)
-    assert status == 1 and b"differ from the saved ones" in output, (status, output, errors)
+    assert status == 1 and b"differ from the stored ones" in output, (status, output, errors)
 
 
 def wall(bench):

@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import signal
 import socket
 import sqlite3
@@ -105,6 +106,7 @@ def saves(bench):
     wait_for("nine rounds", lambda: len(rounds(bench)) > 8)
     said = finish(bench, process)
     assert "of the measured energy" in said and "of 5 % allowed" in said, said
+    assert re.search(r"last lowered to \d+ to \d+ W, from 400 W", said), said
     assert node.is_restored()
     slow, waiting = [w for r in rounds(bench) for w in r if w["lowered"]][-1]["nodes"][0]["limits"]
     assert waiting < slow <= 400, (slow, waiting)
@@ -116,6 +118,7 @@ def saves(bench):
     assert status == 0 and "readings give the saving" in said, said
     assert command(bench, "report", "records", "-o", "page")[0] == 0
     assert len(list(bench.folder.glob("page/**/saving_*.svg"))) == 3
+    assert "power limits saved" in (bench.folder / "page/summary.md").read_text().split("##")[0]
     assert "varied under --save-energy" in command(bench, "plan", "--samples", "1000")[1]
     # Energy moves between windows, and the run's total stays.
     reference, = (w["nodes"][0] for w in rounds(bench)[3] if not w["lowered"])
@@ -164,6 +167,8 @@ def saving_lets_go(bench):
     process = node.start()
     node.wait_until_lowered()
     assert b"another run sets the limit" in node.run(["true"], *SAVE)[2]
+    doctor = bench.run([], words=[bench.program, "doctor", "--json"], environment=node.environment)
+    assert b"has lowered the power limit" in doctor[1], doctor
     (bench.folder / "pause").touch()
     wait_for("lifted limits", lambda: node.limits() == FOUND)
     (bench.folder / "pause").unlink()
@@ -172,6 +177,8 @@ def saving_lets_go(bench):
     (node.folder / "other").rename(node.files[0])
     assert b"GPU 0 has a limit of 123 W" in process.stderr.readline()
     assert "somebody else" in finish(bench, process) and node.limits() == [123, 400]
+    assert command(bench, "report", "records", "-o", "page")[0] == 0
+    assert "has stopped: somebody else" in (bench.folder / "page/summary.md").read_text()
 
 
 def failing_script(bench):

@@ -373,7 +373,7 @@ void keep_gpu_peak(const store::Reader& record, ReportInput& input) {
 
 void keep_saving(const store::Reader& record, const RunAccount& account, ReportInput& input) {
   if (const auto proof = measure::proof_in(record.rows<store::Setting>(), account.whole.nodes))
-    input.saved.push_back(saved_run(record.run(), *proof));
+    input.saved.push_back(saved_run(record, *proof));
 }
 
 }  // namespace

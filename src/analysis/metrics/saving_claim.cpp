@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "runs/terminal/energy_unit.h"
+
 namespace parajoule::metrics {
 namespace {
 
@@ -32,6 +34,8 @@ std::string saved_text(const measure::Proof& proof) {
   std::string text = estimate_text(saved) + " of the measured energy";
   if (saved.high < 0) return "nothing: " + text;
   if (!saving::is_proven(saved)) return text + "; may be chance";
+  const double joules = proof.measured_joules * saved.value / (1 - saved.value);
+  text += ", or " + terminal::energy_in_prose({joules / 3.6e6});
   if (!proof.saved.contains(Cost::gpus)) return text;
   const double gpus = proof.saved.at(Cost::gpus).value;
   return gpus == saved.value ? text + " (only GPUs are measured)"
@@ -44,6 +48,18 @@ std::string slowdown_text(const measure::Proof& proof) {
                      100 * proof.allowed, proof.references);
 }
 
+std::string power_limits_text(const measure::Proof& proof) {
+  const saving::Window *lowered = nullptr, *found = nullptr;
+  for (const saving::Round& round : proof.rounds)
+    for (const saving::Window& window : round) (window.lowered ? lowered : found) = &window;
+  if (!lowered || !found) return {};
+  const auto watts = [](const saving::Window& window) {
+    const auto [least, most] = std::ranges::minmax(window.limits());
+    return least == most ? fmt::format("{:g} W", most) : fmt::format("{:g} to {:g} W", least, most);
+  };
+  return fmt::format("last lowered to {}, from {}", watts(*lowered), watts(*found));
+}
+
 std::string modelled_saving_text(const measure::Proof& proof) {
   if (!proof.saved.contains(saving::Cost::modelled)) return {};
   const double saved = proof.saved.at(saving::Cost::modelled).value;
@@ -51,16 +67,17 @@ std::string modelled_saving_text(const measure::Proof& proof) {
                      100 * std::abs(saved), saved > 0 ? "less" : "more");
 }
 
-report::SavedRun saved_run(const store::Run& run, const measure::Proof& proof) {
+report::SavedRun saved_run(const store::Reader& record, const measure::Proof& proof) {
+  const store::Run& run = record.run();
   report::SavedRun saved{run.id, run.name, saved_text(proof), slowdown_text(proof),
                          modelled_saving_text(proof)};
+  for (const store::Note& note : record.rows<store::Note>())
+    if (note.text.starts_with(measure::stopped_note)) saved.stopped = note.text;
   for (const saving::Round& round : proof.rounds)
     for (const saving::Window& window : round) {
       const double step = window.per_step(saving::Cost::seconds);
       saved.windows.push_back({window.lowered, window.nodes[0].end, step,
-                               window.per_step(saving::Cost::measured) / step});
-      for (const saving::NodeWindow& node : window.nodes)
-        std::ranges::copy(node.limits, std::back_inserter(saved.windows.back().limits));
+                               window.per_step(saving::Cost::measured) / step, window.limits()});
     }
   return saved;
 }

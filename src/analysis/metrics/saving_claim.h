@@ -10,10 +10,11 @@
 namespace parajoule::metrics {
 
 std::string saved_text(const measure::Proof& proof);
-/// These two are empty if nothing is known.
+/// These three are empty if nothing is known.
+std::string power_limits_text(const measure::Proof& proof);
 std::string slowdown_text(const measure::Proof& proof);
 std::string modelled_saving_text(const measure::Proof& proof);
 
-report::SavedRun saved_run(const store::Run& run, const measure::Proof& proof);
+report::SavedRun saved_run(const store::Reader& record, const measure::Proof& proof);
 
 }  // namespace parajoule::metrics

@@ -14,6 +14,7 @@ struct SavedRun {
   };
   std::string id, name;
   std::string saved, slowdown, host;  ///< as in its summary
+  std::string stopped = {};           ///< why the limits were restored early
   std::vector<Window> windows = {};
 };
 

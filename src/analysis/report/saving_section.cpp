@@ -59,6 +59,10 @@ void add_saving(const Request& request, Page& page) {
     std::string text = fmt::format("{} ({}). Saved: {}.", run.name, run.id, run.saved);
     if (!run.slowdown.empty()) text += fmt::format(" Slowdown: {}.", run.slowdown);
     if (!run.host.empty()) text += fmt::format(" Host: {}.", run.host);
+    if (!run.stopped.empty()) text += fmt::format(" {}.", run.stopped);
+    if (request.saved.size() == 1 && !run.slowdown.empty())
+      page.answer.push_back(
+          fmt::format("In {}, lower power limits saved {}.", run.name, run.saved));
     section.say(std::move(text));
     if (!run.slowdown.empty() && left_to_draw-- > 0) add_window_figures(run, section);
   }

@@ -17,6 +17,7 @@ std::vector<NamedLine> saving_lines(const std::optional<measure::Proof>& proof) 
   if (!proof) return {};
   std::vector<NamedLine> lines = {{"saved", metrics::saved_text(*proof)},
                                   {"slowdown", metrics::slowdown_text(*proof)},
+                                  {"limits", metrics::power_limits_text(*proof)},
                                   {"host", metrics::modelled_saving_text(*proof)}};
   std::erase_if(lines, [](const NamedLine& line) { return line.text.empty(); });
   return lines;

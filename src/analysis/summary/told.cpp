@@ -65,7 +65,7 @@ std::map<int, Count> counted(const store::Reader& record) {
 
 std::string change_of(const Recomputed& source, const terminal::EnergyUnit& unit) {
   if (!source.told && !source.now.energy) return "no number";
-  if (!source.told) return "none was saved";
+  if (!source.told) return "none was stored";
   if (!source.now.energy) return "no number now";
   if (!source.differs()) return "none";
   const Joules more = *source.now.energy - *source.told;
@@ -84,19 +84,19 @@ std::string verdict(std::span<const Recomputed> sources) {
   const auto different = std::ranges::count_if(sources, &Recomputed::differs);
   switch (recount_of(sources)) {
     case Recount::unknown:
-      return "No energies were saved for this run, so there is nothing to compare with.\n";
+      return "No energies were stored for this run, so there is nothing to compare with.\n";
     case Recount::differs:
       return fmt::format(
-          "{} of {} numbers differ from the saved ones: the readings, the description of their "
+          "{} of {} numbers differ from the stored ones: the readings, the description of their "
           "sensors or the calculation changed.\n",
           different, sources.size());
     case Recount::same:
       break;
   }
   if (std::ranges::any_of(sources, &Recomputed::uncertainty_differs))
-    return "All energies are equal to the saved ones; their uncertainties are calculated "
+    return "All energies are equal to the stored ones; their uncertainties are calculated "
            "differently now.\n";
-  return "All numbers are equal to the saved ones.\n";
+  return "All numbers are equal to the stored ones.\n";
 }
 
 constexpr const char* claim_key = "told.saving";
@@ -216,7 +216,7 @@ std::string recomputed_text(const store::Reader& record, std::span<const Recompu
                          {.heading = "label"},
                          {.heading = "readings", .align = Align::right},
                          {.heading = "gaps", .align = Align::right},
-                         {.heading = "saved", .align = Align::right},
+                         {.heading = "stored", .align = Align::right},
                          {.heading = "recomputed", .align = Align::right},
                          {.heading = "difference"}});
   for (const Recomputed& one : sources) {

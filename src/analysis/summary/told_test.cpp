@@ -52,7 +52,7 @@ TEST(Recompute, FindsWhatWasTold) {
     ASSERT_EQ(sources.size(), 1u);
     EXPECT_NEAR(sources[0].told->value, 1000, 1e-9);
     EXPECT_EQ(sources[0].readings, 11u);
-    EXPECT_THAT(text_of(file), HasSubstr("All numbers are equal to the saved ones."));
+    EXPECT_THAT(text_of(file), HasSubstr("All numbers are equal to the stored ones."));
   }
 }
 

@@ -8,6 +8,7 @@
 #include "base/descriptor.h"
 #include "metering/meter/kernel_file.h"
 #include "metering/meter/nvml_library.h"
+#include "metering/meter/power_cap.h"
 #include "metering/meter/rapl_zones.h"
 #include "runs/launch/process.h"
 
@@ -154,6 +155,11 @@ void look_at_nvidia(const Patient& patient, Findings& findings) {
   const auto library = meter::NvmlLibrary::open(patient.nvml);
   if (const auto* open = std::get_if<meter::NvmlLibrary>(&library)) {
     findings.push_back({State::ok, "NVIDIA", fmt::format("driver {}", open->driver())});
+    if (meter::any_power_cap(meter::power_caps_folder()))
+      findings.push_back(
+          {State::worth_knowing, "power limits", "a run has lowered the power limit of a GPU",
+           "if that run was killed, `parajoule measure -- true` restores the limit; add "
+           "its --set-limit-with, if it had one"});
     return;
   }
   const auto& failure = std::get<meter::NvmlFailure>(library);
@@ -191,7 +197,8 @@ END
 sudo chmod 755 /usr/local/sbin/parajoule-set-limit && sudo groupadd -f gpupower
 echo '%gpupower ALL=(root) NOPASSWD: /usr/local/sbin/parajoule-set-limit' |
   sudo tee /etc/sudoers.d/parajoule
-sudo chmod 440 /etc/sudoers.d/parajoule)sh";
+sudo chmod 440 /etc/sudoers.d/parajoule
+# For each user: sudo usermod -aG gpupower NAME)sh";
 
 }  // namespace
 

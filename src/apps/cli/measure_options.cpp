@@ -125,7 +125,8 @@ void add_limits(const MeasureArguments& arguments, measure::Measurement& measure
 void add_saving_options(CLI::App& app, measure::SavingOptions& options) {
   app.add_option_function<std::string>(
          "--save-energy", [&options](const std::string& text) { options.slowdown = text; },
-         "lower the GPUs' power limits within this slowdown, such as 5%, and report the saving")
+         "lower NVIDIA GPUs' power limits within this slowdown of a training, such as 5%, and "
+         "report the saving; needs root or --set-limit-with")
       ->type_name("PERCENT");
   app.add_option_function<std::string>(
          "--set-limit-with", [&options](const std::string& text) { options.set_with = text; },

@@ -142,8 +142,8 @@ void Saver::run(SavingNode& node) {
   } catch (const SavingNode::Over&) {
     warning_.clear();
   } catch (const std::exception& error) {
-    warning_ = fmt::format(
-        "--save-energy has stopped: {}; its claim leaves out the rest of the run", error.what());
+    warning_ =
+        fmt::format("{}: {}; its claim leaves out the rest of the run", stopped_note, error.what());
     base::write_all(STDERR_FILENO, fmt::format("parajoule: {}\n", warning_));
   }
   node.end();

@@ -150,6 +150,7 @@ saving::NodeWindow SavingNode::window() {
     }
     const std::lock_guard lock(mutex_);
     if (add_energy(series_, *window)) return *window;
+    log_.discard(*window);
   }
   throw std::runtime_error("a meter gives no readings");
 }

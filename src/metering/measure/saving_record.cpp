@@ -12,7 +12,7 @@
 namespace parajoule::saving {
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Energy, measured, gpus, modelled)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(NodeWindow, node, begin, settled, end, steps, settled_steps,
-                                   energy, settled_energy, interrupted, waits, limits)
+                                   energy, settled_energy, cut_off, interrupted, waits, limits)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Window, lowered, nodes)
 }  // namespace parajoule::saving
 
@@ -119,6 +119,7 @@ std::optional<Proof> proof_in(const std::vector<store::Setting>& settings,
   base::Seconds wall{0};
   for (const energy::NodeAccount& node : nodes) wall = std::max(wall, node.span.length());
   proof.slowdown = saving::slowdown_of(proof.rounds, wall.count());
+  proof.measured_joules = whole_joules(proof, nodes, Cost::measured);
   for (const Cost cost : {Cost::measured, Cost::gpus, Cost::modelled})
     if (const double joules = whole_joules(proof, nodes, cost); joules > 0)
       proof.saved[cost] = saving::saving_of(proof.rounds, cost, joules);

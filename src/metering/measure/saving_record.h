@@ -22,6 +22,8 @@ inline constexpr std::string_view allowed_key = "save_energy_percent", round_key
 /// Before a boot id: the seconds that merging has added to a node's readings, and not to its
 /// windows.
 inline constexpr const char* shift_key = "saving.shift.";
+/// The beginning of the note that says why the limits were restored before the end of the run.
+inline constexpr std::string_view stopped_note = "--save-energy has stopped";
 
 nlohmann::json window_json(const saving::NodeWindow& window);
 saving::NodeWindow node_window_in(const nlohmann::json& object);
@@ -35,13 +37,14 @@ bool is_read_for_windows(const energy::Description& source);
 /// Gives a window its energies. Returns false if the readings do not cover it.
 bool add_energy(std::span<const energy::Series> series, saving::NodeWindow& window);
 
-/// All numbers are shares of what the whole run would have taken without the option.
+/// The estimates are shares of what the whole run would have taken without the option.
 struct Proof {
   double allowed = 0;
   std::vector<saving::Round> rounds = {};
   int references = 0;
   std::optional<saving::Estimate> slowdown = {};        ///< none with too few references
   std::map<saving::Cost, saving::Estimate> saved = {};  ///< of the energies that the run has
+  double measured_joules = 0;                           ///< of the whole run
 };
 
 /// None for a run without the option. Throws Error{input} for a damaged round.

@@ -22,7 +22,7 @@ replay::Curve flat() { return {{0, 0.6}, {1, 1}, {0.3, 0.3}}; }
 
 struct Outcome {
   double slowdown, saved, lowered_share = 0;
-  Estimate claim;
+  Estimate claim, claimed_slowdown;
   std::vector<double> limits;  ///< of the last lowered window
 
   explicit Outcome(const replay::Scenario& scenario) {
@@ -32,6 +32,7 @@ struct Outcome {
     slowdown = run.job.seconds / plain.seconds - 1;
     saved = 1 - run.job.joules / plain.joules;
     claim = saving_of(run.rounds, Cost::measured, run.job.joules);
+    claimed_slowdown = slowdown_of(run.rounds, run.job.seconds);
     for (const Round& round : run.rounds)
       for (const Window& window : round) {
         if (!window.lowered) continue;
@@ -47,6 +48,16 @@ TEST(Controller, SavesMostOfWhatTheSlowdownAllows) {
     const Outcome run({.curves = {curve()}, .seconds = 3600 + 2000 * step, .step = step});
     EXPECT_LE(run.slowdown, 0.05);
     EXPECT_GT(run.saved, 0.08);
+    EXPECT_LE(run.claim.low, run.saved);
+    EXPECT_GE(run.claim.high, run.saved);
+  }
+}
+
+TEST(Controller, CountsTheStepsThatFrequentPausesCutOff) {
+  for (const double epoch : {20, 40}) {
+    const Outcome run({.curves = {curve()}, .seconds = 3600, .epoch = epoch});
+    EXPECT_LE(run.slowdown, 0.05);
+    EXPECT_NEAR(run.claimed_slowdown.value / run.slowdown, 1, 0.05);
     EXPECT_LE(run.claim.low, run.saved);
     EXPECT_GE(run.claim.high, run.saved);
   }

@@ -15,11 +15,10 @@ Estimate relative(const Estimate& added, double total) {
 /// How far the lowest limit is below the highest, as a share of that.
 double spread_of(const Window& window) {
   double lowest = INFINITY, highest = 0;
-  for (const NodeWindow& node : window.nodes)
-    for (const double limit : node.limits) {
-      lowest = std::min(lowest, limit);
-      highest = std::max(highest, limit);
-    }
+  for (const double limit : window.limits()) {
+    lowest = std::min(lowest, limit);
+    highest = std::max(highest, limit);
+  }
   return highest > 0 ? 1 - lowest / highest : 0;
 }
 
@@ -27,12 +26,13 @@ double spread_of(const Window& window) {
 
 double Ledger::book(const Round& round) {
   const auto count = double(std::ranges::count(round, true, &Window::lowered));
-  double spent = 0, steps = 0, lowered = 0, interrupted_steps = 0;
+  double spent = 0, steps = 0, lowered = 0, cut_off_steps = 0, interrupted_steps = 0;
   for (const Window& window : round) {
     spent += window.spent(cost_);
     steps += window.steps();
     if (!window.lowered) continue;
     lowered += window.per_step(cost_) / count;
+    cut_off_steps += window.nodes.front().cut_off / window.per_step(Cost::seconds);
     interrupted_steps += window.nodes.front().interrupted / window.per_step(Cost::seconds);
     // A GPU that waits in steps may have work in a pause, and delay it until its limit is lifted.
     if (cost_ == Cost::seconds) delays_ += window.nodes.front().interrupted * spread_of(window);
@@ -40,8 +40,9 @@ double Ledger::book(const Round& round) {
   const auto found = std::ranges::find(round, false, &Window::lowered);
   const double reference = found == round.end() ? lowered / (1 + last_) : found->per_step(cost_);
   if (lowered <= 0 || reference <= 0) return 0;
-  const double change = lowered / reference - 1, weight = std::pow(steps * reference, 2);
-  added_ += spent - steps * reference;
+  const double change = lowered / reference - 1;
+  const double weight = std::pow((steps + cut_off_steps) * reference, 2);
+  added_ += spent - steps * reference + cut_off_steps * (lowered - reference);
   interrupted_ += interrupted_steps * (lowered - reference);
   squared_weights_ += weight;
   fourth_weights_ += weight * weight;

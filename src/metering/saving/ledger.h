@@ -29,7 +29,8 @@ class Ledger {
   /// Returns the round's y. A round without a reference is taken to have that of the one before.
   double book(const Round& round);
 
-  /// Seconds or joules. Interrupted windows may have changed like their rounds, or not at all.
+  /// Seconds or joules. Steps that were cut off count like those of their round. The work in a
+  /// pause may have changed as much, or not at all.
   Estimate added() const;
 
   double noise() const;  ///< the standard deviation of a recent y

@@ -53,9 +53,20 @@ bool StepLog::is_overdue(double now) const {
                              [&](const auto& rank) { return is_overdue(rank.second, now); });
 }
 
+void StepLog::skip_pause(double last_step, double end) {
+  const double pause = std::max(begin_, last_step);
+  cut_off_ += pause - std::exchange(begin_, end);
+  interrupted_ += end - pause;
+}
+
+void StepLog::discard(const NodeWindow& window) {
+  cut_off_ += window.cut_off + window.end - window.begin;
+  interrupted_ += window.interrupted;
+}
+
 bool StepLog::pauses(double now) {
   const bool overdue = is_overdue(now);
-  if (overdue && !paused_) interrupted_ += now - begin_;
+  if (overdue && !paused_) skip_pause(ranks_.begin()->second.back().end, now);
   if (overdue || paused_) begin_ = now;
   return paused_ = overdue;
 }
@@ -92,9 +103,9 @@ std::optional<NodeWindow> StepLog::cut() {
   if (first.back().end - first[settled].end > 3 * window_)
     length_ = std::min(length_, (first.size() - 1 - settled) / period_ * period_);
   if (settled + length_ >= first.size()) return {};
-  for (std::size_t i = settled + length_; i > begin; --i)
+  for (std::size_t i = begin + 1; i <= settled + length_; ++i)
     if (holds_pause(first, i)) {
-      interrupted_ += first[i].end - std::exchange(begin_, first[i].end);
+      skip_pause(first[i - 1].end, first[i].end);
       return {};
     }
   NodeWindow window{.begin = first[begin].end,
@@ -110,6 +121,7 @@ std::optional<NodeWindow> StepLog::cut() {
     window.settled_steps += double(to - from) / ranks;
     window.waits.push_back((steps[to].waited - steps[from].waited) / seconds);
   }
+  window.cut_off = std::exchange(cut_off_, 0);
   window.interrupted = std::exchange(interrupted_, 0);
   begin_ = window.end;
   switched_.reset();

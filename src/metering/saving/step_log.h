@@ -43,6 +43,9 @@ class StepLog {
   /// The next window, if all its steps are there. It has waits for each rank, and no energy.
   std::optional<NodeWindow> cut();
 
+  /// The last window is of no use, so its steps count as cut off.
+  void discard(const NodeWindow& window);
+
   /// No later window begins before this moment.
   double begin() const { return begin_; }
 
@@ -57,12 +60,13 @@ class StepLog {
   bool is_overdue(const Steps& steps, double now) const;
   bool holds_pause(const Steps& steps, std::size_t step) const;
   void choose_length();
+  void skip_pause(double last_step, double end);
 
   double window_;
   std::size_t period_ = 1;
   std::size_t length_ = 0;  ///< the settled steps of the next window
   std::map<int, Steps> ranks_;
-  double begin_ = 0, interrupted_ = 0;
+  double begin_ = 0, cut_off_ = 0, interrupted_ = 0;
   std::optional<double> switched_;
   bool paused_ = false;
 };

@@ -46,9 +46,10 @@ TEST(StepLog, LeavesOutAPause) {
   train(0, 10);
   ASSERT_TRUE(log.has_begun(1));
   log.switched(10);
-  EXPECT_FALSE(log.pauses(12));
-  EXPECT_TRUE(log.pauses(14));
-  log.lifted(15);
+  train(11, 13);
+  EXPECT_FALSE(log.pauses(15));
+  EXPECT_TRUE(log.pauses(17));
+  log.lifted(18);
   train(60, 61);
   EXPECT_FALSE(log.pauses(61));
   log.switched(61);
@@ -58,6 +59,10 @@ TEST(StepLog, LeavesOutAPause) {
   EXPECT_EQ(window.settled, 62);
   EXPECT_EQ(window.end, 66);
   EXPECT_EQ(window.interrupted, 5);
+  EXPECT_EQ(window.cut_off, 3);
+  log.discard(window);
+  train(71, 80);
+  EXPECT_EQ(log.cut().value_or(NodeWindow{}).cut_off, 8);
   EXPECT_FALSE(log.add(0, 69, 0));
 }
 

@@ -12,6 +12,13 @@ double amount(Cost cost, double seconds, const Energy& energy) {
 
 }  // namespace
 
+std::vector<double> Window::limits() const {
+  std::vector<double> all;
+  for (const NodeWindow& node : nodes)
+    all.insert(all.end(), node.limits.begin(), node.limits.end());
+  return all;
+}
+
 double Window::steps() const {
   double sum = 0;
   for (const NodeWindow& node : nodes) sum += node.steps;

@@ -28,7 +28,8 @@ struct NodeWindow {
   double settled_steps = 0;
   Energy energy = {};
   Energy settled_energy = {};
-  double interrupted = 0;           ///< seconds under its limits that a pause cut off
+  double cut_off = 0;      ///< seconds of earlier steps under its limits that are in no window
+  double interrupted = 0;  ///< seconds of pauses before it, until its limits were lifted
   std::vector<double> waits = {};   ///< the share of the time in which each GPU waited for others
   std::vector<double> limits = {};  ///< watts of each GPU
 };
@@ -37,6 +38,7 @@ struct Window {
   bool lowered = false;           ///< Otherwise all GPUs had the limits that were found.
   std::vector<NodeWindow> nodes;  ///< That of rank 0 is the first.
 
+  std::vector<double> limits() const;  ///< of the GPUs of all nodes
   double steps() const;
   double spent(Cost cost) const;
   double per_step(Cost cost) const;  ///< in the settled part

@@ -3,7 +3,7 @@
 // A training of four coupled ranks in virtual time, whose GPUs follow a curve of their power limit.
 //
 // It has unequal chips, heating, drift, a counter that is renewed every 0.1 s, limits that take
-// 0.3 s to act, steps that are told late, and 30 s of evaluation every ten minutes. All random
+// 0.3 s to act, steps that are told late, and evaluations for 5 % of the time. All random
 // numbers belong to steps, so every policy meets the same job.
 
 #include <algorithm>
@@ -43,6 +43,7 @@ struct Scenario {
   double step = 0.2;
   double host = 0.4;   ///< its power, relative to the GPUs' limits
   double filling = 0;  ///< the share of a pipeline's step in which the stages work in turn
+  double epoch = 600;  ///< seconds between two evaluations
 };
 
 struct World : Scenario {
@@ -70,7 +71,8 @@ struct World : Scenario {
         busy = 0.95 * step / slow_rank * std::exp(common + scatter * normal(random));
       next.busy[0] *= slow_rank;
       steps.push_back(next);
-      if (k % int(600 / step) == 0) steps.insert(steps.end(), 150, {{.2, .2, .2, .2}, 0, true});
+      if (k % int(epoch / step) == 0)
+        steps.insert(steps.end(), std::size_t(epoch / 4), {{.2, .2, .2, .2}, 0, true});
     }
   }
 
