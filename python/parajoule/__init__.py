@@ -47,15 +47,27 @@ class Energy(namedtuple("Energy", "device device_kind label covers joules resolu
                                   " covered_seconds counts remarks")):
     """The energy of a region from one source, such as a GPU's energy counter.
 
-    `joules` is None if it was not metered, never 0. `resolution` (random error) and `bias`
-    (systematic error of this type of sensor) are half widths of 95 % intervals, in joules.
-    `counts`: whether it is included in the total of its label.
+    Attributes:
+        device: Its name, such as "package-0" or "GPU 3".
+        device_kind: "cpu", "memory", "gpu", "platform" or "node".
+        label: "measured" or "modelled".
+        covers: What the source measures.
+        joules: The energy. If it was not metered, this is None, never 0.
+        resolution: The random error, as the half width of a 95 % interval in joules.
+        bias: The systematic error of this type of sensor, in the same form.
+        covered_seconds: How much of the region's time has readings.
+        counts: Whether it is included in the total of its label.
+        remarks: Problems such as gaps in the readings, one per line.
     """
     __slots__ = ()
 
 
 class Total(namedtuple("Total", "joules half_width")):
-    """The measured or the modelled total, with the half width of its 95 % interval."""
+    """The measured or the modelled total.
+
+    Attributes:
+        joules, half_width: The energy, and the half width of its 95 % interval.
+    """
     __slots__ = ()
 
     def __repr__(self):
@@ -65,7 +77,15 @@ class Total(namedtuple("Total", "joules half_width")):
 
 
 class Result(namedtuple("Result", "seconds exact_seconds energies measured modelled")):
-    """The energy of a region. `measured` and `modelled` are Totals, or None without any source."""
+    """The time and energy of a region.
+
+    Attributes:
+        seconds: The length of the region.
+        exact_seconds: The additional time that an exact region took to read the counters.
+        energies: An `Energy` for each source.
+        measured: The `Total` of the measured sources, or None if there is none.
+        modelled: The same for the modelled sources.
+    """
     __slots__ = ()
 
     def __repr__(self):
@@ -203,9 +223,11 @@ def _start(hertz):
 
 
 def start(hertz=0):
-    """Opens all meters of this node and reads them in a thread, by default 10 times a second.
+    """Opens all meters of this node and reads them in a thread. Call it in one process per node.
+    If the meter is running already, it goes on as it is.
 
-    Call it in one process per node. If the meter is running already, it goes on as it is.
+    Args:
+        hertz: Readings per second, at most 1000. 0 means the default of 10.
     """
     _start(hertz)
 
@@ -216,8 +238,12 @@ def stop():
 
 
 class metering:
-    """Context manager that calls start() and stop(). The meter runs until the last of these has
-    ended, and one that was running before the first goes on."""
+    """A context manager that calls `start(hertz)` and `stop()`. If several are open, the meter runs
+    until the last has ended. A meter that was running before the first goes on.
+
+    Args:
+        hertz: Readings per second, as for `start`.
+    """
     _entered = []  # for each that is open, whether it has to stop the meter
 
     def __init__(self, hertz=0):
@@ -234,7 +260,11 @@ class metering:
 
 
 def synchronise_with(wait):
-    """Sets the function with which regions wait for the GPU at both ends. None: they do not."""
+    """Makes regions wait for the GPU when they begin and end.
+
+    Args:
+        wait: A function such as `torch.cuda.synchronize`, or None to stop waiting.
+    """
     global _wait
     fresh = _Wait(lambda _: wait()) if wait else _Wait()
     _checked(_library.parajoule_synchronise_with(fresh, None))
@@ -242,9 +272,12 @@ def synchronise_with(wait):
 
 
 class Region:
-    """A named region. Use it with `with`, as a decorator, or with begin() and end().
+    """A part of a program's run. Use it with `with`, as a decorator, or by `begin()` and `end()`.
 
-    `exact`: also reads the energy counters when it begins and ends, which may take milliseconds.
+    Args:
+        name: Its name in tables and records, of at most 1000 bytes.
+        exact: Also reads the energy counters at both ends, which may take milliseconds. Use it for
+            regions that are shorter than the time between two readings.
     """
 
     def __init__(self, name, exact=False):
@@ -256,6 +289,7 @@ class Region:
         self._id = 0
 
     def begin(self):
+        """Begins the region, and returns it."""
         self._id = self._begin(self._name)
         # Without a meter 0 is no error.
         if not self._id and (len(self._name) > 1000 or active() != "no"):
@@ -263,6 +297,7 @@ class Region:
         return self
 
     def end(self):
+        """Ends the region."""
         _checked(_library.parajoule_end(self._id))
 
     def __enter__(self):
@@ -272,7 +307,11 @@ class Region:
         self.end()
 
     def __call__(self, function):
-        """Decorator: each call of the function is one region."""
+        """Decorates a function.
+
+        Args:
+            function: Each of its calls becomes one region.
+        """
         @functools.wraps(function)
         def called(*arguments, **named):
             with Region(self._name, self._exact):
@@ -284,7 +323,7 @@ class Region:
         _checked(_library.parajoule_forget(self._id))
 
     def result(self):
-        """The region's energy; while it is open, until now. It waits for two more readings."""
+        """Waits for two more readings and returns the `Result`; for an open region, up to now."""
         return _result(_library.parajoule_energy_of, self._id)
 
 

@@ -26,7 +26,12 @@ _FILE = "parajoule_energy.json"  # in the folder of a state
 
 def log_energy(accelerator: Any, carbon: float | None = None, pue: float = 1.0) -> EnergyLog:
     """From now on, `accelerator.log()` adds the energy, and `save_state()` and `load_state()` keep
-    its total. The arguments are those of EnergyLog. Call it on every rank."""
+    its total. Call it on every rank. Returns the `EnergyLog` that it uses.
+
+    Args:
+        accelerator: Your `Accelerator`, before it loads a state.
+        carbon, pue: The factors for emissions, as for `EnergyLog`.
+    """
     log = EnergyLog(carbon, pue)
     if accelerator.is_main_process and any(getattr(each, "state", None) for each in accelerator._optimizers):
         warn("the logged totals begin at zero; to continue them, call log_energy before load_state")

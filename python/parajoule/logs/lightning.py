@@ -24,9 +24,10 @@ __all__ = ["EnergyCallback"]
 
 
 class EnergyCallback(Callback):
-    """Logs the energy of `fit` every `log_every_n_steps`. The arguments are those of EnergyLog.
+    """Logs the energy of `fit` every `log_every_n_steps`. On rank 0, `metrics` has the last log.
 
-    On rank 0, `metrics` has what was logged last.
+    Args:
+        carbon, pue: The factors for emissions, as for `EnergyLog`.
     """
 
     def __init__(self, carbon: float | None = None, pue: float = 1.0) -> None:

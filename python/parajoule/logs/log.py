@@ -68,10 +68,11 @@ def _lacking(reports: Mapping[int, Report], ranks: int) -> list[int]:
 
 class EnergyLog:
     """Meters all nodes of a training from now on. Create it on every rank; rank 0 gets the sums.
+    Once the arguments are accepted, a failure is a warning and never an exception.
 
-    `carbon` is the grid's grams of CO2 per kWh; without it, no emissions are given. `pue` is the
-    building's power usage effectiveness, and applies only to emissions. After the constructor has
-    accepted these, a failure is a warning and never an exception.
+    Args:
+        carbon: Your grid's grams of CO2 per kWh, 0 to 5000. Without it, no emissions are given.
+        pue: The building's power usage effectiveness, 1 to 10. It multiplies only the emissions.
     """
 
     def __init__(self, carbon: float | None = None, pue: float = 1.0) -> None:
@@ -95,7 +96,12 @@ class EnergyLog:
         return {**self.__dict__, "_exchange": None}
 
     def step(self, samples: float = 0, tokens: float = 0) -> None:
-        """Counts this rank's batch. Ranks that see the same batch each give their share of it."""
+        """Counts this rank's batch. Ranks that see the same batch each give their share of it.
+
+        Args:
+            samples: The batch's number of samples, for the joules per sample.
+            tokens: Its number of tokens, for the joules per token.
+        """
         if self._exchange:
             with guarded("counting samples"):
                 work, now = self._exchange.work, time.monotonic()
@@ -137,7 +143,11 @@ class EnergyLog:
         return {}
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
-        """Continues the totals of rank 0's state."""
+        """Continues the totals of a checkpoint.
+
+        Args:
+            state: What `state_dict()` returned on rank 0.
+        """
         with guarded("reading the energy of the checkpoint"):
             if not state:
                 if self._exchange and self._exchange.rank == 0:
@@ -162,7 +172,7 @@ class EnergyLog:
         return collections.Counter(device.gpu for device, _ in _longest(reports) if device.gpu)
 
     def complete(self) -> bool:
-        """Whether no rank and no meter has failed, and each start of the run has measured alike."""
+        """False if a rank or meter failed, or if only some starts of a resumed run had a meter."""
         if not self._exchange or not self._earlier_complete:
             return False
         reports = self._exchange.reports()

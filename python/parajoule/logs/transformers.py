@@ -24,7 +24,12 @@ _KEY = "parajoule.energy"  # among the states of callbacks in trainer_state.json
 
 
 def log_energy(trainer: Any, carbon: float | None = None, pue: float = 1.0) -> None:
-    """From now on, `trainer.train()` logs its energy. The arguments are those of EnergyLog."""
+    """From now on, `trainer.train()` logs its energy. Call it on every rank.
+
+    Args:
+        trainer: A `Trainer` of Transformers or TRL.
+        carbon, pue: The factors for emissions, as for `EnergyLog`.
+    """
     check_factors(carbon, pue)
     if not hasattr(trainer, "callback_handler"):
         raise TypeError(f"log_energy needs a Trainer of Transformers, not a {type(trainer).__name__}; "

@@ -21,11 +21,15 @@ _UNSUPPORTED = ("DEEPSPEED", "FSDP", "MEGATRON_LM", "XLA")
 
 
 def attach(accelerator: Any, name: str, **options: Any) -> Methods:
-    """Trains what `accelerator` has prepared by the method `name`; `options` are those of
-    parajoule.torch.Method. All ranks call it.
+    """Trains with a method from now on. All ranks call it. `save_state` and `save_model` then save
+    the averaged weights, and `load_state` resumes the method.
 
-    Evaluate within the result's `averaged()`, and call its `finish()` after the last step.
-    `save_state` and `save_model` save the averaged weights, and `load_state` resumes the method.
+    Args:
+        accelerator: Your `Accelerator`, after it has prepared the model and the optimizer.
+        name, **options: The method and its keyword arguments, as for `Method`.
+
+    Returns:
+        A `Methods`. Evaluate within its `averaged()`, and call its `finish()` after the last step.
     """
     if hasattr(accelerator, _ATTACHED):
         raise ValueError("the accelerator has a method already; call its finish() first")
@@ -55,8 +59,12 @@ def attach(accelerator: Any, name: str, **options: Any) -> Methods:
 
 
 def shard_within_groups(accelerator: Any) -> None:
-    """Call it before `prepare`, to give `attach` a `group_size` with FSDP2. Accelerate then shards
-    the model within each of its `dp_replicate_size` replicas, and all-reduces nothing between them."""
+    """Makes FSDP2 shard the model within each replica and all-reduce nothing between them, so that
+    `attach` can take a `group_size`.
+
+    Args:
+        accelerator: Your `Accelerator`, before `prepare()`, with a `dp_replicate_size` above 1.
+    """
     config = accelerator.parallelism_config
     if not accelerator.is_fsdp2 or config is None or config.dp_replicate_size < 2:
         raise ValueError("FSDP2 would shard the model over all ranks; give Accelerate fsdp_version 2 "

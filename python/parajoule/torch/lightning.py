@@ -24,10 +24,11 @@ _EXCEPT = {"DeepSpeedStrategy", "XLAStrategy", "SingleDeviceXLAStrategy"}  # the
 
 
 class MethodCallback(Callback):
-    """Trains by the method `name`; `options` are those of parajoule.torch.Method.
+    """Trains with a method, one for each optimizer. Validation and checkpoints have the averaged
+    weights, and `fit(ckpt_path=...)` resumes the method.
 
-    Validation and checkpoints have the averaged weights, and `fit(ckpt_path=...)` resumes the
-    method. Each optimizer gets a method of its own.
+    Args:
+        name, **options: The method and its keyword arguments, as for `Method`.
     """
 
     def __init__(self, name: str, **options: Any) -> None:

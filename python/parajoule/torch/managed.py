@@ -216,13 +216,17 @@ class Methods:
             self._enter()
 
     def checkpoint(self) -> list[Any] | None:
-        """Those of all methods on rank 0, None elsewhere."""
+        """Returns each method's checkpoint, without frozen parameters, on rank 0; else None."""
         with self.own_weights():
             found = [method.checkpoint() for method in self.each]
         return found if self._ranks.rank == 0 else None
 
     def load_state_dict(self, saved: list[Any] | None) -> None:
-        """Resumes from `checkpoint()`, in a program that writes its own files."""
+        """Resumes a program that writes its own files.
+
+        Args:
+            saved: What `checkpoint()` returned. Ranks other than 0 may give None.
+        """
         wrong = saved is not None and (not isinstance(saved, list) or len(saved) != len(self.each))
         self.each[0].meet_to_load()
         throw_first(self._ranks.told(

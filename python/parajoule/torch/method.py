@@ -28,24 +28,29 @@ from parajoule.torch.waits import Waits
 
 
 class Method:
-    """Trains a model on all ranks of torch.distributed by a method of Parajoule.
+    """Trains a model on all ranks of `torch.distributed` with one of Parajoule's methods.
 
-    All ranks make it together, with the same arguments, and begin with the weights of rank 0.
-    `optimizer` may be a list of optimizers, which step together.
-    `options` are those of the method: `parajoule methods NAME` lists them. Besides:
+    All ranks create it together, with the same arguments, and begin with the weights of rank 0.
 
-    across           groups of ranks train synchronously, under FSDP2, DDP or tensor parallelism, and
-                     each counts as one rank of the method. This is the dimension of a DeviceMesh, or
-                     the process group, that leads from group to group
-    group_size       the same for groups of so many consecutive ranks, unless the method has an
-                     option of this name
-    sampler          the parajoule.torch.Sampler of the training data: ranks are weighted by their
-                     samples, and state_dict has its state
-    scaler           the torch.amp.GradScaler that scales the loss; `step` calls its step and update
-    passes           backward passes in a closure
-    steps_per_epoch  and `epochs`, for methods that go by epochs; `step` then needs the loss
-    shared_memory    False: ranks of one machine use torch.distributed too
-    ranks_per_node   simulates several nodes on one machine
+    Args:
+        name: The method, such as "local_sgd". `python3 -m parajoule.torch` lists them.
+        model: The model, on its final device. It may be compiled, or be in DDP or `replicate()`.
+        optimizer: An optimizer, or a list of optimizers that step together, such as Muon and AdamW.
+            Only their parameters are trained.
+        sampler: The `Sampler` of the training data. Ranks are then weighted by their samples, and
+            the method's state includes the sampler's.
+        scaler: The `GradScaler` that scales the loss. `step()` calls its `step` and `update`.
+        passes: The number of backward passes in the closure that `step()` gets.
+        steps_per_epoch: The length of an epoch, such as `len(loader)`, for `daso` and for
+            `post_local_sgd` with `from_epoch`. `step()` then needs the loss.
+        epochs: The number of epochs, for the same methods. It needs `steps_per_epoch`.
+        shared_memory: If False, ranks of one machine also communicate through `torch.distributed`.
+        ranks_per_node: Counts this many consecutive ranks as a node, to try several on one machine.
+        across: Forms groups that train synchronously and each count as one rank of the method. Give
+            the `DeviceMesh` dimension, or the process group, with one rank of each group.
+        group_size: Forms such groups of this many consecutive ranks. If the method has an option of
+            this name, it sets that option instead.
+        **options: The method's options, such as `period=8`. `parajoule methods NAME` lists them.
     """
 
     def __init__(self, name: str, model: torch.nn.Module, optimizer: Any, *,
@@ -102,10 +107,14 @@ class Method:
 
     def step(self, closure: Callable[[], Any] | None = None, *, samples: int | None = None,
              loss: Any = None) -> Any:
-        """One step, in place of `optimizer.step()`. Returns the loss.
+        """Takes one step, in place of `optimizer.step()`. Returns `loss`, or else the closure's.
 
-        The gradients are there; or `closure` computes them and returns the loss, and sums overlap
-        its backward pass. `samples`: of this rank's batch, where batches differ; 0 if it has none.
+        Args:
+            closure: A function that computes the gradients and returns the loss. The all-reduce
+                then overlaps its backward pass. Without it, call `backward()` before the step.
+            samples: The size of this rank's batch, by which its gradient is weighted; 0 if it has
+                no batch. If sizes differ and you use no `Sampler`, give it in every step.
+            loss: The batch's mean loss. `steps_per_epoch` needs it, unless the closure returns it.
         """
         if closure is not None and not callable(closure):
             raise TypeError(f"closure is a {type(closure).__name__}, not a function; give a loss "
@@ -145,7 +154,7 @@ class Method:
         self._meetings.join()
 
     def finish(self) -> None:
-        """The end of training: the model then has the weights that the method has trained."""
+        """Ends the training. All ranks call it, and then have the same, final weights."""
         self._waits.stop()
         self._training.settle()
         self._training.enter()
@@ -161,7 +170,8 @@ class Method:
 
     @contextlib.contextmanager
     def averaged(self) -> Iterator[None]:
-        """Within it the model has the weights that the method evaluates. All ranks enter it."""
+        """A context manager in which the model has the weights for evaluation, such as the mean of
+        the ranks. All ranks enter it together."""
         training = self._training
         self._waits.pause()
         training.settle()
@@ -177,8 +187,11 @@ class Method:
                 self._unfinished.evaluates = False
 
     def clip(self, norm: float | None) -> None:
-        """From now on what is applied is scaled down to this norm, as by clip_grad_norm_. None
-        ends that."""
+        """Clips every gradient that is applied from now on, in place of `clip_grad_norm_`.
+
+        Args:
+            norm: The largest 2-norm, or None to stop clipping.
+        """
         if norm is not None and not float(norm) > 0:
             raise ValueError(f"norm is {norm!r}; it must be above 0")
         traits = self._training.traits
@@ -188,7 +201,11 @@ class Method:
         self._training.updates.longest = norm
 
     def before_update(self, function: Callable[[], Any]) -> None:
-        """`function` is called before each update, when `grad` is what will be applied."""
+        """Lets you read or change the gradient before each update from now on.
+
+        Args:
+            function: It is called without arguments, when `grad` is the gradient to be applied.
+        """
         if not callable(function):
             raise TypeError(f"function is a {type(function).__name__}; give the function itself, "
                             "not its result")
@@ -198,18 +215,22 @@ class Method:
         self._training.updates.before.append(function)
 
     def state_dict(self) -> dict[str, Any]:
-        """All of this rank's training. Each rank has a state of its own and saves it."""
+        """Returns this rank's weights and training state. Each rank calls it and saves its own."""
         self._unfinished.kept = self._unfinished.steps
         self._waits.pause()
         return checkpoint.keyed(self._parts, state.saved(self._parts))
 
     def load_state_dict(self, saved: dict[str, Any] | None) -> None:
-        """Resumes. All ranks call it: each with its own `state_dict()`, or with a `checkpoint()`,
-        which ranks other than 0 may leave None."""
+        """Resumes a training. All ranks call it.
+
+        Args:
+            saved: This rank's `state_dict()`, or a `checkpoint()`. If rank 0 gives a checkpoint,
+                the others may give None.
+        """
         checkpoint.load(self._parts, saved)
 
     def checkpoint(self) -> dict[str, Any] | None:
-        """The training of all ranks, for rank 0 to save; it resumes on any number of ranks. All
-        ranks call it, and the others get None."""
+        """Gathers the state of all ranks, which resumes on any number of ranks. All ranks call it;
+        rank 0 gets the checkpoint, and the others get None."""
         self._unfinished.kept = self._unfinished.steps
         return checkpoint.gathered(self._parts, self.averaged)

@@ -28,21 +28,20 @@ _asking = threading.local()  # `start`: of the iteration that a loader of ours i
 
 
 class Sampler(torch.utils.data.Sampler):
-    """Batches in which all ranks together train on each sample of an epoch exactly once.
+    """Makes batches so that all ranks together train on each sample of an epoch exactly once.
+    Give it to the `Method`, and loop over its `loader()`: docs/pytorch-data.md.
 
-        sampler = Sampler(dataset, batch_size=32, seed=1)
-        loader = sampler.loader(num_workers=4)          # a DataLoader with these options
-        method = Method(name, model, optimizer, sampler=sampler)
-        for epoch in range(sampler.epoch, 10):
-            for x, y in loader:
-
-    A batch counts when a step of the method has used it. `load_state_dict` goes on from the
-    position in `state_dict`, also on another number of ranks. An epoch's last batch may be smaller.
-    A rank for which no sample is left gets a filler, to which the method gives no weight.
-
-    drop_last  leaves out an epoch's last global batch if it is not full
-    speeds     one number for each rank; the global batch, batch_size times the ranks, is divided in
-               proportion to them
+    Args:
+        data: The data set, which needs a length.
+        batch_size: Samples per rank. The global batch is this times the number of ranks.
+        seed: Determines each epoch's order, which does not depend on the number of ranks.
+        shuffle: If False, the samples keep the data set's order.
+        drop_last: Leaves out an epoch's last global batch if it is not full. BatchNorm needs that
+            if a rank would get a single sample.
+        speeds: One number per rank. The global batch is divided in proportion to them.
+        rank, ranks: This rank and the number of ranks that divide the data; by default those of
+            `torch.distributed`. Give `rank=0, ranks=1` if each rank has its own data set. If they
+            differ from the `Method`'s, the ranks add up their sample counts in each step.
     """
 
     def __init__(self, data: Any, batch_size: int, *, seed: int = 0, shuffle: bool = True,
@@ -71,7 +70,7 @@ class Sampler(torch.utils.data.Sampler):
 
     @property
     def epoch(self) -> int:
-        """From 0: the one under way, or the next if none is."""
+        """The current epoch, or between two epochs the next, counted from 0. You may set it."""
         return self._tracker.position.epoch
 
     @epoch.setter
@@ -81,11 +80,11 @@ class Sampler(torch.utils.data.Sampler):
             self._tracker.seek(Position(epoch, self._tracker.position.taken), loaded=False)
 
     def __len__(self) -> int:
-        """Batches of a whole epoch, the same on all ranks."""
+        """The number of batches in a whole epoch, which is the same on all ranks."""
         return len(self._shares)
 
     def __iter__(self) -> Iterator[list[int]]:
-        """Those that are left of this epoch."""
+        """Yields the indices of each batch that this rank has left in this epoch."""
         if len(self._data) != self._count:
             warn(f"the data set has {len(self._data)} samples now, but the sampler draws from the "
                  f"{self._count} that it had at first; make a new Sampler")
@@ -108,7 +107,11 @@ class Sampler(torch.utils.data.Sampler):
         return torch.randperm(self._count, generator=chance)
 
     def loader(self, **options: Any) -> DataLoader[Any]:
-        """A DataLoader of these batches."""
+        """Returns a `DataLoader` of these batches.
+
+        Args:
+            **options: Its arguments, such as `num_workers=4`; not `drop_last` or `in_order=False`.
+        """
         if not options.get("in_order", True):
             raise ValueError("in_order is False, but the sampler counts batches in their order")
         if options.get("drop_last"):
@@ -116,27 +119,24 @@ class Sampler(torch.utils.data.Sampler):
         return _Loader(self._data, batch_sampler=self, **options)
 
     def advance(self) -> None:
-        """The training loop has received its next batch.
-
-        A DataLoader that `loader` has not made needs this call for each batch. With one that it
-        has made, the calls replace the sampler's own counting.
-        """
+        """Reports that the training loop has received its next batch. Your own `DataLoader` needs
+        this call for each batch. With `loader()`, the calls replace the sampler's own counting."""
         self._tracker.advance()
 
     def end_epoch(self) -> None:
-        """The loop has come to the end of a DataLoader that `loader` has not made."""
+        """Reports that the loop over your own `DataLoader` has ended."""
         self._tracker.end_epoch()
 
     def samples_of_step(self) -> tuple[int, int]:
-        """Of this rank and of all, in the batches since the last call; with a Method, in those of
-        its last step."""
+        """Returns how many samples this rank and all ranks had in the `Method`'s last step, or
+        without a `Method` since the last call."""
         own, of_all = self._tracker.samples_of_step()
         if of_all == 0:
             raise RuntimeError(NO_BATCH)
         return own, of_all
 
     def state_dict(self) -> dict[str, Any]:
-        """Equal on all ranks."""
+        """Returns the position after the last step, which is the same on all ranks."""
         if self._foreign and not self._tracker.moved:
             raise RuntimeError("nobody has told the sampler which batches were taken; loop over "
                                "sampler.loader(), or call sampler.advance() for each batch")
@@ -146,6 +146,11 @@ class Sampler(torch.utils.data.Sampler):
                 "order": _mark(self._order(epoch))}
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
+        """Continues from a saved position. Call it before the loop.
+
+        Args:
+            state: What `state_dict()` returned, with any number of ranks, batch size or speeds.
+        """
         if not isinstance(state, dict) or not any(name in state for name in _FIELDS):
             raise ValueError("the state is not from sampler.state_dict()")
         if state.get("version") != _VERSION:

@@ -18,11 +18,12 @@ __all__ = ["attach"]
 
 
 def attach(trainer: Any, name: str, **options: Any) -> None:
-    """From now on `trainer.train()` trains by the method `name`; `options` are those of
-    parajoule.torch.Method.
+    """From now on, `trainer.train()` trains with a method. Evaluations and checkpoints have the
+    averaged weights, and `resume_from_checkpoint` resumes the method.
 
-    Evaluations and checkpoints have the averaged weights, and `resume_from_checkpoint` resumes the
-    method.
+    Args:
+        trainer: A `Trainer` of Transformers or TRL.
+        name, **options: The method and its keyword arguments, as for `Method`.
     """
     accelerate.check(trainer.accelerator, name, options)
     if any(isinstance(each, MethodCallback) for each in trainer.callback_handler.callbacks):

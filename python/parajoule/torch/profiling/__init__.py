@@ -22,14 +22,17 @@ from parajoule.torch.profiling.step import Step
 
 def profile(model: torch.nn.Module, batch: Any, path: str | os.PathLike[str] = "profile.toml",
             loss: Callable[..., torch.Tensor] | None = None, *, repeats: int = 3) -> None:
-    """Measures training passes on the model's device, and writes the layers' costs to `path`.
+    """Measures the costs of a model's layers for `parajoule simulate`, and leaves it as it was.
 
-    `batch` is a tensor, or a tuple or mapping of the model's arguments, with the samples along the
-    first dimension. `loss` takes the output; if it needs a target too, that is the last item of the
-    tuple. Without `loss`, the output must have a `.loss`, or be a tensor, whose mean is taken. Each
-    time is the median of `repeats` passes. The model is left as it was.
-
-    A model on the device `meta`, or of fake tensors, needs no memory, and gets counts without times.
+    Args:
+        model: On the CPU or one CUDA device, where it must fit with its gradients and the batch. On
+            the device `meta`, or with fake tensors, it needs no memory and is counted, not timed.
+        batch: One rank's batch: a tensor, or a tuple or mapping of the model's arguments, with the
+            samples along the first dimension.
+        path: The file to write.
+        loss: A function of the output, or of the output and a target, which is the last item of the
+            tuple `batch`. The default takes the output's `.loss`, or the mean of a tensor.
+        repeats: Each time is the median of this many passes.
     """
     file = pathlib.Path(path)
     if file.is_dir() or not file.parent.is_dir():
