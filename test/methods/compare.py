@@ -4,7 +4,7 @@
     compare.py BIN --short          every method, sum and optimizer for 50 steps of the
                                     quickstart's ResNet-50: each must end with a lower loss than
                                     it began
-    compare.py BIN --write FILE     the table of docs/methods.md: 3 seeds, 4 ranks, equal epochs
+    compare.py BIN --write FILE     the table of docs/results.md: 3 seeds, 4 ranks, equal epochs
 
 BIN: the folder of the program. A method runs with its own
 defaults unless OPTIONS says that four ranks on one machine want others.
@@ -33,45 +33,6 @@ OPTIONS = {"diloco": {"diloco.period": 20, "diloco.outer_momentum": 0.5},
            "pipeline": {"pipeline.replicas": [3, 1], "pipeline.microbatches": 2},
            "pipelined_backpropagation": {"ranks": 2, "sgd.nesterov": "false"},
            "daso": {"ranks_per_node": 2}, "hierarchical_adpsgd": {"ranks_per_node": 2}}
-GOOD_FOR = {
-    "synchronous": "the reference; fast links and equal devices",
-    "local_sgd": "slow links",
-    "lsgd": "hiding the all-reduce behind slow data loading",
-    "pipe_sgd": "an all-reduce about as long as a pass",
-    "hierarchical_parallel_sgd": "an all-reduce as long as several passes",
-    "delayed_averaging": "an all-reduce about as long as a pass",
-    "coarse_sparse": "links with little bandwidth",
-    "post_local_sgd": "very large batches; less traffic late in training",
-    "cocod_sgd": "slow links, without waiting for them",
-    "overlap_local_sgd": "slow links, without waiting for them",
-    "oldsgd": "many ranks on slow links",
-    "biased_local_sgd": "fast and slow devices together",
-    "daso": "fast links within nodes, slow ones between them",
-    "diloco": "very slow links, such as between sites",
-    "streaming_diloco": "the same, without waiting for them",
-    "four_bits": "the outer steps of DiLoCo between a few sites",
-    "half": "links on which the all-reduce takes longer than the pass",
-    "topk": "slow links between a few ranks",
-    "one_bit": "the same, with nothing to tune",
-    "powersgd": "slow links between any number of ranks",
-    "bsp": "comparing a parameter server with all-reduce",
-    "asp": "unequal devices",
-    "ssp": "ranks that are slow now and then",
-    "dssp": "the same, without tuning the bound",
-    "easgd": "unequal devices on slow links",
-    "backup_workers": "a few stragglers among many ranks",
-    "gossip_pull": "links with high latency; unequal devices if free",
-    "gossip_push": "the same, and it conserves the mean",
-    "dpsgd": "many ranks; links with high latency",
-    "adpsgd": "unequal devices, without a server",
-    "hierarchical_adpsgd": "unequal nodes with several devices each",
-    "sgp": "many ranks on Ethernet",
-    "noloco": "very slow links, such as between sites",
-    "prague": "unequal devices, with faster mixing than pairs",
-    "zero": "models that do not fit on one rank",
-    "hybrid": "large linear layers with small batches",
-    "pipeline": "deep models on slow links",
-    "pipelined_backpropagation": "a pipeline without a bubble, with small batches"}
 
 Outcome = collections.namedtuple(
     "Outcome", "error first_loss last_loss seconds bytes_a_step exposed memory busy watt_hours")
@@ -178,19 +139,15 @@ def row(method, runs, reference):
     column = lambda name: [getattr(run, name) for run in runs]
     apart = statistics.mean(column("error")) - statistics.mean([run.error for run in reference])
     margin = MARGIN_EQUAL if method in EQUAL else MARGIN
-    kept = "yes" if apart <= margin else f"no (margin {margin})"
-    return [f"`{method}`", GOOD_FOR.get(method, ""), spread(column("error"), "{:.2f}"),
-            f"{apart:+.2f}", kept, spread(column("seconds"), "{:.1f}"),
+    missed = "" if apart <= margin else f" ({MISSED} of {margin})"
+    return [f"`{method}`", spread(column("error"), "{:.2f}") + missed,
+            spread(column("seconds"), "{:.1f}"),
             f"{statistics.mean(column('bytes_a_step')) / 1e6:.3f}",
-            f"{100 * statistics.mean(column('exposed')):.0f} %",
-            f"{statistics.mean(column('memory')) / 1024:.0f}",
-            f"{100 * statistics.mean(column('busy')):.0f} %",
             spread([3600 * wh for wh in column("watt_hours")], "{:.0f}")]
 
 
-HEADINGS = ["method", "good for", "top-1 error, %", "difference", "within margin", "time, s",
-            "MB sent per step and rank", "exposed communication", "memory of a rank, MB",
-            "utilisation", "modelled energy, J"]
+MISSED = "beyond the margin"
+HEADINGS = ["method", "top-1 error, %", "time, s", "MB sent per step and rank", "modelled energy, J"]
 # What five epochs without further tuning want: a rate for the method that knows no momentum, and
 # epochs for DASO in which it does not wait.
 FOR_THE_TABLE = {"hierarchical_parallel_sgd": {"learning_rate": 0.2},
@@ -215,7 +172,7 @@ def compare(arguments):
     rows += [row(method, runs[method], runs[REFERENCE]) for method in methods]
     table = "\n".join(f"| {' | '.join(cells)} |" for cells in rows)
     write_page(arguments.write, table, settings, arguments.seeds)
-    return all("no (" not in line for line in table.splitlines())
+    return MISSED not in table
 
 
 BEGIN, END = "<!-- made by test/methods/compare.py -->", "<!-- end -->"
