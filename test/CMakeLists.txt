@@ -116,6 +116,12 @@ add_subdirectory(slurm)
 
 # With the Python that python/ has chosen.
 if(PARAJOULE_TRAIN AND NOT PARAJOULE_SANITIZE)
+  # The other guides take minutes, and are left to the stage `manual`.
+  add_test(NAME manual.cluster COMMAND ${PARAJOULE_TORCH_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual/guides.py
+    ${PROJECT_BINARY_DIR} ${PROJECT_SOURCE_DIR}/docs/guides/cluster.md)
+  add_test(NAME manual.pages COMMAND ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual/pages.py
+    $<TARGET_FILE:parajoule>)
+  set_tests_properties(manual.cluster manual.pages PROPERTIES LABELS test TIMEOUT 300)
   add_test(NAME inference COMMAND ${PARAJOULE_TORCH_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/inference.py
     $<TARGET_FILE:parajoule>)
   add_test(NAME text COMMAND ${PARAJOULE_TORCH_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/text.py

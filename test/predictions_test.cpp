@@ -1,5 +1,5 @@
-// The figures of docs/plan.md: what predictions from the small ones among published runs say of the
-// others.
+// The figures of docs/results.md: what predictions from the small ones among published runs say of
+// the others.
 
 #include <algorithm>
 #include <cmath>

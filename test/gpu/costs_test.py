@@ -66,7 +66,7 @@ def temporaries(_: int) -> dict[int, float]:
 
 
 class Memory(unittest.TestCase):
-    """The table in docs/pytorch-gpus.md has the lines that these tests print."""
+    """The table in docs/results.md has the lines that these tests print."""
 
     def peaks(self, name: str | None, wrapped: bool = False,
               dtype: torch.dtype = torch.float32) -> dict[str, float]:

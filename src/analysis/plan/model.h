@@ -1,7 +1,7 @@
 #pragma once
 
 // Time and energy of a training step on many nodes, from measured steps on one or two. Nothing is
-// fitted: every formula and every interval is in docs/plan.md.
+// fitted: the main formulas and intervals are in docs/plan.md.
 
 #include <compare>
 #include <cstdint>

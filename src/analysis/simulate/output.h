@@ -13,7 +13,7 @@
 namespace parajoule::simulate {
 
 /// Up to how many ranks rehearsals were ever compared with measurements of the same run. Raised
-/// together with docs/simulation.md, which says how far off they were.
+/// together with docs/results.md, which says how far off they were.
 inline constexpr int checked_ranks = 4;
 
 using terminal::step_time;

@@ -44,7 +44,7 @@ nlohmann::json saving_json(const std::optional<measure::Proof>& proof) {
 }
 
 std::string saving_hint(const measure::Account& account) {
-  // docs/saving.md has the evidence for both bounds.
+  // docs/results.md has the evidence for both bounds.
   constexpr double high_load = 0.7;
   constexpr base::Seconds long_enough{600};
   if (!account.training || account.training->loop() < long_enough ||

@@ -217,7 +217,7 @@ void add_report(CLI::App& app, Chosen& chosen) {
   CLI::App* command =
       app.add_subcommand("report", "make one page of tables and figures from recorded runs");
   add_typed(*command, "inputs", arguments->inputs, "PATH...",
-            "records, folders of records, CSV of runs (docs/report.md)")
+            "records, folders of records, studies, CSV of runs (docs/report.md)")
       ->required();
   add_typed(*command, "-o,--to", arguments->to, "DIR", "folder for the page (default: report)")
       ->check(terminal::wrong_folder);

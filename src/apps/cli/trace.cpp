@@ -121,7 +121,7 @@ void add_trace(CLI::App& app, Chosen& chosen) {
             "which mpirun, srun or torchrun may have started (default: threads)")
       ->check(CLI::IsMember({"threads", "virtual", "mpi", "processes"}).description(""));
   command->add_flag("--example", arguments->example,
-                    "print a problem file with every key explained");
+                    "print a problem file with its keys explained");
   choose(*command, chosen, [arguments] { return trace(*arguments); });
 }
 
