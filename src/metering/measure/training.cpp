@@ -40,8 +40,9 @@ bool in_step(std::span<const TrainingRank> ranks) {
          double(fewest.steps + 1) >= nearly_all * double(most.steps);
 }
 
-/// Divides what the ranks waited in one step.
-void explain_step(std::span<TrainingRank> ranks, const std::vector<StepTimes>& step) {
+/// Divides what the ranks waited in one step. Waiting for a pause is added to a rank's own pause,
+/// so that no pause is charged twice.
+void explain_step(std::span<TrainingRank> ranks, std::vector<StepTimes>& step) {
   const StepTimes last = std::ranges::min(step, {}, &StepTimes::waited);
   for (std::size_t i = 0; i < ranks.size(); ++i) {
     Seconds left = step[i].waited;
@@ -49,12 +50,21 @@ void explain_step(std::span<TrainingRank> ranks, const std::vector<StepTimes>& s
       const Seconds time = std::clamp(most, Seconds(0), left);
       ranks[i].waits[cause] += time;
       left -= time;
+      return time;
     };
     charge(Cause::network, last.waited);
-    charge(Cause::evaluation, last.evaluation - step[i].evaluation);
-    charge(Cause::checkpoint, last.checkpoint - step[i].checkpoint);
+    step[i].evaluation += charge(Cause::evaluation, last.evaluation - step[i].evaluation);
+    step[i].checkpoint += charge(Cause::checkpoint, last.checkpoint - step[i].checkpoint);
     charge(Cause::slow_rank, left);
   }
+}
+
+/// Whether a pause has put a rank behind, and the others have gone on, as they do in local steps.
+bool has_pause_to_wait_for(const std::vector<StepTimes>& step) {
+  const auto paused = [](const StepTimes& rank) { return rank.evaluation + rank.checkpoint; };
+  const auto [ahead, behind] = std::ranges::minmax(step, {}, paused);
+  const Seconds pause = paused(behind) - paused(ahead);
+  return pause > Seconds(0) && behind.whole - ahead.whole > pause / 2;
 }
 
 /// Scales the parts to the time of the phase: a record's steps and phases may end at different
@@ -158,7 +168,12 @@ void explain_waiting(std::span<TrainingRank> ranks, std::span<const std::vector<
     const auto together = std::size_t(fewest.steps) + (fewest.steps == most.steps ? 1 : 0);
     std::vector<StepTimes> step(ranks.size());
     for (std::size_t number = 0; number < together; ++number) {
-      for (std::size_t i = 0; i < ranks.size(); ++i) step[i] = times[i][number];
+      if (!has_pause_to_wait_for(step)) std::ranges::fill(step, StepTimes{});
+      for (std::size_t i = 0; i < ranks.size(); ++i) {
+        const StepTimes& next = times[i][number];
+        step[i] = {step[i].whole + next.whole, next.waited, step[i].evaluation + next.evaluation,
+                   step[i].checkpoint + next.checkpoint};
+      }
       explain_step(ranks, step);
     }
   }

@@ -120,6 +120,7 @@ struct Work {
   double compute = 0.1;
   std::string pause = "evaluation";
   double paused = 0;
+  bool local = false;  ///< The step has no all-reduce.
 };
 
 /// Two ranks that meet in each step, for an all-reduce of 10 ms.
@@ -128,22 +129,24 @@ Training in_step(int count, const std::function<Work(int rank, int step)>& work_
                                                     {.process = 1, .rank = 1, .node = 0}}) {
   std::vector<store::Phase> phases;
   std::vector<store::Step> rows;
-  Seconds now{1};
+  std::vector<Seconds> clocks(2, Seconds(1));
   for (int step = 0; step < count; ++step) {
     const std::vector<Work> works = {work_of(0, step), work_of(1, step)};
     const auto time = [](const Work& work) { return Seconds(work.paused + work.compute); };
-    const Seconds end = now + std::max(time(works[0]), time(works[1])) + Seconds(0.01);
+    const Seconds met = std::max(clocks[0] + time(works[0]), clocks[1] + time(works[1]));
     for (int rank = 0; rank < 2; ++rank) {
       const Work& work = works[std::size_t(rank)];
+      Seconds& now = clocks[std::size_t(rank)];
+      const Seconds end = (work.local ? now + time(work) : met) + Seconds(0.01);
       phases.push_back({rank, work.pause, now, now + Seconds(work.paused)});
       phases.push_back({rank, "backward", now + Seconds(work.paused), now + time(work)});
       phases.push_back({rank, "exposed_communication", now + time(work), end});
       rows.push_back(
           {rank, step, end, rank == 1 && ranks[1].stage ? 0 : 8, 0, 0, end - now - time(work)});
+      now = end;
     }
-    now = end;
   }
-  const energy::NodeAccount node{.span = {Seconds(0), now}, .sources = {}, .totals = {}};
+  const energy::NodeAccount node{.span = {Seconds(0), clocks[0]}, .sources = {}, .totals = {}};
   return training_of(std::move(ranks), phases, rows, {{0, {}}}, {{0, &node}}).value();
 }
 
@@ -164,6 +167,19 @@ TEST(Waiting, IsDividedByItsCause) {
   EXPECT_NEAR(waited(training, Cause::network), 2 * 40 * 0.01, 1e-6);
   EXPECT_FALSE(training.slow);
   EXPECT_NEAR(training.step().time.count(), 0.11 + 0.2 / 40, 1e-6) << "without any rank's pauses";
+}
+
+TEST(Waiting, ForAPauseMayComeSomeLocalStepsLater) {
+  const Training training = in_step(40, [](int rank, int step) {
+    Work work{.local = step % 10 != 9};
+    if (rank == 0 && step == 10) work.paused = 2;
+    if (rank == 0 && step == 13) work = {.pause = "checkpoint", .paused = 0.5, .local = true};
+    if (rank == 0 && step == 25) work.compute = 0.4;
+    return work;
+  });
+  EXPECT_NEAR(waited(training, Cause::evaluation), 2, 1e-6);
+  EXPECT_NEAR(waited(training, Cause::checkpoint), 0.5, 1e-6);
+  EXPECT_NEAR(waited(training, Cause::slow_rank), 0.3, 1e-6);
 }
 
 TEST(Waiting, HasNoKnownCauseWithoutAllRanks) {
