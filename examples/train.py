@@ -39,7 +39,7 @@ dist.init_process_group("nccl" if device.type == "cuda" else "gloo")
 rank = dist.get_rank()
 torch.manual_seed(0)
 
-training, validation = samples(16_384), samples(100_000)
+training, validation = samples(16_384), samples(60_000)
 sampler = DistributedSampler(training)
 loader = DataLoader(training, batch_size=256, sampler=sampler)
 model = nn.parallel.DistributedDataParallel(nn.Sequential(

@@ -21,24 +21,20 @@ std::string estimate_text(const saving::Estimate& share) {
 
 std::string saved_text(const measure::Proof& proof) {
   using saving::Cost;
-  if (proof.rounds.empty())
-    return "unknown: too few steps without a pause, or rank 0 is on another node";
+  if (proof.rounds.empty()) return "unknown: too few steps between pauses, or rank 0 is elsewhere";
   constexpr std::size_t searched = 20;  // rounds
   if (proof.references < saving::least_references && proof.rounds.size() >= searched)
     return "nothing: lower limits did not pay, and were tried only briefly";
   if (!proof.saved.contains(Cost::measured))
-    return fmt::format(
-        "unknown: {} of the {} reference windows needed; train longer, or with fewer pauses",
-        proof.references, saving::least_references);
+    return fmt::format("unknown: {} of {} reference windows; train longer, or pause less",
+                       proof.references, saving::least_references);
   const saving::Estimate saved = proof.saved.at(Cost::measured);
   std::string text = estimate_text(saved) + " of the measured energy";
   if (saved.high < 0) return "nothing: " + text;
   if (!saving::is_proven(saved)) return text + "; may be chance";
-  const double joules = proof.measured_joules * saved.value / (1 - saved.value);
-  text += ", or " + terminal::energy_in_prose({joules / 3.6e6});
   if (!proof.saved.contains(Cost::gpus)) return text;
   const double gpus = proof.saved.at(Cost::gpus).value;
-  return gpus == saved.value ? text + " (only GPUs are measured)"
+  return gpus == saved.value ? text + " (GPUs only)"
                              : fmt::format("{}; GPUs alone {:.1f} %", text, 100 * gpus);
 }
 
@@ -57,7 +53,11 @@ std::string power_limits_text(const measure::Proof& proof) {
     const auto [least, most] = std::ranges::minmax(window.limits());
     return least == most ? fmt::format("{:g} W", most) : fmt::format("{:g} to {:g} W", least, most);
   };
-  return fmt::format("last lowered to {}, from {}", watts(*lowered), watts(*found));
+  std::string text = fmt::format("last lowered to {}, from {}", watts(*lowered), watts(*found));
+  const auto saved = proof.saved.find(saving::Cost::measured);
+  if (saved == proof.saved.end() || !saving::is_proven(saved->second)) return text;
+  const double joules = proof.measured_joules * saved->second.value / (1 - saved->second.value);
+  return fmt::format("{}; {} saved", text, terminal::energy_in_prose({joules / 3.6e6}));
 }
 
 std::string modelled_saving_text(const measure::Proof& proof) {

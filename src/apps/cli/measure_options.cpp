@@ -157,7 +157,8 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
       "the energy above idle");
   app.add_option_function<std::string>(
          "--power-cap", [&arguments](const std::string& watts) { arguments.power_cap = watts; },
-         "limit the power of each NVIDIA GPU of the command while it runs; needs root")
+         "limit the power of each NVIDIA GPU of the command while it runs; needs root or "
+         "--set-limit-with")
       ->type_name("WATTS");
   add_saving_options(app, arguments.saving);
   for (const Exporter& exporter : exporters()) {
