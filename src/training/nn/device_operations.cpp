@@ -279,6 +279,14 @@ at::Scalar as_element(double value, Element element) {
   }
 }
 
+/// `base::to_odd` for a tensor. libtorch converts float64 to 16 bits through float32, and so would
+/// round twice.
+at::Tensor rounded_to_odd(const at::Tensor& values) {
+  const at::Tensor near = values.to(at::kFloat), back = near.to(at::kDouble);
+  const at::Tensor truncated = near.view(at::kInt).sub(back.abs().gt(values.abs()).to(at::kInt));
+  return truncated.bitwise_or(back.ne(values).to(at::kInt)).view(at::kFloat);
+}
+
 class Table final : public base::Operations, public DeviceKernels, public optimize::Updater {
  public:
   explicit Table(std::size_t piece) : DeviceKernels(piece), piece_(piece) {}
@@ -292,8 +300,12 @@ class Table final : public base::Operations, public DeviceKernels, public optimi
     ensure_equally_long(to, from);
     // libtorch converts in a temporary tensor if the places differ.
     const bool direct = to.place() == from.place() || to.element() == from.element();
-    for (const base::Range range : pieces({0, to.count()}, direct ? to.count() : piece_))
-      flat(to[range]).copy_(flat(from[range]), /*non_blocking=*/false);
+    const bool twice = from.element() == base::Element::float64 && base::host::is_narrow(to);
+    for (const base::Range range :
+         pieces({0, to.count()}, direct && !twice ? to.count() : piece_)) {
+      const at::Tensor values = flat(from[range]);
+      flat(to[range]).copy_(twice ? rounded_to_odd(values) : values, /*non_blocking=*/false);
+    }
   }
 
   void fill(Vector x, double value) const override {
