@@ -94,6 +94,11 @@ std::vector<std::string> remarks(const Question& question) {
     all.push_back(fmt::format(
         "The energy includes the whole host of a node with {}.",
         several(machine.devices - question.training.ranks % machine.devices, "unused GPU")));
+  const std::int64_t batch = question.training.global_batch_size, ranks = question.training.ranks;
+  if (batch > ranks && batch % ranks != 0)
+    all.push_back(fmt::format(
+        "A global batch that the {} GPUs can share equally, such as {}, allows more layouts.",
+        ranks, (batch + ranks / 2) / ranks * ranks));
   if (question.measured) all.push_back(remark_on(*question.measured));
   return all;
 }

@@ -108,8 +108,8 @@ Sentences of_two(const Way& a, const Way& b, const Asked& asked) {
   if (!found.change_percent) return {};
   const bool simulated = a.series.points[0].label == "simulated";
   if (found.half_width && !is_beyond_chance(found))
-    return {fmt::format("These runs show no difference in {} between {} and {}: {} {}.", asked.what,
-                        a.name, b.name, b.name, change_text(found, asked.what)),
+    return {fmt::format("These runs cannot tell whether the {} of {} and {} differs: {} {}.",
+                        asked.what, a.name, b.name, b.name, change_text(found, asked.what)),
             fmt::format("± is the 95 % interval over {}; more runs narrow it.", basis_of(found))};
   const bool second = *found.change_percent < 0;
   const Way &cheaper = second ? b : a, &dearer = second ? a : b;

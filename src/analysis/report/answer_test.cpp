@@ -58,7 +58,7 @@ TEST(Answer, OfTwoIsWhichIsCheaperByHowMuchAndHowSure) {
 
 TEST(Answer, TellsNoDifferenceWhereChanceMayBeAllThereIs) {
   EXPECT_THAT(answer_of({{"a", 2, 4, 3, 0.1}, {"b", 2.02, 4, 3, 0.1}}),
-              StartsWith("These runs show no difference in energy between a and b: b takes "));
+              StartsWith("These runs cannot tell whether the energy of a and b differs: b takes "));
 }
 
 TEST(Answer, OfSingleRunsSaysThatNobodyKnowsHowSureItIs) {

@@ -30,7 +30,7 @@ Figure window_figure(const SavedRun& run, const std::string& id, const std::stri
                                what.substr(0, what.find(','))),
           .x = "time, minutes",
           .y = what,
-          .curves = {window_curve(run, "limits as found", false, y),
+          .curves = {window_curve(run, "original limits", false, y),
                      window_curve(run, "lowered", true, y)}};
 }
 
@@ -38,7 +38,9 @@ void add_window_figures(const SavedRun& run, Section& section) {
   using Window = SavedRun::Window;
   Figure limits = window_figure(run, "limits", "power limit, W",
                                 [](const Window& each) { return std::ranges::max(each.limits); });
-  if (run.windows[0].limits.size() > 1) {
+  if (std::ranges::any_of(run.windows, [](const Window& each) {
+        return std::ranges::min(each.limits) < std::ranges::max(each.limits);
+      })) {
     limits.curves.back().name = "highest GPU";
     limits.curves.push_back(window_curve(
         run, "lowest GPU", true, [](const Window& each) { return std::ranges::min(each.limits); }));
@@ -61,8 +63,8 @@ void add_saving(const Request& request, Page& page) {
     if (!run.host.empty()) text += fmt::format(" Host: {}.", run.host);
     if (!run.stopped.empty()) text += fmt::format(" {}.", run.stopped);
     if (request.saved.size() == 1 && !run.slowdown.empty())
-      page.answer.push_back(
-          fmt::format("In {}, lower power limits saved {}.", run.name, run.saved));
+      page.answer.push_back(fmt::format("In {}, lower power limits saved {}. The slowdown was {}.",
+                                        run.name, run.saved, run.slowdown));
     section.say(std::move(text));
     if (!run.slowdown.empty() && left_to_draw-- > 0) add_window_figures(run, section);
   }

@@ -209,8 +209,8 @@ terminal::Ending ending_of(const Simulation& simulation, const Outcome& outcome,
   std::string time = step_time(outcome.per_step) + " per step";
   std::string energy = amount(energy_per_step(r, outcome).value, "J") + " per step";
   if (const auto run = whole_run(r, simulation.length, outcome)) {
-    time = fmt::format("{} for {}, {}", run_time(run->time), counted(double(run->steps), "step"),
-                       time);
+    time = fmt::format("{} for {}{}, {}", run_time(run->time), counted(double(run->steps), "step"),
+                       simulation.length.evaluates_training_set ? " with evaluations" : "", time);
     energy = fmt::format("{} for the run, {}",
                          watt_hours(run->devices + run->hosts.value_or(base::Joules{0})), energy);
   } else {
