@@ -26,7 +26,8 @@ def entries(block: str) -> Iterator[tuple[str, str]]:
         # CLI11 begins the meaning in column 30, on the next line if the name is too long.
         name, *meaning = entry.split("\n", 1) if "\n" in entry else (entry[:28].strip(), entry[28:])
         if name != "-h,--help":
-            name, *rules = re.split(r" (?=Needs:|Excludes:|REQUIRED)", name.replace("... ...", "..."))
+            name, *rules = re.split(r" (?=Needs:|Excludes:|REQUIRED)",
+                                    re.sub(r" x \d|(?<=\.) \.\.\.", "", name))
             meaning += [rule.lower().replace(":", "") for rule in rules]
             yield name.replace(",--", ", --"), as_markdown("; ".join(meaning))
 

@@ -204,7 +204,8 @@ class Method:
         """Lets you read or change the gradient before each update from now on.
 
         Args:
-            function: It is called without arguments, when `grad` is the gradient to be applied.
+            function: It is called without arguments, when `grad` is the gradient to be applied,
+                but before `clip()` scales it. So it can log the gradient's norm.
         """
         if not callable(function):
             raise TypeError(f"function is a {type(function).__name__}; give the function itself, "
