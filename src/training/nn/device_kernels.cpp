@@ -13,7 +13,9 @@ namespace {
 
 /// A product is computed in the type of its input, and rounded when it is stored.
 void cast_scaled(at::Tensor to, const at::Tensor& from, double factor) {
-  if (factor == 1)
+  if (from.scalar_type() == at::kDouble && to.element_size() == 2)
+    to.copy_(rounded_to_odd(from * factor));
+  else if (factor == 1)
     to.copy_(from);
   else if (to.element_size() > 2)
     to.copy_(from).mul_(scalar_for(to, factor));

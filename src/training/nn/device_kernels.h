@@ -28,6 +28,14 @@ inline double scalar_for(const at::Tensor& x, double value) {
   return x.scalar_type() == at::kDouble ? value : double(float(value));
 }
 
+/// `base::to_odd` for a tensor. libtorch may convert float64 to 16 bits through float32, and so
+/// round twice.
+inline at::Tensor rounded_to_odd(const at::Tensor& values) {
+  const at::Tensor near = values.to(at::kFloat), back = near.to(at::kDouble);
+  const at::Tensor truncated = near.view(at::kInt).sub(back.abs().gt(values.abs()).to(at::kInt));
+  return truncated.bitwise_or(back.ne(values).to(at::kInt)).view(at::kFloat);
+}
+
 /// Selection and signs cut the vector into a fixed number of pieces. Their launches then grow
 /// neither with the model nor with the ranks, but their temporary tensors do.
 class DeviceKernels : public kernels::Runner, public kernels::Batched {

@@ -279,14 +279,6 @@ at::Scalar as_element(double value, Element element) {
   }
 }
 
-/// `base::to_odd` for a tensor. libtorch converts float64 to 16 bits through float32, and so would
-/// round twice.
-at::Tensor rounded_to_odd(const at::Tensor& values) {
-  const at::Tensor near = values.to(at::kFloat), back = near.to(at::kDouble);
-  const at::Tensor truncated = near.view(at::kInt).sub(back.abs().gt(values.abs()).to(at::kInt));
-  return truncated.bitwise_or(back.ne(values).to(at::kInt)).view(at::kFloat);
-}
-
 class Table final : public base::Operations, public DeviceKernels, public optimize::Updater {
  public:
   explicit Table(std::size_t piece) : DeviceKernels(piece), piece_(piece) {}

@@ -192,6 +192,21 @@ TEST(DeviceKernels, CastWithAFactor) {
   });
 }
 
+TEST(DeviceKernels, RoundFloat64To16BitsOnce) {
+  compare_lengths({Element::float64}, [](Side& side, std::size_t n) {
+    // Each is so close to a tie that float32 would make it one.
+    for (const double value : {1 + 0x1p-11 + 0x1p-40, -1 - 0x3p-11 + 0x1p-40, 1 + 0x1p-8 + 0x1p-40})
+      for (const Element type : {Element::float16, Element::bfloat16}) {
+        const Vector x = side.zeros(n), narrow = side.zeros(n, type);
+        x.fill(value);
+        narrow.cast(x);
+        side.zeros(n).cast(narrow);
+        kernels::scaled_cast(narrow, x, 2);
+        side.zeros(n).cast(narrow);
+      }
+  });
+}
+
 /// Three rows with other columns before and after them, as an all-gather leaves them.
 kernels::Matrix gathered(Side& side, std::size_t columns, Element element) {
   return {side.drawn(3 * (columns + 8), element), 3, {4, 4 + columns}};
