@@ -117,7 +117,7 @@ class Planning(unittest.TestCase):
 
     def test_remarks_say_what_the_figures_leave_out(self):
         self.assertEqual(json.loads(self.simulate("--json"))["remarks"], [])
-        self.assertIn("such as 992,", self.simulate("--ranks=32", "--set=global_batch_size=977"))
+        self.assertIn("such as 992,", self.simulate("--ranks=32", "--set=global_batch_size=976", "--best"))
         self.assertIn("7 unused GPUs", self.simulate("--ranks=1"))
         self.assertIn("more than 512 GPUs", self.simulate("--ranks=1024"))
         self.config(LLAMA | {"quantization_config": {"load_in_4bit": True}})

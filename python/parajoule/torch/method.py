@@ -33,7 +33,7 @@ class Method:
     All ranks create it together, with the same arguments, and begin with the weights of rank 0.
 
     Args:
-        name: The method, such as "local_sgd". `python3 -m parajoule.torch` lists them.
+        name: The method's name. `python3 -m parajoule.torch` lists them.
         model: The model, on its final device. It may be compiled, or be in DDP or `replicate()`.
         optimizer: An optimizer, or a list of optimizers that step together, such as Muon and AdamW.
             Only their parameters are trained.
@@ -41,8 +41,8 @@ class Method:
             the method's state includes the sampler's.
         scaler: The `GradScaler` that scales the loss. `step()` calls its `step` and `update`.
         passes: The number of backward passes in the closure that `step()` gets.
-        steps_per_epoch: The length of an epoch, such as `len(loader)`, for `daso` and for
-            `post_local_sgd` with `from_epoch`. `step()` then needs the loss.
+        steps_per_epoch: The length of an epoch, such as `len(loader)`, for the methods that depend
+            on the epoch (docs/pytorch.md). `step()` then needs the loss.
         epochs: The number of epochs, for the same methods. It needs `steps_per_epoch`.
         shared_memory: If False, ranks of one machine also communicate through `torch.distributed`.
         ranks_per_node: Counts this many consecutive ranks as a node, to try several on one machine.
