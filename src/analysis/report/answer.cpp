@@ -165,13 +165,50 @@ Sentences of_several(std::vector<Way> ways, const Asked& asked) {
   return said;
 }
 
-Sentences of_ways(const std::vector<Point>& once) {
+/// The same configuration with the energy after its start-up, if that is known of all repeats.
+std::optional<Point> after_start_up(Point point, const Request& request) {
+  std::vector<double> kwh;
+  for (const std::string& record : point.behind) {
+    const std::string id = fmt::format("({})", record.substr(0, record.find(' ')));
+    for (const RunUses& run : request.uses) {
+      const auto start = std::ranges::find(run.uses.uses, "start-up", &Use::name);
+      if (run.run.ends_with(id) && start != run.uses.uses.end())
+        kwh.push_back((run.uses.total - start->energy).value / 3.6e6);
+    }
+  }
+  const auto sample = sample_of(kwh);
+  if (!sample || sample->mean <= 0 || !point.energy_kwh || std::ssize(kwh) != point.repeats)
+    return {};
+  point.singles.clear();
+  point.energy_kwh->mean = sample->mean;
+  point.energy_kwh->deviation = sample->deviation;
+  return point;
+}
+
+/// In short runs, the scatter of the start-up can hide a difference in the training.
+void add_without_start_up(const std::vector<Way>& two, const Asked& asked, const Request& request,
+                          Sentences& said) {
+  const Comparison whole = compared(two[0].series, two[1].series, asked.quantity);
+  const auto a = after_start_up(two[0].series.points[0], request),
+             b = after_start_up(two[1].series.points[0], request);
+  if (!a || !b || !whole.half_width || is_beyond_chance(whole)) return;
+  const Comparison found = compared(*a, *b, asked.quantity);
+  if (!found.half_width || found.change_percent == whole.change_percent) return;
+  said.push_back(fmt::format("Without the start-up, {} {}, which {} chance.", two[1].name,
+                             change_text(found, asked.what),
+                             is_beyond_chance(found) ? "is more than" : "may be"));
+}
+
+Sentences of_ways(const std::vector<Point>& once, const Request& request) {
   const std::vector<Series> all = series_of(once);
   const std::vector<std::string> names = short_names(all);
   std::vector<Way> ways;
   for (std::size_t i = 0; i < all.size(); ++i) ways.push_back({names[i], all[i]});
   const Asked asked = asked_of(ways);
-  return ways.size() == 2 ? of_two(ways[0], ways[1], asked) : of_several(ways, asked);
+  if (ways.size() != 2) return of_several(ways, asked);
+  Sentences said = of_two(ways[0], ways[1], asked);
+  if (once.size() == 2) add_without_start_up(ways, asked, request, said);
+  return said;
 }
 
 Sentences of_one(const Point& point, const std::string& device) {
@@ -283,7 +320,7 @@ Sentences of_study(const std::vector<Point>& once, const Request& request) {
 
 Sentences of_all(const std::vector<Point>& once, const Relation& relation, const Request& request) {
   Sentences said;
-  if (relation.comparable) said = of_ways(once);
+  if (relation.comparable) said = of_ways(once, request);
   if (relation.scaled)
     for (std::string& sentence : of_study(once, request)) said.push_back(std::move(sentence));
   return said.empty() ? of_strangers(once, request.device) : said;

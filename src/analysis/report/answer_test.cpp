@@ -8,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "analysis/report/sections.h"
 #include "analysis/report/study_page.h"
 #include "base/seed.h"
 
@@ -54,6 +55,28 @@ TEST(Answer, OfTwoIsWhichIsCheaperByHowMuchAndHowSure) {
   EXPECT_THAT(said, testing::MatchesRegex("b takes (49|50|51) ± [0-9]+ % less energy than a\\. "
                                           "That is more than chance: .* over 3 runs of each\\. "
                                           "It also takes 50.* less time\\."));
+}
+
+TEST(Answer, ComparesWithoutTheStartUpWhereThatHidesADifference) {
+  std::vector<Point> rows = runs_of({{"a", 1}, {"b", 1}});
+  const double start[] = {1, 5, 9, 2, 6, 10}, training[] = {1.9, 2, 2.1, 0.9, 1, 1.1};  // kWh
+  Request request;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    rows[i].energy_kwh = Measured{start[i] + training[i]};
+    rows[i].behind = {std::to_string(i)};
+    request.uses.push_back(
+        {fmt::format("run ({})", i),
+         "measured",
+         {{3.6e6 * (start[i] + training[i])}, {{"start-up", {3.6e6 * start[i]}}}}});
+  }
+  request.points = grouped(rows);
+  request.relation = relation_of(request.points);
+  Page page;
+  add_answer(request, page);
+  EXPECT_THAT(
+      page.answer.back(),
+      testing::MatchesRegex(
+          "Without the start-up, b takes 50 ± 1[12] % less energy, which is more than chance."));
 }
 
 TEST(Answer, TellsNoDifferenceWhereChanceMayBeAllThereIs) {
