@@ -31,6 +31,8 @@ def evaluate(network: nn.Module) -> None:
     network.train()
 
 
+if "LOCAL_WORLD_SIZE" not in os.environ:
+    raise SystemExit("start this program with torchrun")
 device = torch.device("cpu")
 if torch.cuda.device_count() >= int(os.environ["LOCAL_WORLD_SIZE"]):
     device = torch.device("cuda", int(os.environ["LOCAL_RANK"]))

@@ -62,7 +62,7 @@ class Scene:
             Path(folder).mkdir()
         Path("Llama-3.1-8B/config.json").write_text(json.dumps(LLAMA))
         shutil.copytree(ROOT / "examples", "examples")
-        for name in ("train.py", "pilots.csv"):
+        for name in ("train.py", "pilots.csv", "imagenet_study.toml"):
             shutil.copy(ROOT / "examples" / name, name)
         with socket.create_server(("127.0.0.1", 0)) as free:
             port = free.getsockname()[1]
