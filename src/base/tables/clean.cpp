@@ -332,7 +332,8 @@ class Surveyor {
 Survey survey_of(std::string_view text, const Head& head, const Layout& layout,
                  const Notation& notation, const std::string& file) {
   Surveyor surveyor(head, layout, notation, file);
-  Rows rows(text.substr(std::size_t(head.row.data() - text.data())), head.separator, head.line);
+  Rows rows(text.substr(std::size_t(head.row.data() - text.data())), head.separator, head.line,
+            layout.remark);
   std::string_view row;
   while (rows.next(row))
     if (row != head.row && !is_remark(row, layout) && rows.open_quote() != rows.number())
@@ -369,7 +370,7 @@ class Writer {
     Lines above(text.substr(0, begin));
     for (std::string_view line; above.next(line);)
       if (is_remark(line, layout_)) put(above.number(), line);
-    Rows rows(text.substr(begin), head_.separator, head_.line);
+    Rows rows(text.substr(begin), head_.separator, head_.line, layout_.remark);
     for (std::string_view row; rows.next(row);) {
       const std::size_t line = rows.number();
       if (is_remark(row, layout_))
@@ -420,7 +421,7 @@ class Writer {
     go_to(line);
     out_ += text;
     out_ += '\n';
-    ++lines_;
+    lines_ += 1 + std::size_t(std::ranges::count(text, '\n'));
   }
 
   void put_row(std::size_t line, std::string_view row) {

@@ -57,6 +57,17 @@ TEST(Clean, AProgramsTableIsHandedOnWithoutACopy) {
   }
 }
 
+TEST(Clean, AQuoteInARemarkHidesNoRows) {
+  EXPECT_EQ(read("name;watts\n# rack; \"old\na;1,5\n# of 19\"\nb;2,5\n").text,
+            "name,watts\n# rack; \"old\na,1.5\n# of 19\"\nb,2.5\n");
+  EXPECT_EQ(read("name,watts\n# rack, \"old\na,1.5\n").passed, "");
+}
+
+TEST(Clean, RowsKeepTheirLinesBelowAQuotedRemarkOfTwoLines) {
+  EXPECT_EQ(read("name;watts\n\"# one\n# two\"\na;1,5\n").text,
+            "name,watts\n\"# one\n# two\"\na,1.5\n");
+}
+
 TEST(Clean, TheDecimalMarkOfOneNumberSettlesTheOthers) {
   EXPECT_EQ(read("name;watts\na;987,5\nb;1.012\n").text, "name,watts\na,987.5\nb,1012\n");
   EXPECT_EQ(read("name;watts\na;987.5\nb;1.012\n").text, "name,watts\na,987.5\nb,1.012\n");

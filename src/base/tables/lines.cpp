@@ -43,6 +43,7 @@ std::size_t Rows::end_of_row() const {
   constexpr std::size_t most_bytes = 1 << 16;  // of a row with line ends in it
   const std::size_t first = std::min(rest_.find('\n'), rest_.size());
   if (open_quote_ != 0 || rest_.substr(0, first).find('"') == rest_.npos) return first;
+  if (remark_ != '\0' && base::trimmed(rest_.substr(0, first)).starts_with(remark_)) return first;
   const std::string_view text = rest_.substr(0, std::max(first, most_bytes));
   for (std::size_t at = 0;;) {
     at += begin_of(text.substr(at), separator_);

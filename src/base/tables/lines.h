@@ -27,9 +27,10 @@ class Lines {
 /// The rows of a table: lines, of which a quoted cell may join several (RFC 4180).
 class Rows {
  public:
-  /// `first_line`: the number of the text's first line.
-  Rows(std::string_view text, char separator, std::size_t first_line = 1)
-      : rest_(text), separator_(separator), number_(first_line - 1) {}
+  /// `first_line`: the number of the text's first line. A line that begins with `remark` has no
+  /// cells, so a quote in it joins no lines.
+  Rows(std::string_view text, char separator, std::size_t first_line = 1, char remark = '\0')
+      : rest_(text), separator_(separator), remark_(remark), number_(first_line - 1) {}
 
   /// The next row that is not blank, without its end.
   bool next(std::string_view& row);
@@ -43,7 +44,7 @@ class Rows {
   std::size_t end_of_row() const;
 
   std::string_view rest_;
-  char separator_;
+  char separator_, remark_;
   std::size_t number_, lines_ = 1, open_quote_ = 0;
   bool ended_ = true;
 };
