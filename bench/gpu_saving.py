@@ -4,7 +4,8 @@
     gpu_saving.py BUILD [--seconds 240] [--set-limit-with COMMAND]
 
 Each of the two runs takes about so many seconds. The exit status is 1 if a check fails, and 3 if
-the limits cannot be set. With GPU_TEST=cpu, a small model trains on one core instead.
+the limits cannot be set. With GPU_TEST=cpu, a tiny model trains on one core instead, at a fixed
+pace, because the speed of a CPU varies by more than the checks allow.
 """
 
 from __future__ import annotations
@@ -15,11 +16,13 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 from typing import Any
 
 ON_CPU = os.environ.get("GPU_TEST") == "cpu"
 DRIFT = 0.01  # is allowed between two runs
+CPU_STEP_SECONDS = 0.1
 
 
 def train(steps: int) -> None:
@@ -29,17 +32,20 @@ def train(steps: int) -> None:
     if not ON_CPU:
         torch.cuda.set_device(device)
     torch.distributed.init_process_group("gloo" if ON_CPU else "nccl")
-    width = 64 if ON_CPU else 1024
+    width, depth = (16, 1) if ON_CPU else (1024, 8)
     layers = [torch.nn.TransformerEncoderLayer(width, 16, 4 * width, batch_first=True)
-              for _ in range(8)]
+              for _ in range(depth)]
     model = torch.nn.parallel.DistributedDataParallel(torch.nn.Sequential(*layers).to(device))
     optimizer = torch.optim.AdamW(model.parameters(), lr=1e-5)
-    for _ in range(steps):
+    begun = time.monotonic()
+    for step in range(1, steps + 1):
         inputs = torch.randn(16, width // 2, width, device=device)
         with torch.autocast(device.type, enabled=not ON_CPU):
             loss = (model(inputs) - inputs.flip(1)).square().mean(2).sum() / width
         optimizer.zero_grad()
         loss.backward()
+        if ON_CPU:
+            time.sleep(max(0, begun + step * CPU_STEP_SECONDS - time.monotonic()))
         optimizer.step()
     loss.item()
     torch.distributed.destroy_process_group()

@@ -366,10 +366,14 @@ def saving_killed(bench):
     assert lowered >= 25 and all(node.is_restored() for node in nodes)
 
 
-def start_torch(bench, name, hosts, options):
+def free_port():
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
-        port = free.getsockname()[1]
+        return free.getsockname()[1]
+
+
+def start_torch(bench, name, hosts, options):
+    port = free_port()
     processes = []
     for host in range(hosts):
         node = Node(bench, f"{name}{host}", gpus=2 // hosts, window=2)
@@ -415,6 +419,21 @@ def saving_agrees_on_hosts(bench):
     agrees(bench, 2)
 
 
+def saving_benchmark(bench):
+    """`bench/gpu.sh saving` confirms a true claim, and writes the file to send."""
+    node = Node(bench, gpus=1, window=1)
+    script = pathlib.Path(__file__).parents[2] / "bench/gpu.sh"
+    process = bench.start(
+        [], words=[script, "saving", os.environ["TORCH_PYTHON"], "--seconds", "90"], stderr=None,
+        environment=node.environment | {
+            "GPU_TEST": "cpu", "PARAJOULE_BUILD": str(pathlib.Path(bench.program).parents[1]),
+            "PET_MASTER_PORT": str(free_port()), "PET_REDIRECTS": "9:1", "PET_TEE": "9:1"})
+    print(process.communicate(timeout=800)[0].decode())
+    assert process.returncode == 0 and node.is_restored()
+    report = (bench.folder / "parajoule-gpu.txt").read_text()
+    assert float(re.search(r"ok +saving: .* between the runs (\S+)%", report)[1]) > 4, report
+
+
 def ending_its_job(case):
     def run(bench):
         try:
@@ -427,4 +446,4 @@ def ending_its_job(case):
 CASES = {case.__name__: ending_its_job(case) for case in (
     saves, saving_refused, saving_lets_go, failing_script, admin_script, saving_on_nodes,
     saving_hint, plan_with_clocks, hanging_script, saving_suspended, saving_apart,
-    saving_loses_node, saving_killed, saving_agrees, saving_agrees_on_hosts)}
+    saving_loses_node, saving_killed, saving_agrees, saving_agrees_on_hosts, saving_benchmark)}
