@@ -84,13 +84,13 @@ Tables = dict[str, list[dict[str, Any]]]
 
 
 def rows_of(file: pathlib.Path) -> Tables:
-    """All that a record holds, by SQLite alone."""
+    """All that a record holds, by SQLite alone. `note_fact` only repeats the notes."""
     database = sqlite3.connect(file)
     database.row_factory = sqlite3.Row
     names = [name for name, in database.execute(
         "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite_%'")]
     tables = {name: [dict(row) for row in database.execute(f'SELECT * FROM "{name}"')]
-              for name in names}
+              for name in names if name != "note_fact"}
     database.close()
     return tables
 

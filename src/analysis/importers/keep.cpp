@@ -13,6 +13,7 @@
 #include "base/shell.h"
 #include "metering/store/file_name.h"
 #include "metering/store/folder.h"
+#include "metering/store/notes.h"
 #include "metering/store/process.h"
 #include "metering/store/reader.h"
 #include "metering/store/source_settings.h"
@@ -107,9 +108,7 @@ std::vector<store::Note> notes_of(const Imported& imported, const OldRun& run) {
       add(base::Seconds(0), store::Severity::warning,
           line.line == 0 ? line.what : fmt::format("line {}: {}", line.line, line.what));
   const base::Seconds end = run.readings.empty() ? base::Seconds(0) : run.readings.back().seconds;
-  const std::string state(store::text_of(run.state));
-  add(end, run.state == store::State::failed ? store::Severity::error : store::Severity::note,
-      run.why.empty() ? state : fmt::format("{}: {}", state, run.why));
+  notes.push_back(store::stamped(store::ending_note(run.state, store::valid_utf8(run.why)), end));
   return notes;
 }
 

@@ -10,6 +10,7 @@
 #include "analysis/report/html.h"
 #include "analysis/report/study_page.h"
 #include "base/shell.h"
+#include "metering/store/notes.h"
 #include "metering/testing/test_record.h"
 
 namespace parajoule::report {
@@ -81,7 +82,7 @@ TEST(ReportInput, ShowsNcclAndBothMemoriesOfARunOnGpus) {
                                    {"rank.1.gpu_peak_bytes", "1000000"}})
     record.add(store::Setting{key, value, "found"});
   record.add(store::Step{0, 0, end, 250, 1, 0, base::Seconds(0)});
-  record.add(store::Note{end, 0, store::Severity::note, "peak memory: 345000000 bytes"});
+  record.add(store::stamped(store::peak_memory_note(345'000'000), end, 0));
   record.finish(store::State::done);
   ReportInput input;
   add_path(folder.path(), input);
@@ -123,10 +124,9 @@ TEST(ReportInput, ShowsTheHighestPeakOfMemoryBesideThroughput) {
   const store::TemporaryFolder folder;
   store::Record record(store::options_in(folder));
   const base::Seconds end(2);
-  for (const auto& [rank, text] :
-       {std::pair(0, "peak memory: 345000000 bytes"), {1, "peak memory: 123000000 bytes"}}) {
+  for (const auto& [rank, bytes] : {std::pair(0, 345'000'000), {1, 123'000'000}}) {
     record.add(store::Step{rank, 0, end, 250, 1, 0, base::Seconds(0)});
-    record.add(store::Note{end, rank, store::Severity::note, text});
+    record.add(store::stamped(store::peak_memory_note(bytes), end, rank));
   }
   const store::Example example;
   record.add(example.node);

@@ -12,6 +12,7 @@
 #include "analysis/summary/run_text.h"
 #include "analysis/summary/timeline.h"
 #include "base/error.h"
+#include "metering/store/notes.h"
 #include "metering/store/record.h"
 #include "metering/testing/test_record.h"
 
@@ -27,8 +28,7 @@ class RecordedStages : public testing::Test {
   static void add_rank(store::Record& record, int rank) {
     record.add(
         store::Setting{fmt::format("rank.{}.node", rank), fmt::to_string(rank / 2), "found"});
-    record.add(store::Note{Seconds(100), rank, store::Severity::note,
-                           fmt::format("{}{} bytes", store::peak_memory, 900 - rank)});
+    record.add(store::stamped(store::peak_memory_note(900 - rank), Seconds(100), rank));
     for (int step = 0; step < 10; ++step) {
       const Seconds at(10 * step), pass((1 << rank) + (step % 2 == 0 ? 0.01 : -0.01)),
           end = at + Seconds(10);

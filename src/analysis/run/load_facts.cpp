@@ -8,7 +8,6 @@
 
 #include "analysis/run/loading.h"
 #include "base/parse.h"
-#include "metering/measure/cap_guard.h"
 #include "metering/measure/saving_record.h"
 #include "metering/measure/settings.h"
 
@@ -25,35 +24,45 @@ void add_once(std::vector<Line>& lines, Line line) {
   if (std::ranges::find(lines, line) == lines.end()) lines.push_back(std::move(line));
 }
 
-bool take_metering_note(const std::string& text, Run& run) {
-  if (text.starts_with(store::not_metered)) {
-    const std::string rest = text.substr(store::not_metered.size());
-    add_once(run.unmetered, {.name = rest.substr(0, rest.find(": ")),
-                             .explanation = rest,
-                             .has_no_meter = rest.find(": nothing here reads them") != rest.npos});
-  } else if (text.starts_with(store::not_measured)) {
-    add_once(run.unmeasured, text.substr(store::not_measured.size()));
-  } else if (text.starts_with(store::metering_cost)) {
-    run.metering_cost.push_back(text);
-  } else {
-    return false;
+/// Returns whether the note is shown apart from the others.
+bool take_fact(const store::Note& note, const store::NoteFact& fact, Run& run) {
+  using store::Topic;
+  BadSamples& bad = run.trainer.bad_samples;
+  const std::string explanation = fact.part + (fact.reason.empty() ? "" : ": ") + fact.reason;
+  switch (fact.topic) {
+    case Topic::not_metered:
+    case Topic::no_meter:
+      add_once(run.unmetered, {fact.part, explanation, fact.topic == Topic::no_meter});
+      return true;
+    case Topic::modelled:
+      add_once(run.unmeasured, explanation);
+      return true;
+    case Topic::metering_cost:
+      run.metering_cost.push_back(note.text);
+      return true;
+    case Topic::skipped_sample:
+    case Topic::replaced_sample:
+      ++(fact.topic == Topic::skipped_sample ? bad.skipped : bad.replaced);
+      bad.notes.push_back(note);
+      return true;
+    case Topic::mended_damage:
+      bad.mended += fact.amount;
+      bad.notes.push_back(note);
+      return true;
+    case Topic::peak_memory:
+      if (note.rank) run.trainer.peak_bytes[*note.rank] = fact.amount;
+      break;
+    case Topic::cap_lost:
+      run.command.power_cap_lost = note.text;
+      break;
+    case Topic::saving_stopped:
+      run.saving_stopped = note.text;
+      break;
+    case Topic::failure:
+      run.failure = note.text;
+      break;
   }
-  return true;
-}
-
-bool take_bad_sample(BadSamples& bad, const store::Note& note) {
-  const std::string_view text = note.text;
-  if (text.starts_with(store::skipped_sample))
-    ++bad.skipped;
-  else if (text.starts_with(store::replaced_sample))
-    ++bad.replaced;
-  else if (text.starts_with(store::mended_damage))
-    bad.mended +=
-        base::leading_number<std::int64_t>(text.substr(store::mended_damage.size())).value_or(0);
-  else
-    return false;
-  bad.notes.push_back(note);
-  return true;
+  return false;
 }
 
 // The last evaluation of every set gives its scores.
@@ -165,19 +174,9 @@ std::vector<store::Setting> settings_of(const Conversions& conversions) {
   return settings;
 }
 
-/// The beginnings of these notes are a part of the record's format.
 void load_notes(const store::Reader& record, Run& run) {
-  for (store::Note& note : record.rows<store::Note>()) {
-    const std::string& text = note.text;
-    if (take_metering_note(text, run) || take_bad_sample(run.trainer.bad_samples, note)) continue;
-    if (note.rank && text.starts_with(store::peak_memory))
-      run.trainer.peak_bytes[*note.rank] =
-          base::leading_number<std::int64_t>(text.substr(store::peak_memory.size())).value_or(0);
-    if (note.severity == store::Severity::error && text.starts_with("failed: ")) run.failure = text;
-    if (text.starts_with(measure::stopped_note)) run.saving_stopped = text;
-    if (text.find(measure::cap_lost) != text.npos) run.command.power_cap_lost = text;
-    run.notes.push_back(std::move(note));
-  }
+  for (store::Note& note : record.rows<store::Note>())
+    if (!note.fact || !take_fact(note, *note.fact, run)) run.notes.push_back(std::move(note));
 }
 
 void load_facts(const store::Reader& record, Run& run) {

@@ -16,6 +16,7 @@
 #include "analysis/summary/summary.h"
 #include "apps/cli/commands.h"
 #include "base/error.h"
+#include "metering/store/notes.h"
 #include "metering/store/record.h"
 #include "metering/testing/test_record.h"
 #include "runs/terminal/numbers.h"
@@ -62,9 +63,7 @@ std::filesystem::path made_record(const TemporaryFolder& folder, std::string_vie
     }
   record.add(store::Epoch{0, Seconds(40), "validation", "loss", 45, 100});
   record.add(store::Epoch{0, Seconds(40), "validation", "top1_error", 14, 100});
-  record.add(store::Note{.seconds = {},
-                         .severity = store::Severity::note,
-                         .text = "not metered: GPUs: no libnvidia-ml; install the driver"});
+  record.add(store::not_metered_note("GPUs", "no libnvidia-ml; install the driver"));
   record.add(store::Note{.seconds = Seconds(7),
                          .rank = 1,
                          .severity = store::Severity::warning,
@@ -116,7 +115,7 @@ TEST(Summary, NamesTheGpusAndKeepsTheirMemoryApartFromTheHosts) {
                                    {"rank.1.gpu_name", "H200"},
                                    {"rank.0.gpu_peak_bytes", "789000000"}})
     record.add(store::Setting{key, value, "found"});
-  record.add(store::Note{Seconds(1), 0, store::Severity::note, "peak memory: 345000000 bytes"});
+  record.add(store::stamped(store::peak_memory_note(345'000'000), Seconds(1), 0));
   record.finish(store::State::done);
   EXPECT_THAT(summary::run_text(record.path(), terminal::Look::plain, 100),
               testing::ContainsRegex("2 × H200.*peak host memory.*345.*peak GPU memory.*789"));
@@ -202,18 +201,17 @@ TEST(Summary, FitsAHundredColumnsAndAPipe) {
 TEST(Summary, CountsBadSamplesAndSaysWhatMeteringCost) {
   const TemporaryFolder folder;
   Record record(store::options_in(folder));
-  const auto note = [&](store::Severity severity, const std::string& text) {
-    record.add(store::Note{.seconds = Seconds(3), .rank = 1, .severity = severity, .text = text});
+  const auto add = [&](const store::Note& note) {
+    record.add(store::stamped(note, Seconds(3), 1));
   };
-  for (int i = 0; i < 20; ++i)
-    note(store::Severity::warning, fmt::format("bad sample skipped: {}.png: cut short", i));
-  note(store::Severity::warning, "bad sample replaced by sample 7: a.png: cut short");
-  note(store::Severity::warning, "damage mended: 11 times, in a batch of 32 samples");
-  note(store::Severity::warning, "damage mended: 4 times, in a batch of 32 samples");
-  note(store::Severity::warning, "something else");
-  note(store::Severity::note, "metering took 0.123 s of one core, 0.1 % of it");
-  note(store::Severity::note, "not metered: mainboard, fans: nothing reads them; a wall meter");
-  note(store::Severity::note, "not metered: mainboard, fans: nothing reads them; a wall meter");
+  for (int i = 0; i < 20; ++i) add(store::bad_sample_note(fmt::format("{}.png: cut short", i)));
+  add(store::bad_sample_note("a.png: cut short", 7));
+  add(store::mended_damage_note(11, 32));
+  add(store::mended_damage_note(4, 32));
+  add({.seconds = {}, .severity = store::Severity::warning, .text = "something else"});
+  add(store::metering_cost_note("0.123 s of one core, 0.1 % of it"));
+  add(store::no_meter_note("mainboard, fans"));
+  add(store::no_meter_note("mainboard, fans"));
   record.finish(store::State::done);
   const std::string text = summary_of(record.path());
   EXPECT_EQ(line_of(text, "samples left out"), "20");

@@ -173,9 +173,9 @@ std::optional<std::string> CapGuard::doubt() const {
   if (!wanted_.cap) return {};
   try {
     const auto change = ask_guard(line_, {{"check", true}}).get<std::string>();
-    return change.empty() ? std::nullopt : std::optional(std::string(cap_lost) + change);
+    return change.empty() ? std::nullopt : std::optional(change);
   } catch (const base::Error& error) {
-    return std::string(cap_lost) + error.what();
+    return error.what();
   }
 }
 

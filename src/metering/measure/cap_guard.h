@@ -16,9 +16,6 @@
 
 namespace parajoule::measure {
 
-/// In the note of a record whose command did not have its cap to the end.
-inline constexpr std::string_view cap_lost = "the power cap may not have held: ";
-
 /// The guard is outside of our group of processes and ignores all signals that it can. It also
 /// keeps NVML out of this process, which may still have to fork.
 class CapGuard {
@@ -40,7 +37,7 @@ class CapGuard {
   /// -1 if there is none.
   pid_t process() const { return process_; }
 
-  /// A line with `cap_lost` unless the GPUs still have the cap, or were to have none.
+  /// Returns why the cap may not have held, unless the GPUs still have it or were to have none.
   std::optional<std::string> doubt() const;
 
   /// These three are the constructor of a `meter::PowerCap` that varies, its `vary`, and its

@@ -54,6 +54,7 @@ std::string written(const Page& page) {
                  {"remarks", page.remarks}};
   for (const auto& [key, member] : gpu_variables)
     if (page.gpus.*member) object[key] = *(page.gpus.*member);
+  if (page.cap_lost) object["cap_lost"] = *page.cap_lost;
   if (page.begin) object["begin"] = page.begin->count();
   if (page.end) object["end"] = page.end->count();
   if (page.status) object["status"] = *page.status;
@@ -69,7 +70,8 @@ std::optional<Page> page_in(std::string_view text) {
               .gpu_files = object.at("gpu_files").get<std::vector<std::string>>(),
               .status = optional_in<int>(object, "status"),
               .cpu = base::Seconds(object.at("cpu").get<double>()),
-              .remarks = object.at("remarks").get<std::vector<std::string>>()};
+              .remarks = object.at("remarks").get<std::vector<std::string>>(),
+              .cap_lost = optional_in<std::string>(object, "cap_lost")};
     for (const auto& [key, member] : gpu_variables)
       page.gpus.*member = optional_in<std::string>(object, key);
     if (const auto begin = optional_in<double>(object, "begin")) page.begin = base::Seconds(*begin);

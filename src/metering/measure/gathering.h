@@ -33,6 +33,7 @@ struct Page {
   std::optional<int> status = {};
   base::Seconds cpu{0};
   std::vector<std::string> remarks = {};
+  std::optional<std::string> cap_lost = {};  ///< why the power cap may not have held
   bool operator==(const Page&) const = default;
 };
 

@@ -20,6 +20,7 @@
 #include "metering/measure/region_files.h"
 #include "metering/measure/spans.h"
 #include "metering/meter/job_processes.h"
+#include "metering/store/notes.h"
 
 namespace parajoule::measure {
 namespace {
@@ -156,6 +157,8 @@ class Keeping {
   void tell_task(NodeMeter& meter, const Page& page) {
     for (const std::string& remark : page.remarks)
       meter.note(store::Severity::warning, fmt::format("task {}: {}", page.rank, remark));
+    if (page.cap_lost)
+      meter.add(store::cap_lost_note(fmt::format("{} (task {})", *page.cap_lost, page.rank)));
     if (page.status) {
       status_ = std::max(status_, *page.status);
       found(meter, fmt::format("task.{}.status", page.rank), std::to_string(*page.status));

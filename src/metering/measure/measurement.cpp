@@ -40,6 +40,7 @@ struct PythonFile {
 };
 
 constexpr PythonFile python_files[] = {
+#include "metering/store/notes.h"
 #include "python_files.inc"
 };
 
@@ -180,7 +181,7 @@ class Run {
     if (ended.signal) found("signal", std::to_string(*ended.signal));
     found("command.0.cpu_seconds", fmt::format("{}", ended.cpu.count()));
     if (!ended.left.empty()) meter_->note(store::Severity::warning, told(ended.left));
-    if (const auto doubt = guard_.doubt()) meter_->note(store::Severity::warning, *doubt);
+    if (const auto doubt = guard_.doubt()) meter_->add(store::cap_lost_note(*doubt));
   }
 
   const Measurement& wanted_;

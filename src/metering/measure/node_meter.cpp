@@ -12,6 +12,7 @@
 #include "metering/measure/join.h"
 #include "metering/measure/rows.h"
 #include "metering/measure/slurm_energy.h"
+#include "metering/store/notes.h"
 #include "metering/store/spare_folder.h"
 
 namespace parajoule::measure {
@@ -76,7 +77,7 @@ void NodeMeter::tell(const meter::Opened& opened) {
   MeterRows rows = rows_of(opened, 0, own_node);
   sources_ = int(rows.sources.size());
   for (store::Source& source : rows.sources) attempt([&] { record_->add(std::move(source)); });
-  for (std::string& line : rows.notes) note(store::Severity::note, std::move(line));
+  for (store::Note& missing : rows.notes) add(std::move(missing));
   for (store::Setting& setting : rows.settings) add(std::move(setting));
 }
 
@@ -115,9 +116,11 @@ void NodeMeter::add(RegionFiles& regions) {
 }
 
 void NodeMeter::note(store::Severity severity, std::string text) {
-  attempt([&] {
-    record_->add(store::Note{.seconds = now(), .severity = severity, .text = std::move(text)});
-  });
+  add(store::Note{.seconds = {}, .severity = severity, .text = std::move(text)});
+}
+
+void NodeMeter::add(store::Note note) {
+  attempt([&] { record_->add(store::stamped(std::move(note), now())); });
 }
 
 void NodeMeter::save_energy(Saver::Job job) {
@@ -138,12 +141,12 @@ void NodeMeter::stop() {
     add({fmt::format("load.{}.cpu_seconds", own_node),
          fmt::to_string(std::max(0.0, (*all - metering).count())), "found"});
   }
-  if (const std::string why = saver_.stop(); !why.empty()) {
-    note(store::Severity::warning, why);
-    add_trouble(why);  // A node of several may print no summary.
+  if (const auto warning = saver_.stop()) {
+    add(*warning);
+    add_trouble(warning->text);  // A node of several may print no summary.
   }
   attempt([&] { sampler_->stop(); });
-  note(store::Severity::note, cost_text(sampler_->cost(), ""));
+  add(cost_note(sampler_->cost(), ""));
   if (const auto set = clock_text(sampler_->cost())) note(store::Severity::warning, *set);
   const auto job = environment("SLURM_JOB_ID");
   const auto step = environment("SLURM_STEP_ID");

@@ -50,6 +50,7 @@ class NodeMeter {
   /// What programs have told, and what was odd about it.
   void add(RegionFiles& regions);
   void note(store::Severity severity, std::string text);
+  void add(store::Note note);
 
   /// Lowers the job's power limits until `stop`.
   void save_energy(Saver::Job job);

@@ -12,6 +12,7 @@
 
 #include "base/error.h"
 #include "metering/meter/model.h"
+#include "metering/store/notes.h"
 #include "metering/store/process.h"
 #include "metering/store/source_settings.h"
 
@@ -34,19 +35,20 @@ energy::Row meter_row(const store::Reading& row, std::size_t source) {
   return metered;
 }
 
-std::vector<std::string> not_metered(const meter::Opened& opened,
+std::vector<store::Note> not_metered(const meter::Opened& opened,
                                      std::span<const energy::Description> sources) {
-  std::vector<std::string> lines;
-  for (const meter::Unavailable& missing : opened.unavailable)
-    if (!missing.spare())
-      lines.push_back(fmt::format(
-          "{}{}: {}{}", missing.modelled ? store::not_measured : store::not_metered, missing.what,
-          missing.reason, missing.remedy == "none needed" ? "" : "; " + missing.remedy));
+  std::vector<store::Note> notes;
+  for (const meter::Unavailable& missing : opened.unavailable) {
+    if (missing.spare()) continue;
+    const std::string reason =
+        missing.reason + (missing.remedy == "none needed" ? "" : "; " + missing.remedy);
+    notes.push_back(missing.modelled ? store::modelled_note(missing.what, reason)
+                                     : store::not_metered_note(missing.what, reason));
+  }
   const std::vector<std::string> unmetered = meter::unmetered(sources);
   if (!unmetered.empty())
-    lines.push_back(fmt::format("{}{}: nothing here reads them; a meter at the wall plug does",
-                                store::not_metered, fmt::join(unmetered, ", ")));
-  return lines;
+    notes.push_back(store::no_meter_note(fmt::to_string(fmt::join(unmetered, ", "))));
+  return notes;
 }
 
 MeterRows rows_of(const meter::Opened& opened, int first_source, int node) {
@@ -66,15 +68,15 @@ MeterRows rows_of(const meter::Opened& opened, int first_source, int node) {
   return rows;
 }
 
-std::string cost_text(const meter::SamplingCost& cost, const std::string& of) {
+store::Note cost_note(const meter::SamplingCost& cost, const std::string& of) {
   const meter::PowerModel model;
   const double share = cost.cpu / cost.wall;
-  return fmt::format(
-      "{}{:.3f} s of one core{}, {:.2g} % of its time, modelled as {:.2g} W; the meters were read "
+  return store::metering_cost_note(fmt::format(
+      "{:.3f} s of one core{}, {:.2g} % of its time, modelled as {:.2g} W; the meters were read "
       "{}{}",
-      store::metering_cost, cost.cpu.count(), of, 100 * share, share * model.peak_per_core.value,
+      cost.cpu.count(), of, 100 * share, share * model.peak_per_core.value,
       cost.rounds == 1 ? "once" : fmt::format("{} times", cost.rounds),
-      cost.left_out == 0 ? "" : fmt::format(", {} more were missed", cost.left_out));
+      cost.left_out == 0 ? "" : fmt::format(", {} more were missed", cost.left_out)));
 }
 
 std::optional<std::string> clock_text(const meter::SamplingCost& cost) {

@@ -22,17 +22,17 @@ store::Reading row_of(const energy::Row& row, int first_source);
 /// `source`: the place of the row's source in a list of descriptions.
 energy::Row meter_row(const store::Reading& row, std::size_t source);
 
-/// What nobody measures on this node, a line each, as the text of a note: sources that cannot be
+/// What nobody measures on this node, a note each: sources that cannot be
 /// read with their remedy, those that a model stands in for apart, and parts that no source covers.
 /// `sources`: those that were opened.
-std::vector<std::string> not_metered(const meter::Opened& opened,
+std::vector<store::Note> not_metered(const meter::Opened& opened,
                                      std::span<const energy::Description> sources);
 
 /// What a record says of the meters of one node before their first reading, whether a command or a
 /// training run is metered.
 struct MeterRows {
   std::vector<store::Source> sources;
-  std::vector<std::string> notes;        ///< as `not_metered` gives them
+  std::vector<store::Note> notes;        ///< as `not_metered` gives them
   std::vector<store::Setting> settings;  ///< update periods found earlier, and `source_settings`
 };
 
@@ -43,8 +43,8 @@ MeterRows rows_of(const meter::Opened& opened, int first_source, int node);
 /// them, are off by as much.
 std::optional<std::string> clock_text(const meter::SamplingCost& cost);
 
-/// What the metering itself has cost, as the text of a note. `of` says whose: ` of node 1`.
-std::string cost_text(const meter::SamplingCost& cost, const std::string& of);
+/// What the metering itself has cost. `of` says whose: ` of node 1`.
+store::Note cost_note(const meter::SamplingCost& cost, const std::string& of);
 
 /// The machine this process runs on; the boot id is the host's name where the kernel tells none.
 store::Node this_node(int number);

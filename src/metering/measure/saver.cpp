@@ -15,6 +15,7 @@
 #include "metering/measure/saving_node.h"
 #include "metering/measure/saving_record.h"
 #include "metering/saving/controller.h"
+#include "metering/store/notes.h"
 
 namespace parajoule::measure {
 namespace {
@@ -140,16 +141,15 @@ void Saver::run(SavingNode& node) {
     const json introduction = node.introduction();
     (node.leads() ? lead : follow)(node, introduction, boxes);
   } catch (const SavingNode::Over&) {
-    warning_.clear();
+    warning_.reset();
   } catch (const std::exception& error) {
-    warning_ =
-        fmt::format("{}: {}; its claim leaves out the rest of the run", stopped_note, error.what());
-    base::write_all(STDERR_FILENO, fmt::format("parajoule: {}\n", warning_));
+    warning_ = store::saving_stopped_note(error.what());
+    base::write_all(STDERR_FILENO, fmt::format("parajoule: {}\n", warning_->text));
   }
   node.end();
   for (const Mailbox& box : boxes) box.close();
   for (const std::string& line : node.job.guard.release())
-    if (!warning_.empty()) base::write_all(STDERR_FILENO, fmt::format("parajoule: {}\n", line));
+    if (warning_) base::write_all(STDERR_FILENO, fmt::format("parajoule: {}\n", line));
 }
 
 void Saver::add(std::span<const energy::Row> rows) {
@@ -157,7 +157,7 @@ void Saver::add(std::span<const energy::Row> rows) {
   if (node_) node_->add(rows);
 }
 
-std::string Saver::stop() {
+std::optional<store::Note> Saver::stop() {
   if (!thread_.joinable()) return {};
   node_->end();
   thread_.join();

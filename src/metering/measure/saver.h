@@ -47,14 +47,14 @@ class Saver {
 
   /// Returns when the limits are those that were found. Gives a warning if it had let go of them
   /// earlier, which it has then also printed; else nothing.
-  std::string stop();
+  std::optional<store::Note> stop();
 
  private:
   void run(SavingNode& node);
 
   std::mutex mutex_;
   std::unique_ptr<SavingNode> node_;  ///< under mutex_
-  std::string warning_;
+  std::optional<store::Note> warning_;
   std::thread thread_;
 };
 

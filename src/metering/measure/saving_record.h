@@ -22,8 +22,6 @@ inline constexpr std::string_view allowed_key = "save_energy_percent", round_key
 /// Before a boot id: the seconds that merging has added to a node's readings, and not to its
 /// windows.
 inline constexpr const char* shift_key = "saving.shift.";
-/// The beginning of the note that says why the limits were restored before the end of the run.
-inline constexpr std::string_view stopped_note = "--save-energy has stopped";
 
 nlohmann::json window_json(const saving::NodeWindow& window);
 saving::NodeWindow node_window_in(const nlohmann::json& object);

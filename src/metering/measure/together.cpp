@@ -133,7 +133,7 @@ class Together {
     told_to_end_ = ended.told_to_end;
     if (ended.signal) page_.remarks.push_back(fmt::format("killed by signal {}", *ended.signal));
     if (!ended.left.empty()) page_.remarks.push_back(told(ended.left));
-    if (const auto doubt = guard_.doubt()) page_.remarks.push_back(*doubt);
+    page_.cap_lost = guard_.doubt();
   }
 
   /// Two that leave at once may both find nobody left, but none finds another who has left after

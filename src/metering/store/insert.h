@@ -19,6 +19,19 @@ std::string columns_of() {
   return fmt::format("\"{}\"", fmt::join(Table<Row>::columns, "\",\""));
 }
 
+template <class Row>
+void run_with_row(Statement& statement, const Row& row) {
+  int place = 0;
+  std::apply([&](const auto&... field) { (statement.bind(place++, field), ...); },
+             Table<Row>::fields(row));
+  statement.run();
+}
+
+inline void insert_fact_of_last_note(const Database& database, const NoteFact& fact) {
+  Statement statement(database, "INSERT INTO note_fact VALUES(last_insert_rowid(),?,?,?,?)");
+  run_with_row(statement, fact);
+}
+
 /// Adds `rows` at the end of their table. A setting that is there already is replaced.
 template <class Row>
 void insert(const Database& database, std::span<const Row> rows) {
@@ -30,10 +43,9 @@ void insert(const Database& database, std::span<const Row> rows) {
                                             std::is_same_v<Row, Setting> ? "OR REPLACE " : "",
                                             Table<Row>::name, columns_of<Row>(), places));
   for (const Row& row : rows) {
-    int place = 0;
-    std::apply([&](const auto&... field) { (statement.bind(place++, field), ...); },
-               Table<Row>::fields(row));
-    statement.run();
+    run_with_row(statement, row);
+    if constexpr (std::is_same_v<Row, Note>)
+      if (row.fact) insert_fact_of_last_note(database, *row.fact);
   }
 }
 

@@ -15,6 +15,7 @@
 #include "metering/store/database.h"
 #include "metering/store/file_name.h"
 #include "metering/store/insert.h"
+#include "metering/store/notes.h"
 #include "metering/store/process.h"
 #include "metering/store/schema.h"
 
@@ -204,6 +205,36 @@ void require_record(const Database& database) {
     refuse(file, "is not a valid record: tables or columns are missing");
 }
 
+/// Returns false after the last row.
+template <class Row>
+bool read_next(Statement& statement, Row& row) {
+  if (!statement.next()) return false;
+  int column = 0;
+  std::apply([&](auto&... field) { (statement.read(column++, field), ...); },
+             Table<Row>::fields(row));
+  return true;
+}
+
+void each_note(const Database& database, const std::function<void(const Note&)>& visit) {
+  Statement notes(database, fmt::format("SELECT {}, rowid FROM note", columns_of<Note>()));
+  std::optional<Statement> facts;
+  if (has_table<NoteFact>(database))
+    facts.emplace(database,
+                  fmt::format("SELECT {} FROM note_fact WHERE rowid = ?", columns_of<NoteFact>()));
+  for (Note note{}; read_next(notes, note);) {
+    if (facts) {
+      std::int64_t rowid = 0;
+      notes.read(int(Table<Note>::columns.size()), rowid);
+      facts->bind(0, rowid);
+      if (!read_next(*facts, note.fact.emplace())) note.fact.reset();
+      facts->reset();
+    } else {
+      note.fact = fact_of_earlier_note(note);
+    }
+    visit(note);
+  }
+}
+
 }  // namespace
 
 Reader::Reader(const std::filesystem::path& file,
@@ -231,14 +262,12 @@ void Reader::clear_up() const {
 
 template <class Row>
 void Reader::each(const std::function<void(const Row&)>& visit) const {
-  Statement statement(record_->database(),
-                      fmt::format("SELECT {} FROM {}", columns_of<Row>(), Table<Row>::name));
-  Row row{};
-  while (statement.next()) {
-    int column = 0;
-    std::apply([&](auto&... field) { (statement.read(column++, field), ...); },
-               Table<Row>::fields(row));
-    visit(row);
+  if constexpr (std::is_same_v<Row, Note>) {
+    each_note(record_->database(), visit);
+  } else {
+    Statement statement(record_->database(),
+                        fmt::format("SELECT {} FROM {}", columns_of<Row>(), Table<Row>::name));
+    for (Row row{}; read_next(statement, row);) visit(row);
   }
 }
 

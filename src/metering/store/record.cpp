@@ -11,6 +11,7 @@
 #include "metering/store/database.h"
 #include "metering/store/file_name.h"
 #include "metering/store/insert.h"
+#include "metering/store/notes.h"
 #include "metering/store/process.h"
 #include "metering/store/schema.h"
 
@@ -221,13 +222,7 @@ void Record::finish(State state, std::string_view why) {
     const std::lock_guard lock(mutex_);
     base::ensure(!finished_, "a record is finished once");
     finished_ = true;
-    const std::string text =
-        why.empty() ? std::string(text_of(state)) : fmt::format("{}: {}", text_of(state), why);
-    std::get<std::vector<Note>>(queued_).push_back(
-        {.seconds = now(),
-
-         .severity = state == State::failed ? Severity::error : Severity::note,
-         .text = text});
+    std::get<std::vector<Note>>(queued_).push_back(stamped(ending_note(state, why), now()));
   }
   wake_.notify_all();
   writer_.join();

@@ -65,7 +65,8 @@ TEST(Record, HasTheTablesAndColumnsThatArePromised) {
       {"phase", "rank name begin_seconds end_seconds"},
       {"step", "rank step seconds samples loss sent_bytes waited_seconds"},
       {"epoch", "epoch seconds set metric numerator denominator"},
-      {"note", "seconds rank severity text"}};
+      {"note", "seconds rank severity text"},
+      {"note_fact", "note topic part reason amount"}};
   const TemporaryFolder folder;
   Record record(options_in(folder));
   record.finish(State::done);

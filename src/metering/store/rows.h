@@ -105,22 +105,38 @@ struct Epoch {
   bool operator==(const Epoch&) const = default;
 };
 
+enum class Topic {
+  not_metered = 1,
+  modelled,
+  no_meter,
+  metering_cost,
+  skipped_sample,
+  replaced_sample,
+  mended_damage,
+  peak_memory,
+  cap_lost,
+  saving_stopped,
+  failure,
+};
+
+/// What a note says, for readers that count it or show it apart (notes.h).
+struct NoteFact {
+  Topic topic;
+  std::string part = {}, reason = {};  ///< a part of the machine, and why it is not measured
+  std::int64_t amount = 0;             ///< repairs, or bytes
+  bool operator==(const NoteFact&) const = default;
+};
+
 /// What a reader of the record should know: a fallback, a gap, why the run ended.
 struct Note {
   base::Seconds seconds;
   std::optional<int> rank = {};  ///< none: the run as a whole
   Severity severity;
-  std::string text;  ///< one line
+  std::string text;                   ///< one line
+  std::optional<NoteFact> fact = {};  ///< It has a table of its own.
+
+  bool is_about(Topic topic) const { return fact && fact->topic == topic; }
   bool operator==(const Note&) const = default;
 };
-
-// How notes begin that readers count or show apart: promises too.
-inline constexpr std::string_view not_metered = "not metered: ";
-inline constexpr std::string_view not_measured = "modelled, not measured: ";
-inline constexpr std::string_view metering_cost = "metering took ";
-inline constexpr std::string_view skipped_sample = "bad sample skipped: ";
-inline constexpr std::string_view replaced_sample = "bad sample replaced by sample ";
-inline constexpr std::string_view mended_damage = "damage mended: ";  ///< then how many times
-inline constexpr std::string_view peak_memory = "peak memory: ";      ///< then the rank's bytes
 
 }  // namespace parajoule::store

@@ -72,6 +72,12 @@ CREATE TABLE note(
   rank INTEGER,
   severity TEXT NOT NULL CHECK(severity IN ('note', 'warning', 'error')),
   text TEXT NOT NULL);
+CREATE TABLE note_fact(
+  note INTEGER NOT NULL PRIMARY KEY,
+  topic TEXT NOT NULL,
+  part TEXT NOT NULL,
+  reason TEXT NOT NULL,
+  amount INTEGER NOT NULL);
 PRAGMA user_version = 1;
 )";
 

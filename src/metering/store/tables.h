@@ -28,6 +28,11 @@ inline constexpr std::array<std::string_view, 3> words<Label> = {"measured", "mo
                                                                  "simulated"};
 template <>
 inline constexpr std::array<std::string_view, 3> words<Severity> = {"note", "warning", "error"};
+template <>
+inline constexpr std::array<std::string_view, 11> words<Topic> = {
+    "not_metered",    "modelled",        "no_meter",      "metering_cost",
+    "skipped_sample", "replaced_sample", "mended_damage", "peak_memory",
+    "cap_lost",       "saving_stopped",  "failure"};
 
 /// As it stands in the record; empty for a number that is no word.
 template <class Word>
@@ -133,7 +138,15 @@ struct Table<Note> {
   static auto fields(auto& row) { return std::tie(row.seconds, row.rank, row.severity, row.text); }
 };
 
-/// All tables but `run`, in an order in which rows come after those they speak of.
+/// A fact is written and read with its note, and has the same rowid.
+template <>
+struct Table<NoteFact> {
+  static constexpr std::string_view name = "note_fact";
+  static constexpr std::array columns = {"topic", "part", "reason", "amount"};
+  static auto fields(auto& row) { return std::tie(row.topic, row.part, row.reason, row.amount); }
+};
+
+/// All tables but `run` and `note_fact`, in an order in which rows come after those they speak of.
 template <template <class...> class Of>
 using EachTable = Of<Setting, Node, Source, Reading, Phase, Step, Epoch, Note>;
 

@@ -21,6 +21,7 @@
 #include "metering/measure/rows.h"
 #include "metering/measure/saving_record.h"
 #include "metering/store/file_name.h"
+#include "metering/store/notes.h"
 #include "metering/store/spare_folder.h"
 #include "training/train/memory_limits.h"
 
@@ -39,8 +40,8 @@ static_assert(recorded_name(Phase::evaluation) == "evaluation");
 static_assert(recorded_name(Phase::checkpoint) == "checkpoint");
 
 bool tells_of_a_bad_sample(const store::Note& note) {
-  return note.text.starts_with(store::skipped_sample) ||
-         note.text.starts_with(store::replaced_sample);
+  return note.is_about(store::Topic::skipped_sample) ||
+         note.is_about(store::Topic::replaced_sample);
 }
 
 template <class T>
@@ -250,7 +251,7 @@ void Recorder::tell_hardware(const Machine& machine, const meter::Opened& opened
   measure::MeterRows meters = measure::rows_of(opened, first_source_, place_.node);
   rows.sources = std::move(meters.sources);
   rows.settings = std::move(meters.settings);
-  for (std::string& line : meters.notes) add_note(store::Severity::note, std::move(line));
+  for (store::Note& missing : meters.notes) add_note(std::move(missing));
 }
 
 /// Containers on one node share its meters, but have their own host names and interfaces.
@@ -360,14 +361,9 @@ void Recorder::evaluated(const std::vector<store::Epoch>& rows) {
 
 void Recorder::damage(const data::Loader::Batch& batch) {
   for (const data::Loader::Bad& bad : batch.bad)
-    add_note(store::Severity::warning,
-             bad.replaced_by
-                 ? fmt::format("{}{}: {}", store::replaced_sample, *bad.replaced_by, bad.why)
-                 : fmt::format("{}{}", store::skipped_sample, bad.why));
+    add_note(store::bad_sample_note(bad.why, bad.replaced_by));
   if (batch.warnings > 0)
-    add_note(store::Severity::warning,
-             fmt::format("{}{} times by the image decoders, in a batch of {} samples",
-                         store::mended_damage, batch.warnings, batch.count));
+    add_note(store::mended_damage_note(std::int64_t(batch.warnings), std::int64_t(batch.count)));
 }
 
 void Recorder::note(store::Severity severity, std::string_view text) {
@@ -381,7 +377,11 @@ void Recorder::unwritten_checkpoint(std::string_view why) {
 }
 
 void Recorder::add_note(store::Severity severity, std::string text) {
-  stream_.waiting().notes.push_back({now(), group_.rank(), severity, std::move(text)});
+  add_note({.seconds = {}, .severity = severity, .text = std::move(text)});
+}
+
+void Recorder::add_note(store::Note note) {
+  stream_.waiting().notes.push_back(store::stamped(std::move(note), now(), group_.rank()));
 }
 
 void Recorder::write_rows(Rows rows) {
@@ -441,8 +441,7 @@ void Recorder::write() {
 }
 
 void Recorder::finish(store::State state, std::string_view why) {
-  if (std::string warning = saving_.saver().stop(); !warning.empty())
-    add_note(store::Severity::warning, std::move(warning));
+  if (const auto warning = saving_.saver().stop()) add_note(*warning);
   if (sampler_) {
     sampler_->stop();
     say_cost();
@@ -450,7 +449,7 @@ void Recorder::finish(store::State state, std::string_view why) {
   record_load();
   join_wall_meters();
   if (const auto peak = peak_resident_bytes())
-    add_note(store::Severity::note, fmt::format("{}{:.0f} bytes", store::peak_memory, *peak));
+    add_note(store::peak_memory_note(std::int64_t(*peak)));
   write();
   bad_samples_.finish();
   if (record_) finish_record(state, why);
@@ -489,7 +488,7 @@ void Recorder::fail(std::string_view why, store::State state) noexcept {
 void Recorder::say_cost() {
   const meter::SamplingCost cost = sampler_->cost();
   const std::string node = place_.nodes > 1 ? fmt::format(" of node {}", place_.node) : "";
-  add_note(store::Severity::note, measure::cost_text(cost, node));
+  add_note(measure::cost_note(cost, node));
   if (const auto set = measure::clock_text(cost)) add_note(store::Severity::warning, *set);
 }
 

@@ -249,6 +249,7 @@ class Recorder {
   void take_readings(std::span<const energy::Row> sampled);
   void gather_readings();
   void add_note(store::Severity severity, std::string text);
+  void add_note(store::Note note);
   void write_rows(Rows rows);
   /// Into the record. What keeps it from the disk costs no run: the record keeps the rows and tries
   /// again. Of any thread.

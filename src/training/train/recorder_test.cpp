@@ -173,7 +173,7 @@ TEST_F(RecorderTest, MetersEachMachineOnceAndBringsItsReadings) {
     EXPECT_GE(readings[source], 2) << source;
     EXPECT_GE(last[source], Seconds(0.7)) << source;
   }
-  EXPECT_THAT(notes_of(record), Contains(StartsWith(store::metering_cost)).Times(2));
+  EXPECT_THAT(notes_of(record), Contains(StartsWith("metering took ")).Times(2));
   EXPECT_THAT(notes_of(record), Contains(HasSubstr(" of node 1, ")));
 }
 
@@ -240,7 +240,7 @@ TEST_F(RecorderTest, TakesThePeriodsThatSensorsFoundOnEachMachine) {
 TEST_F(RecorderTest, NamesWhatNobodyMeters) {
   const store::Reader record(run([](Recorder&, int) {}));
   EXPECT_THAT(notes_of(record),
-              Contains(testing::AllOf(StartsWith(store::not_metered), HasSubstr("mainboard, disks"),
+              Contains(testing::AllOf(StartsWith("not metered: "), HasSubstr("mainboard, disks"),
                                       testing::Not(HasSubstr("processors"))))
                   .Times(2));
 }
@@ -280,12 +280,12 @@ TEST_F(RecorderTest, KeepsBadSamplesOfAllRanksAndTellsAFew) {
     recorder.damage({});
   }));
   const auto notes = notes_of(record);
-  EXPECT_THAT(notes, Contains(StartsWith(store::skipped_sample)).Times(40));
+  EXPECT_THAT(notes, Contains(StartsWith("bad sample skipped: ")).Times(40));
   EXPECT_THAT(notes, Contains("bad sample skipped: rank 3 picture 9"));
   EXPECT_THAT(notes, Contains("bad sample replaced by sample 12: cut short").Times(4));
   EXPECT_THAT(notes, Contains(StartsWith("damage mended: 3 times")).Times(4));
   ASSERT_THAT(told.notes, SizeIs(BadSamples::named + 1));
-  EXPECT_THAT(told.notes[0], StartsWith(store::skipped_sample));
+  EXPECT_THAT(told.notes[0], StartsWith("bad sample skipped: "));
   EXPECT_THAT(told.notes.back(), HasSubstr("44 in all"));
 }
 

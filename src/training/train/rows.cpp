@@ -64,8 +64,12 @@ json packed(const store::Step& row) {
   return {row.rank, row.step,       row.seconds.count(), row.samples,
           row.loss, row.sent_bytes, row.waited.count()};
 }
+json packed(const store::NoteFact& fact) {
+  return {int(fact.topic), fact.part, fact.reason, fact.amount};
+}
 json packed(const store::Note& row) {
-  return {row.seconds.count(), maybe(row.rank), int(row.severity), row.text};
+  return {row.seconds.count(), maybe(row.rank), int(row.severity), row.text,
+          row.fact ? packed(*row.fact) : json()};
 }
 json packed(const store::Setting& row) { return {row.key, row.value, row.origin}; }
 json packed(const Drawing& row) {
@@ -107,6 +111,8 @@ void unpack(const json& from, store::Step& row) {
 void unpack(const json& from, store::Note& row) {
   row = {base::Seconds(from[0].get<double>()), perhaps<int>(from[1]),
          store::Severity(from[2].get<int>()), from[3]};
+  if (const json& fact = from[4]; !fact.is_null())
+    row.fact = store::NoteFact{store::Topic(fact[0].get<int>()), fact[1], fact[2], fact[3]};
 }
 void unpack(const json& from, store::Setting& row) { row = {from[0], from[1], from[2]}; }
 void unpack(const json& from, Drawing& row) {
