@@ -42,7 +42,7 @@ def main(binaries, example, short=None):
         assert run.returncode == 0, f"status {run.returncode}"
         assert not re.search(r"[\x00-\x09\x0b-\x1f]", shown), "control characters in a file"
         ending = shown[shown.rindex("parajoule train ─"):].splitlines()
-        assert len(ending) <= 16 and "top-1 error" in ending[1], ending
+        assert len(ending) <= 15 and "top-1 error" in ending[1], ending
         shown = subprocess.run([run.args[0], *ending[-1].split()[2:]], cwd=folder, check=True,
                                stdout=subprocess.PIPE, text=True).stdout
         missing = [row for row in ROWS if row not in shown]

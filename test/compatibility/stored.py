@@ -363,6 +363,21 @@ def energy_log(bench: Bench) -> None:
         sys.executable, "logs_program.py", "resume", bench.folder / "energy_log.json"])
 
 
+def correct_waiting(stored: Any, today: Any) -> None:
+    """Each cause of waiting now gets the energy of its own moments, but their sum must stay."""
+    for key in ("measured_joules", "modelled_joules"):
+        then = {cause: each[key] for cause, each in stored["waiting"].items() if each[key]}
+        now = {cause: today["waiting"][cause][key] for cause in then}
+        assert math.isclose(sum(then.values()), sum(now.values()), rel_tol=MOST_APART), (then, now)
+        for cause, joules in now.items():
+            assert math.isclose(joules, then[cause], rel_tol=0.02), (cause, then, now)
+            stored["waiting"][cause][key] = joules
+        # The steps lose exactly what the waiting for pauses gains.
+        if moved := sum(now[cause] - then[cause] for cause in now.keys() & {"evaluation", "checkpoint"}):
+            for unit in ("step", "sample", "token"):
+                stored[unit][key] -= moved / stored[f"{unit}s"]
+
+
 def measured_jobs(bench: Bench) -> None:
     """The records of `measure --torch` give the counts, energies and savings of their JSON."""
     files = sorted(bench.folder.glob("jobs/*/record.db"))
@@ -373,14 +388,7 @@ def measured_jobs(bench: Bench) -> None:
         recomputed = bench.run("runs", "recompute", file)
         assert ("give the saving" in recomputed) == bool(result.get("saving")), recomputed
         today = json.loads(trainings.output([bench.program, "runs", "show", file, "--json"], bench.folder))
-        # Their sum stays, but each cause of waiting now gets the energy of its own moments.
-        for waiting in result["training"]["waiting"].values():
-            del waiting["measured_joules"], waiting["modelled_joules"]
-        # A step leaves out the waiting for pauses, so its energy moves a little too.
-        for unit in ("step", "sample", "token"):
-            for name, then in (result["training"].pop(unit) or {}).items():
-                now = today["training"][unit][name]
-                assert then == now or math.isclose(then, now, rel_tol=0.002), (file, unit, then, now)
+        correct_waiting(result["training"], today["training"])
         wrong = differences({name: result[name] for name in ("totals", "training", "saving")}, today)
         assert not wrong, f"{file}: {wrong}"
 

@@ -127,8 +127,9 @@ void name_slow_ranks(const RanksByName& all, Page& page) {
     if (slow.size() > most_sentences) continue;
     const auto [least, most] = std::ranges::minmax(seen.factors);
     page.answer.push_back(
-        fmt::format("Rank {} is slow: it needs {} times as long per {} as the median rank{}{}.",
-                    places.back(), range_text(least, most), seen.per_step ? "step" : "sample",
+        fmt::format("Rank {} is slow: it needs {} times as long per {}{}{}.", places.back(),
+                    range_text(least, most),
+                    seen.per_step ? "step as the faster ranks" : "sample as the median rank",
                     seen.staged ? " of its stage" : "",
                     seen.names.size() < all.size() ? " with " + list_text(seen.names) : ""));
   }

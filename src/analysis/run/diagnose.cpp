@@ -145,6 +145,22 @@ Finding costing(const Training& training, const Cost& cost, Finding finding) {
   return finding;
 }
 
+/// Returns the slow ranks that compute longer than the others, whatever else delays them.
+std::vector<SlowRank> slow_at_computing(const Training& training) {
+  std::map<int, Seconds> computing;
+  for (const Rank& rank : training.ranks)
+    computing[rank.rank] = rank.whole.sum(is_compute).time / double(rank.steps);
+  std::map<int, Seconds> others = computing;
+  for (const SlowRank& slow : training.slow_ranks) others.erase(slow.rank);
+  Seconds usual{0};
+  for (const auto& [rank, time] : others) usual += time / double(others.size());
+  std::vector<SlowRank> ranks = training.slow_ranks;
+  std::erase_if(ranks, [&](const SlowRank& slow) {
+    return !is_compute(slow.activity) && computing[slow.rank] - usual <= least_share * slow.step;
+  });
+  return ranks;
+}
+
 /// Makes the finding for what some ranks do, with the waiting that it causes on the others.
 Finding delay_by(const Training& training, Activity own, Activity wait) {
   return costing(training, training.whole[own] + training.whole[wait],
@@ -163,6 +179,25 @@ std::string waiting_of_others(const Training& training, const Finding& finding, 
                                            : "each other rank",
                      terminal::spoken(waited / double(others)),
                      finding.ranks.empty() ? "the others" : "it");
+}
+
+/// Without some ranks' delay in each step, all would still wait for another rank that is slow.
+void deduct_hidden_slowness(const Training& training, Finding& finding) {
+  for (const SlowRank& slow : slow_at_computing(training)) {
+    if (finding.ranks.empty() || std::ranges::binary_search(finding.ranks, slow.rank)) continue;
+    const auto computing = [&](const Rank& rank) { return rank.whole.sum(is_compute).time; };
+    const auto rank_numbered = [&](int rank) -> const Rank& {
+      return *std::ranges::find(training.ranks, rank, &Rank::rank);
+    };
+    // The slow rank has waited only for the rest of the delay, so it saves all its waiting.
+    const Seconds hidden =
+        (computing(rank_numbered(slow.rank)) - computing(rank_numbered(finding.ranks.front()))) *
+        double(training.ranks.size() - 1);
+    if (hidden <= Seconds(0)) continue;
+    finding.saving = *finding.saving * std::max(0.0, 1 - hidden / finding.saving->time);
+    finding.evidence += fmt::format("; rank {} is slow too, which limits the saving", slow.rank);
+    return;
+  }
 }
 
 std::int64_t most_of(const Training& training, std::int64_t Rank::*count) {
@@ -248,6 +283,7 @@ std::optional<Finding> check_data_wait(const Run& run) {
   finding.evidence = "waiting for a batch took " +
                      per_step(training, mean_time(training, Activity::data_wait, finding.ranks)) +
                      waiting_of_others(training, finding, Activity::wait_data);
+  deduct_hidden_slowness(training, finding);
   // In a pipeline, it is usual that only some stages load.
   const bool is_local = !finding.ranks.empty() && !training.is_pipeline;
   finding.remedy = remedy_by_loader(run).value_or(remedy_for(
@@ -265,6 +301,7 @@ std::optional<Finding> check_between_steps(const Run& run) {
       "work outside all phases took " +
       per_step(training, mean_time(training, Activity::between_steps, finding.ranks)) +
       waiting_of_others(training, finding, Activity::wait_between_steps);
+  deduct_hidden_slowness(training, finding);
   finding.remedy = remedy_for("between_steps", run);
   return finding;
 }
@@ -318,22 +355,6 @@ std::vector<int> ranks_on(const Run& run, const std::vector<const Gpu*>& gpus) {
 }
 
 enum class Slowness : std::uint8_t { heat, power_limit, unexplained };
-
-/// Returns the slow ranks that compute longer than the others, whatever else delays them.
-std::vector<SlowRank> slow_at_computing(const Training& training) {
-  std::map<int, Seconds> computing;
-  for (const Rank& rank : training.ranks)
-    computing[rank.rank] = rank.whole.sum(is_compute).time / double(rank.steps);
-  std::map<int, Seconds> others = computing;
-  for (const SlowRank& slow : training.slow_ranks) others.erase(slow.rank);
-  Seconds usual{0};
-  for (const auto& [rank, time] : others) usual += time / double(others.size());
-  std::vector<SlowRank> ranks = training.slow_ranks;
-  std::erase_if(ranks, [&](const SlowRank& slow) {
-    return !is_compute(slow.activity) && computing[slow.rank] - usual <= least_share * slow.step;
-  });
-  return ranks;
-}
 
 /// Returns the ranks that compute too slowly, by the reason. The slowest comes first.
 std::map<Slowness, std::vector<SlowRank>> stragglers_of(const Run& run) {
@@ -443,6 +464,12 @@ std::optional<Finding> check_hot_gpu(const Run& run) {
   finding.evidence =
       heat_text(run, gpus) + (finding.evidence.empty() ? "" : "; " + finding.evidence);
   finding.remedy = remedy_for("hot_gpu", run, gpu_names(run, gpus));
+  std::vector<const Gpu*> limited = gpus_with_lower_limit(run);
+  std::erase_if(limited, [](const Gpu* gpu) { return !is_slowed_by_heat(*gpu); });
+  if (!limited.empty()) {
+    finding.evidence += "; " + limit_text(run, limited);
+    finding.remedy += ", then " + remedy_for("power_limit", run, gpu_names(run, limited));
+  }
   return finding;
 }
 
@@ -462,13 +489,20 @@ std::optional<Finding> check_idle_gpus(const Run& run) {
 struct Check {
   std::optional<Finding> (*find)(const Run&);
   bool needs_phases = true;
+  bool (*span)(Activity) = is_in_loop;  ///< The finding must take the least share of this time.
 };
 
+/// A starving device is named also in a short trial, whose loop is mostly its evaluation.
 constexpr Check checks[] = {
-    {check_evaluation},    {check_checkpoint},     {check_data_wait},
+    {check_evaluation},    {check_checkpoint},     {check_data_wait, true, is_in_step},
     {check_between_steps}, {check_network},        {check_pipeline_bubble},
     {check_unknown_wait},  {check_slow_rank},      {check_uneven_steps},
     {check_power_limit},   {check_hot_gpu, false}, {check_idle_gpus, false}};
+
+double share_of_span(const Training& training, const Check& check, double share_of_loop) {
+  return share_of_loop *
+         (training.whole.sum(is_in_loop).time / training.whole.sum(check.span).time);
+}
 
 }  // namespace
 
@@ -478,7 +512,8 @@ std::vector<Finding> diagnose(const Run& run, double least) {
   std::vector<Finding> findings;
   for (const Check& check : checks) {
     auto finding = has_phases || !check.needs_phases ? check.find(run) : std::nullopt;
-    if (finding && (!finding->share || *finding->share > least))
+    if (finding &&
+        (!finding->share || share_of_span(*run.training, check, *finding->share) > least))
       findings.push_back(std::move(*finding));
   }
   const energy::Label label = run.label().value_or(energy::Label::measured);

@@ -48,6 +48,39 @@ TEST(Diagnose, StatesWhatTheJobWithoutTheCauseSaves) {
   }
 }
 
+TEST(Diagnose, StatesNoSavingThatAnotherSlowRankWouldPrevent) {
+  for (const int ranks : {4, 8})
+    for (const char* cause : {"data_wait", "between_steps"}) {
+      MadeUpJob job{.ranks = ranks, .further_severities = {{{"slow_rank", 0}, 0.7}}};
+      const run::Run mended = loaded(job);
+      job.further_severities[{cause, 1}] = 1;
+      const run::Run run = loaded(job);
+      const Finding finding = diagnose(run).at(0);
+      EXPECT_EQ(finding.cause, cause);
+      EXPECT_THAT(finding.evidence, HasSubstr("rank 0 is slow too"));
+      EXPECT_NEAR(finding.saving->time / (ranks * (run.wall() - mended.wall())), 1, 0.25) << cause;
+    }
+}
+
+TEST(Diagnose, NamesTheLoweredLimitOfAHotGpu) {
+  EXPECT_EQ(
+      first_finding(
+          {.cause = "hot_gpu", .culprit = 1, .further_severities = {{{"power_limit", 1}, 0.1}}})
+          .remedy,
+      "check the cooling of GPU 1, then have the power limit of GPU 1 raised to that of the "
+      "others");
+}
+
+TEST(Diagnose, CountsOnlyTheTrainingSetsPartOfTheTrainersEvaluation) {
+  MadeUpJob job{.cause = "evaluation", .kind = store::Kind::run};
+  const Finding whole = first_finding(job);
+  job.epochs = {{0, base::Seconds(9), "training", "loss", 1, 960},
+                {0, base::Seconds(9), "validation", "loss", 1, 40}};
+  const Finding finding = first_finding(job);
+  EXPECT_EQ(finding.remedy, "set evaluate_training_set = false");
+  EXPECT_NEAR(finding.saving->measured / whole.saving->measured, 0.96, 1e-9);
+}
+
 TEST(Diagnose, FindsTheSameSlowRankUnderTheTrainerAndInAProgram) {
   MadeUpJob job{.ranks = 3, .cause = "slow_rank", .culprit = 1, .severity = 0.15};
   const Finding program = first_finding(job);

@@ -46,9 +46,8 @@ void WaitFold::add(std::span<const StepTimes> step,
       left -= time;
       return time;
     };
-    // A rank that waits longer without being faster has a slower link.
     const auto charge_lead = [&](Activity cause, Seconds most) {
-      const Seconds time = charge(cause, std::min(most, lead));
+      const Seconds time = charge(cause, pace_ == Pace::own ? std::min(most, lead) : most);
       lead -= time;
       return time;
     };

@@ -36,7 +36,11 @@ struct Wait {
 /// its pauses, its loader, its work between steps, and then for its computing.
 class WaitFold {
  public:
-  explicit WaitFold(std::size_t ranks) : ranks_(ranks) {}
+  /// Ranks that leave a collective together can only wait longer by having come earlier. Those with
+  /// a pace of their own must show that they were faster, or else they have a slower link.
+  enum class Pace : std::uint8_t { common, own };
+
+  WaitFold(std::size_t ranks, Pace pace) : ranks_(ranks), pace_(pace) {}
 
   /// Lets a rank wait so long for others that began later than it did.
   void allow_head_start(std::size_t rank, base::Seconds time) { ranks_[rank].lead += time; }
@@ -56,6 +60,7 @@ class WaitFold {
   bool has_pause_to_wait_for() const;
 
   std::vector<Delays> ranks_;
+  Pace pace_;
 };
 
 /// Cuts a rank's part of a run into consecutive spans with one activity each.

@@ -1,7 +1,6 @@
 // Feeds a record's steps and phases through the folds of the attribution.
 
 #include <algorithm>
-#include <cmath>
 #include <numeric>
 
 #include "analysis/run/loading.h"
@@ -122,13 +121,11 @@ void explain_each_step(const Training& training, std::span<const RankSteps> rank
       ranks, {}, [](const RankSteps& rank) { return rank.times.size(); });
   const std::size_t together =
       fewest->times.size() - (fewest->times.size() < most->times.size() ? 1 : 0);
-  WaitFold fold(ranks.size());
-  std::vector<StepTimes> step(ranks.size());
-  // Ranks that leave a collective together can only wait longer by having come earlier. Those
-  // with a pace of their own must show that they were faster.
   const bool have_own_pace = !training.servers.empty() || !training.setup.unused_speeds_key.empty();
+  WaitFold fold(ranks.size(), have_own_pace ? WaitFold::Pace::own : WaitFold::Pace::common);
   for (std::size_t i = 0; i < ranks.size(); ++i)
-    fold.allow_head_start(i, have_own_pace ? ranks[i].times.front().waited : Seconds(HUGE_VAL));
+    fold.allow_head_start(i, ranks[i].times.front().waited);
+  std::vector<StepTimes> step(ranks.size());
   for (std::size_t number = 0; number < together; ++number) {
     for (std::size_t i = 0; i < ranks.size(); ++i) step[i] = ranks[i].times[number];
     fold.add(step, [&](std::size_t rank, Wait wait) { waits[rank].add(number, wait); });
@@ -142,7 +139,7 @@ void explain_whole_run(std::span<const RankSteps> ranks, std::span<RankWaits> wa
   for (std::size_t i = 0; i < ranks.size(); ++i)
     for (const StepTimes& step : ranks[i].times) sums[i] += step;
   std::vector<std::vector<Wait>> causes(ranks.size());
-  WaitFold(ranks.size()).add(sums, [&](std::size_t rank, Wait wait) {
+  WaitFold(ranks.size(), WaitFold::Pace::own).add(sums, [&](std::size_t rank, Wait wait) {
     causes[rank].push_back(wait);
   });
   for (std::size_t i = 0; i < ranks.size(); ++i)

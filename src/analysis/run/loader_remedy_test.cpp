@@ -31,7 +31,7 @@ struct GpuRun {
       spend("update", 0.25);
       record.add(store::Step{rank, step, now, 8, 1, 0, {}});
     }
-    spend("evaluation", 50);
+    spend("evaluation", 500);
   }
 
   std::filesystem::path write(const store::TemporaryFolder& folder) const {

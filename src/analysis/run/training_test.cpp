@@ -153,7 +153,7 @@ double waited(const Training& training, Activity cause) {
 }
 
 TEST(Waiting, OfASlowLinkIsNotBlamedOnOtherRanks) {
-  WaitFold fold(2);
+  WaitFold fold(2, WaitFold::Pace::own);
   const StepTimes step[] = {{.whole = Seconds(2), .waited = Seconds(1)},
                             {.whole = Seconds(4), .waited = Seconds(3)}};
   Attribution waits;

@@ -213,7 +213,7 @@ std::string other_load_text(const Run& run) {
                      load.other_processors, load.job_processors);
 }
 
-std::vector<std::string> doubts_about(const Run& run) {
+std::vector<std::string> warnings_about(const Run& run) {
   Texts doubts;
   if (std::ssize(run.nodes) < run.expected_nodes)
     doubts.push_back(
@@ -232,6 +232,11 @@ std::vector<std::string> doubts_about(const Run& run) {
   else if (!unknown.empty() && run.is_command())
     doubts.push_back(
         fmt::format("counted, but not seen to be used by the job: {}", gpu_names(run, unknown)));
+  return doubts;
+}
+
+std::vector<std::string> doubts_about(const Run& run) {
+  Texts doubts = warnings_about(run);
   if (std::string load = other_load_text(run); !load.empty()) doubts.push_back(std::move(load));
   return doubts;
 }

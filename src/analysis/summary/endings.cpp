@@ -68,13 +68,8 @@ void add_energy_rows(Ending& ending, const run::Run& run) {
   for (std::string& text : texts) ending.answer.push_back({"energy", std::move(text)});
   const std::vector<NamedLine> gpus = gpu_lines(run);
   add_rows(ending.answer, gpus);
-  ending.more_lines += gpus.size();
+  ending.gpu_rows = gpus.size();
   add_rows(ending.answer, saving_lines(run::saving_proof(run)));
-}
-
-void add_waste_rows(Ending& ending, const WasteLines& lines) {
-  add_rows(ending.answer, {lines.waste, lines.advice, lines.saving});
-  if (!lines.saving.text.empty()) ++ending.more_lines;
 }
 
 /// The meters of whole nodes, which are in no total: the first one of each node, added up.
@@ -147,11 +142,8 @@ std::string unmetered_line(const run::Run& run) {
 /// Adds the warnings of a run: doubts about its totals, its notes, and remarks on its sensors.
 void add_warnings(Ending& ending, const run::Run& run) {
   Texts& warnings = ending.warnings;
-  // Other programs are usual on a shared node, so they must not push out a warning.
-  const std::string load = run::other_load_text(run);
-  add_rows(ending.extras, {{"other load", load}});
-  for (std::string& doubt : run::doubts_about(run))
-    if (doubt != load) warnings.push_back(std::move(doubt));
+  add_rows(ending.extras, {{"other load", run::other_load_text(run)}});
+  for (std::string& text : run::warnings_about(run)) warnings.push_back(std::move(text));
   for (const store::Note& note : run.notes)
     if (note.severity != store::Severity::note && std::ranges::count(warnings, note.text) == 0)
       warnings.push_back(note.text);
@@ -159,7 +151,7 @@ void add_warnings(Ending& ending, const run::Run& run) {
 }
 
 void make_room_for_warnings(Ending& ending) {
-  const std::size_t most_answers = 9 + ending.more_lines;
+  const std::size_t most_answers = 9 + ending.gpu_rows;
   for (; ending.answer.size() > most_answers; ending.answer.pop_back())
     ending.extras.insert(ending.extras.begin(), ending.answer.back());
 }
@@ -249,7 +241,7 @@ Ending train_ending(const std::filesystem::path& file) {
   const TrainingLines training = training_lines(run);
   const WasteLines waste = waste_lines(run);
   add_rows(ending.answer, {training.finest_energy()});
-  add_waste_rows(ending, waste);
+  add_rows(ending.answer, {waste.waste, waste.advice, waste.saving});
   ending.extras.push_back({"whole nodes", wholes_line(run.accounts(), unit)});
   if (const auto whole = whole_training(record))
     ending.extras.push_back(
@@ -288,7 +280,7 @@ Ending measure_ending(const run::Run& run, const std::string& details) {
   const TrainingLines training = training_lines(run);
   const WasteLines waste = waste_lines(run);
   add_rows(ending.answer, {training.work, training.speed, training.finest_energy()});
-  add_waste_rows(ending, waste);
+  add_rows(ending.answer, {waste.waste, waste.advice, waste.saving});
   add_rows(ending.extras, {training.slow_rank, training.utilisation});
   ending.extras.push_back({"hint", saving_hint(run)});
   add_region_rows(ending, run, unit);

@@ -1,5 +1,7 @@
 #include "analysis/summary/training.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -101,12 +103,13 @@ TrainingLines training_lines(const run::Run& run) {
         "another PYTHONPATH";
   if (!run.training) return lines;
   const Training& training = *run.training;
+  const bool is_metered = run.label() && std::ranges::any_of(training.ranks, &run::Rank::metered);
   const auto in_steps = [&](const std::optional<run::Cost>& cost) {
-    return cost && run.label() ? run::energies_text(run, *cost) + ", in steps" : "";
+    return cost && is_metered ? run::energies_text(run, *cost) + ", in steps" : "";
   };
   lines.work.text = work_text(training);
   lines.speed.text = speed_text(training);
-  lines.per_step.text = run::energies_text(run, training.step());
+  if (is_metered) lines.per_step.text = run::energies_text(run, training.step());
   lines.per_sample.text = in_steps(training.sample());
   lines.per_token.text = in_steps(training.token());
   if (training.utilisation.peak > 0)

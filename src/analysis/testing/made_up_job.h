@@ -23,6 +23,7 @@ struct MadeUpJob {
   std::string cause = {};           ///< as in `Finding`; empty for a clean job
   std::optional<int> culprit = {};  ///< none: all ranks have the cause
   double severity = 0.5;            ///< the time that it adds, relative to computing
+  std::map<std::pair<std::string, int>, double> further_severities = {};  ///< by cause and rank
   double step_seconds = 0.2;
   int steps = 60;
   int ranks_per_node = 8;
@@ -30,6 +31,7 @@ struct MadeUpJob {
   store::Kind kind = store::Kind::measure;
   std::string name = "job";
   std::vector<store::Setting> settings = {};
+  std::vector<store::Epoch> epochs = {};
 };
 
 /// Draws a job of 1 to 16 ranks. The seeds take the causes in turn.
@@ -76,6 +78,7 @@ class MadeUpJobWriter {
     if (job_.has_neighbour) add_gpu({.number = job_.ranks + 1, .index = 9, .is_neighbours = true});
     if (is_command()) set("status", 0);
     for (const store::Setting& setting : job_.settings) record_.add(setting);
+    for (const store::Epoch& epoch : job_.epochs) record_.add(epoch);
     record_.finish(store::State::done);
     return record_.path();
   }
@@ -99,6 +102,8 @@ class MadeUpJobWriter {
   }
 
   double planted(std::string_view cause, int rank) const {
+    const auto further = job_.further_severities.find({std::string(cause), rank});
+    if (further != job_.further_severities.end()) return further->second;
     return job_.cause == cause && job_.culprit.value_or(rank) == rank ? job_.severity : 0;
   }
 

@@ -33,23 +33,23 @@ using testing::HasSubstr;
 using testing::Not;
 
 energy::SourceAccount source(const std::string& device, Label label, std::optional<double> joules) {
-  energy::SourceAccount run;
-  run.description = {.device = device,
-                     .device_kind = "cpu",
-                     .quantity = energy::Quantity::energy,
-                     .unit = "joules",
-                     .label = label,
-                     .covers = "all of " + device,
-                     .bias_relative = 0.1};
-  if (label == Label::modelled) run.description.formula = "P = 1 W";
+  energy::SourceAccount account;
+  account.description = {.device = device,
+                         .device_kind = "cpu",
+                         .quantity = energy::Quantity::energy,
+                         .unit = "joules",
+                         .label = label,
+                         .covers = "all of " + device,
+                         .bias_relative = 0.1};
+  if (label == Label::modelled) account.description.formula = "P = 1 W";
   if (joules) {
-    run.energy = Joules{*joules};
-    run.uncertainty = {Joules{1}, Joules{*joules * 0.1}};
-    run.covered = Seconds(10);
+    account.energy = Joules{*joules};
+    account.uncertainty = {Joules{1}, Joules{*joules * 0.1}};
+    account.covered = Seconds(10);
   } else {
-    run.remarks = {"the counter stood still"};
+    account.remarks = {"the counter stood still"};
   }
-  return run;
+  return account;
 }
 
 run::Run account_with(std::vector<energy::SourceAccount> sources) {
@@ -233,7 +233,7 @@ TEST(MeasureEnding, HasFifteenLinesForALargeJobWithEverything) {
       EXPECT_LE(terminal::columns_of(line), columns) << line;
     for (const char* part : {"status 0", "measured (partial)", "J modelled", "200.0 samples/s",
                              "data wait: 25 % of the loop", "only 64 of 65 nodes", "98 more",
-                             "per sample", "runs show x"})
+                             "above idle", "runs show x"})
       EXPECT_THAT(text, HasSubstr(part));
   }
 }

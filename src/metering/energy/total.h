@@ -15,7 +15,7 @@ namespace parajoule::energy {
 
 /// Half width of a 95 % interval, in two parts. `resolution` comes from counter steps, update
 /// periods, noise and gaps, is independent from source to source and shrinks with repeats; `bias`
-/// is the sensor's, common to all of its type, and does neither.
+/// is the sensor's, common to all of its type, and does neither. A model's bias is only assumed.
 struct Uncertainty {
   base::Joules resolution = {};
   base::Joules bias = {};

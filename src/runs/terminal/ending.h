@@ -25,8 +25,8 @@ struct Ending {
   std::vector<std::string> warnings = {};  ///< most important first; those left out are counted
   std::string unmetered = {};
   std::string unmetered_name = "not metered";
-  std::string details = {};    ///< the command that shows everything
-  std::size_t more_lines = 0;  ///< It may have so many more lines, and rows of the answer.
+  std::string details = {};  ///< the command that shows everything
+  std::size_t gpu_rows = 0;  ///< So many rows of the answer describe GPUs, and count in no limit.
 };
 
 /// Lays `ending` out in at most `most_ending_lines` of a terminal with so many `columns`. Only a
