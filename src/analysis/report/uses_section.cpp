@@ -42,7 +42,7 @@ std::span<const Use> uses_of(bool is_pipeline) {
        {wait_slow_rank},
        {"slow_rank", "uneven_steps"}},
       {"checkpoints", "checkpoints", {checkpoint, wait_checkpoint}, {"checkpoint"}},
-      {"start-up", "start_up", {start}},
+      {"start-up", "start_up", {start, wait_start}},
       {"idle and other",
        "idle_and_other",
        {between_steps, wait_between_steps, end, other_nodes},

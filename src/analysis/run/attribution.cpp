@@ -30,7 +30,7 @@ bool is_pause(Activity activity) {
 
 bool is_in_loop(Activity activity) {
   using enum Activity;
-  return activity != start && activity != end && activity != other_nodes;
+  return activity != start && activity != wait_start && activity != end && activity != other_nodes;
 }
 
 bool is_in_step(Activity activity) { return is_in_loop(activity) && !is_pause(activity); }

@@ -24,6 +24,7 @@ enum class Activity : std::uint8_t {
   wait_between_steps,
   wait_evaluation,
   wait_checkpoint,
+  wait_start,  ///< Another rank had not yet begun its first step.
   wait_pipeline,
   wait_unknown,
   update,
@@ -59,6 +60,7 @@ inline constexpr auto activities = std::to_array<ActivityNames>({
      waiting_phase},
     {Activity::wait_checkpoint, "wait_checkpoint", "waiting for a rank's checkpoint",
      waiting_phase},
+    {Activity::wait_start, "wait_start", "waiting for a rank's start", waiting_phase},
     {Activity::wait_pipeline, "wait_pipeline", "pipeline bubble", waiting_phase},
     {Activity::wait_unknown, "wait_unknown", "waiting, cause unknown", waiting_phase},
     {Activity::update, "update", "update", "update"},
@@ -80,7 +82,8 @@ Activity activity_of(std::string_view phase);
 bool is_waiting(Activity activity);  ///< for other ranks
 bool is_compute(Activity activity);  ///< both passes, the update, and the program's own phases
 bool is_pause(Activity activity);    ///< evaluations, checkpoints, and the waiting for them
-bool is_in_loop(Activity activity);  ///< all from a rank's first phase to its last
+bool is_in_loop(
+    Activity activity);  ///< all from a rank's first phase to its last, except `wait_start`
 bool is_in_step(Activity activity);  ///< the loop without its pauses
 
 /// An energy of a label that the run has no total of is 0; see `Run::has`.

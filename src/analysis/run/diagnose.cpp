@@ -42,7 +42,7 @@ constexpr Remedy remedies[] = {
     {"one checkpoint", "", "save to faster storage"},
     {"data_wait", "trainer", "use more loader_threads, with a core for each"},
     {"data_wait", "transformers", "raise dataloader_num_workers, or prepare the data once"},
-    {"data_wait", "", "use more num_workers in the DataLoader, or prepare the data once"},
+    {"data_wait", "", "use more num_workers if cores are free, or prepare the data once"},
     {"data_wait on some ranks", "", "load the data of {} faster: check its storage and cores"},
     {"loader has enough cores", "",
      "try larger batches, or faster storage if the data is not in memory"},
@@ -125,18 +125,20 @@ std::vector<int> ranks_that_stand_out(const Training& training, Activity activit
   return {};
 }
 
-/// Whether activities took a good part of their share also after the warm-up. In the first step,
-/// loaders start, connections open, and ranks that started early wait for the others.
-bool outlasts_warm_up(const Training& training, std::initializer_list<Activity> parts) {
-  Attribution settled;
-  for (const Rank& rank : training.ranks) settled += rank.settled;
-  Seconds later{0}, all{0};
-  for (const Activity activity : parts) {
-    later += settled[activity].time;
-    all += training.whole[activity].time;
+/// Returns the part of the activities' time that is not owed to the warm-up, in which loaders
+/// start, kernels compile and connections open. It is 1 within the scatter of steps.
+double recurring_part(const Training& training, std::initializer_list<Activity> parts) {
+  constexpr double nearly_all = 0.9;
+  Seconds recurring{0}, all{0};
+  for (const Rank& rank : training.ranks) {
+    const double scale =
+        rank.settled_steps > 0 ? double(rank.steps) / double(rank.settled_steps) : 1;
+    for (const Activity activity : parts) {
+      recurring += rank.settled[activity].time * scale;
+      all += rank.whole[activity].time;
+    }
   }
-  const double share = all / training.whole.sum(is_in_loop).time;
-  return later > settled.sum(is_in_loop).time * std::min(least_share, share / 2);
+  return recurring >= nearly_all * all ? 1 : recurring / all;
 }
 
 Finding costing(const Training& training, const Cost& cost, Finding finding) {
@@ -200,6 +202,18 @@ void deduct_hidden_slowness(const Training& training, Finding& finding) {
   }
 }
 
+/// Makes the finding for a delay that comes in every step. `subject` begins its evidence.
+Finding step_delay_finding(const Training& training, Activity own, Activity wait,
+                           std::string_view subject) {
+  Finding finding = delay_by(training, own, wait);
+  const Seconds time = mean_time(training, own, finding.ranks) * recurring_part(training, {own});
+  finding.evidence = fmt::format("{} took {}{}", subject, per_step(training, time),
+                                 waiting_of_others(training, finding, wait));
+  finding = costing(training, *finding.saving * recurring_part(training, {own, wait}), finding);
+  deduct_hidden_slowness(training, finding);
+  return finding;
+}
+
 std::int64_t most_of(const Training& training, std::int64_t Rank::*count) {
   return (*std::ranges::max_element(training.ranks, {}, count)).*count;
 }
@@ -214,14 +228,15 @@ Finding pause_finding(const Training& training, Activity own, Activity wait, std
 }
 
 /// Makes the finding for a kind of waiting that no rank's own activity explains.
-std::optional<Finding> waiting_finding(const Run& run, Activity wait, const std::string& cause) {
+Finding waiting_finding(const Run& run, Activity wait, const std::string& cause) {
   const Training& training = *run.training;
-  if (!outlasts_warm_up(training, {wait})) return {};
-  return costing(training, training.whole[wait],
-                 {.cause = cause,
-                  .title = std::string(names_of(wait).title),
-                  .evidence = "a rank waited " + per_step(training, mean_time(training, wait)),
-                  .remedy = remedy_for(cause, run)});
+  const double recurring = recurring_part(training, {wait});
+  return costing(
+      training, training.whole[wait] * recurring,
+      {.cause = cause,
+       .title = std::string(names_of(wait).title),
+       .evidence = "a rank waited " + per_step(training, mean_time(training, wait) * recurring),
+       .remedy = remedy_for(cause, run)});
 }
 
 // The checks of the training loop.
@@ -277,13 +292,9 @@ std::optional<std::string> remedy_by_loader(const Run& run) {
 
 std::optional<Finding> check_data_wait(const Run& run) {
   const Training& training = *run.training;
-  if (!outlasts_warm_up(training, {Activity::data_wait, Activity::wait_data})) return {};
-  Finding finding = delay_by(training, Activity::data_wait, Activity::wait_data);
+  Finding finding =
+      step_delay_finding(training, Activity::data_wait, Activity::wait_data, "waiting for a batch");
   finding.title = "data wait" + on_ranks(finding.ranks);
-  finding.evidence = "waiting for a batch took " +
-                     per_step(training, mean_time(training, Activity::data_wait, finding.ranks)) +
-                     waiting_of_others(training, finding, Activity::wait_data);
-  deduct_hidden_slowness(training, finding);
   // In a pipeline, it is usual that only some stages load.
   const bool is_local = !finding.ranks.empty() && !training.is_pipeline;
   finding.remedy = remedy_by_loader(run).value_or(remedy_for(
@@ -292,16 +303,9 @@ std::optional<Finding> check_data_wait(const Run& run) {
 }
 
 std::optional<Finding> check_between_steps(const Run& run) {
-  const Training& training = *run.training;
-  if (!outlasts_warm_up(training, {Activity::between_steps, Activity::wait_between_steps}))
-    return {};
-  Finding finding = delay_by(training, Activity::between_steps, Activity::wait_between_steps);
+  Finding finding = step_delay_finding(*run.training, Activity::between_steps,
+                                       Activity::wait_between_steps, "work outside all phases");
   finding.title = "time between steps" + on_ranks(finding.ranks);
-  finding.evidence =
-      "work outside all phases took " +
-      per_step(training, mean_time(training, Activity::between_steps, finding.ranks)) +
-      waiting_of_others(training, finding, Activity::wait_between_steps);
-  deduct_hidden_slowness(training, finding);
   finding.remedy = remedy_for("between_steps", run);
   return finding;
 }
@@ -309,30 +313,28 @@ std::optional<Finding> check_between_steps(const Run& run) {
 std::optional<Finding> check_network(const Run& run) {
   const Training& training = *run.training;
   if (training.ranks.size() + training.servers.size() < 2) return {};
-  auto finding = waiting_finding(run, Activity::wait_network, "network");
-  if (!finding) return {};
-  finding->evidence += " beyond what late ranks explain";
-  if (training.setup.could_overlap) finding->remedy = remedy_for("network without overlap", run);
+  Finding finding = waiting_finding(run, Activity::wait_network, "network");
+  finding.evidence += " beyond what late ranks explain";
+  if (training.setup.could_overlap) finding.remedy = remedy_for("network without overlap", run);
   return finding;
 }
 
 std::optional<Finding> check_pipeline_bubble(const Run& run) {
   const Training& training = *run.training;
-  auto finding = waiting_finding(run, Activity::wait_pipeline, "pipeline_bubble");
+  Finding finding = waiting_finding(run, Activity::wait_pipeline, "pipeline_bubble");
   const auto slowest = training.slowest();
-  if (!finding || !slowest) return finding;
-  finding->evidence += "; " + pace_text(*slowest);
+  if (!slowest) return finding;
+  finding.evidence += "; " + pace_text(*slowest);
   if (std::ranges::count(training.slow_ranks, slowest->rank, &SlowRank::rank) > 0) {
-    finding->ranks = {slowest->rank};
-    finding->remedy = remedy_for("slow replica", run, numbered("rank", finding->ranks));
+    finding.ranks = {slowest->rank};
+    finding.remedy = remedy_for("slow replica", run, numbered("rank", finding.ranks));
   }
   return finding;
 }
 
 std::optional<Finding> check_unknown_wait(const Run& run) {
-  auto finding = waiting_finding(run, Activity::wait_unknown, "unknown_wait");
-  if (finding)
-    finding->evidence += "; the cause shows only if all ranks are recorded, and keep in step";
+  Finding finding = waiting_finding(run, Activity::wait_unknown, "unknown_wait");
+  finding.evidence += "; the cause shows only if all ranks are recorded, and keep in step";
   return finding;
 }
 
@@ -385,9 +387,10 @@ std::optional<Finding> straggler_finding(const Run& run, Slowness reason) {
     waiting_ranks -= ranks.size();
   }
   const std::vector<SlowRank>& slow_ranks = stragglers.at(reason);
-  Cost cost = training.whole[Activity::wait_slow_rank] * (delay(slow_ranks.front()) / all_delays);
-  const Seconds waited_by_each =
-      training.whole[Activity::wait_slow_rank].time / double(waiting_ranks);
+  const Cost waited = training.whole[Activity::wait_slow_rank] *
+                      recurring_part(training, {Activity::wait_slow_rank});
+  Cost cost = waited * (delay(slow_ranks.front()) / all_delays);
+  const Seconds waited_by_each = waited.time / double(waiting_ranks);
   Finding finding{.cause = {}, .title = {}, .evidence = pace_text(slow_ranks.front())};
   for (const SlowRank& slow : slow_ranks) {
     const Rank& rank = *std::ranges::find(training.ranks, slow.rank, &Rank::rank);
@@ -433,10 +436,10 @@ std::optional<Finding> check_slow_rank(const Run& run) {
 }
 
 std::optional<Finding> check_uneven_steps(const Run& run) {
-  auto finding = waiting_finding(run, Activity::wait_slow_rank, "uneven_steps");
-  if (!finding || !stragglers_of(run).empty()) return {};
-  finding->evidence += " for others that were still computing";
-  finding->remedy = remedy_by_speeds(run).value_or(finding->remedy);
+  Finding finding = waiting_finding(run, Activity::wait_slow_rank, "uneven_steps");
+  if (!stragglers_of(run).empty()) return {};
+  finding.evidence += " for others that were still computing";
+  finding.remedy = remedy_by_speeds(run).value_or(finding.remedy);
   return finding;
 }
 

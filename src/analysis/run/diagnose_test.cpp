@@ -39,11 +39,6 @@ TEST(Diagnose, StatesWhatTheJobWithoutTheCauseSaves) {
     base::Seconds removed = findings[0].saving->time;
     for (const Finding& remaining : diagnose(clean, 0))
       if (remaining.cause == cause) removed -= remaining.saving->time;
-    // The clean job waits for its first batch too, which is no finding.
-    if (job.cause == "data_wait")
-      removed -=
-          (clean.training->whole[Activity::data_wait] + clean.training->whole[Activity::wait_data])
-              .time;
     EXPECT_NEAR(removed / (4 * (run.wall() - clean.wall())), 1, 0.05) << cause;
   }
 }
@@ -102,6 +97,20 @@ TEST(Diagnose, GivesNoAdviceForTheFirstStepAlone) {
   const run::Run run = loaded({.steps = 11});
   EXPECT_GT(run.training->whole[Activity::data_wait].time / 2, 0.1 * run.training->loop());
   EXPECT_TRUE(diagnose(run).empty());
+}
+
+TEST(Diagnose, StatesNoSavingForTheFirstBatch) {
+  const run::Run clean = loaded({.ranks = 1, .steps = 20});
+  const run::Run run = loaded({.ranks = 1, .cause = "data_wait", .severity = 0.2, .steps = 20});
+  EXPECT_NEAR(diagnose(run).at(0).saving->time / (run.wall() - clean.wall()), 1, 0.2);
+}
+
+TEST(Attribution, KeepsTheWaitingForALateStartOutOfTheSteps) {
+  // Rank 0 evaluates for 20 s before its first phase.
+  const run::Run run = loaded({.ranks = 3, .cause = "late_start", .culprit = 0, .severity = 100});
+  EXPECT_TRUE(diagnose(run).empty());
+  EXPECT_NEAR(run.training->whole[Activity::wait_start].time.count(), 2 * 20, 1);
+  EXPECT_NEAR(run.training->step().time / loaded({.ranks = 3}).training->step().time, 1, 0.03);
 }
 
 TEST(Diagnose, SpeaksInTheTermsOfTheFramework) {

@@ -95,14 +95,15 @@ RankSteps steps_of_rank(const ProcessRows& rows, Span run) {
   return found;
 }
 
-/// The waits of a rank in the order of time, and in each step those for other ranks' pauses.
+/// The waits of a rank in the order of time, and in each step those for other ranks' pauses and
+/// start.
 struct RankWaits {
   std::vector<Wait> waits = {};
   std::vector<Seconds> for_pauses = {};
 
   void add(std::size_t step, Wait wait) {
     if (wait.time > Seconds(0)) waits.push_back(wait);
-    if (is_pause(wait.cause)) for_pauses[step] += wait.time;
+    if (!is_in_step(wait.cause)) for_pauses[step] += wait.time;
   }
 };
 

@@ -209,7 +209,7 @@ std::string other_load_text(const Run& run) {
     load.other_processors += node.other_load->other_processors;
   }
   if (load.other_processors <= 0) return {};
-  return fmt::format("CPU energy includes other programs: {:.1f} processors, the job {:.1f}",
+  return fmt::format("CPU energy includes other programs: {:.1f} CPUs busy, the job {:.1f}",
                      load.other_processors, load.job_processors);
 }
 

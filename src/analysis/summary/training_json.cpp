@@ -35,13 +35,14 @@ std::vector<std::pair<std::string, Cost>> costs_by_phase(
   return phases;
 }
 
-/// In these members, `slow_rank` is all waiting for a rank that is late within a step.
+/// In these members, `slow_rank` is all waiting for a rank that is late without a pause.
 std::map<std::string, Cost> waits_by_cause(const run::Attribution& costs) {
   constexpr std::pair<Activity, const char*> causes[] = {
       {Activity::wait_network, "network"},       {Activity::wait_slow_rank, "slow_rank"},
       {Activity::wait_data, "slow_rank"},        {Activity::wait_between_steps, "slow_rank"},
       {Activity::wait_evaluation, "evaluation"}, {Activity::wait_checkpoint, "checkpoint"},
-      {Activity::wait_pipeline, "pipeline"},     {Activity::wait_unknown, "unknown"}};
+      {Activity::wait_start, "slow_rank"},       {Activity::wait_pipeline, "pipeline"},
+      {Activity::wait_unknown, "unknown"}};
   std::map<std::string, Cost> waits;
   for (const auto& [activity, cause] : causes)
     if (costs.has(activity)) waits[cause] += costs[activity];

@@ -117,6 +117,7 @@ class MadeUpJobWriter {
   void work_until_all_reduce(int rank, int step) {
     constexpr int epoch = 12;
     const auto noise = [&](double size) { return std::exp(size * chance_.normal()); };
+    if (step == 0) now_[std::size_t(rank)] += planted("late_start", rank) * job_.step_seconds;
     if (step > 0 && step % epoch == 0) {
       spend(rank, "evaluation", epoch * (0.015 + planted("evaluation", rank)) * noise(0.05), 220);
       spend(rank, "checkpoint", epoch * (0.01 + planted("checkpoint", rank)) * noise(0.2),
