@@ -109,6 +109,14 @@ def unrelated(bench: Bench) -> None:
         job(bench, name, as_command(command) + "DELETE FROM step; DELETE FROM phase", steps=steps)
     assert "Nothing says that these runs did equal work" in bench.report("a", "b")[0]["answer"][1]
     assert bench.report("a", "c")[0]["answer"][0].endswith("less energy than c.")
+    ranks = "".join(f"INSERT INTO setting VALUES('process.{rank}.rank', '{rank}', 'found');" for rank in (0, 1))
+    tokens = "".join(f"INSERT INTO setting VALUES('process.{rank}.tokens', '1000', 'found');" for rank in (0, 1))
+    for steps, (name, script, more) in enumerate((("d", "vision/main.py", ""), ("e", "audio/main.py", ""),
+                                                  ("f", "./main.py", ""), ("g", "main.py", tokens)), 3):
+        job(bench, name, as_command(f"python {script}") + ranks + more, steps=steps)
+    assert "per sample" in bench.report("d", "f")[0]["answer"][0]
+    for pair in ("de", "fg"):
+        assert "Nothing says that these runs did equal work" in bench.report(*pair)[0]["answer"][1]
 
 
 def interrupted(bench: Bench) -> None:

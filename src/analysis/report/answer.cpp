@@ -176,6 +176,10 @@ Measured mean_over(const Repeats& runs, const std::function<double(const RunDige
   return {.mean = sample.mean, .deviation = sample.deviation};
 }
 
+bool is_start_up(run::Activity activity) {
+  return activity == run::Activity::start || activity == run::Activity::wait_start;
+}
+
 /// The same configuration with the energy after its start-up, if that is known of all repeats.
 std::optional<Point> after_start_up(Point point, const Request& request) {
   const Repeats runs = repeats_of(point, request);
@@ -184,7 +188,7 @@ std::optional<Point> after_start_up(Point point, const Request& request) {
   point.singles.clear();
   point.energy_kwh = mean_over(runs, [](const RunDigest& run) {
     return base::kilowatt_hours(
-        {run.joules(run.total) - run.joules((*run.activities)[run::Activity::start])});
+        {run.joules(run.total) - run.joules(run.activities->sum(is_start_up))});
   });
   return point.energy_kwh->mean > 0 ? std::optional(point) : std::nullopt;
 }
@@ -218,14 +222,22 @@ std::optional<Asked> divide_by_work(std::vector<Way>& ways, const Request& reque
                     : Asked{"wall_seconds", time, time};
 }
 
-/// In short runs, the scatter of the start-up can hide a difference in the training.
+/// In short runs, the scatter of the start-up can hide a difference in the training, or feign one.
 void add_without_start_up(const std::vector<Way>& two, const Asked& asked, const Request& request,
                           Sentences& said) {
   const Comparison whole = compared(two[0].series, two[1].series, asked.quantity);
   const auto a = after_start_up(two[0].series.points[0], request),
              b = after_start_up(two[1].series.points[0], request);
-  if (!a || !b || !whole.half_width || is_beyond_chance(whole)) return;
+  if (!a || !b || !whole.change_percent) return;
   const Comparison found = compared(*a, *b, asked.quantity);
+  if (!whole.half_width || is_beyond_chance(whole)) {
+    const bool is_mostly_start_up =
+        found.change_percent && *found.change_percent / *whole.change_percent < 0.5;
+    if (is_mostly_start_up)
+      said.push_back(fmt::format("Most of the difference is in the start-up: without it, {} {}.",
+                                 two[1].name, change_text(found, asked.what)));
+    return;
+  }
   if (!found.half_width || found.change_percent == whole.change_percent) return;
   said.push_back(fmt::format("Without the start-up, {} {}, which {} chance.", two[1].name,
                              change_text(found, asked.what),

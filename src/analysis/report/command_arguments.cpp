@@ -67,16 +67,21 @@ bool is_named(const std::string& word) {
 
 }  // namespace
 
-std::string program_of(const std::string& command) {
+std::filesystem::path script_of(const std::string& command) {
   static const std::set<std::string> scripts = {".py", ".sh", ".R", ".jl", ".js", ".pl"};
+  for (const std::string& word : base::shell_words(command))
+    if (const std::filesystem::path file(word);
+        word.find(' ') == word.npos && scripts.contains(file.extension()))
+      return file.lexically_normal();
+  return {};
+}
+
+std::string program_of(const std::string& command) {
   static const std::set<std::string> launchers = {
       "accelerate", "bash", "deepspeed", "env",  "mpiexec", "mpirun",   "nice", "numactl",
       "sh",         "srun", "taskset",   "time", "timeout", "torchrun", "uv"};
+  if (const auto script = script_of(command); !script.empty()) return script.filename();
   const std::vector<std::string> words = base::shell_words(command);
-  for (const std::string& word : words)
-    if (const std::filesystem::path file(word);
-        word.find(' ') == word.npos && scripts.contains(file.extension()))
-      return file.filename();
   // Behind a launcher, any word may be the program or the value of an option, so all of them count
   // up to the first path.
   std::string program;

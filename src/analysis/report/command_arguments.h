@@ -2,6 +2,7 @@
 
 // What tells measured commands of one program apart: repeats are runs of the same command.
 
+#include <filesystem>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,6 +16,9 @@ namespace parajoule::report {
 /// Without seeds and places for output, in which repeats differ.
 using Arguments = std::vector<std::pair<std::string, std::string>>;
 Arguments arguments_of(const store::Reader& record);
+
+/// The script that a command line runs, with its folder as it was typed; empty if there is none.
+std::filesystem::path script_of(const std::string& command);
 
 /// The script, module or executable that a command line runs, without its folder and its launcher.
 std::string program_of(const std::string& command);

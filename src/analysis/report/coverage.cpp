@@ -135,11 +135,11 @@ void say_what_is_missing(const Request& request, Band factors, Section& section)
   const bool gpus = std::ranges::all_of(
       request.points, [](const Point& point) { return metered_parts(point) == "GPUs alone"; });
   section.say(
-      gpus
-          ? "Only the GPUs are included. Processors, memory, network, mainboards, disks, fans, "
-            "losses in power supplies and cooling are not."
-          : "Only what has a sensor is included: processors, memory, devices. Network, mainboards, "
-            "disks, fans, losses in power supplies and cooling are not.");
+      gpus ? "Only the GPUs are included. Processors, memory, network, mainboards, disks, fans, "
+             "losses in power supplies and cooling are not."
+           : "Only what is measured or modelled is included: processors, memory, devices. Network, "
+             "mainboards, "
+             "disks, fans, losses in power supplies and cooling are not.");
   section.say(fmt::format(
       "With them{}, the total would be {:.1f} to {:.1f} times as much, assuming {:.0f} to {:.0f} W "
       "per node for network, mainboard, disks and fans (--node-watts), {:.0f} to {:.0f} % losses "

@@ -171,7 +171,10 @@ Point point_of(const store::Reader& record, const run::Run& run) {
   const double alike = ranks_for_one(record, work);
   point.devices = int(std::lround(work.ranks * alike));
   if (run.is_command() && run.accelerators > 0) point.devices = run.accelerators;
-  if (run.is_command()) point.program = program_of(run.header.command);
+  if (run.is_command()) {
+    point.program = program_of(run.header.command);
+    point.script_folder = script_of(run.header.command).parent_path().filename();
+  }
   const bool elastic = run.trainer.is_elastic;
   // A generation can end before all its ranks have recorded a step.
   if (elastic)

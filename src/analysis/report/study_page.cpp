@@ -32,13 +32,21 @@ bool share_a_configuration(const Series& a, const Series& b) {
   });
 }
 
+bool have_the_same_program(const Point& a, const Point& b) {
+  if (a.program != b.program) return false;
+  if (a.program.empty()) return true;
+  if (!a.has_steps || !b.has_steps) return a.has_steps == b.has_steps;
+  // Most training scripts are called train.py or main.py.
+  return a.tokens.has_value() == b.tokens.has_value() &&
+         (a.script_folder.empty() || b.script_folder.empty() || a.script_folder == b.script_folder);
+}
+
 /// Whether two runs may be versions of one job. Of tables and imports, too little is known to deny
 /// it.
 bool are_related(const Point& a, const Point& b) {
   if (!a.data.empty() && !b.data.empty() && a.data != b.data) return false;
   if ((a.is_incomplete || b.is_incomplete) && !(a.has_steps && b.has_steps)) return false;
-  if (a.program == b.program) return a.program.empty() || a.has_steps == b.has_steps;
-  return a.samples && a.samples == b.samples;
+  return have_the_same_program(a, b) || (a.samples && a.samples == b.samples);
 }
 
 bool comparable(const std::vector<Series>& all) {

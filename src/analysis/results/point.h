@@ -88,6 +88,7 @@ struct Point {
   std::vector<std::string> ids = {};  ///< of the records in `behind`
   bool on_processors = false;         ///< Its devices are ranks without a GPU.
   std::string program = {};           ///< the script or executable of a measured command
+  std::string script_folder = {};     ///< the name of the script's folder, if the command gives it
   bool has_steps = false;
   bool is_incomplete = false;  ///< It is only a part of its job, such as an interrupted run.
 
