@@ -50,21 +50,22 @@ void add_rows(std::vector<Ending::Row>& rows, const std::vector<NamedLine>& line
 
 /// Adds each total with what it covers, the GPUs, and what `--save-energy` has saved.
 void add_energy_rows(Ending& ending, const run::Run& run) {
+  constexpr std::size_t usual_columns = 67;  // beside the row's name
   const energy::Totals& totals = run.whole.totals;
   Texts texts;
   const auto add = [&]<energy::Label label>(const std::optional<energy::Total<label>>& total) {
-    if (total)
-      texts.push_back(
-          fmt::format("{}, mean {:.1f} W ({})", labelled_text(*total, run::unit_of(run)),
-                      (total->energy() / run.wall()).value, run::coverage_text(run, label)));
+    if (!total) return;
+    const std::string amount = labelled_text(*total, run::unit_of(run));
+    const std::string power = fmt::format("{:.1f} W ({}){}", (total->energy() / run.wall()).value,
+                                          run::coverage_text(run, label),
+                                          totals.measured || !texts.empty() ? "" : "; no meter");
+    texts.push_back(amount + ", mean " + power);
+    if (terminal::columns_of(texts.back()) > usual_columns) texts.back() = amount + ", " + power;
   };
   add(totals.measured);
   add(totals.modelled);
   add(totals.simulated);
-  if (texts.empty())
-    texts = {"none was measured or modelled"};
-  else if (!totals.measured)
-    texts.front() += "; no meter";
+  if (texts.empty()) texts = {"none was measured or modelled"};
   for (std::string& text : texts) ending.answer.push_back({"energy", std::move(text)});
   const std::vector<NamedLine> gpus = gpu_lines(run);
   add_rows(ending.answer, gpus);
