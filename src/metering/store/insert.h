@@ -27,8 +27,11 @@ void run_with_row(Statement& statement, const Row& row) {
   statement.run();
 }
 
-inline void insert_fact_of_last_note(const Database& database, const NoteFact& fact) {
-  Statement statement(database, "INSERT INTO note_fact VALUES(last_insert_rowid(),?,?,?,?)");
+inline void insert_fact(const Database& database, const NoteFact& fact, const std::string& text) {
+  Statement statement(database,
+                      fmt::format("INSERT OR IGNORE INTO note_fact({}, text) VALUES(?,?,?,?,?)",
+                                  columns_of<NoteFact>()));
+  statement.bind(int(Table<NoteFact>::columns.size()), text);
   run_with_row(statement, fact);
 }
 
@@ -45,7 +48,7 @@ void insert(const Database& database, std::span<const Row> rows) {
   for (const Row& row : rows) {
     run_with_row(statement, row);
     if constexpr (std::is_same_v<Row, Note>)
-      if (row.fact) insert_fact_of_last_note(database, *row.fact);
+      if (row.fact) insert_fact(database, *row.fact, row.text);
   }
 }
 

@@ -46,12 +46,24 @@ class NoteFacts : public testing::Test {
   Record record{options_in(folder)};
 };
 
-TEST_F(NoteFacts, StayWithTheirNotesInACopy) { EXPECT_EQ(read_after("VACUUM"), one_of_each()); }
-
-TEST_F(NoteFacts, DoNotDependOnTheText) {
+TEST_F(NoteFacts, StayWithTheirNotesIfAnotherIsDeleted) {
   std::vector<Note> expected = one_of_each();
-  for (Note& note : expected) note.text = "peak memory: 1 bytes";
-  EXPECT_EQ(read_after("UPDATE note SET text = 'peak memory: 1 bytes'"), expected);
+  expected.erase(expected.begin());
+  EXPECT_EQ(read_after("DELETE FROM note WHERE rowid = 1; VACUUM"), expected);
+}
+
+TEST_F(NoteFacts, DoNotDependOnTheWording) {
+  std::vector<Note> expected = one_of_each();
+  for (Note& note : expected) note.text.insert(0, "peak memory: ");
+  EXPECT_EQ(read_after("UPDATE note SET text = 'peak memory: ' || text;"
+                       "UPDATE note_fact SET text = 'peak memory: ' || text"),
+            expected);
+}
+
+TEST_F(NoteFacts, OfALaterReleaseLeavePlainNotes) {
+  std::vector<Note> expected = one_of_each();
+  for (Note& note : expected) note.fact.reset();
+  EXPECT_EQ(read_after("UPDATE note_fact SET topic = 'new'"), expected);
 }
 
 TEST_F(NoteFacts, ComeFromTheTextInAnEarlierRecord) {

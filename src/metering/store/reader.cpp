@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstring>
 #include <fstream>
+#include <map>
 #include <span>
 
 #include <fmt/format.h>
@@ -167,7 +168,8 @@ namespace {
 // The columns of ours that `table` holds as plain stored values. A view, a virtual table or a
 // computed column could make reading it run for ever.
 template <class Row>
-bool has_table(const Database& database) {
+bool has_table(const Database& database,
+               std::initializer_list<std::string_view> further_columns = {}) {
   Statement table(database,
                   "SELECT count(*) FROM sqlite_master WHERE type = 'table' AND name = ? AND "
                   "rootpage > 0");
@@ -179,9 +181,11 @@ bool has_table(const Database& database) {
   column.bind(0, Table<Row>::name);
   std::vector<std::string> names;
   while (column.next()) column.read(0, names.emplace_back());
-  return std::ranges::all_of(Table<Row>::columns, [&](std::string_view name) {
+  const auto is_there = [&](std::string_view name) {
     return std::ranges::find(names, name) != names.end();
-  });
+  };
+  return std::ranges::all_of(Table<Row>::columns, is_there) &&
+         std::ranges::all_of(further_columns, is_there);
 }
 
 template <class... Rows>
@@ -215,22 +219,31 @@ bool read_next(Statement& statement, Row& row) {
   return true;
 }
 
+/// Topics of later releases are left out, so that their notes read as any other.
+std::map<std::string, NoteFact> facts_by_text(const Database& database) {
+  Statement statement(database,
+                      fmt::format("SELECT {}, text FROM note_fact WHERE topic IN ('{}')",
+                                  columns_of<NoteFact>(), fmt::join(words<Topic>, "','")));
+  std::map<std::string, NoteFact> facts;
+  for (NoteFact fact{}; read_next(statement, fact);) {
+    std::string text;
+    statement.read(int(Table<NoteFact>::columns.size()), text);
+    facts.emplace(std::move(text), fact);
+  }
+  return facts;
+}
+
 void each_note(const Database& database, const std::function<void(const Note&)>& visit) {
-  Statement notes(database, fmt::format("SELECT {}, rowid FROM note", columns_of<Note>()));
-  std::optional<Statement> facts;
-  if (has_table<NoteFact>(database))
-    facts.emplace(database,
-                  fmt::format("SELECT {} FROM note_fact WHERE rowid = ?", columns_of<NoteFact>()));
-  for (Note note{}; read_next(notes, note);) {
-    if (facts) {
-      std::int64_t rowid = 0;
-      notes.read(int(Table<Note>::columns.size()), rowid);
-      facts->bind(0, rowid);
-      if (!read_next(*facts, note.fact.emplace())) note.fact.reset();
-      facts->reset();
-    } else {
+  Statement notes(database, fmt::format("SELECT {} FROM note", columns_of<Note>()));
+  const bool has_facts = has_table<NoteFact>(database, {"text"});
+  std::optional<std::map<std::string, NoteFact>> facts;
+  for (Note note{}; read_next(notes, note); note = {}) {
+    // The facts are read while `notes` is open, so that both are of one moment in a running job.
+    if (has_facts && !facts) facts = facts_by_text(database);
+    if (!facts)
       note.fact = fact_of_earlier_note(note);
-    }
+    else if (const auto found = facts->find(note.text); found != facts->end())
+      note.fact = found->second;
     visit(note);
   }
 }

@@ -66,7 +66,7 @@ TEST(Record, HasTheTablesAndColumnsThatArePromised) {
       {"step", "rank step seconds samples loss sent_bytes waited_seconds"},
       {"epoch", "epoch seconds set metric numerator denominator"},
       {"note", "seconds rank severity text"},
-      {"note_fact", "note topic part reason amount"}};
+      {"note_fact", "text topic part reason amount"}};
   const TemporaryFolder folder;
   Record record(options_in(folder));
   record.finish(State::done);

@@ -73,11 +73,11 @@ CREATE TABLE note(
   severity TEXT NOT NULL CHECK(severity IN ('note', 'warning', 'error')),
   text TEXT NOT NULL);
 CREATE TABLE note_fact(
-  note INTEGER NOT NULL PRIMARY KEY,
+  text TEXT NOT NULL PRIMARY KEY,
   topic TEXT NOT NULL,
   part TEXT NOT NULL,
   reason TEXT NOT NULL,
-  amount INTEGER NOT NULL);
+  amount INTEGER NOT NULL) WITHOUT ROWID;
 PRAGMA user_version = 1;
 )";
 

@@ -138,7 +138,7 @@ struct Table<Note> {
   static auto fields(auto& row) { return std::tie(row.seconds, row.rank, row.severity, row.text); }
 };
 
-/// A fact is written and read with its note, and has the same rowid.
+/// A fact is written and read with its note, whose text is in a further column.
 template <>
 struct Table<NoteFact> {
   static constexpr std::string_view name = "note_fact";
