@@ -127,10 +127,12 @@ std::vector<int> ranks_that_stand_out(const Training& training, Activity activit
 
 /// Returns the part of the activities' time that is not owed to the warm-up, in which loaders
 /// start, kernels compile and connections open. It is 1 within the scatter of steps.
-double recurring_part(const Training& training, std::initializer_list<Activity> parts) {
+double recurring_part(const Training& training, std::initializer_list<Activity> parts,
+                      const std::vector<int>& ranks = {}) {
   constexpr double nearly_all = 0.9;
   Seconds recurring{0}, all{0};
   for (const Rank& rank : training.ranks) {
+    if (!is_among(rank, ranks)) continue;
     const double scale =
         rank.settled_steps > 0 ? double(rank.steps) / double(rank.settled_steps) : 1;
     for (const Activity activity : parts) {
@@ -147,22 +149,6 @@ Finding costing(const Training& training, const Cost& cost, Finding finding) {
   return finding;
 }
 
-/// Returns the slow ranks that compute longer than the others, whatever else delays them.
-std::vector<SlowRank> slow_at_computing(const Training& training) {
-  std::map<int, Seconds> computing;
-  for (const Rank& rank : training.ranks)
-    computing[rank.rank] = rank.whole.sum(is_compute).time / double(rank.steps);
-  std::map<int, Seconds> others = computing;
-  for (const SlowRank& slow : training.slow_ranks) others.erase(slow.rank);
-  Seconds usual{0};
-  for (const auto& [rank, time] : others) usual += time / double(others.size());
-  std::vector<SlowRank> ranks = training.slow_ranks;
-  std::erase_if(ranks, [&](const SlowRank& slow) {
-    return !is_compute(slow.activity) && computing[slow.rank] - usual <= least_share * slow.step;
-  });
-  return ranks;
-}
-
 /// Makes the finding for what some ranks do, with the waiting that it causes on the others.
 Finding delay_by(const Training& training, Activity own, Activity wait) {
   return costing(training, training.whole[own] + training.whole[wait],
@@ -171,8 +157,7 @@ Finding delay_by(const Training& training, Activity own, Activity wait) {
                   .ranks = ranks_that_stand_out(training, own)});
 }
 
-std::string waiting_of_others(const Training& training, const Finding& finding, Activity wait) {
-  const Seconds waited = training.whole[wait].time;
+std::string waiting_of_others(const Training& training, const Finding& finding, Seconds waited) {
   if (waited < finding.saving->time / 20) return {};
   const std::size_t others = training.ranks.size() - finding.ranks.size();
   return fmt::format(", and {} waited {} for {}",
@@ -183,34 +168,37 @@ std::string waiting_of_others(const Training& training, const Finding& finding, 
                      finding.ranks.empty() ? "the others" : "it");
 }
 
-/// Without some ranks' delay in each step, all would still wait for another rank that is slow.
-void deduct_hidden_slowness(const Training& training, Finding& finding) {
-  for (const SlowRank& slow : slow_at_computing(training)) {
-    if (finding.ranks.empty() || std::ranges::binary_search(finding.ranks, slow.rank)) continue;
-    const auto computing = [&](const Rank& rank) { return rank.whole.sum(is_compute).time; };
-    const auto rank_numbered = [&](int rank) -> const Rank& {
-      return *std::ranges::find(training.ranks, rank, &Rank::rank);
-    };
-    // The slow rank has waited only for the rest of the delay, so it saves all its waiting.
-    const Seconds hidden =
-        (computing(rank_numbered(slow.rank)) - computing(rank_numbered(finding.ranks.front()))) *
-        double(training.ranks.size() - 1);
-    if (hidden <= Seconds(0)) continue;
-    finding.saving = *finding.saving * std::max(0.0, 1 - hidden / finding.saving->time);
-    finding.evidence += fmt::format("; rank {} is slow too, which limits the saving", slow.rank);
-    return;
-  }
+/// Mending some slow ranks shortens a step only to that of the slowest other rank.
+void limit_by_other_slow_ranks(const Training& training, Finding& finding) {
+  const auto is_mended = [&](const SlowRank& slow) {
+    return std::ranges::binary_search(finding.ranks, slow.rank);
+  };
+  const auto mended = std::ranges::find_if(training.slow_ranks, is_mended);
+  const auto other = std::ranges::find_if_not(training.slow_ranks, is_mended);
+  if (mended == training.slow_ranks.end() || other == training.slow_ranks.end()) return;
+  const Seconds most =
+      (mended->step - other->step) * double(training.steps) * double(training.ranks.size());
+  if (most >= finding.saving->time) return;
+  finding.evidence += fmt::format("; rank {} is slow too, so mend both", other->rank);
+  if (most > Seconds(0))
+    finding.saving = *finding.saving * (most / finding.saving->time);
+  else
+    finding.saving.reset();
 }
 
 /// Makes the finding for a delay that comes in every step. `subject` begins its evidence.
 Finding step_delay_finding(const Training& training, Activity own, Activity wait,
                            std::string_view subject) {
   Finding finding = delay_by(training, own, wait);
-  const Seconds time = mean_time(training, own, finding.ranks) * recurring_part(training, {own});
-  finding.evidence = fmt::format("{} took {}{}", subject, per_step(training, time),
-                                 waiting_of_others(training, finding, wait));
-  finding = costing(training, *finding.saving * recurring_part(training, {own, wait}), finding);
-  deduct_hidden_slowness(training, finding);
+  // Under local steps, the waiting for a slow first step comes later, so its cause counts too.
+  const double recurring = recurring_part(training, {own}, finding.ranks);
+  const double part = std::min(recurring, recurring_part(training, {own, wait}));
+  finding = costing(training, *finding.saving * part, finding);
+  finding.evidence =
+      fmt::format("{} took {}{}", subject,
+                  per_step(training, mean_time(training, own, finding.ranks) * recurring),
+                  waiting_of_others(training, finding, training.whole[wait].time * part));
+  limit_by_other_slow_ranks(training, finding);
   return finding;
 }
 
@@ -223,7 +211,7 @@ Finding pause_finding(const Training& training, Activity own, Activity wait, std
   finding.title = finding.cause + on_ranks(finding.ranks);
   finding.evidence = fmt::format("{} {}{} took {}{}", count, finding.cause, count == 1 ? "" : "s",
                                  terminal::spoken(mean_time(training, own, finding.ranks)),
-                                 waiting_of_others(training, finding, wait));
+                                 waiting_of_others(training, finding, training.whole[wait].time));
   return finding;
 }
 
@@ -358,6 +346,22 @@ std::vector<int> ranks_on(const Run& run, const std::vector<const Gpu*>& gpus) {
 
 enum class Slowness : std::uint8_t { heat, power_limit, unexplained };
 
+/// Returns the slow ranks that compute longer than the others, whatever else delays them.
+std::vector<SlowRank> slow_at_computing(const Training& training) {
+  std::map<int, Seconds> computing;
+  for (const Rank& rank : training.ranks)
+    computing[rank.rank] = rank.whole.sum(is_compute).time / double(rank.steps);
+  std::map<int, Seconds> others = computing;
+  for (const SlowRank& slow : training.slow_ranks) others.erase(slow.rank);
+  Seconds usual{0};
+  for (const auto& [rank, time] : others) usual += time / double(others.size());
+  std::vector<SlowRank> ranks = training.slow_ranks;
+  std::erase_if(ranks, [&](const SlowRank& slow) {
+    return !is_compute(slow.activity) && computing[slow.rank] - usual <= least_share * slow.step;
+  });
+  return ranks;
+}
+
 /// Returns the ranks that compute too slowly, by the reason. The slowest comes first.
 std::map<Slowness, std::vector<SlowRank>> stragglers_of(const Run& run) {
   std::map<Slowness, std::vector<SlowRank>> stragglers;
@@ -406,7 +410,11 @@ std::optional<Finding> straggler_finding(const Run& run, Slowness reason) {
   const Seconds least = least_share * training.whole.sum(is_in_loop).time;
   const Cost other_waits =
       training.whole[Activity::wait_data] + training.whole[Activity::wait_between_steps];
-  if (cost.time > least || other_waits.time <= least) return costing(training, cost, finding);
+  if (cost.time > least || other_waits.time <= least) {
+    finding = costing(training, cost, finding);
+    limit_by_other_slow_ranks(training, finding);
+    return finding;
+  }
   finding.evidence += "; another rank's delay hides this, and a saving needs both mended";
   return finding;
 }

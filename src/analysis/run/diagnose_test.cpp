@@ -57,6 +57,16 @@ TEST(Diagnose, StatesNoSavingThatAnotherSlowRankWouldPrevent) {
     }
 }
 
+TEST(Diagnose, StatesNoSavingThatAnotherRanksDelayWouldPrevent) {
+  MadeUpJob job{.ranks = 8, .cause = "between_steps", .culprit = 1};
+  const run::Run mended = loaded(job);
+  job.further_severities[{"slow_rank", 2}] = 1;
+  const run::Run run = loaded(job);
+  const Finding finding = diagnose(run).at(0);
+  EXPECT_EQ(finding.title, "slow rank 2");
+  EXPECT_NEAR(finding.saving->time / (8 * (run.wall() - mended.wall())), 1, 0.25);
+}
+
 TEST(Diagnose, NamesTheLoweredLimitOfAHotGpu) {
   EXPECT_EQ(
       first_finding(

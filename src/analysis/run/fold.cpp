@@ -51,10 +51,6 @@ void WaitFold::add(std::span<const StepTimes> step,
       lead -= time;
       return time;
     };
-    // The first steps end together, so the longer one began earlier. Less than a step is jitter.
-    if (const Seconds earlier = step[i].whole - last->whole;
-        is_first_step_ && pace_ == Pace::common && earlier > last->whole)
-      own.whole -= charge(Activity::wait_start, earlier);
     own.evaluation += charge(Activity::wait_evaluation, late.evaluation - own.evaluation);
     own.checkpoint += charge(Activity::wait_checkpoint, late.checkpoint - own.checkpoint);
     own.data_wait += charge_lead(Activity::wait_data, late.data_wait - own.data_wait);
@@ -64,7 +60,6 @@ void WaitFold::add(std::span<const StepTimes> step,
     left += last->waited;
     charge(Activity::wait_network, left);
   }
-  is_first_step_ = false;
 }
 
 void PhaseFold::advance(Activity activity, std::string_view phase, Seconds until) {

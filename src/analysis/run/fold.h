@@ -33,7 +33,7 @@ struct Wait {
 
 /// Finds why ranks waited, without comparing the clocks of different nodes. In each step, the rank
 /// that waits least has waited only for the network. The others have also waited for that rank: for
-/// its start, its pauses, its loader, its work between steps, and then for its computing.
+/// its pauses, its loader, its work between steps, and then for its computing.
 class WaitFold {
  public:
   /// Ranks that leave a collective together can only wait longer by having come earlier. Those with
@@ -61,7 +61,6 @@ class WaitFold {
 
   std::vector<Delays> ranks_;
   Pace pace_;
-  bool is_first_step_ = true;
 };
 
 /// Cuts a rank's part of a run into consecutive spans with one activity each.

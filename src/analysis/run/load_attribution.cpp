@@ -56,6 +56,8 @@ std::vector<EnergyShare> share_sources(const std::vector<Node>& nodes, Training&
 struct RankSteps {
   std::vector<StepTimes> times = {};
   Seconds waited_in_phases{0};
+  Seconds waited_for_start{0};  ///< The members above leave it out.
+  Seconds waited_before_that{0};
 };
 
 RankSteps steps_of_rank(const ProcessRows& rows, Span run) {
@@ -95,15 +97,52 @@ RankSteps steps_of_rank(const ProcessRows& rows, Span run) {
   return found;
 }
 
-/// The waits of a rank in the order of time, and in each step those for other ranks' pauses and
-/// start.
+/// Returns the moment at which the last rank began its first phase.
+Seconds latest_start(const RecordRows& rows, const Training& training) {
+  Seconds latest{0};
+  for (const Rank& rank : training.ranks)
+    if (const auto& phases = rows.of(rank).phases; !phases.empty())
+      latest = std::max(latest, phases.front().begin);
+  return latest;
+}
+
+/// Takes the waiting for the last rank's start out of the step in which that rank began. Only a
+/// long wait counts, so neither jitter nor a node's wrong clock makes one up.
+void set_late_start_apart(const ProcessRows& rows, Seconds latest, RankSteps& steps) {
+  constexpr Seconds shortest{0.25};
+  const auto number = std::size_t(
+      std::ranges::upper_bound(rows.steps, latest, {}, &store::Step::seconds) - rows.steps.begin());
+  if (rows.phases.empty() || number == rows.steps.size()) return;
+  StepTimes& step = steps.times[number];
+  const Seconds waited =
+      std::min({latest - rows.phases.front().begin, step.waited, steps.waited_in_phases});
+  const Seconds usual_step = steps.times[rows.steps.size() / 2].own();
+  if (waited <= std::max(shortest, usual_step)) return;
+  step.whole -= waited;
+  step.waited -= waited;
+  steps.waited_in_phases -= waited;
+  steps.waited_for_start = waited;
+  for (std::size_t i = 0; i < number; ++i) steps.waited_before_that += steps.times[i].waited;
+}
+
+void insert_late_start(const RankSteps& steps, std::vector<Wait>& waits) {
+  if (steps.waited_for_start <= Seconds(0)) return;
+  if (waits.empty()) waits.push_back({Activity::wait_unknown, steps.waited_in_phases});
+  Seconds before = std::min(steps.waited_before_that, steps.waited_in_phases);
+  auto place = waits.begin();
+  for (; place + 1 != waits.end() && place->time <= before; ++place) before -= place->time;
+  place->time -= before;
+  waits.insert(place, {{place->cause, before}, {Activity::wait_start, steps.waited_for_start}});
+}
+
+/// The waits of a rank in the order of time, and in each step those for other ranks' pauses.
 struct RankWaits {
   std::vector<Wait> waits = {};
   std::vector<Seconds> for_pauses = {};
 
   void add(std::size_t step, Wait wait) {
     if (wait.time > Seconds(0)) waits.push_back(wait);
-    if (!is_in_step(wait.cause)) for_pauses[step] += wait.time;
+    if (is_pause(wait.cause)) for_pauses[step] += wait.time;
   }
 };
 
@@ -164,6 +203,7 @@ std::vector<RankWaits> explain_waits(std::span<const RankSteps> ranks, const Run
     Seconds explained{0};
     for (const Wait& wait : waits[i].waits) explained += wait.time;
     for (Wait& wait : waits[i].waits) wait.time *= ranks[i].waited_in_phases / explained;
+    insert_late_start(ranks[i], waits[i].waits);
   }
   return waits;
 }
@@ -276,8 +316,11 @@ void load_attribution(const RecordRows& rows, Run& run) {
   training.windows = windows_of(run);
   const std::vector<EnergyShare> shares = share_sources(run.nodes, training);
   std::vector<RankSteps> steps;
-  for (const Rank& rank : training.ranks)
+  const Seconds latest = latest_start(rows, training);
+  for (const Rank& rank : training.ranks) {
     steps.push_back(steps_of_rank(rows.of(rank), span_of_rank(rank, run)));
+    set_late_start_apart(rows.of(rank), latest, steps.back());
+  }
   const std::vector<RankWaits> waits = explain_waits(steps, run);
   add_paces(rows, steps, training);
   std::vector<std::vector<StepTimes>> times;

@@ -109,6 +109,7 @@ struct Work {
   std::string pause = "evaluation";
   double paused = 0;
   bool local = false;  ///< The step has no all-reduce.
+  double late = 0;     ///< It begins so much later.
 };
 
 /// Two ranks that meet in each step, for an all-reduce of 10 ms.
@@ -121,6 +122,7 @@ Training in_step(int count, const std::function<Work(int rank, int step)>& work_
   for (int step = 0; step < count; ++step) {
     const std::vector<Work> works = {work_of(0, step), work_of(1, step)};
     const auto time = [](const Work& work) { return Seconds(work.paused + work.compute); };
+    for (const std::size_t rank : {0, 1}) clocks[rank] += Seconds(works[rank].late);
     const Seconds met = std::max(clocks[0] + time(works[0]), clocks[1] + time(works[1]));
     for (int rank = 0; rank < 2; ++rank) {
       const Work& work = works[std::size_t(rank)];
@@ -167,6 +169,19 @@ std::vector<std::string> titles_of(const Training& training) {
        diagnose({.file = {}, .header = {}, .standing = {}, .training = training}))
     titles.push_back(finding.title);
   return titles;
+}
+
+TEST(Waiting, ForALateStartIsNoPartOfLocalStepsOrOfALongFirstStep) {
+  for (const int period : {1, 5}) {
+    const double first = period == 1 ? 5 : 0.1;
+    const Training training = in_step(30, [&](int rank, int step) {
+      return Work{.compute = step == 0 ? first : 0.1,
+                  .local = (step + 1) % period != 0,
+                  .late = step == 0 ? 3.0 * rank : 0};
+    });
+    EXPECT_NEAR(waited(training, Activity::wait_start), 3, 1e-6);
+    EXPECT_NEAR(waited(training, Activity::wait_slow_rank), 0, 1e-6);
+  }
 }
 
 TEST(SlowRank, IsNamedAlsoIfItsLoaderDelaysItMore) {
