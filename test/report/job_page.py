@@ -111,7 +111,7 @@ def unrelated(bench: Bench) -> None:
     assert bench.report("a", "c")[0]["answer"][0].endswith("less energy than c.")
     ranks = "".join(f"INSERT INTO setting VALUES('process.{rank}.rank', '{rank}', 'found');" for rank in (0, 1))
     tokens = "".join(f"INSERT INTO setting VALUES('process.{rank}.tokens', '1000', 'found');" for rank in (0, 1))
-    for steps, (name, script, more) in enumerate((("d", "vision/main.py", ""), ("e", "audio/main.py", ""),
+    for steps, (name, script, more) in enumerate((("d", "cv/src/main.py", ""), ("e", "asr/src/main.py", ""),
                                                   ("f", "./main.py", ""), ("g", "main.py", tokens)), 3):
         job(bench, name, as_command(f"python {script}") + ranks + more, steps=steps)
     assert "per sample" in bench.report("d", "f")[0]["answer"][0]

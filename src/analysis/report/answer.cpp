@@ -233,7 +233,8 @@ void add_without_start_up(const std::vector<Way>& two, const Asked& asked, const
   if (!whole.half_width || is_beyond_chance(whole)) {
     const bool is_mostly_start_up =
         found.change_percent && *found.change_percent / *whole.change_percent < 0.5;
-    if (is_mostly_start_up)
+    constexpr double notable_percent = 2;
+    if (is_mostly_start_up && std::fabs(*whole.change_percent) >= notable_percent)
       said.push_back(fmt::format("Most of the difference is in the start-up: without it, {} {}.",
                                  two[1].name, change_text(found, asked.what)));
     return;

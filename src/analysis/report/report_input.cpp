@@ -383,10 +383,9 @@ void list_what_it_lacks(const store::Reader& record, const ReportedRun& run, Rep
     lacks(run.point.devices == 0 ? "the record does not say how many GPUs or ranks took part"
                                  : "duration unknown, so no device hours");
   if (const auto doubt = record.setting("import.doubt")) lacks(*doubt);
-  if (run.rows.empty())
-    lacks("no energy");
-  else if (!run.rows.front().partial.empty())
-    lacks("its energy is too low, because a device was not metered all the time");
+  if (run.rows.empty()) return lacks("no energy");
+  for (const std::string& device : run.rows.front().partial_devices)
+    lacks(fmt::format("its energy is too low, because {} was not metered all the time", device));
 }
 
 /// Keeps what a page shows only of the first run of a configuration.

@@ -265,7 +265,7 @@ TEST(ReportInput, NamesRunsThatLostAGpu) {
   ReportInput input;
   add_path(folder.path(), input);
   const auto lacking =
-      input.lacking.find("its energy is too low, because a device was not metered all the time");
+      input.lacking.find("its energy is too low, because GPU 1 was not metered all the time");
   ASSERT_NE(lacking, input.lacking.end());
   EXPECT_EQ(lacking->second.size(), 2u);
 }

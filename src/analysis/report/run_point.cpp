@@ -147,6 +147,8 @@ void add_energy(const store::Reader& record, const run::Run& run, const Point& p
   point.label = energy::name_of(label);
   point.energy_kwh = Measured{.mean = base::kilowatt_hours(total->energy())};
   point.partial = total->partial();
+  for (const energy::PartialDevice& device : total->partial_devices())
+    point.partial_devices.push_back(device.name);
   if (const double bias = total->uncertainty().bias.value; bias > 0) point.bias = bias / joules;
   if (point.repeats > 1) add_spread(record, "energy_kwh", point.energy_kwh);
   add_parts(run, label, point);
@@ -173,7 +175,7 @@ Point point_of(const store::Reader& record, const run::Run& run) {
   if (run.is_command() && run.accelerators > 0) point.devices = run.accelerators;
   if (run.is_command()) {
     point.program = program_of(run.header.command);
-    point.script_folder = script_of(run.header.command).parent_path().filename();
+    point.script_folder = script_of(run.header.command).parent_path();
   }
   const bool elastic = run.trainer.is_elastic;
   // A generation can end before all its ranks have recorded a step.

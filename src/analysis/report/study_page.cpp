@@ -32,13 +32,18 @@ bool share_a_configuration(const Series& a, const Series& b) {
   });
 }
 
+bool may_be_short_for(const std::string& folder, const std::string& longer) {
+  return folder.empty() || folder == longer || longer.ends_with('/' + folder);
+}
+
 bool have_the_same_program(const Point& a, const Point& b) {
   if (a.program != b.program) return false;
   if (a.program.empty()) return true;
   if (!a.has_steps || !b.has_steps) return a.has_steps == b.has_steps;
   // Most training scripts are called train.py or main.py.
   return a.tokens.has_value() == b.tokens.has_value() &&
-         (a.script_folder.empty() || b.script_folder.empty() || a.script_folder == b.script_folder);
+         (may_be_short_for(a.script_folder, b.script_folder) ||
+          may_be_short_for(b.script_folder, a.script_folder));
 }
 
 /// Whether two runs may be versions of one job. Of tables and imports, too little is known to deny

@@ -90,7 +90,8 @@ Point mean_of(const std::vector<Point>& runs) {
     point.evaluations.insert(point.evaluations.end(), run.evaluations.begin(),
                              run.evaluations.end());
   }
-  for (const auto words : {&Point::seeds, &Point::behind, &Point::ids, &Point::partial})
+  for (const auto words :
+       {&Point::seeds, &Point::behind, &Point::ids, &Point::partial, &Point::partial_devices})
     point.*words = words_of(runs, words);
   add_kinds(runs, point);
   // The mean of what the repeats took, which may differ by a batch.

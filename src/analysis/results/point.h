@@ -65,8 +65,9 @@ struct Point {
   std::optional<Measured> energy_kwh = {};
   std::optional<Measured> modelled_kwh = {};  ///< where it has no other, and others are measured
   std::optional<Measured> device_hours = {};
-  std::optional<Measured> wall = {};         ///< hours; where there are devices, they give it
-  std::vector<std::string> partial = {};     ///< `GPU 1: 301.00 s of 599.00 s` were metered
+  std::optional<Measured> wall = {};              ///< hours; where there are devices, they give it
+  std::vector<std::string> partial = {};          ///< `GPU 1: 301.00 s of 599.00 s` were metered
+  std::vector<std::string> partial_devices = {};  ///< their names
   std::optional<Measured> whole_kwh = {};    ///< of the nodes, by a meter of the node or its outlet
   bool of_nodes = false;                     ///< the energy is that of whole nodes
   std::map<std::string, double> kinds = {};  ///< kWh of `gpu`, `cpu`, `memory`: parts of the energy
@@ -88,7 +89,7 @@ struct Point {
   std::vector<std::string> ids = {};  ///< of the records in `behind`
   bool on_processors = false;         ///< Its devices are ranks without a GPU.
   std::string program = {};           ///< the script or executable of a measured command
-  std::string script_folder = {};     ///< the name of the script's folder, if the command gives it
+  std::string script_folder = {};     ///< as far as the command gives it
   bool has_steps = false;
   bool is_incomplete = false;  ///< It is only a part of its job, such as an interrupted run.
 

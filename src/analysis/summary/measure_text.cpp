@@ -92,7 +92,8 @@ std::string totals(const run::Run& run, const terminal::EnergyUnit& unit,
 std::vector<std::string> partial(const energy::Totals& totals) {
   std::vector<std::string> devices;
   const auto add = [&](const auto& total) {
-    if (total) devices.insert(devices.end(), total->partial().begin(), total->partial().end());
+    if (!total) return;
+    for (std::string& device : total->partial()) devices.push_back(std::move(device));
   };
   add(totals.measured);
   add(totals.modelled);

@@ -527,9 +527,7 @@ NodeAccount added_up(std::vector<SourceAccount> sources, Span span) {
     if (!source.counts || !source.energy) continue;
     node.totals.add(is.label, *source.energy, source.uncertainty, sensor_type(is));
     if (source.covered < about_all * span.length())
-      node.totals.mark_partial(
-          is.label, fmt::format("{}: {:.2f} s of {:.2f} s", is.device, source.covered.count(),
-                                span.length().count()));
+      node.totals.mark_partial(is.label, {is.device, source.covered, span.length()});
   }
   for (std::size_t place : best_wholes(node.sources)) node.wholes.push_back(whole_of(node, place));
   return node;

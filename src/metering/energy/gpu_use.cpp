@@ -123,8 +123,7 @@ void mark_silent_gpus(NodeAccount& node) {
   }
   for (const auto& [device, known] : answered)
     if (!known && node.totals.measured)
-      node.totals.mark_partial(Label::measured, fmt::format("{}: 0.00 s of {:.2f} s", device,
-                                                            node.span.length().count()));
+      node.totals.mark_partial(Label::measured, {device, base::Seconds(0), node.span.length()});
 }
 
 void Sightings::add(bool seen) {

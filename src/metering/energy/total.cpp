@@ -66,6 +66,14 @@ Uncertainty Total<label>::uncertainty() const {
   return {Joules{std::sqrt(resolution_squared_)}, Joules{std::sqrt(bias_squared)}};
 }
 
+template <Label label>
+std::vector<std::string> Total<label>::partial() const {
+  std::vector<std::string> texts;
+  for (const auto& [name, covered, whole] : partial_)
+    texts.push_back(fmt::format("{}: {:.2f} s of {:.2f} s", name, covered.count(), whole.count()));
+  return texts;
+}
+
 template class Total<Label::measured>;
 template class Total<Label::modelled>;
 template class Total<Label::simulated>;
@@ -84,7 +92,7 @@ void Totals::add(Label label, Joules energy, Uncertainty uncertainty, const std:
   }
 }
 
-void Totals::mark_partial(Label label, std::string device) {
+void Totals::mark_partial(Label label, PartialDevice device) {
   if (label == Label::measured) begun(measured).mark_partial(std::move(device));
   if (label == Label::modelled) begun(modelled).mark_partial(std::move(device));
   if (label == Label::simulated) begun(simulated).mark_partial(std::move(device));

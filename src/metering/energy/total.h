@@ -26,6 +26,12 @@ struct Uncertainty {
 /// the energy: as stated, else what is usual for the kind of device. 0 of simulated numbers.
 double bias_of(const Description& description);
 
+/// A device that was metered for only a part of the time.
+struct PartialDevice {
+  std::string name;
+  base::Seconds covered, whole;
+};
+
 /// Sensors of one type share their bias.
 std::string sensor_type(const Description& description);
 
@@ -38,21 +44,22 @@ class Total {
   void add(base::Joules energy, Uncertainty uncertainty, const std::string& type);
   Total& operator+=(const Total& other);  ///< other sources: of another node
 
-  /// Says of a device that it was metered for a part of the time only: `GPU 1: 3.00 s of 6.00 s`.
-  void mark_partial(std::string device) { partial_.push_back(std::move(device)); }
+  void mark_partial(PartialDevice device) { partial_.push_back(std::move(device)); }
 
   base::Joules energy() const { return energy_; }
   Uncertainty uncertainty() const;
 
-  /// What was said so. If there is any, the energy is a part of what was drawn, and the uncertainty
+  /// If there is any, the energy is a part of what was drawn, and the uncertainty
   /// is that of this part.
-  const std::vector<std::string>& partial() const { return partial_; }
+  const std::vector<PartialDevice>& partial_devices() const { return partial_; }
+  /// The same for people: `GPU 1: 3.00 s of 6.00 s`.
+  std::vector<std::string> partial() const;
 
  private:
   base::Joules energy_;
   double resolution_squared_ = 0;
   std::map<std::string, base::Joules> bias_;
-  std::vector<std::string> partial_;
+  std::vector<PartialDevice> partial_;
 };
 
 extern template class Total<Label::measured>;
@@ -66,7 +73,7 @@ struct Totals {
   std::optional<Total<Label::simulated>> simulated = {};
 
   void add(Label label, base::Joules energy, Uncertainty uncertainty, const std::string& type);
-  void mark_partial(Label label, std::string device);
+  void mark_partial(Label label, PartialDevice device);
   Totals& operator+=(const Totals& other);  ///< of another node
 };
 
