@@ -26,6 +26,7 @@
 #include "metering/measure/spans.h"
 #include "metering/measure/together.h"
 #include "metering/meter/job_processes.h"
+#include "metering/store/notes.h"
 
 namespace parajoule::measure {
 namespace {
@@ -40,7 +41,6 @@ struct PythonFile {
 };
 
 constexpr PythonFile python_files[] = {
-#include "metering/store/notes.h"
 #include "python_files.inc"
 };
 
