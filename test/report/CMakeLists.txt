@@ -17,5 +17,3 @@ report_cases(report planted_wastes clean_run sensors_on_an_equal_footing unmeter
 report_cases(reading partly_metered sweep_of_methods published_study names_stay_text long_names)
 report_cases(methods target_first servers compressions containers own_pace older_records ended_at_the_target elastic one_run)
 report_cases(job_page first_screen many_ranks two_versions unequal_length unrelated interrupted)
-# `--watch` rests ten times as long as a page took, which multiplies the delays of a busy machine.
-set_tests_properties(report.watching PROPERTIES TIMEOUT 600)
