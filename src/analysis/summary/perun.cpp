@@ -1,28 +1,29 @@
 #include "analysis/summary/perun.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cmath>
 #include <cstdint>
+#include <cstdlib>
+#include <exception>
 #include <limits>
 #include <map>
 #include <memory>
-#include <numeric>
-#include <span>
 #include <string_view>
+#include <system_error>
 #include <type_traits>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include <fmt/format.h>
 
 #include "analysis/importers/hdf5_library.h"
 #include "analysis/run/run.h"
+#include "analysis/summary/array_file.h"
 #include "analysis/summary/energy_text.h"
 #include "base/error.h"
 #include "base/shared_library.h"
 #include "metering/store/utf8.h"
-#include "runs/terminal/output_file.h"
 
 namespace parajoule::summary {
 namespace {
@@ -31,31 +32,32 @@ using base::Joules;
 using energy::Quantity;
 
 // An HDF5 file as it is made: groups, attributes and rows of numbers, by the HDF5 library, loaded
-// when the program runs. It is made in memory: the library does not survive a full disk.
+// when the program runs. The library does not survive a full disk, so it only lays the file out, in
+// a child process, and closes nothing after a failure.
 
-// Of H5public.h, H5Tpublic.h, H5Spublic.h, H5Fpublic.h, H5FDcore.h, the same since version 1.10.
+// Of H5public.h, H5Tpublic.h, H5Spublic.h, H5Fpublic.h, H5Dpublic.h, the same since version 1.10.
 using Id = std::int64_t;
-constexpr Id standard = 0;               // H5P_DEFAULT
-constexpr int scalar = 0;                // H5S_SCALAR
-constexpr std::size_t variable = ~0UL;   // H5T_VARIABLE
-constexpr int utf8 = 1;                  // H5T_CSET_UTF8
-constexpr unsigned replace = 2;          // H5F_ACC_TRUNC
-constexpr int everywhere = 1;            // H5F_SCOPE_GLOBAL
-constexpr std::size_t growth = 1 << 20;  // of the memory, at a time
+constexpr Id standard = 0;              // H5P_DEFAULT
+constexpr int scalar = 0;               // H5S_SCALAR
+constexpr std::size_t variable = ~0UL;  // H5T_VARIABLE
+constexpr int utf8 = 1;                 // H5T_CSET_UTF8
+constexpr unsigned replace = 2;         // H5F_ACC_TRUNC
+constexpr int everywhere = 1;           // H5F_SCOPE_GLOBAL
+constexpr int allocate_early = 1;       // H5D_ALLOC_TIME_EARLY
+constexpr int fill_never = 1;           // H5D_FILL_TIME_NEVER
 
 struct Functions {
   Id (*create_choice)(Id);
-  int (*choose_memory)(Id, std::size_t, unsigned char also_file);
-  int (*close_choice)(Id);
+  int (*choose_allocation)(Id, int);
+  int (*choose_filling)(Id, int);
   Id (*create_file)(const char*, unsigned, Id, Id);
   int (*flush)(Id, int);
-  std::ptrdiff_t (*image)(Id, void*, std::size_t);
   Id (*create_group)(Id, const char*, Id, Id, Id);
   Id (*create_attribute)(Id, const char*, Id type, Id space, Id, Id);
   int (*write_attribute)(Id, Id type, const void*);
   int (*close_attribute)(Id);
   Id (*create_row)(Id, const char*, Id type, Id space, Id, Id, Id);
-  int (*write_row)(Id, Id type, Id, Id, Id, const void*);
+  std::uint64_t (*row_offset)(Id);
   int (*close_row)(Id);
   Id (*create_space)(int);
   Id (*create_line)(int rank, const unsigned long long* sizes, const unsigned long long* most);
@@ -63,10 +65,9 @@ struct Functions {
   Id (*copy_type)(Id);
   int (*set_size)(Id, std::size_t);
   int (*set_letters)(Id, int);
-  int (*close_type)(Id);
   int (*close_group)(Id);
   int (*close_file)(Id);
-  Id* way_of_access;
+  Id* row_choices;
   Id* text_type;
   Id* number_type;
   Id* whole_type;
@@ -81,17 +82,16 @@ Functions found(const base::SharedLibrary& library) {
     if (!to) throw failed(fmt::format("the HDF5 library has no {}", name));
   };
   find(functions.create_choice, "H5Pcreate");
-  find(functions.choose_memory, "H5Pset_fapl_core");
-  find(functions.close_choice, "H5Pclose");
+  find(functions.choose_allocation, "H5Pset_alloc_time");
+  find(functions.choose_filling, "H5Pset_fill_time");
   find(functions.create_file, "H5Fcreate");
   find(functions.flush, "H5Fflush");
-  find(functions.image, "H5Fget_file_image");
   find(functions.create_group, "H5Gcreate2");
   find(functions.create_attribute, "H5Acreate2");
   find(functions.write_attribute, "H5Awrite");
   find(functions.close_attribute, "H5Aclose");
   find(functions.create_row, "H5Dcreate2");
-  find(functions.write_row, "H5Dwrite");
+  find(functions.row_offset, "H5Dget_offset");
   find(functions.close_row, "H5Dclose");
   find(functions.create_space, "H5Screate");
   find(functions.create_line, "H5Screate_simple");
@@ -99,38 +99,39 @@ Functions found(const base::SharedLibrary& library) {
   find(functions.copy_type, "H5Tcopy");
   find(functions.set_size, "H5Tset_size");
   find(functions.set_letters, "H5Tset_cset");
-  find(functions.close_type, "H5Tclose");
   find(functions.close_group, "H5Gclose");
   find(functions.close_file, "H5Fclose");
-  find(functions.way_of_access, "H5P_CLS_FILE_ACCESS_ID_g");
+  find(functions.row_choices, "H5P_CLS_DATASET_CREATE_ID_g");
   find(functions.text_type, "H5T_C_S1_g");
   find(functions.number_type, "H5T_NATIVE_DOUBLE_g");
   find(functions.whole_type, "H5T_NATIVE_INT64_g");
   return functions;
 }
 
-/// The library and the file. Whatever is wrong is an Error{environment}.
+/// The library and the file. A lack of room is a `std::system_error`, and whatever else is wrong an
+/// Error{environment}.
 class Hdf5 {
  public:
-  explicit Hdf5(const std::string& library)
-      : library_(importers::hdf5_library(library)), call(found(library_)) {
+  Hdf5(const base::SharedLibrary& library, const std::string& file) : call(found(library)) {
     text_type = checked(call.copy_type(*call.text_type), "a type of text");
     call.set_size(text_type, variable);
     call.set_letters(text_type, utf8);
-    const Id memory = checked(call.create_choice(*call.way_of_access), "a choice of memory");
-    call.choose_memory(memory, growth, 0);
-    id = call.create_file("in memory", replace, standard, memory);
-    call.close_choice(memory);
-    checked(id, "a file");
-  }
-  ~Hdf5() {
-    call.close_type(text_type);
-    call.close_file(id);
+    unfilled = checked(call.create_choice(*call.row_choices), "a list of properties");
+    call.choose_allocation(unfilled, allocate_early);
+    call.choose_filling(unfilled, fill_never);
+    id = checked(call.create_file(file.c_str(), replace, standard, standard), "a file");
   }
   Hdf5(const Hdf5&) = delete;
   Hdf5& operator=(const Hdf5&) = delete;
 
+  void finish() const {
+    checked(call.flush(id, everywhere), "the file");
+    checked(call.close_file(id), "the file");
+  }
+
   Id checked(Id id, std::string_view what) const {
+    if (id < 0 && (errno == ENOSPC || errno == EDQUOT || errno == EFBIG))
+      throw std::system_error(errno, std::generic_category());
     if (id < 0) throw failed(fmt::format("HDF5 cannot make {}", what));
     return id;
   }
@@ -145,13 +146,10 @@ class Hdf5 {
     if (!written) throw failed(fmt::format("HDF5 cannot write the attribute {}", key));
   }
 
- private:
-  base::SharedLibrary library_;
-
- public:
   const Functions call;
   Id id = -1;
   Id text_type = -1;
+  Id unfilled = -1;  ///< Rows with these properties get their place, but no content.
 };
 
 /// A group or a row of numbers in the file.
@@ -161,7 +159,7 @@ class Hdf5Object {
       : file_(std::move(file)), id_(id), is_group_(is_group) {}
 
   ~Hdf5Object() {
-    if (!file_ || id_ < 0) return;
+    if (!file_ || id_ < 0 || std::uncaught_exceptions() > 0) return;
     is_group_ ? file_->call.close_group(id_) : file_->call.close_row(id_);
   }
 
@@ -181,16 +179,17 @@ class Hdf5Object {
     return {file_, file_->checked(id, plain), true};
   }
 
-  Hdf5Object row(std::string_view name, std::span<const double> values) const {
-    const unsigned long long size = values.size();
+  /// Sets the offset of the array.
+  Hdf5Object row(std::string_view name, ArrayFile::Array& array) const {
+    const unsigned long long size = array.size;
     const Id space = file_->checked(file_->call.create_line(1, &size, nullptr), "a space");
     const Id type = *file_->call.number_type;
     const Id id = file_->call.create_row(id_, std::string(name).c_str(), type, space, standard,
-                                         standard, standard);
+                                         file_->unfilled, standard);
     file_->call.close_space(space);
     Hdf5Object row(file_, file_->checked(id, name), false);
-    if (!values.empty() && file_->call.write_row(id, type, 0, 0, standard, values.data()) < 0)
-      throw failed(fmt::format("HDF5 cannot write {}", name));
+    if (size > 0)
+      array.offset = std::uint64_t(file_->checked(Id(file_->call.row_offset(id)), name));
     return row;
   }
 
@@ -207,29 +206,11 @@ class Hdf5Object {
     file_->attribute(id_, key, *file_->call.whole_type, &value);
   }
 
-  /// The bytes of the file that this is in.
-  std::string whole_file() const {
-    const Functions& call = file_->call;
-    const std::ptrdiff_t size =
-        call.flush(file_->id, everywhere) < 0 ? -1 : call.image(file_->id, nullptr, 0);
-    std::string bytes(std::size_t(std::max<std::ptrdiff_t>(size, 0)), '\0');
-    if (size < 0 || call.image(file_->id, bytes.data(), bytes.size()) != size)
-      throw failed("HDF5 cannot give the file it has made");
-    return bytes;
-  }
-
  private:
   std::shared_ptr<const Hdf5> file_;
   std::int64_t id_;
   bool is_group_;
 };
-
-/// The root group of a new file.
-Hdf5Object new_hdf5(const std::string& library = "") {
-  auto opened = std::make_shared<const Hdf5>(library);
-  const Id root = opened->id;  // HDF5 takes the file for its root group
-  return {std::move(opened), root, true};
-}
 
 // perun's layout.
 
@@ -275,20 +256,32 @@ void add(const Hdf5Object& metrics, const Metric& metric, double value) {
   group.number("value", value);
 }
 
+/// The squares are those of the deviations, by Welford's method.
+struct RunningStatistics {
+  double count = 0, sum = 0, squares = 0, least = INFINITY, most = -INFINITY;
+
+  RunningStatistics(std::initializer_list<double> values = {}) {
+    for (const double value : values) add(value);
+  }
+  void add(double value) {
+    if (count > 0) squares += std::pow(value - sum / count, 2) * count / (count + 1);
+    ++count;
+    sum += value;
+    least = std::min(least, value);
+    most = std::max(most, value);
+  }
+};
+
 void add_statistics(const Hdf5Object& metrics, const Metric& metric,
-                    const std::vector<double>& values) {
+                    const RunningStatistics& values) {
   const Hdf5Object group = metrics.group(metric.name);
   describe(group, metric.unit);
   group.text("type", metric.type);
-  const double sum = std::accumulate(values.begin(), values.end(), 0.0);
-  const double mean = sum / double(values.size());
-  double squares = 0;
-  for (double value : values) squares += (value - mean) * (value - mean);
-  group.number("sum", sum);
-  group.number("mean", mean);
-  group.number("min", std::ranges::min(values));
-  group.number("max", std::ranges::max(values));
-  group.number("std", std::sqrt(squares / double(values.size())));
+  group.number("sum", values.sum);
+  group.number("mean", values.sum / values.count);
+  group.number("min", values.least);
+  group.number("max", values.most);
+  group.number("std", std::sqrt(values.squares / values.count));
 }
 
 void add_measured(const Hdf5Object& metrics, const energy::Totals& totals, base::Seconds wall) {
@@ -350,22 +343,66 @@ std::optional<Unit> unit_of(const energy::Description& description) {
   return {};
 }
 
-void add_readings(const Hdf5Object& sensor, const energy::Series& series, const Unit& unit) {
-  std::vector<double> times, values;
-  for (const energy::Row& row : series.rows) {
-    const double* value = std::get_if<double>(&row.reading);
-    if (!value) continue;
-    times.push_back(row.at.count());
-    values.push_back(*value * unit.factor);
-  }
-  const Hdf5Object raw = sensor.group("raw_data");
-  describe(raw.row("timesteps", times), "s");
-  describe(raw.row("values", values), unit.sign);
+/// The arrays that a record's readings and phases need. Numbers are places in `arrays`.
+struct RawData {
+  struct Sensor {
+    std::size_t times, values;
+    std::optional<Unit> unit;
+  };
+  struct Region {
+    std::map<int, std::size_t> ranks;
+    RunningStatistics lengths;
+  };
+  std::vector<ArrayFile::Array> arrays;
+  std::map<int, Sensor> sensors;            ///< by source
+  std::map<int, std::vector<int>> sources;  ///< by node, in the order of its account
+  std::map<std::string, Region> regions;
+};
+
+template <class Append>
+void each_reading(const store::Reader& record, const RawData& data, const Append& append) {
+  record.each<store::Reading>([&](const store::Reading& row) {
+    const auto sensor = data.sensors.find(row.source);
+    if (sensor == data.sensors.end() || !sensor->second.unit || !row.value) return;
+    append(sensor->second.times, row.seconds.count());
+    append(sensor->second.values, *row.value * sensor->second.unit->factor);
+  });
 }
 
-void add_sensor(const Hdf5Object& devices, const std::string& name,
-                const energy::SourceAccount& source, const energy::Series& series,
-                const Unit& unit) {
+RawData count_raw_data(const store::Reader& record) {
+  RawData data;
+  for (const store::Source& source : record.rows<store::Source>()) {
+    data.sensors[source.source] = {data.arrays.size(), data.arrays.size() + 1, unit_of(source)};
+    data.sources[source.node].push_back(source.source);
+    data.arrays.resize(data.arrays.size() + 2);
+  }
+  each_reading(record, data, [&](std::size_t array, double) { ++data.arrays[array].size; });
+  if (record.run().kind != store::Kind::measure) return data;
+  record.each<store::Phase>([&](const store::Phase& phase) {
+    RawData::Region& region = data.regions[phase.name];
+    const auto [rank, is_new] = region.ranks.try_emplace(phase.rank, data.arrays.size());
+    if (is_new) data.arrays.emplace_back();
+    data.arrays[rank->second].size += 2;
+    region.lengths.add((phase.end - phase.begin).count());
+  });
+  return data;
+}
+
+/// Rows that a running job has added since the count are left out.
+void write_raw_data(const store::Reader& record, const RawData& data, ArrayFile& file) {
+  each_reading(record, data, [&](std::size_t array, double number) { file.append(array, number); });
+  if (data.regions.empty()) return;
+  record.each<store::Phase>([&](const store::Phase& phase) {
+    const auto region = data.regions.find(phase.name);
+    if (region == data.regions.end() || !region->second.ranks.contains(phase.rank)) return;
+    for (const base::Seconds at : {phase.begin, phase.end})
+      file.append(region->second.ranks.at(phase.rank), at.count());
+  });
+}
+
+/// Returns the group for its readings.
+Hdf5Object add_sensor(const Hdf5Object& devices, const std::string& name,
+                      const energy::SourceAccount& source) {
   const Place sensor(devices, name, Kind::sensor);
   const energy::Description& description = source.description;
   sensor.group.text("device_type", device_type(description.device_kind));
@@ -390,7 +427,7 @@ void add_sensor(const Hdf5Object& devices, const std::string& name,
     sensor.group.number("uncertainty_joules", source.uncertainty.whole().value);
   }
   if (source.mean_power) add(sensor.metrics, power, source.mean_power->value);
-  add_readings(sensor.group, series, unit);
+  return sensor.group.group("raw_data");
 }
 
 /// Sources of one device have names of their own.
@@ -407,15 +444,17 @@ class Names {
   std::map<std::string, int> used_;
 };
 
-void add_node(const Hdf5Object& run, const std::string& name, const energy::NodeAccount& account,
-              const std::vector<energy::Series>& series) {
+void add_node(const Hdf5Object& run, const store::Node& machine, const energy::NodeAccount& account,
+              RawData& data) {
+  const std::string name = fmt::format("{}_{}", machine.node, store::valid_utf8(machine.host));
+  const std::vector<int>& sources = data.sources[machine.node];
   const Place node(run, name, Kind::node);
   add_measured(node.metrics, account.totals, account.span.length());
   std::map<std::string, Place> groups;
   Names names;
-  for (std::size_t i = 0; i < std::min(account.sources.size(), series.size()); ++i) {
+  for (std::size_t i = 0; i < std::min(account.sources.size(), sources.size()); ++i) {
     const energy::SourceAccount& source = account.sources[i];
-    const auto unit = unit_of(source.description);
+    const auto& [times, values, unit] = data.sensors.at(sources[i]);
     if (!unit) continue;
     const std::string type = device_type(source.description.device_kind);
     auto group = groups.find(type);
@@ -423,44 +462,35 @@ void add_node(const Hdf5Object& run, const std::string& name, const energy::Node
       group = groups.try_emplace(type, node.nodes, type, Kind::devices).first;
       group->second.group.text("device_type", type);
     }
-    add_sensor(group->second.nodes, names.of(source.description), source, series[i], *unit);
+    const Hdf5Object raw = add_sensor(group->second.nodes, names.of(source.description), source);
+    describe(raw.row("timesteps", data.arrays[times]), "s");
+    describe(raw.row("values", data.arrays[values]), unit->sign);
   }
 }
 
 /// The times of each process in each region, begin and end in turn.
-void add_regions(const Hdf5Object& run, const store::Reader& record) {
-  std::map<std::string, std::map<int, std::vector<double>>> regions;
-  record.each<store::Phase>([&](const store::Phase& phase) {
-    auto& times = regions[phase.name][phase.rank];
-    times.push_back(phase.begin.count());
-    times.push_back(phase.end.count());
-  });
-  if (regions.empty()) return;
+void add_regions(const Hdf5Object& run, RawData& data) {
+  if (data.regions.empty()) return;
   const Hdf5Object all = run.group("regions");
-  for (const auto& [name, ranks] : regions) {
+  for (const auto& [name, counted] : data.regions) {
+    const auto& [ranks, lengths] = counted;
     const Hdf5Object region = all.group(store::valid_utf8(name));
     region.text("id", store::valid_utf8(name));
     region.whole("processed", 1);
     region.whole("world_size", std::int64_t(ranks.size()));
     const Hdf5Object raw = region.group("raw_data");
-    std::vector<double> counts, lengths;
-    for (const auto& [rank, times] : ranks) {
-      raw.row(std::to_string(rank), times);
-      counts.push_back(double(times.size()) / 2);
-      for (std::size_t i = 0; i < times.size(); i += 2) lengths.push_back(times[i + 1] - times[i]);
+    RunningStatistics counts;
+    for (const auto& [rank, array] : ranks) {
+      raw.row(std::to_string(rank), data.arrays[array]);
+      counts.add(double(data.arrays[array].size) / 2);
     }
     add_statistics(region, runs, counts);
     add_statistics(region.group("metrics"), run_time, lengths);
   }
 }
 
-}  // namespace
-
-void write_perun(const store::Reader& record, const std::filesystem::path& file,
-                 const std::string& library) {
-  const run::Run loaded = run::load_run(record);
-  const Hdf5Object root = new_hdf5(library);
-  const store::Run& run = record.run();
+void add_application(const Hdf5Object& root, const run::Run& loaded, RawData& data) {
+  const store::Run& run = loaded.header;
   const Place application(root, run.name.empty() ? "parajoule" : store::valid_utf8(run.name),
                           Kind::application);
   const Place multi(application.nodes, run.started_utc, Kind::runs);
@@ -474,12 +504,28 @@ void write_perun(const store::Reader& record, const std::filesystem::path& file,
   add_measured(one.metrics, loaded.whole.totals, loaded.wall());
   add_over_runs(multi.metrics, loaded.whole.totals, loaded.wall());
   for (const run::Node& node : loaded.nodes)
-    if (!node.account.sources.empty())
-      add_node(one.nodes,
-               fmt::format("{}_{}", node.machine.node, store::valid_utf8(node.machine.host)),
-               node.account, node.series);
-  if (run.kind == store::Kind::measure) add_regions(one.group, record);
-  terminal::write_file(file, root.whole_file());
+    if (!node.account.sources.empty()) add_node(one.nodes, node.machine, node.account, data);
+  add_regions(one.group, data);
+}
+
+}  // namespace
+
+void write_perun(const store::Reader& record, const std::filesystem::path& file,
+                 const std::string& library) {
+  const run::Run loaded = run::load_run(record);
+  RawData data = count_raw_data(record);
+  std::optional<base::SharedLibrary>
+      opened;  // The child never unloads it, which would close files.
+  ArrayFile output(file, [&](const std::string& draft) {
+    setenv("HDF5_USE_FILE_LOCKING", "FALSE", 1);  // Some shared file systems have no locks.
+    const auto hdf5 =
+        std::make_shared<const Hdf5>(opened.emplace(importers::hdf5_library(library)), draft);
+    add_application({hdf5, hdf5->id, true}, loaded, data);  // HDF5 takes a file for its root group.
+    hdf5->finish();
+    return data.arrays;
+  });
+  write_raw_data(record, data, output);
+  output.finish();
 }
 
 }  // namespace parajoule::summary

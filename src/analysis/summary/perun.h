@@ -14,6 +14,7 @@ namespace parajoule::summary {
 /// each; energy, mean power and run time of nodes and run, which are of what was measured alone:
 /// perun has no place for a label, so what was modelled stands in no sum, and is called so in the
 /// sensor's attributes. Regions of a metered command with the times of each process.
+/// The rows are streamed. It forks, as `importers::open_hdf5` does.
 /// Throws Error{environment} if there is no HDF5 library or the file cannot be written.
 void write_perun(const store::Reader& record, const std::filesystem::path& file,
                  const std::string& library = "");

@@ -279,6 +279,25 @@ TEST(PerunAndBack, KeepsTheEnergyAndHowExactItIs) {
   EXPECT_NEAR(back.uncertainty().bias / before.uncertainty().bias, 1, 1e-9);
 }
 
+TEST(PerunOfALongRun, HasEveryReading) {
+  const store::TemporaryFolder folder;
+  store::Record record(store::options_in(folder));
+  add_devices(record);
+  std::vector<store::Reading> rows;
+  std::vector<double> joules;
+  for (int at = 0; at < 70'000; ++at) {  // These are more than are buffered.
+    rows.push_back({0, Seconds(at / 16.0), joules.emplace_back(10.0 * at)});
+    rows.push_back({1, Seconds(at / 16.0), 4.0});
+  }
+  record.add(rows);
+  record.finish(store::State::done);
+  write_perun(store::Reader(record.path()), folder.path() / "out.h5");
+  const std::string node = "mlp/nodes/" + record.started_utc() + "/nodes/0/nodes/0_n01";
+  const Read read(folder.path() / "out.h5");
+  EXPECT_EQ(read.row(node + "/nodes/cpu/nodes/package-0_energy/raw_data/values"), joules);
+  EXPECT_EQ(folder.names().size(), 2);
+}
+
 TEST_F(Perun, SaysWhyItCannotBeWritten) {
   EXPECT_THROW(write_perun(record, folder.path() / "no/such/folder/out.h5"), base::Error);
   try {
