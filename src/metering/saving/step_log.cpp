@@ -10,7 +10,24 @@ bool StepLog::add(int rank, double end, double waited) {
   Steps& steps = ranks_[rank];
   if (!steps.empty() && end < steps.back().end) return false;
   steps.push_back({end, waited + (steps.empty() ? 0 : steps.back().waited)});
+  forget_old(steps);
   return true;
+}
+
+/// Steps pile up while no window is cut, as when another rank is silent.
+void StepLog::forget_old(Steps& steps) {
+  constexpr std::size_t spare = 1 << 14;
+  if (steps.size() < spare + 4 * remembered()) return;
+  const auto middle = steps.begin() + std::ssize(steps) / 2;
+  if (steps.back().end - middle->end < 4 * window_) return;
+  if (length_ > 0 && begin_ < middle->end) skip_pause(middle->end, middle->end);
+  steps.erase(steps.begin(), middle);
+}
+
+std::size_t StepLog::size() const {
+  std::size_t sum = 0;
+  for (const auto& [rank, steps] : ranks_) sum += steps.size();
+  return sum;
 }
 
 bool StepLog::has_begun(std::size_t ranks) const {

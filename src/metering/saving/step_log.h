@@ -49,6 +49,9 @@ class StepLog {
   /// No later window begins before this moment.
   double begin() const { return begin_; }
 
+  /// The steps of all ranks that are in memory.
+  std::size_t size() const;
+
  private:
   struct Step {
     double end;
@@ -59,6 +62,7 @@ class StepLog {
   std::size_t remembered() const { return 3 * (length_ + period_); }
   bool is_overdue(const Steps& steps, double now) const;
   bool holds_pause(const Steps& steps, std::size_t step) const;
+  void forget_old(Steps& steps);
   void choose_length();
   void skip_pause(double last_step, double end);
 

@@ -38,6 +38,21 @@ TEST(StepLog, KeepsWindowsShortWhenStepsGetLonger) {
   }
 }
 
+TEST(StepLog, StaysSmallWhileARankIsSilentAndGoesOnAfterwards) {
+  StepLog log;
+  for (int now = 0; now < 100'000; ++now) {
+    log.add(0, now, 0);
+    if (now <= 10 || now >= 99'980) log.add(1, now, 0);
+    if (now == 10 || now == 99'980) log.switched(now);
+    if (now > 10) log.pauses(now);
+  }
+  EXPECT_LT(log.size(), 20'000);
+  const NodeWindow window = log.cut().value_or(NodeWindow{});
+  EXPECT_EQ(window.begin, 99'980);
+  EXPECT_EQ(window.settled_steps, 4);
+  EXPECT_LT(window.cut_off + window.interrupted, 10);
+}
+
 TEST(StepLog, LeavesOutAPause) {
   StepLog log;
   const auto train = [&](int from, int to) {
