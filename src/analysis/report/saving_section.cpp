@@ -63,12 +63,12 @@ std::optional<SavedRun> saved_run(const run::Run& run) {
                  run::slowdown_text(*proof),
                  run::modelled_saving_text(*proof),
                  run.saving_stopped.value_or("")};
-  for (const saving::Round& round : proof->rounds)
-    for (const saving::Window& window : round) {
-      const double step = window.per_step(saving::Cost::seconds);
-      saved.windows.push_back({window.lowered, window.nodes[0].end, step,
-                               window.per_step(saving::Cost::measured) / step, window.limits()});
-    }
+  for (const measure::WindowPoint& point : proof->points)
+    saved.windows.push_back({point.lowered,
+                             point.end,
+                             point.step_seconds,
+                             point.measured_watts,
+                             {point.lowest_limit, point.highest_limit}});
   return saved;
 }
 
@@ -90,7 +90,7 @@ void add_saving(const Request& request, Page& page) {
   section.say(
       "Now and then, the GPUs get their old limits back for a few seconds. These reference windows "
       "show what the run would have taken. They are the marks in the figures; the lines join only "
-      "the windows with lowered limits.");
+      "the windows with lowered limits. Of a long run, only a sample is drawn.");
   page.sections.push_back(std::move(section));
 }
 

@@ -21,9 +21,9 @@ std::string estimate_text(const saving::Estimate& share) {
 
 std::string saved_text(const measure::Proof& proof) {
   using saving::Cost;
-  if (proof.rounds.empty()) return "unknown: too few steps between pauses, or rank 0 is elsewhere";
+  if (proof.rounds == 0) return "unknown: too few steps between pauses, or rank 0 is elsewhere";
   constexpr std::size_t searched = 20;  // rounds
-  if (proof.references < saving::least_references && proof.rounds.size() >= searched)
+  if (proof.references < saving::least_references && proof.rounds >= searched)
     return "nothing: lower limits did not pay, and were tried only briefly";
   if (!proof.saved.contains(Cost::measured))
     return fmt::format("unknown: {} of {} reference windows; train longer, or pause less",
@@ -45,12 +45,11 @@ std::string slowdown_text(const measure::Proof& proof) {
 }
 
 std::string power_limits_text(const measure::Proof& proof) {
-  const saving::Window *lowered = nullptr, *found = nullptr;
-  for (const saving::Round& round : proof.rounds)
-    for (const saving::Window& window : round) (window.lowered ? lowered : found) = &window;
+  const measure::WindowPoint *lowered = nullptr, *found = nullptr;
+  for (const measure::WindowPoint& point : proof.points) (point.lowered ? lowered : found) = &point;
   if (!lowered || !found) return {};
-  const auto watts = [](const saving::Window& window) {
-    const auto [least, most] = std::ranges::minmax(window.limits());
+  const auto watts = [](const measure::WindowPoint& point) {
+    const double least = point.lowest_limit, most = point.highest_limit;
     return least == most ? fmt::format("{:g} W", most) : fmt::format("{:g} to {:g} W", least, most);
   };
   std::string text = fmt::format("last lowered to {}, from {}", watts(*lowered), watts(*found));

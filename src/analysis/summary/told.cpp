@@ -12,6 +12,7 @@
 #include "analysis/summary/saving_text.h"
 #include "base/error.h"
 #include "base/json.h"
+#include "metering/measure/saving_recompute.h"
 #include "metering/measure/settings.h"
 #include "metering/store/amend.h"
 #include "runs/terminal/energy_unit.h"
@@ -119,7 +120,8 @@ bool same_claim(const nlohmann::json& told, const nlohmann::json& now) {
 RecomputedSaving recomputed_saving(const store::Reader& record) {
   if (!record.setting(measure::allowed_key)) return {};
   const auto nodes = run::load_run(record).accounts();
-  const auto proof = measure::proof_in(measure::with_recomputed_windows(record), nodes);
+  const measure::RecomputedWindows windows = measure::with_recomputed_windows(record);
+  const auto proof = measure::proof_in(windows.settings, nodes);
   const auto stored = measure::proof_in(record.rows<store::Setting>(), nodes);
   RecomputedSaving again{.text = "\n"};
   if (const auto told = record.setting(claim_key)) {
@@ -131,11 +133,15 @@ RecomputedSaving recomputed_saving(const store::Reader& record) {
   }
   for (const NamedLine& line : saving_lines(proof))
     again.text += fmt::format("{:<13}{}\n", line.name, line.text);
-  const auto known = record.rows<store::Node>();
-  const auto is_missing = [&](const saving::NodeWindow& part) {
-    return std::ranges::count(known, part.node, &store::Node::boot_id) == 0;
-  };
-  if (proof && !proof->rounds.empty() && std::ranges::any_of(proof->rounds[0][0].nodes, is_missing))
+  if (windows.thinned_from)
+    again.text +=
+        fmt::format("Windows after {:g} s were not checked, because later readings are thinned.\n",
+                    windows.thinned_from->count());
+  if (proof && proof->summed_rounds > 0)
+    again.text += fmt::format(
+        "The last {} of {} rounds were not checked, because the record has only their sums.\n",
+        proof->summed_rounds, proof->rounds);
+  if (windows.lacks_nodes)
     again.text += "The energy of other nodes was not checked; merge their records first.\n";
   return again;
 }

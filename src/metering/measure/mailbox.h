@@ -15,8 +15,9 @@ namespace parajoule::measure {
 /// The whole lines that a regular file has gained beyond `offset`, which moves on.
 std::string new_lines(const std::filesystem::path& file, std::size_t& offset);
 
-/// One end of a conversation, in which the ends take turns. Files only grow, and are opened for
-/// each access, because that is when NFS makes them consistent.
+/// One end of a conversation, in which the ends take turns. Messages are numbered lines, and a full
+/// file begins anew. Files are opened for each access, because that is when NFS makes them
+/// consistent.
 class Mailbox {
  public:
   /// Makes a follower's mailbox, which is not open if that fails.
@@ -24,7 +25,7 @@ class Mailbox {
   /// The leader's ends of all that are there.
   static std::vector<Mailbox> all_in(const std::filesystem::path& folder);
 
-  void send(const nlohmann::json& message) const;
+  void send(const nlohmann::json& message);
   /// The latest message, if it is new.
   std::optional<nlohmann::json> receive();
 
@@ -33,7 +34,8 @@ class Mailbox {
 
  private:
   std::filesystem::path in_, out_;
-  std::size_t read_ = 0;
+  std::size_t sent_ = 0, received_ = 0;  ///< the numbers of the latest messages
+  std::size_t bytes_ = 0;                ///< in `out_`
 };
 
 }  // namespace parajoule::measure

@@ -109,17 +109,16 @@ void lead(SavingNode& node, const json& introduction, std::vector<Mailbox>& boxe
   }
   saving::Controller controller(std::move(options));
   std::vector<double> depths;
-  for (int rounds = 0;;) {
+  RoundWriter rounds(node.meter.keep);
+  while (true) {
     // No node measures before all have set their limits.
     const bool switches = std::exchange(depths, controller.depths()) != controller.depths();
     if (switches) ask_all(node, boxes, orders_for(nodes, depths));
     const std::vector<json> orders(nodes.size(), json{{"switched", switches}});
     std::vector<saving::NodeWindow> window;
     for (const json& part : ask_all(node, boxes, orders)) window.push_back(node_window_in(part));
-    if (const auto round = controller.add(std::move(window)))
-      node.meter.keep(round_setting(rounds++, *round));
-    if (!controller.unfinished().empty())
-      node.meter.keep(round_setting(rounds, controller.unfinished()));
+    if (const auto round = controller.add(std::move(window))) rounds.add(*round);
+    if (!controller.unfinished().empty()) rounds.add_unfinished(controller.unfinished());
   }
 }
 
@@ -147,6 +146,7 @@ void Saver::run(SavingNode& node) {
     base::write_all(STDERR_FILENO, fmt::format("parajoule: {}\n", warning_->text));
   }
   node.end();
+  if (node.job.owns_steps) node.files.remove();
   for (const Mailbox& box : boxes) box.close();
   for (const std::string& line : node.job.guard.release())
     if (warning_) base::write_all(STDERR_FILENO, fmt::format("parajoule: {}\n", line));
@@ -155,6 +155,12 @@ void Saver::run(SavingNode& node) {
 void Saver::add(std::span<const energy::Row> rows) {
   const std::lock_guard lock(mutex_);
   if (node_) node_->add(rows);
+}
+
+std::optional<std::int64_t> Saver::bytes_read(const std::filesystem::path& file) const {
+  const std::lock_guard lock(mutex_);
+  if (!node_ || node_->has_ended()) return {};
+  return node_->files.bytes_read(file);
 }
 
 std::optional<store::Note> Saver::stop() {

@@ -3,6 +3,7 @@
 // `--save-energy` while a job runs. Each node has a saver in the process that meters it. That of
 // rank 0's node has the controller, and leads the others through the same windows.
 
+#include <cstdint>
 #include <filesystem>
 #include <functional>
 #include <memory>
@@ -30,6 +31,8 @@ class Saver {
     std::filesystem::path steps;          ///< where the node's ranks write, as in region_files.h
     std::filesystem::path records;        ///< where nodes find each other
     std::string name = {};                ///< the same on all nodes; empty: the ranks may tell one
+    /// Nobody else reads the steps, so the saver frees them, and removes their files when it ends.
+    bool owns_steps = false;
   };
   struct Meter {
     std::string boot_id;
@@ -46,6 +49,10 @@ class Saver {
   /// Takes readings from any thread, and ignores them unless it is running.
   void add(std::span<const energy::Row> rows);
 
+  /// How far a file in `Job::steps` has been read, in whole lines; none unless the saver is
+  /// running. Any thread may ask.
+  std::optional<std::int64_t> bytes_read(const std::filesystem::path& file) const;
+
   /// Returns when the limits are those that were found. Gives a warning if it had let go of them
   /// earlier, which it has then also printed; else nothing.
   std::optional<store::Note> stop();
@@ -53,7 +60,7 @@ class Saver {
  private:
   void run(SavingNode& node);
 
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
   std::unique_ptr<SavingNode> node_;  ///< under mutex_
   std::optional<store::Note> warning_;
   std::thread thread_;

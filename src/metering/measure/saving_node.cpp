@@ -11,7 +11,6 @@
 #include "base/parse.h"
 #include "base/tables/lines.h"
 #include "metering/measure/gathering.h"
-#include "metering/measure/mailbox.h"
 #include "metering/measure/region_files.h"
 #include "metering/measure/saving_options.h"
 #include "metering/measure/saving_record.h"
@@ -32,29 +31,28 @@ void SavingNode::add(std::span<const energy::Row> rows) {
   for (const energy::Row& row : rows) series_.at(row.source).rows.push_back(row);
 }
 
-void SavingNode::read_steps() {
-  for (const auto& entry : std::filesystem::directory_iterator(job.steps)) {
-    File& file = files_[entry.path()];
-    ToldRegions told = regions_in(new_lines(entry.path(), file.read), 0, {});
-    if (told.trains) {
-      file.rank = told.trains;
-      all_ranks = told.ranks;
-      if (gpu_of_rank_.emplace(*told.trains, told.gpu).second && !ranks_of_gpu_.empty())
-        throw std::runtime_error(fmt::format("rank {} began later than the others", *told.trains));
-      // A GPU that a rank adds later, as for an evaluation, keeps its limit.
-      const std::string before = std::exchange(gpu_of_rank_[*told.trains], told.gpu);
-      if (!(told.gpu + ',').starts_with(before + ',') && !ranks_of_gpu_.empty())
-        throw std::runtime_error(fmt::format("rank {} has moved to another GPU", *told.trains));
-    }
-    pipeline_ = pipeline_ || told.stage || told.facts.contains("follows");
-    if (job.name.empty()) job.name = told.facts["job"];
-    if (const auto period = base::parse_number<unsigned>(told.facts["period"]); period > 0U)
-      log_.set_period(*period);
-    for (const store::Step& step : told.steps)
-      if (file.rank &&
-          !log_.add(*file.rank, (step.seconds - meter.origin).count(), step.waited.count()))
-        throw std::runtime_error(fmt::format("two processes train as rank {}", *file.rank));
+void SavingNode::take_lines(std::string_view lines, std::optional<int>& rank) {
+  ToldRegions told = regions_in(lines, 0, {});
+  if (told.trains) {
+    // A restart with the same ranks on the same GPUs is a pause like any other.
+    if (!rank && !ranks_of_gpu_.empty() && told.ranks != all_ranks)
+      throw std::runtime_error("the job has restarted with another number of ranks");
+    rank = told.trains;
+    all_ranks = told.ranks;
+    if (gpu_of_rank_.emplace(*told.trains, told.gpu).second && !ranks_of_gpu_.empty())
+      throw std::runtime_error(fmt::format("rank {} began later than the others", *told.trains));
+    // A GPU that a rank adds later, as for an evaluation, keeps its limit.
+    const std::string before = std::exchange(gpu_of_rank_[*told.trains], told.gpu);
+    if (!(told.gpu + ',').starts_with(before + ',') && !ranks_of_gpu_.empty())
+      throw std::runtime_error(fmt::format("rank {} has moved to another GPU", *told.trains));
   }
+  pipeline_ = pipeline_ || told.stage || told.facts.contains("follows");
+  if (job.name.empty()) job.name = told.facts["job"];
+  if (const auto period = base::parse_number<unsigned>(told.facts["period"]); period > 0U)
+    log_.set_period(*period);
+  for (const store::Step& step : told.steps)
+    if (rank && !log_.add(*rank, (step.seconds - meter.origin).count(), step.waited.count()))
+      throw std::runtime_error(fmt::format("two processes train as rank {}", *rank));
 }
 
 void SavingNode::set_limits() {
@@ -65,7 +63,8 @@ void SavingNode::set_limits() {
 void SavingNode::tick() {
   std::this_thread::sleep_for(std::chrono::milliseconds(50));
   if (ended_) throw Over();
-  read_steps();
+  files.read(std::bind_front(&SavingNode::take_lines, this));
+  if (job.owns_steps) files.free_read();
   const bool was_paused = std::exchange(paused_, measures_ && log_.pauses(now()));
   // Setting the same limits again shows whether somebody else has changed one.
   if (paused_ != was_paused || now() > set_at_ + 1) set_limits();
@@ -139,7 +138,6 @@ bool SavingNode::has_readings(base::Seconds until) {
 
 saving::NodeWindow SavingNode::window() {
   constexpr int attempts = 3;
-  constexpr double latest_reading = 5;  // seconds after a window
   for (int attempt = 0; attempt < attempts; ++attempt) {
     std::optional<saving::NodeWindow> window;
     while (!(window = log_.cut())) tick();

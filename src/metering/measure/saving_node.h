@@ -13,6 +13,7 @@
 
 #include "metering/energy/account.h"
 #include "metering/measure/saver.h"
+#include "metering/measure/saving_files.h"
 #include "metering/saving/step_log.h"
 
 namespace parajoule::measure {
@@ -24,9 +25,10 @@ class SavingNode {
 
   SavingNode(Saver::Job of, Saver::Meter by);
 
-  /// Any thread may call these two.
+  /// Any thread may call these three.
   void add(std::span<const energy::Row> rows);
   void end() { ended_ = true; }
+  bool has_ended() const { return ended_; }
 
   /// Waits until the ranks train. Says how many `ranks` it has, and the `deepest` of their GPUs.
   nlohmann::json introduction();
@@ -41,24 +43,19 @@ class SavingNode {
 
   Saver::Job job;
   const Saver::Meter meter;
+  SavingFiles files{job.steps};
   const double began = now();
   int all_ranks = 0;  ///< of all nodes, if the ranks tell it
 
  private:
-  struct File {
-    std::size_t read = 0;
-    std::optional<int> rank = {};
-  };
-
   double now() const;
   void tick();
-  void read_steps();
+  void take_lines(std::string_view lines, std::optional<int>& rank);
   void set_limits();
   bool has_readings(base::Seconds until);
   saving::NodeWindow window();
 
   saving::StepLog log_;
-  std::map<std::filesystem::path, File> files_;
   std::map<int, std::string> gpu_of_rank_;
   std::map<std::size_t, std::vector<std::size_t>> ranks_of_gpu_;  ///< by places on the node
   std::vector<double> limits_;                                    ///< of all claimed GPUs

@@ -6,7 +6,6 @@
 
 #include "base/error.h"
 #include "base/json.h"
-#include "metering/measure/series.h"
 #include "metering/measure/settings.h"
 
 namespace parajoule::saving {
@@ -14,10 +13,22 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Energy, measured, gpus, modelled)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(NodeWindow, node, begin, settled, end, steps, settled_steps,
                                    energy, settled_energy, cut_off, interrupted, waits, limits)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Window, lowered, nodes)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger::Terms, added, interrupted, delays, variance,
+                                   squared_weights, fourth_weights)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger::Recent, change, variance, references)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger, terms, recent)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Sums, time, measured, gpus, modelled, rounds, seconds, nodes)
 }  // namespace parajoule::saving
 
 namespace parajoule::measure {
+
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(WindowPoint, lowered, end, step_seconds, measured_watts,
+                                   lowest_limit, highest_limit)
+
 namespace {
+
+constexpr const char *later_sums_key = "saving.later.sums",
+                     *later_points_key = "saving.later.points";
 
 saving::Energy joules_in(const energy::NodeAccount& node) {
   saving::Energy sum;
@@ -37,31 +48,60 @@ bool is_sound(const saving::Window& window) {
   });
 }
 
-saving::Round round_in(const store::Setting& setting) {
-  saving::Round round;
-  try {
-    base::parse_json(setting.value).get_to(round);
-  } catch (const nlohmann::json::exception&) {
-    round.clear();
+base::Error damaged_setting(std::string_view key) {
+  return {base::Fault::input, fmt::format("the setting {} of the record is damaged", key)};
+}
+
+WindowPoint point_of(const saving::Window& window) {
+  const double step = window.per_step(saving::Cost::seconds);
+  const auto [lowest, highest] = std::ranges::minmax(window.limits());
+  return {window.lowered, window.nodes[0].end,
+          step,           window.per_step(saving::Cost::measured) / step,
+          lowest,         highest};
+}
+
+void keep_latest(const saving::Round& round, std::vector<WindowPoint>& latest) {
+  for (const saving::Window& window : round) {
+    std::erase_if(latest, [&](const WindowPoint& old) { return old.lowered == window.lowered; });
+    latest.push_back(point_of(window));
   }
-  if (round.empty() || !std::ranges::all_of(round, is_sound))
-    throw base::Error(base::Fault::input,
-                      fmt::format("the setting {} of the record is damaged", setting.key));
-  return round;
+}
+
+store::Setting sums_setting(const saving::Sums& sums, const std::vector<WindowPoint>& latest) {
+  nlohmann::json object = sums;
+  object["latest"] = latest;
+  return {later_sums_key, base::json_text(object), "found"};
+}
+
+void add_later_rounds(const std::vector<store::Setting>& settings, saving::Sums& sums,
+                      Proof& proof) {
+  const auto text = find(settings, later_sums_key);
+  if (!text) return;
+  const char* key = later_points_key;
+  try {
+    if (const auto points = find(settings, key)) base::parse_json(*points).get_to(proof.points);
+    key = later_sums_key;
+    const nlohmann::json object = base::parse_json(*text);
+    const auto later = object.get<saving::Sums>();
+    sums.append(later);
+    proof.summed_rounds = later.rounds;
+    for (const nlohmann::json& point : object.at("latest"))
+      proof.points.push_back(point.get<WindowPoint>());
+  } catch (const nlohmann::json::exception&) {
+    throw damaged_setting(key);
+  }
+  std::ranges::sort(proof.points, {}, &WindowPoint::end);
 }
 
 /// The energy of the whole run. Nodes whose records are missing count as in the windows.
-double whole_joules(const Proof& proof, std::span<const energy::NodeAccount> nodes,
+double whole_joules(const saving::Sums& sums, std::span<const energy::NodeAccount> nodes,
                     saving::Cost cost) {
-  saving::Window whole;
+  saving::Window whole, windows;
   for (const energy::NodeAccount& node : nodes) whole.nodes.push_back({.energy = joules_in(node)});
-  double all = 0, recorded = 0;
-  for (const saving::Round& round : proof.rounds)
-    for (saving::Window window : round) {
-      all += window.spent(cost);
-      window.nodes.resize(std::min(window.nodes.size(), nodes.size()));
-      recorded += window.spent(cost);
-    }
+  for (const saving::Energy& node : sums.nodes) windows.nodes.push_back({.energy = node});
+  const double all = windows.spent(cost);
+  windows.nodes.resize(std::min(windows.nodes.size(), nodes.size()));
+  const double recorded = windows.spent(cost);
   return recorded > 0 ? whole.spent(cost) * all / recorded : 0;
 }
 
@@ -75,6 +115,54 @@ saving::NodeWindow node_window_in(const nlohmann::json& object) {
 
 store::Setting round_setting(int number, const saving::Round& round) {
   return {fmt::format("{}{}", round_key, number), base::json_text(nlohmann::json(round)), "found"};
+}
+
+saving::Round round_in(const store::Setting& setting) {
+  saving::Round round;
+  try {
+    base::parse_json(setting.value).get_to(round);
+  } catch (const nlohmann::json::exception&) {
+    round.clear();
+  }
+  if (round.empty() || !std::ranges::all_of(round, is_sound)) throw damaged_setting(setting.key);
+  return round;
+}
+
+void RoundWriter::add(const saving::Round& round) {
+  sums_.book(round);
+  keep_latest(round, latest_);
+  const bool sampled = sample(round);
+  const int number = rounds_++;
+  if (room_ > 0) {
+    store::Setting setting = round_setting(number, round);
+    room_ -= std::min(room_, setting.value.size());
+    if (room_ == 0) sums_ = sums_.continuation();
+    return keep_(std::move(setting));
+  }
+  keep_(sums_setting(sums_, latest_));
+  if (!sampled) return;
+  nlohmann::json points = nlohmann::json::array();
+  for (const auto& [of, pair] : samples_)
+    for (const WindowPoint& point : pair) points.emplace_back(point);
+  keep_({later_points_key, base::json_text(points), "found"});
+}
+
+void RoundWriter::add_unfinished(const saving::Round& round) {
+  if (room_ > 0) return keep_(round_setting(rounds_, round));
+  saving::Sums sums = sums_;
+  sums.book(round);
+  keep_latest(round, latest_);
+  keep_(sums_setting(sums, latest_));
+}
+
+/// Returns whether the samples have changed.
+bool RoundWriter::sample(const saving::Round& round) {
+  constexpr std::size_t most = 256;
+  if (rounds_ % stride_ != 0) return false;
+  keep_latest(round, samples_[rounds_]);
+  if (samples_.size() > most) stride_ *= 2;
+  std::erase_if(samples_, [&](const auto& each) { return each.first % stride_ != 0; });
+  return true;
 }
 
 bool is_read_for_windows(const energy::Description& source) {
@@ -111,40 +199,25 @@ std::optional<Proof> proof_in(const std::vector<store::Setting>& settings,
   const auto percent = number_in<double>(settings, allowed_key);
   if (!percent) return {};
   Proof proof{.allowed = *percent / 100};
+  std::vector<saving::Round> rounds;
   for (const store::Setting& setting : settings)
-    if (setting.key.starts_with(round_key)) proof.rounds.push_back(round_in(setting));
-  std::ranges::sort(proof.rounds, {}, [](const auto& round) { return round[0].nodes[0].end; });
-  proof.references = saving::ledger_of(proof.rounds, Cost::seconds).references();
+    if (setting.key.starts_with(round_key)) rounds.push_back(round_in(setting));
+  std::ranges::sort(rounds, {}, [](const auto& round) { return round[0].nodes[0].end; });
+  for (const saving::Round& round : rounds)
+    for (const saving::Window& window : round) proof.points.push_back(point_of(window));
+  saving::Sums sums = saving::sums_of(rounds);
+  add_later_rounds(settings, sums, proof);
+  proof.rounds = sums.rounds;
+  proof.references = sums.time.references();
   if (proof.references < saving::least_references) return proof;
   base::Seconds wall{0};
   for (const energy::NodeAccount& node : nodes) wall = std::max(wall, node.span.length());
-  proof.slowdown = saving::slowdown_of(proof.rounds, wall.count());
-  proof.measured_joules = whole_joules(proof, nodes, Cost::measured);
+  proof.slowdown = sums.slowdown(wall.count());
+  proof.measured_joules = whole_joules(sums, nodes, Cost::measured);
   for (const Cost cost : {Cost::measured, Cost::gpus, Cost::modelled})
-    if (const double joules = whole_joules(proof, nodes, cost); joules > 0)
-      proof.saved[cost] = saving::saving_of(proof.rounds, cost, joules);
+    if (const double joules = whole_joules(sums, nodes, cost); joules > 0)
+      proof.saved[cost] = sums.saving(cost, joules);
   return proof;
-}
-
-std::vector<store::Setting> with_recomputed_windows(const store::Reader& record) {
-  auto by_number = series_of(record);
-  std::map<std::string, std::vector<energy::Series>> series;
-  std::vector<store::Setting> settings = record.rows<store::Setting>();
-  for (const store::Node& node : record.rows<store::Node>()) {
-    const base::Seconds shift(number_in<double>(settings, shift_key + node.boot_id).value_or(0));
-    for (energy::Series& source : by_number[node.node])
-      for (energy::Row& row : source.rows) row.at -= shift;
-    series[node.boot_id] = std::move(by_number[node.node]);
-  }
-  for (store::Setting& setting : settings) {
-    if (!setting.key.starts_with(round_key)) continue;
-    saving::Round round = round_in(setting);
-    for (saving::Window& window : round)
-      for (saving::NodeWindow& part : window.nodes)
-        if (series.contains(part.node)) add_energy(series.at(part.node), part);
-    setting.value = round_setting(0, round).value;
-  }
-  return settings;
 }
 
 }  // namespace parajoule::measure

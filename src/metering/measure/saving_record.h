@@ -2,6 +2,7 @@
 
 // The windows of `--save-energy` as settings of a record, and what they prove.
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <span>
@@ -19,6 +20,8 @@ namespace parajoule::measure {
 
 /// The setting with the allowed slowdown, and the beginning of those with rounds.
 inline constexpr std::string_view allowed_key = "save_energy_percent", round_key = "saving.round.";
+/// The beginning of the settings that stand for the later rounds of a long run.
+inline constexpr std::string_view later_key = "saving.later.";
 /// Before a boot id: the seconds that merging has added to a node's readings, and not to its
 /// windows.
 inline constexpr const char* shift_key = "saving.shift.";
@@ -26,9 +29,42 @@ inline constexpr const char* shift_key = "saving.shift.";
 nlohmann::json window_json(const saving::NodeWindow& window);
 saving::NodeWindow node_window_in(const nlohmann::json& object);
 store::Setting round_setting(int number, const saving::Round& round);
+/// Throws Error{input} if the setting is damaged.
+saving::Round round_in(const store::Setting& setting);
+
+/// What charts and summaries show of a window.
+struct WindowPoint {
+  bool lowered = false;
+  double end = 0, step_seconds = 0, measured_watts = 0, lowest_limit = 0, highest_limit = 0;
+};
+
+/// Turns rounds into settings of bounded size. The first rounds have one each. Later ones share one
+/// with their sums, and one with evenly spaced points of the whole run.
+class RoundWriter {
+ public:
+  explicit RoundWriter(std::function<void(store::Setting)> keep,
+                       std::size_t detail_bytes = 1'000'000)
+      : keep_(std::move(keep)), room_(detail_bytes) {}
+
+  void add(const saving::Round& round);
+  /// The next call of either function replaces this round, which must have a window.
+  void add_unfinished(const saving::Round& round);
+
+ private:
+  bool sample(const saving::Round& round);
+
+  std::function<void(store::Setting)> keep_;
+  std::size_t room_;  ///< bytes left for whole rounds
+  int rounds_ = 0, stride_ = 1;
+  saving::Sums sums_;                                ///< They begin anew when the room is used up.
+  std::vector<WindowPoint> latest_;                  ///< one of each kind
+  std::map<int, std::vector<WindowPoint>> samples_;  ///< by round
+};
 
 /// `add_energy` uses the readings from so long before a window until the first one after it.
 inline constexpr base::Seconds readings_before{2};
+/// That one is awaited for so many seconds.
+inline constexpr double latest_reading = 5;
 
 bool is_read_for_windows(const energy::Description& source);
 
@@ -38,7 +74,9 @@ bool add_energy(std::span<const energy::Series> series, saving::NodeWindow& wind
 /// The estimates are shares of what the whole run would have taken without the option.
 struct Proof {
   double allowed = 0;
-  std::vector<saving::Round> rounds = {};
+  std::size_t rounds = 0;
+  std::size_t summed_rounds = 0;         ///< The record has only sums of so many of them.
+  std::vector<WindowPoint> points = {};  ///< in order, with the last of each kind
   int references = 0;
   std::optional<saving::Estimate> slowdown = {};        ///< none with too few references
   std::map<saving::Cost, saving::Estimate> saved = {};  ///< of the energies that the run has
@@ -48,8 +86,5 @@ struct Proof {
 /// None for a run without the option. Throws Error{input} for a damaged round.
 std::optional<Proof> proof_in(const std::vector<store::Setting>& settings,
                               std::span<const energy::NodeAccount> nodes);
-
-/// The record's settings, with the energies of its nodes' windows computed again from the readings.
-std::vector<store::Setting> with_recomputed_windows(const store::Reader& record);
 
 }  // namespace parajoule::measure

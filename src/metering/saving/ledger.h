@@ -10,6 +10,7 @@
 // Differences between successive rounds keep a slow drift out of the variance.
 
 #include <span>
+#include <vector>
 
 #include "metering/saving/window.h"
 
@@ -22,9 +23,17 @@ struct Estimate {
   double high = 0;
 };
 
-class Ledger {
- public:
-  explicit Ledger(Cost cost) : cost_(cost) {}
+struct Ledger {
+  Cost cost = Cost::seconds;
+  struct Terms {
+    double added = 0, interrupted = 0, delays = 0, variance = 0;
+    double squared_weights = 0, fourth_weights = 0;
+  } terms = {};
+  /// The next round's terms depend on these.
+  struct Recent {
+    double change = 0, variance = 0;
+    int references = 0;
+  } recent = {};
 
   /// Returns the round's y. A round without a reference is taken to have that of the one before.
   double book(const Round& round);
@@ -34,16 +43,28 @@ class Ledger {
   Estimate added() const;
 
   double noise() const;  ///< the standard deviation of a recent y
-  int references() const { return references_; }
-
- private:
-  Cost cost_;
-  double added_ = 0, interrupted_ = 0, delays_ = 0, variance_ = 0;
-  double squared_weights_ = 0, fourth_weights_ = 0;
-  double last_ = 0, recent_variance_ = 0;
-  int references_ = 0;
+  int references() const { return recent.references; }
 };
 
+/// All that a proof needs of any number of rounds.
+struct Sums {
+  Ledger time{Cost::seconds}, measured{Cost::measured}, gpus{Cost::gpus}, modelled{Cost::modelled};
+  std::size_t rounds = 0;
+  double seconds = 0;              ///< of all windows
+  std::vector<Energy> nodes = {};  ///< The energy in all windows, by the node's place in them.
+
+  void book(const Round& round);
+
+  /// Empty sums for the rounds that follow. Appending them equals booking those rounds here.
+  Sums continuation() const;
+  void append(const Sums& later);
+
+  /// These are `slowdown_of` and `saving_of`. The cost is one of the three energies above.
+  Estimate slowdown(double run_seconds) const;
+  Estimate saving(Cost cost, double joules) const;
+};
+
+Sums sums_of(std::span<const Round> rounds);
 Ledger ledger_of(std::span<const Round> rounds, Cost cost);
 
 /// The slowdown of a run that took `seconds`, as a share of its time without lower limits.
