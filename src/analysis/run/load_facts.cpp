@@ -18,6 +18,9 @@ constexpr std::string_view pue_key = "pue";
 constexpr std::string_view carbon_key = "carbon_grams_per_kilowatt_hour";
 constexpr std::string_view price_key = "price_per_kilowatt_hour";
 
+/// A run holds so many notes on bad samples, and so many others of each severity.
+constexpr std::size_t most_loaded_notes = 1000;
+
 /// Nodes that are alike say the same.
 template <class Line>
 void add_once(std::vector<Line>& lines, Line line) {
@@ -42,12 +45,14 @@ bool take_fact(const store::Note& note, const store::NoteFact& fact, Run& run) {
       return true;
     case Topic::skipped_sample:
     case Topic::replaced_sample:
-      ++(fact.topic == Topic::skipped_sample ? bad.skipped : bad.replaced);
-      bad.notes.push_back(note);
+      // A note with an amount stands for so many samples.
+      (fact.topic == Topic::skipped_sample ? bad.skipped : bad.replaced) +=
+          std::max<std::int64_t>(1, fact.amount);
+      if (bad.notes.size() < most_loaded_notes) bad.notes.push_back(note);
       return true;
     case Topic::mended_damage:
       bad.mended += fact.amount;
-      bad.notes.push_back(note);
+      if (bad.notes.size() < most_loaded_notes) bad.notes.push_back(note);
       return true;
     case Topic::peak_memory:
       if (note.rank) run.trainer.peak_bytes[*note.rank] = fact.amount;
@@ -175,8 +180,24 @@ std::vector<store::Setting> settings_of(const Conversions& conversions) {
 }
 
 void load_notes(const store::Reader& record, Run& run) {
-  for (store::Note& note : record.rows<store::Note>())
-    if (!note.fact || !take_fact(note, *note.fact, run)) run.notes.push_back(std::move(note));
+  std::map<store::Severity, std::size_t> seen;
+  std::int64_t left_out = 0;
+  bool last_is_extra = false;  // The last note always stays, because it says how the run ended.
+  record.each<store::Note>([&](const store::Note& note) {
+    if (note.fact && take_fact(note, *note.fact, run)) return;
+    if (last_is_extra) {
+      run.notes.pop_back();
+      ++left_out;
+    }
+    run.notes.push_back(note);
+    last_is_extra = ++seen[note.severity] > most_loaded_notes;
+  });
+  if (left_out == 0) return;
+  run.notes.insert(
+      run.notes.end() - 1,
+      {.seconds = run.notes.back().seconds,
+       .severity = store::Severity::warning,
+       .text = fmt::format("{} more notes are only in the table `note` of the record", left_out)});
 }
 
 void load_facts(const store::Reader& record, Run& run) {

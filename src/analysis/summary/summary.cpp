@@ -120,7 +120,10 @@ std::string notes_text(const std::vector<store::Note>& notes, std::size_t most) 
     text += indented(fmt::format("{} at {},{} {}", store::text_of(note.severity),
                                  terminal::spoken(note.seconds), rank, note.text));
   }
-  if (left > 0) text += fmt::format("{} more in the table `note` of the record\n", left);
+  constexpr std::size_t counted = 900;  // A run does not load many more.
+  if (left > 0)
+    text += fmt::format("{}{} more in the table `note` of the record\n",
+                        left > counted ? "over " : "", std::min(left, counted));
   return text;
 }
 

@@ -4,6 +4,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include "base/error.h"
 
@@ -18,6 +19,7 @@ void EnergySaving::start(comm::Communicator& group, const Place& place, const Wo
       gathered(group, place.owner ? folder_.folder().string() + '/' : "");
   std::erase(folders, "");
   job.steps = folders.at(std::size_t(place.node));
+  job.owns_steps = true;
   job.name = gathered(group, job.name).front();
   if (job.steps != "/")
     file_ = base::Descriptor(open((job.steps / std::to_string(group.rank())).c_str(),
@@ -36,9 +38,16 @@ void EnergySaving::start(comm::Communicator& group, const Place& place, const Wo
   if (place.owner) saver_.start(std::move(job), std::move(meter));
 }
 
-void EnergySaving::step(base::Seconds end, base::Seconds waited) const {
-  if (file_ >= 0)
-    base::write_all(file_, fmt::format("S {:.6f} 0 {:.6f}\n", end.count(), waited.count()));
+bool EnergySaving::step(base::Seconds end, base::Seconds waited) {
+  if (file_ < 0) return true;
+  constexpr blkcnt_t most_blocks = (1 << 20) / 512;
+  struct stat status {};
+  const bool saver_ended = fstat(file_, &status) == 0 && status.st_nlink == 0;
+  if (!saver_ended && status.st_blocks < most_blocks &&
+      base::write_all(file_, fmt::format("S {:.6f} 0 {:.6f}\n", end.count(), waited.count())))
+    return true;
+  file_.close();
+  return saver_ended;
 }
 
 }  // namespace parajoule::train

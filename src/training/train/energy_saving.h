@@ -29,8 +29,9 @@ class EnergySaving {
   void start(comm::Communicator& group, const Place& place, const Work& work,
              std::pair<measure::Saver::Job, measure::Saver::Meter> saver);
 
-  /// `end` is a moment of CLOCK_MONOTONIC.
-  void step(base::Seconds end, base::Seconds waited) const;
+  /// `end` is a moment of CLOCK_MONOTONIC. Returns false once if there is no room for the step. The
+  /// rank is silent from then on, so the saver lifts the limits as in a pause.
+  bool step(base::Seconds end, base::Seconds waited);
 
   measure::Saver& saver() { return saver_; }
 

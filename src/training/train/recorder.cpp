@@ -80,14 +80,22 @@ void BadSamples::add(std::string_view line, base::Seconds now) {
   }
 }
 
+void BadSamples::add_unnamed(std::int64_t count, base::Seconds now) {
+  found_ += count;
+  all_named_ = false;
+  if (now - told_at_ < between) return;
+  tell_count();
+  told_at_ = now;
+}
+
 void BadSamples::finish() {
   if (told_ < found_) tell_count();
 }
 
 void BadSamples::tell_count() {
   const auto more = found_ - told_;
-  tell_(fmt::format("{} more bad sample{}, {} in all; the record lists each of them", more,
-                    more == 1 ? "" : "s", found_));
+  tell_(fmt::format("{} more bad sample{}, {} in all; the record lists {} of them", more,
+                    more == 1 ? "" : "s", found_, all_named_ ? "each" : "the first"));
   told_ = found_;
 }
 
@@ -316,14 +324,21 @@ void Recorder::take_readings(std::span<const energy::Row> sampled) {
   // The record takes rows from any thread; those of other machines travel with the next step.
   if (record_) return put(std::span<const store::Reading>(rows));
   const std::lock_guard lock(mutex_);
-  readings_.insert(readings_.end(), rows.begin(), rows.end());
+  readings_.add(rows);
 }
 
 void Recorder::gather_readings() {
   Rows& waiting = stream_.waiting();
   const std::lock_guard lock(mutex_);
-  if (readings_.empty()) return;
-  waiting.readings.insert(waiting.readings.end(), readings_.begin(), readings_.end());
+  const std::vector<store::Reading>& rows = readings_.rows();
+  if (rows.empty()) return;
+  waiting.readings.insert(waiting.readings.end(), rows.begin(), rows.end());
+  if (readings_.spacing() > base::Seconds(0))
+    add_note(
+        store::Severity::warning,
+        fmt::format(
+            "readings of node {} waited {:.0f} s for a step, and were thinned to one in {:g} s",
+            place_.node, (now() - rows.front().seconds).count(), readings_.spacing().count()));
   readings_.clear();
   waiting.drawings = {{place_.node, own_energy()}};  // only the last one is of use
 }
@@ -338,7 +353,8 @@ void Recorder::found_here(const std::map<std::string, std::string>& settings) {
 }
 
 void Recorder::step(store::Step row, const std::vector<Phases::Interval>& phases) {
-  saving_.step(origin_ + row.seconds, row.waited);
+  if (!saving_.step(origin_ + row.seconds, row.waited))
+    add_note(store::saving_stopped_note("there is no room for more steps in /dev/shm"));
   stream_.waiting().steps.push_back(row);
   this->phases(phases);
 }
@@ -350,7 +366,8 @@ void Recorder::phases(const std::vector<Phases::Interval>& phases) {
 }
 
 void Recorder::move() {
-  gather_readings();
+  // Readings stay in the backlog, which is bounded, while rank 0 takes none.
+  if (stream_.waiting().readings.size() < ReadingBacklog::usual_most) gather_readings();
   stream_.move(now());
 }
 
@@ -360,10 +377,14 @@ void Recorder::evaluated(const std::vector<store::Epoch>& rows) {
 }
 
 void Recorder::damage(const data::Loader::Batch& batch) {
+  const auto tell = [&](store::Note note) {
+    if (damage_.admits(note)) add_note(std::move(note));
+  };
   for (const data::Loader::Bad& bad : batch.bad)
-    add_note(store::bad_sample_note(bad.why, bad.replaced_by));
+    tell(store::bad_sample_note(bad.why, bad.replaced_by));
   if (batch.warnings > 0)
-    add_note(store::mended_damage_note(std::int64_t(batch.warnings), std::int64_t(batch.count)));
+    tell(store::mended_damage_note(std::int64_t(batch.warnings), std::int64_t(batch.count)));
+  for (const store::Note& count : damage_.counts_due(now())) add_note(count);
 }
 
 void Recorder::note(store::Severity severity, std::string_view text) {
@@ -385,8 +406,13 @@ void Recorder::add_note(store::Note note) {
 }
 
 void Recorder::write_rows(Rows rows) {
-  for (const store::Note& note : rows.notes)
-    if (tells_of_a_bad_sample(note)) bad_samples_.add(note.text, now());
+  for (const store::Note& note : rows.notes) {
+    if (!tells_of_a_bad_sample(note)) continue;
+    if (note.fact && note.fact->amount > 0)
+      bad_samples_.add_unnamed(note.fact->amount, now());
+    else
+      bad_samples_.add(note.text, now());
+  }
   for (const Drawing& drawing : rows.drawings) elsewhere_[drawing.node] = drawing.energy;
   for (auto& row : rows.nodes) put(std::move(row));
   for (auto& row : rows.sources) put(std::move(row));
@@ -446,6 +472,7 @@ void Recorder::finish(store::State state, std::string_view why) {
     sampler_->stop();
     say_cost();
   }
+  for (const store::Note& count : damage_.counts()) add_note(count);
   record_load();
   join_wall_meters();
   if (const auto peak = peak_resident_bytes())
@@ -479,6 +506,7 @@ void Recorder::fail(std::string_view why, store::State state) noexcept {
   attempt([&] {
     merged_.flush(stream_.waiting().phases);
     passes_.flush(stream_.waiting().settings);
+    for (const store::Note& count : damage_.counts()) add_note(count);
     write_rows(std::exchange(stream_.waiting(), {}));
   });
   attempt([&] { bad_samples_.finish(); });

@@ -25,6 +25,7 @@
 #include "parallel/comm/communicator.h"
 #include "runs/experiment/experiment.h"
 #include "training/data/loader.h"
+#include "training/train/backlog.h"
 #include "training/train/energy_saving.h"
 #include "training/train/hardware.h"
 #include "training/train/phases.h"
@@ -103,8 +104,7 @@ std::optional<std::string> follow_earlier_record(const std::filesystem::path& ru
                                                  const std::string& id);
 
 /// Tells of samples that cannot be read: the first few by name, after that how many more every now
-/// and then. A data set of which much is broken shall not fill a screen or a log. The record holds
-/// them all.
+/// and then. A data set of which much is broken shall not fill a screen or a log.
 class BadSamples {
  public:
   static constexpr int named = 3;
@@ -116,6 +116,9 @@ class BadSamples {
   /// One more, of any rank.
   void add(std::string_view line, base::Seconds now);
 
+  /// So many more, which the record does not name.
+  void add_unnamed(std::int64_t count, base::Seconds now);
+
   /// Tells what was not told yet.
   void finish();
 
@@ -126,6 +129,7 @@ class BadSamples {
   std::int64_t found_ = 0;
   std::int64_t told_ = 0;
   base::Seconds told_at_{0};
+  bool all_named_ = true;
 };
 
 /// Puts the spans of a phase that a rank enters again and again into one row for each quarter of a
@@ -273,11 +277,12 @@ class Recorder {
   RowStream stream_;
   MergedPhases merged_;
   StagePasses passes_;
+  DamageNotes damage_;
   BadSamples bad_samples_;               ///< of all ranks, on rank 0
   std::map<int, LiveEnergy> elsewhere_;  ///< by node, on rank 0
   std::mutex mutex_;
-  std::vector<store::Reading> readings_;  ///< of this node, not yet on their way; under mutex_
-  std::string unwritten_;                 ///< why rows are not on the disk; under mutex_
+  ReadingBacklog readings_;  ///< of this node, not yet on their way; under mutex_
+  std::string unwritten_;    ///< why rows are not on the disk; under mutex_
   bool told_unwritten_ = false;
   bool finished_ = false;                    ///< or tried to: once
   std::vector<std::filesystem::path> wall_;  ///< files of this node's wall meters, on its owner
