@@ -16,6 +16,7 @@ from typing import Any, NamedTuple, Sequence
 
 from parajoule.logs.guard import guarded
 from parajoule.logs.node import Claim, Device, NodeMeter, Reading, machine_id, own_claims, view_id
+from parajoule.logs.store import run_in_daemon
 
 PATIENCE = 5.0  # the longest wait for other ranks, in seconds
 _numbers = itertools.count()  # all ranks make their logs in the same order
@@ -71,7 +72,8 @@ class Exchange:
         self._meters = self.rank == 0
         if self._meters:
             self._node.open(self._processors)
-        self._thread = threading.Thread(target=self._run, name="parajoule logs", daemon=True)
+        self._thread = threading.Thread(target=run_in_daemon, args=(self._run,),
+                                        name="parajoule logs", daemon=True)
         self._thread.start()
 
     def claim_gpus(self) -> None:

@@ -9,6 +9,7 @@ from typing import Any, Callable
 
 import torch.distributed as dist
 
+from parajoule.logs.store import run_in_daemon
 from parajoule.torch.groups import timeout
 from parajoule.torch.ranks import Gone
 
@@ -36,7 +37,7 @@ def asked(question: Callable[[Any], Any]) -> Any:
         except Exception as error:  # noqa: BLE001 - thrown again in the caller's thread
             answer.set_exception(error)
 
-    thread = threading.Thread(target=ask, daemon=True)
+    thread = threading.Thread(target=run_in_daemon, args=(ask,), daemon=True)
     thread.start()
     thread.join(min(seconds, threading.TIMEOUT_MAX))
     if not answer.done():
