@@ -15,6 +15,7 @@ import time
 from typing import Any, NamedTuple, Sequence
 
 from parajoule.logs.guard import guarded
+from parajoule.logs.mailbox import Mailbox
 from parajoule.logs.node import Claim, Device, NodeMeter, Reading, machine_id, own_claims, view_id
 from parajoule.logs.store import run_in_daemon
 
@@ -35,6 +36,7 @@ class Report(NamedTuple):
     meters: bool  # whether this rank is responsible for its devices
     ended: bool
     sent: float  # by the wall clock
+    number: int = 0  # A rank's later reports have higher numbers.
 
     @staticmethod
     def parse(text: bytes) -> Report:
@@ -56,7 +58,7 @@ class Exchange:
     def __init__(self) -> None:
         self.work = Work()
         self.rank, self.ranks = 0, 1
-        self._number: int | None = None
+        self._mailbox: Mailbox | None = None
         self._process = os.getpid()
         self._node, self._view = NodeMeter(), view_id()
         self._processors = os.sched_getaffinity(0)
@@ -140,8 +142,8 @@ class Exchange:
         if dist and not self._closing:
             self.rank, self.ranks = dist.get_rank(), dist.get_world_size()
             with self._arrived:  # a lock, because both threads come here
-                self._number = next(_numbers) if self._number is None else self._number
-        return dist if self._number is not None else None
+                self._mailbox = self._mailbox or Mailbox(self.ranks, next(_numbers))
+        return dist if self._mailbox else None
 
     def _all_arrived(self) -> bool:
         """Before the end, every rank's first report is awaited, and then its last."""
@@ -150,7 +152,8 @@ class Exchange:
 
     def _own_report(self) -> Report:
         ended = self._end is not None  # first, so that the reading is the last one if it says so
-        return Report(self._node.read(), self.work, self._meters, ended, time.time())
+        return Report(self._node.read(), self.work, self._meters, ended, time.time(),
+                      time.monotonic_ns())
 
     def _run(self) -> None:
         with guarded("sending the energy to rank 0"):
@@ -165,62 +168,67 @@ class Exchange:
                          and not self._all_arrived())
                 if not last:
                     self._wake.wait(self.period() / (20 if hurry else 1))
+        if self._mailbox:
+            self._mailbox.close()
 
     def _exchange(self) -> None:
-        """compare_set(key, "", "") reads a key without waiting for it."""
         try:
-            dist = self._locate()
-            if not dist or self.ranks == 1:
+            dist, mailbox = self._locate(), self._mailbox
+            if not dist or not mailbox or self.ranks == 1:
                 return
             store = dist.distributed_c10d._get_default_store()
+            if mailbox.find_attempt(store, self.rank):
+                self._joined, self._shared_claims = False, set()
             if self._end is None:
-                self._choose_meter(store)
-                self._share_claims(store)
-            if self.rank != 0:
-                store.set(self._key(self.rank), json.dumps(self._own_report()))
-                return
-            for rank in range(1, self.ranks):
-                text = store.compare_set(self._key(rank), "", "")
-                report = Report.parse(text) if text else None
-                if report and (rank not in self._others or self._others[rank][0] != report):
-                    self._others = {**self._others, rank: (report, time.monotonic())}
+                self._choose_meter(store, mailbox)
+                self._share_claims(store, mailbox)
+            if self.rank == 0:
+                self._receive(store, mailbox)
+            else:
+                report = self._own_report()
+                send = mailbox.send_last if report.ended else mailbox.send
+                send(store, self.rank, json.dumps(report))
         except (RuntimeError, ValueError):
             if _distributed():  # otherwise the program has just destroyed its process group
                 raise
 
-    def _choose_meter(self, store: Any) -> None:
+    def _receive(self, store: Any, mailbox: Mailbox) -> None:
+        for rank in range(1, self.ranks):
+            for report in map(Report.parse, mailbox.receive(store, rank)):
+                known = self._others.get(rank)
+                if not known or report.number > known[0].number:
+                    self._others = {**self._others, rank: (report, time.monotonic())}
+
+    def _choose_meter(self, store: Any, mailbox: Mailbox) -> None:
         """Rank 0 meters its devices, and otherwise the first rank that asks."""
         if self._joined and not self._meters:
             return
         if not self._joined and self.rank == 0:
-            store.set(self._key(self._view), "0")
-        processors = self._union(store, machine_id(), self._processors)  # Ranks may be pinned.
+            store.set(mailbox.key(self._view), "0")
+        # Ranks may be pinned to different processors.
+        processors = self._union(store, mailbox.key(machine_id()), self._processors)
         self._meters = self.rank == 0 or self.rank == int(
-            store.compare_set(self._key(self._view), "", str(self.rank)))
+            store.compare_set(mailbox.key(self._view), "", str(self.rank)))
         self._joined = True
         if not self._meters:
             self._node.close()
         elif processors != self._node.processors and self._end is None:
             self._node.open(processors)
 
-    def _share_claims(self, store: Any) -> None:
+    def _share_claims(self, store: Any, mailbox: Mailbox) -> None:
         """The rank that meters learns the processes and GPUs of those that see the same devices."""
         claims = self._claims
         if self._meters or claims != self._shared_claims:
-            texts = self._union(store, f"{self._view}/claims", set(map(json.dumps, claims)))
+            key = mailbox.key(f"{self._view}/claims")
+            texts = self._union(store, key, set(map(json.dumps, claims)))
             self._node.claim({Claim(*json.loads(text)) for text in texts})
             self._shared_claims = claims
 
-    def _union(self, store: Any, name: str, own: set[Any]) -> set[Any]:
+    def _union(self, store: Any, key: str, own: set[Any]) -> set[Any]:
         """Adds `own`, which is not empty, to a set in the store, and returns that set."""
-        key, text = self._key(name), ""
+        text = ""
         known: set[Any] = set()
         while not own <= known:
             text = store.compare_set(key, text, json.dumps(sorted(known | own))).decode()
             known = set(json.loads(text))
         return known
-
-    def _key(self, name: object) -> str:
-        """torchrun keeps its store when it restarts the ranks."""
-        attempt = os.environ.get("TORCHELASTIC_RESTART_COUNT", "0")
-        return f"parajoule/logs/{attempt}/{self.ranks}/{self._number}/{name}"
