@@ -8,9 +8,11 @@ import weakref
 from typing import Any
 
 import torch
+import torch.distributed as dist
 
+from parajoule.logs.store import file_of, peek
 from parajoule.torch.ranks import Gone, Ranks
-from parajoule.torch.store import asked
+from parajoule.torch.store import asked, has_room
 from parajoule.torch.telling import warn
 
 _JOIN = "the end of DDP's join()"
@@ -79,6 +81,10 @@ class Meetings:
                        f"others did not; {self._advice}") from error
 
     def _write(self, value: int) -> None:
+        """Without the note, a rank that does not come is noticed only at the group's timeout."""
+        if (file_of(dist.distributed_c10d._get_default_store())
+                and not has_room("the early check for ranks that wait in different calls")):
+            return
         asked(lambda store: store.add(self._key(self._ranks.rank), value - self._written))
         self._written = value
 
@@ -96,7 +102,7 @@ class Meetings:
         self._looks += 1
         own = self._ranks.rank
         rank = (own + 1 + self._looks % (self._ranks.count - 1)) % self._ranks.count
-        place, steps = divmod(asked(lambda store: store.add(self._key(rank), 0)), _STEPS)
+        place, steps = divmod(int(asked(lambda store: peek(store, self._key(rank))) or 0), _STEPS)
         met, call = divmod(place, len(_CALLS))
         if met > self._met and steps <= self.steps:
             raise Gone(f"rank {rank} waits in {_named(call)} after {steps} steps, but rank "

@@ -17,7 +17,7 @@ from torch.utils.data import DataLoader
 from parajoule.torch.passes import Passes
 from parajoule.torch.ranks import place
 from parajoule.torch.shares import Position, Shares
-from parajoule.torch.store import asked, key
+from parajoule.torch.store import asked, has_room, key
 from parajoule.torch.telling import warn
 from parajoule.torch.tracker import NO_BATCH, Tracker
 
@@ -195,7 +195,7 @@ class Sampler(torch.utils.data.Sampler):
         store outlives a restart by torchrun, so the key names the attempt.
         """
         shares = self._shares
-        if shares.ranks == 1:
+        if shares.ranks == 1 or not has_room("comparing the ranks' samplers"):
             return
         self._compared[occasion] += 1
         own = (f"seed {self._seed}, epoch {position.epoch}, {position.taken} of {self._count} "

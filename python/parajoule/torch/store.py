@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import os
 import threading
 from concurrent import futures
@@ -12,8 +13,11 @@ import torch.distributed as dist
 from parajoule.logs.store import run_in_daemon
 from parajoule.torch.groups import timeout
 from parajoule.torch.ranks import Gone
+from parajoule.torch.telling import tell
 
 _HOST = "rank 0 or torchrun, which keeps the store of torch.distributed,"
+MOST_NOTES = 10_000  # that a process leaves in the store for one check
+_notes: collections.Counter[str] = collections.Counter()
 
 
 def key(*parts: object) -> str:
@@ -23,6 +27,15 @@ def key(*parts: object) -> str:
     """
     attempt = (os.environ.get(name, "0") for name in ("TORCHELASTIC_RESTART_COUNT", "WORLD_SIZE"))
     return "/".join(["parajoule", *attempt, *map(str, parts)])
+
+
+def has_room(check: str) -> bool:
+    """Counts a note that stays in the store for good. At the limit, rank 0 says which check ends."""
+    _notes[check] += 1
+    if _notes[check] == MOST_NOTES + 1 and dist.get_rank() == 0:
+        tell(f"{check} has ended after {MOST_NOTES} times, so that the store of torch.distributed "
+             "stops growing; the training goes on")
+    return _notes[check] <= MOST_NOTES
 
 
 def asked(question: Callable[[Any], Any]) -> Any:
