@@ -32,7 +32,7 @@ def log_energy(accelerator: Any, carbon: float | None = None, pue: float = 1.0) 
         accelerator: Your `Accelerator`, before it loads a state.
         carbon, pue: The factors for emissions, as for `EnergyLog`.
     """
-    log = EnergyLog(carbon, pue)
+    log = EnergyLog(carbon, pue, accelerator.project_dir or ".")
     if accelerator.is_main_process and any(getattr(each, "state", None) for each in accelerator._optimizers):
         warn("the logged totals begin at zero; to continue them, call log_energy before load_state")
     if not hasattr(accelerator, "_parajoule_logging"):

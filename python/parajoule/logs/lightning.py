@@ -40,7 +40,7 @@ class EnergyCallback(Callback):
         self._share = 1.0  # of a batch, if several ranks see it
 
     def on_fit_start(self, trainer: Any, pl_module: Any) -> None:
-        self._log = EnergyLog(*self._factors)
+        self._log = EnergyLog(*self._factors, trainer.default_root_dir)
         if self._resumes or trainer.global_step > 0:
             self._log.load_state_dict(self._state)
         self._resumes = False
@@ -66,6 +66,8 @@ class EnergyCallback(Callback):
         self._release()
 
     def on_fit_end(self, trainer: Any, pl_module: Any) -> None:
+        if self._log:  # A fit that has no steps left calls no on_train_end.
+            self._log.finish()
         self._release()
 
     def on_exception(self, trainer: Any, pl_module: Any, exception: BaseException) -> None:

@@ -13,6 +13,7 @@ from typing import Any, Iterator, Mapping
 from parajoule.logs.exchange import Exchange, Report, Work
 from parajoule.logs.guard import guarded, warn
 from parajoule.logs.node import IDLE, JOB, OTHERS, Device
+from parajoule.logs.totals_file import TotalsFile
 
 JOULES_PER_KILOWATT_HOUR = 3.6e6
 _LABELS, _UNITS = ("measured", "modelled"), ("sample", "token")
@@ -75,6 +76,22 @@ def _lacking(reports: Mapping[int, Report], ranks: int) -> list[int]:
             or not reports[rank].reading.complete or (rank > 0 and starting(reports[rank]))]
 
 
+def _totals_in(state: Mapping[str, Any]) -> dict[str, float]:
+    """Raises an exception if the state is damaged."""
+    if state.get("version") != 1:
+        raise ValueError(f"it has the version {state.get('version')!r}, not 1")
+    names = [f"{label}_{unit}" for label in _LABELS for unit in ("joules", "co2_grams")]
+    apart = [f"{label}_joules" for label in _APART.values()]
+    totals = {name: float(state[name]) for name in names + apart if name in state}
+    if not all(0 <= value < math.inf for value in totals.values()):
+        raise ValueError(f"it has impossible totals: {totals}")
+    return totals
+
+
+def _all_joules(state: Mapping[str, Any]) -> float:
+    return sum(value for name, value in _totals_in(state).items() if name.endswith("joules"))
+
+
 class EnergyLog:
     """Meters all nodes of a training from now on. Create it on every rank; rank 0 gets the sums.
     Once the arguments are accepted, a failure is a warning and never an exception.
@@ -82,12 +99,16 @@ class EnergyLog:
     Args:
         carbon: Your grid's grams of CO2 per kWh, 0 to 5000. Without it, no emissions are given.
         pue: The building's power usage effectiveness, 1 to 10. It multiplies only the emissions.
+        folder: Where rank 0 keeps the latest totals, so that a resumed run also counts the energy
+            between its checkpoint and the interruption. Without it, no such file is written.
     """
 
-    def __init__(self, carbon: float | None = None, pue: float = 1.0) -> None:
+    def __init__(self, carbon: float | None = None, pue: float = 1.0,
+                 folder: str | os.PathLike[str] | None = None) -> None:
         check_factors(carbon, pue)
         self.carbon, self.pue = None if carbon is None else float(carbon), float(pue)
         self._id = os.urandom(8).hex()
+        self._job = self._id  # the id of the first launch
         self._start = time.monotonic()
         self._steps = 0
         self._first_step: float | None = None  # when it ended
@@ -100,10 +121,15 @@ class EnergyLog:
         with guarded("starting the energy log"):
             self._exchange = Exchange()
             weakref.finalize(self, self._exchange.close)
+        self._file: TotalsFile | None = None
+        if folder is not None:
+            with guarded("keeping the energy since the last checkpoint"):
+                self._file = TotalsFile(folder, self._state)
+                weakref.finalize(self, self._file.close)
 
     def __getstate__(self) -> dict[str, Any]:
         """A copy meters nothing, but does not keep its owner from being copied."""
-        return {**self.__dict__, "_exchange": None}
+        return {**self.__dict__, "_exchange": None, "_file": None}
 
     def step(self, samples: float = 0, tokens: float = 0) -> None:
         """Counts this rank's batch. Ranks that see the same batch each give their share of it.
@@ -136,6 +162,8 @@ class EnergyLog:
         if self._exchange:
             with guarded("ending the energy log"):
                 self._exchange.finish()
+        if self._file:
+            self._file.finish()
         self._latest_time = -math.inf
         return self._metrics(final=True)
 
@@ -144,15 +172,14 @@ class EnergyLog:
         if self._exchange:
             with guarded("ending the energy log"):
                 self._exchange.close()
+        if self._file:
+            self._file.close()
 
     def state_dict(self) -> dict[str, Any]:
         """The totals for a checkpoint; empty except on rank 0. It never waits."""
-        if self._exchange:
-            with guarded("saving the energy"):
-                reports = self._exchange.reports()
-                if reports:
-                    totals = self._totals(reports, bridged=2 * self._exchange.period())
-                    return {"version": 1, "id": self._id, "complete": self.complete(), **totals}
+        with guarded("saving the energy"):
+            self._start_file()
+            return self._state()
         return {}
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
@@ -166,19 +193,18 @@ class EnergyLog:
                 if self._exchange and self._exchange.rank == 0:
                     warn("the checkpoint has no energy, so the logged totals begin at zero")
                 return
-            if state.get("version") != 1:
-                raise ValueError(f"it has the version {state.get('version')!r}, not 1")
-            names = [f"{label}_{unit}" for label in _LABELS for unit in ("joules", "co2_grams")]
-            apart = [f"{label}_joules" for label in _APART.values()]
-            totals = {name: float(state[name]) for name in names + apart if name in state}
-            if not all(0 <= value < math.inf for value in totals.values()):
-                raise ValueError(f"it has impossible totals: {totals}")
+            job = str(state.get("job", state.get("id", "")))
+            job = job if job.isalnum() else self._job  # It becomes a part of a file's name.
+            state = self._latest_state(state, job)
+            totals = _totals_in(state)
             # Going back to an older checkpoint takes no energy back.
             known = state.get("id") == self._id or any(
-                totals.get(name, 0) < self._earlier.get(name, 0) for name in names if "joules" in name)
+                totals.get(name, 0) < self._earlier.get(name, 0)
+                for name in (f"{label}_joules" for label in _LABELS))
             if not known:
                 self._earlier, self._earlier_complete = totals, bool(state.get("complete", True))
-                self._latest_time = -math.inf
+                self._job, self._latest_time = job, -math.inf
+                self._start_file()
 
     def gpus(self) -> collections.Counter[str]:
         """How many GPUs of each model count as the job's."""
@@ -195,6 +221,29 @@ class EnergyLog:
         if self._earlier and labels and ("measured" in labels) != ("measured_joules" in self._earlier):
             return False
         return not _lacking(reports, self._exchange.ranks)
+
+    def _state(self) -> dict[str, Any]:
+        job = self._job  # first, so that a job's file never gets totals from before it was loaded
+        reports = self._exchange.reports() if self._exchange else {}
+        if not self._exchange or not reports:
+            return {}
+        totals = self._totals(reports, bridged=2 * self._exchange.period())
+        return {"version": 1, "id": self._id, "job": job, "complete": self.complete(), **totals}
+
+    def _start_file(self) -> None:
+        """The file begins with the first checkpoint, because only that can lead to it."""
+        if self._file and self._exchange and self._exchange.rank == 0:
+            self._file.start(2 * self._exchange.period())
+
+    def _latest_state(self, saved: Mapping[str, Any], job: str) -> Mapping[str, Any]:
+        """Returns the state in the job's file, unless that of the checkpoint is later."""
+        joules = _all_joules(saved)
+        if self._file and self._exchange and self._exchange.rank == 0 and saved.get("id") != self._id:
+            with guarded("reading the energy since the last checkpoint"):
+                kept = self._file.read(job)
+                if kept and _all_joules(kept) > joules:
+                    return kept
+        return saved
 
     def _totals(self, reports: Mapping[int, Report], bridged: float = 0) -> dict[str, float]:
         """Other ranks' readings are continued at their mean power, by up to `bridged` seconds."""

@@ -84,7 +84,7 @@ class _EnergyCallback(TrainerCallback):
     def on_train_begin(self, args: Any, state: Any, *_: Any, **__: Any) -> None:
         if self._log:  # auto_find_batch_size begins again after a failure
             self._log.close()
-        self._log = EnergyLog(*self.factors)
+        self._log = EnergyLog(*self.factors, args.output_dir)
         with guarded("starting the energy log"):
             if state.global_step > 0:
                 self._log.load_state_dict(self._saved)
