@@ -21,6 +21,7 @@ from parajoule.logs.wrapping import wrap
 __all__ = ["log_energy"]
 
 _KEY = "parajoule.energy"  # among the states of callbacks in trainer_state.json
+_HISTORY = 10_000  # the latest entries of log_history, which keep their energy
 
 
 def log_energy(trainer: Any, carbon: float | None = None, pue: float = 1.0) -> None:
@@ -65,6 +66,15 @@ def _spare_from_energy(on_log: Callable[..., Any], *values: Any, **named: Any) -
         logs.update(energy)
     warn_of(failure, f"logging the energy in {on_log.__qualname__}")
     return result
+
+
+def _limit_history(history: list[dict[str, Any]]) -> None:
+    """The Trainer keeps all its logs in memory, and writes them into every checkpoint."""
+    entry = history[-_HISTORY - 1] if len(history) > _HISTORY else {}
+    for key in [key for key in entry if key.startswith("energy/")]:
+        del entry[key]
+        warn(f"only the last {_HISTORY} entries of the Trainer's log_history keep their energy; "
+             "the totals and your loggers lose nothing")
 
 
 class _EnergyCallback(TrainerCallback):
@@ -125,6 +135,7 @@ class _EnergyCallback(TrainerCallback):
         logs.update(energy)
         if state.log_history:
             state.log_history[-1].update(energy)
+            _limit_history(state.log_history)
 
     def _load_callback_state(self, load: Callable[[], None]) -> None:
         self._saved = self._trainer.state.stateful_callbacks.pop(_KEY, None)
