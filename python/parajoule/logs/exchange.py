@@ -36,7 +36,6 @@ class Report(NamedTuple):
     meters: bool  # whether this rank is responsible for its devices
     ended: bool
     sent: float  # by the wall clock
-    number: int = 0  # A rank's later reports have higher numbers.
 
     @staticmethod
     def parse(text: bytes) -> Report:
@@ -152,8 +151,7 @@ class Exchange:
 
     def _own_report(self) -> Report:
         ended = self._end is not None  # first, so that the reading is the last one if it says so
-        return Report(self._node.read(), self.work, self._meters, ended, time.time(),
-                      time.monotonic_ns())
+        return Report(self._node.read(), self.work, self._meters, ended, time.time())
 
     def _run(self) -> None:
         with guarded("sending the energy to rank 0"):
@@ -196,7 +194,7 @@ class Exchange:
         for rank in range(1, self.ranks):
             for report in map(Report.parse, mailbox.receive(store, rank)):
                 known = self._others.get(rank)
-                if not known or report.number > known[0].number:
+                if not known or report.sent > known[0].sent or report.ended > known[0].ended:
                     self._others = {**self._others, rank: (report, time.monotonic())}
 
     def _choose_meter(self, store: Any, mailbox: Mailbox) -> None:

@@ -177,10 +177,11 @@ class EnergyLog:
 
     def state_dict(self) -> dict[str, Any]:
         """The totals for a checkpoint; empty except on rank 0. It never waits."""
+        state: dict[str, Any] = {}
         with guarded("saving the energy"):
             self._start_file()
-            return self._state()
-        return {}
+            state = self._state()
+        return state
 
     def load_state_dict(self, state: Mapping[str, Any]) -> None:
         """Continues the totals of a checkpoint.

@@ -29,7 +29,7 @@ class TotalsFile:
 
     def read(self, job: str) -> dict[str, Any]:
         try:
-            return json.loads(self._path(job).read_text())
+            return dict(json.loads(self._path(job).read_text()))
         except FileNotFoundError:
             return {}
 
