@@ -8,6 +8,7 @@ the line that logs its energy.
 
 from nvml import WATTS  # isort: skip
 
+import contextlib
 import json
 import os
 import pathlib
@@ -262,6 +263,28 @@ class Frameworks(unittest.TestCase):
             return totals
         first, second = on_ranks(fit, count=1)[0]
         self.assertGreaterEqual(second, first)
+
+    def test_a_failed_training_counts_up_to_its_end_and_the_history_is_bounded(self):
+        class Failing(transformers.TrainerCallback):
+            def on_step_end(self, args, state, control, **_):
+                if state.global_step == STEPS - 1:
+                    time.sleep(2)
+                    raise OSError("a node fails")
+
+        def train(_):
+            for_transformers._HISTORY = 8
+            first, second = sft_trainer("none"), sft_trainer("none")
+            for trainer in (first, second):
+                for_transformers.log_energy(trainer)
+            first.add_callback(Failing())
+            with contextlib.suppress(OSError):
+                first.train()
+            spent = first.callback_handler.callbacks[0]._log.state_dict()["measured_joules"]
+            second.train(resume_from_checkpoint=True)
+            return spent, [entry.get("energy/measured_joules") for entry in second.state.log_history]
+        spent, history = on_ranks(train, count=1)[0]
+        self.assertGreaterEqual(history[STEPS // 8], spent)
+        self.assertEqual(history[:-8], [None] * 5)
 
     def test_a_model_card_gets_no_modelled_energy(self):
         def train(_):

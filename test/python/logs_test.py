@@ -8,9 +8,19 @@ metered, so a busy machine makes the tests less strict, but does not fail them.
 
 from nvml import WATTS  # isort: skip
 
+import collections
+import contextlib
+import ctypes
+import datetime
+import fcntl
+import gc
+import io
+import json
 import os
 import pathlib
 import pickle
+import shutil
+import signal
 import tempfile
 import time
 import unittest
@@ -22,6 +32,9 @@ import torch
 import torch.distributed as dist
 from parajoule.logs import EnergyLog, exchange, guard
 from parajoule.logs.batches import count
+from parajoule.torch import Sampler
+from parajoule.torch import store as notes
+from parajoule.torch.meetings import Meetings
 
 BOTH = sum(WATTS)
 
@@ -260,6 +273,171 @@ class Ranks(Case):
         log = EnergyLog()
         log.close()
         self.assertEqual(log._totals({0: report(0, 1), 1: report(1, 0)}), {"measured_joules": 1200})
+
+
+class Member(exchange.Exchange):
+    """One of two ranks in this process. The test calls its rounds, instead of a thread."""
+
+    def __init__(self, store, rank):
+        self.dist = mock.Mock(get_rank=lambda: rank, get_world_size=lambda: 2)
+        self.dist.distributed_c10d._get_default_store = lambda: store
+        with mock.patch.object(exchange, "_numbers", iter([0])):
+            super().__init__()
+
+    def _locate(self):
+        with mock.patch.object(exchange, "_distributed", lambda: self.dist):
+            return super()._locate()
+
+    def _run(self):
+        pass
+
+    def round(self, samples=0):
+        """Returns the samples of rank 1, if this rank knows them."""
+        self.work = exchange.Work((samples, 0))
+        self._exchange()
+        return self._others[1][0].work.counts[0] if self._others else None
+
+
+def exit_with_a_frozen_store(path, use):
+    """The store answers again when Python has shut down."""
+    dist.init_process_group("gloo", store=dist.FileStore(path, 1), rank=0, world_size=1)
+    lock = os.open(path, os.O_RDWR)
+    fcntl.flock(lock, fcntl.LOCK_EX)
+    exchange.PATIENCE, dist.get_world_size = 0.05, lambda: 2
+    notes.timeout = lambda: datetime.timedelta(seconds=0.05)
+    with contextlib.suppress(notes.Gone):
+        use()
+
+    class Late:
+        def __del__(self, close=os.close, sleep=time.sleep, end=os._exit):
+            close(lock)
+            sleep(0.1)
+            end(0)
+
+    gc.freeze()
+    gc.set_threshold(10**9)  # The next collection is that of the shutdown.
+    late = Late()
+    late.cycle = late
+    del late
+    ctypes.pythonapi.Py_Exit(1)
+
+
+class LongJobs(Case):
+    def setUp(self):
+        super().setUp()
+        self.folder = pathlib.Path(tempfile.mkdtemp())  # A fork's exit would remove a managed one.
+        self.addCleanup(shutil.rmtree, self.folder)
+        self.file = self.folder / "store"
+
+    def store(self):
+        return dist.PrefixStore("group", dist.FileStore(str(self.file), -1))
+
+    def members(self, store):
+        members = [Member(store, rank) for rank in range(2)]
+        for member in members:
+            self.addCleanup(member.close)
+        return members
+
+    def resumed(self, state):
+        with mock.patch.object(exchange.Exchange, "period", lambda _: 0.005):
+            log = EnergyLog(folder=self.folder)
+            log.load_state_dict(state)
+        self.addCleanup(log.close)
+        return log
+
+    def test_reports_do_not_grow_a_file_store(self):
+        first, second = self.members(self.store())
+        self.assertEqual(len({(first.round(), self.file.stat().st_size) for _ in range(5)}), 1)
+        second.round()
+        size = self.file.stat().st_size
+        for samples in range(50):
+            second.round(samples)
+            self.assertEqual((first.round(), self.file.stat().st_size), (samples, size))
+        (beside,) = self.folder.glob("store.*")
+        beside.write_text("[[1, {")
+        self.assertEqual(first.round(), 49)
+        second.close()
+        second.round(50)
+        self.assertEqual((first.round(), list(self.folder.iterdir())), (50, [self.file]))
+
+    def test_the_last_report_needs_no_file(self):
+        first, second = self.members(self.store())
+        (self.folder / "store.parajoule.0.1").mkdir()
+        with self.assertLogs("parajoule"):
+            second.round(1)
+        second.close()
+        second.round(2)
+        self.assertEqual(first.round(), 2)
+
+    def test_restarted_ranks_meet_whatever_torchrun_counts(self):
+        store = self.store()
+        for attempt in range(3):
+            first, second = self.members(store)
+            if attempt == 2:
+                second.round(-1)  # before rank 0 has begun
+            self.assertIsNone(first.round())
+            with mock.patch.dict(os.environ, TORCHELASTIC_RESTART_COUNT=str(attempt)):
+                second.round(attempt)
+            self.assertEqual(first.round(), attempt)
+
+    def test_the_notes_of_methods_and_samplers_have_a_limit(self):
+        store, sizes = self.store(), []
+        meetings = Meetings(mock.Mock(count=2, rank=0, key="method"), False, "")
+        sampler = mock.Mock(_compared=collections.Counter())
+        with (mock.patch.object(dist.distributed_c10d, "_get_default_store", lambda: store),
+              mock.patch.object(dist, "get_rank", lambda: 0),
+              mock.patch.multiple(notes, MOST_NOTES=3, _notes=collections.Counter(), create=True),
+              contextlib.redirect_stderr(io.StringIO()) as said):
+            for step in range(9):
+                meetings._write(step)
+                meetings._look()
+                Sampler._compare(sampler, "loop", mock.Mock())
+                sizes.append(self.file.stat().st_size)
+        self.assertEqual((len(set(sizes)), said.getvalue().count("stops growing")), (3, 2))
+
+    def test_a_frozen_store_does_not_abort_an_exit(self):
+        for name, use in (("logs", lambda: EnergyLog().close()),
+                          ("torch", lambda: notes.asked(lambda store: store.add("key", 1)))):
+            process = os.fork()
+            if process == 0:
+                try:
+                    signal.alarm(60)
+                    exit_with_a_frozen_store(str(self.folder / name), use)
+                finally:
+                    os._exit(2)
+            self.assertEqual(os.waitpid(process, 0)[1], 0, name)
+
+    def test_killed_launches_count_once_each(self):
+        saved = {"version": 1, "id": "a", "measured_joules": 100.0}  # as release 0.4 wrote it
+        file = self.folder / "_parajoule_energy_a.json"
+
+        def killed(_, total):
+            log = self.resumed(saved)
+            until(lambda: file.exists() and json.loads(file.read_text())["measured_joules"] == total)
+            log.load_state_dict(saved)
+            assert log.state_dict()["measured_joules"] == total
+            os.kill(os.getpid(), signal.SIGKILL)
+
+        reading = exchange.Reading(1, {"gpu": exchange.Device("measured", 7, "")})
+        with mock.patch.object(exchange.NodeMeter, "read", lambda _: reading):
+            for total in (107, 114):
+                self.assertEqual(ranks.run(1, killed, total), [ranks.DIED])
+            self.assertEqual(self.resumed({**saved, "id": "b"}).finish()["energy/measured_joules"], 107)
+            log = self.resumed(saved)
+            later = {**log.state_dict(), "measured_joules": 200}
+            self.assertEqual(log.metrics()["energy/measured_joules"], 121)
+            log.close()
+            self.assertEqual(self.resumed(later).finish()["energy/measured_joules"], 207)
+        self.assertEqual(list(self.folder.iterdir()), [])
+
+    def test_a_damaged_or_unwritable_file_leaves_the_checkpoints_totals(self):
+        (self.folder / "_parajoule_energy_a.json").write_text("{")
+        (self.folder / "_parajoule_energy_a.part").mkdir()
+        with self.assertLogs("parajoule") as said:
+            log = self.resumed({"version": 1, "id": "a", "measured_joules": 1e6})
+            log.close()
+        self.assertEqual(sum("since the last checkpoint" in line for line in said.output), 2)
+        self.assertGreaterEqual(log.state_dict()["measured_joules"], 1e6)
 
 
 if __name__ == "__main__":
