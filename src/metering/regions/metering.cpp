@@ -2,7 +2,11 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
+#include <map>
 #include <utility>
+
+#include <fmt/format.h>
 
 namespace parajoule::regions {
 
@@ -30,6 +34,47 @@ bool is_read_past(const energy::Description& source, const std::deque<Row>& rows
                        is_a_read) >= (source.quantity == energy::Quantity::energy ? 2 : 1);
 }
 
+/// A device's power stands in for its counter in a part in which that failed.
+const energy::SourceAccount& usable(const energy::NodeAccount& part, std::size_t index) {
+  const energy::SourceAccount& own = part.sources[index];
+  if (own.energy || own.description.quantity != energy::Quantity::energy) return own;
+  const auto power = std::ranges::find_if(part.sources, [&](const energy::SourceAccount& other) {
+    return other.energy && other.description.quantity == energy::Quantity::power &&
+           other.description.device == own.description.device &&
+           other.description.label == own.description.label;
+  });
+  return power == part.sources.end() ? own : *power;
+}
+
+void add_numbers(energy::SourceAccount& sum, const energy::SourceAccount& part) {
+  if (!part.energy) return;
+  sum.energy = sum.energy.value_or(base::Joules{0}) + *part.energy;
+  sum.covered += part.covered;
+  sum.mean_power = *sum.energy / sum.covered;
+  sum.peak_power = std::max(sum.peak_power, part.peak_power);
+  sum.uncertainty = {
+      {std::hypot(sum.uncertainty.resolution.value, part.uncertainty.resolution.value)},
+      sum.uncertainty.bias + part.uncertainty.bias};
+}
+
+/// Adds the next part of a region to the `earlier` ones, if any. The result has no totals.
+energy::NodeAccount extended(const energy::NodeAccount* earlier, const energy::NodeAccount& part) {
+  constexpr std::size_t most_remarks = 20;
+  auto sums = earlier ? *earlier : energy::NodeAccount{part.span, {}, {}};
+  sums.span.end = part.span.end;
+  for (std::size_t i = 0; i < part.sources.size(); ++i) {
+    if (!earlier) sums.sources.push_back({.description = part.sources[i].description});
+    add_numbers(sums.sources[i], usable(part, i));
+    auto& remarks = sums.sources[i].remarks;
+    for (const std::string& warning : part.sources[i].warnings())
+      if (remarks.size() < most_remarks)
+        remarks.push_back(fmt::format("from {:.0f} to {:.0f} s: {}",
+                                      (part.span.begin - sums.span.begin).count(),
+                                      sums.span.length().count(), warning));
+  }
+  return sums;
+}
+
 }  // namespace
 
 Metering::Sources energetic(Metering::Sources sources) {
@@ -43,7 +88,9 @@ Metering::Sources energetic(Metering::Sources sources) {
 Seconds now() { return std::chrono::steady_clock::now().time_since_epoch(); }
 
 Metering::Metering(Sources sources, std::function<Sources()> open_exact, const Options& options)
-    : before_a_region_(options.before_a_region), open_exact_(std::move(open_exact)) {
+    : before_a_region_(options.before_a_region),
+      sum_after_(options.sum_after),
+      open_exact_(std::move(open_exact)) {
   sources = energetic(std::move(sources));
   for (const auto& source : sources) descriptions_.push_back(source->description());
   rows_.resize(sources.size());
@@ -128,7 +175,9 @@ std::optional<RegionEnergy> Metering::energy_until(std::uint64_t id, Seconds end
   std::unique_lock lock(regions_mutex_);
   const auto found = regions_.find(id);
   if (found == regions_.end() || found->second.end || !(stopped_ || reached(end))) return {};
-  const Region region{.begin = found->second.begin, .end = std::max(end, found->second.begin)};
+  const Region region{.begin = found->second.begin,
+                      .end = std::max(end, found->second.begin),
+                      .sums = found->second.sums};
   lock.unlock();
   return accounted(region);
 }
@@ -137,7 +186,7 @@ void Metering::forget(std::uint64_t id) {
   const std::lock_guard lock(regions_mutex_);
   const auto found = regions_.find(id);
   if (found == regions_.end()) return;
-  if (!found->second.energy) begins_.erase(begins_.find(found->second.begin));
+  if (!found->second.energy) begins_.erase(begins_.find(found->second.needs_rows_from()));
   regions_.erase(found);
   settled_.notify_all();
 }
@@ -180,6 +229,7 @@ void Metering::settle() {
   for (const auto& [id, region] : ready)
     keep(id, std::make_shared<const RegionEnergy>(accounted(region)));
   settled_.notify_all();
+  sum_long_regions();
   Seconds needed = now();
   bool over = false;
   {
@@ -192,14 +242,39 @@ void Metering::settle() {
   let_go(needed - before_a_region_);
 }
 
+/// A region may stay open for weeks. The cut lies well in the past, so that slow meters too have
+/// readings on both sides of it.
+void Metering::sum_long_regions() {
+  const Seconds time = now(), cut = time - sum_after_ / 4;
+  std::unique_lock lock(regions_mutex_);
+  if (stopped_ || begins_.empty() || time - *begins_.begin() < sum_after_) return;
+  std::multimap<Seconds, std::uint64_t> old;
+  for (const auto& [id, region] : regions_)
+    if (!region.end && time - region.needs_rows_from() >= sum_after_ / 2)
+      old.emplace(region.needs_rows_from(), id);
+  std::optional<energy::NodeAccount> part;  // Regions with the same last cut share it.
+  for (const auto& [from, id] : old) {
+    lock.unlock();
+    if (!part || part->span.begin != from) part = account_of({from, cut}, {});
+    lock.lock();
+    const auto found = regions_.find(id);
+    if (found == regions_.end() || found->second.end) continue;
+    auto& sums = found->second.sums;
+    sums = std::make_shared<const energy::NodeAccount>(extended(sums.get(), *part));
+    begins_.erase(begins_.find(from));
+    begins_.insert(cut);
+  }
+}
+
 /// Ended regions that nobody asks for must not fill the memory.
 void Metering::keep(std::uint64_t id, std::shared_ptr<const RegionEnergy> energy) {
   const std::lock_guard lock(regions_mutex_);
   const auto found = regions_.find(id);
   if (found == regions_.end()) return;
-  begins_.erase(begins_.find(found->second.begin));
+  begins_.erase(begins_.find(found->second.needs_rows_from()));
   found->second.energy = std::move(energy);
   found->second.exact_rows.clear();
+  found->second.sums.reset();
   kept_.push_back(id);
   if (kept_.size() <= most_kept) return;
   regions_.erase(kept_.front());
@@ -218,23 +293,34 @@ RegionEnergy Metering::accounted(const Region& region) const {
       .length = *region.end - region.begin, .exact_cost = region.exact_cost, .account = {}};
   // A span without length has no account: of a region that short nothing can be told.
   if (!(result.length > Seconds(0))) return result;
+  const energy::Span rest{region.needs_rows_from(), *region.end};
+  if (!region.sums) {
+    result.account = account_of(rest, region.exact_rows);
+    return result;
+  }
+  auto sums =
+      rest.begin < rest.end ? extended(region.sums.get(), account_of(rest, {})) : *region.sums;
+  result.account = energy::total(std::move(sums.sources), sums.span);
+  return result;
+}
+
+energy::NodeAccount Metering::account_of(energy::Span span, std::span<const Row> exact_rows) const {
   std::vector<Series> series;
   for (std::size_t i = 0; i < rows_.size(); ++i) {
     Series one{.description = descriptions_[i], .rows = {}};
-    for (const Row& row : region.exact_rows)
+    for (const Row& row : exact_rows)
       if (row.source == i) one.rows.push_back(row);
     if (one.rows.size() < 2) {
-      // No more than a region needs: a longer one around it may keep those of hours.
+      // No more than a region needs: a longer one around it may keep those of minutes.
       const auto& rows = rows_[i];
-      const Seconds before = region.begin - before_a_region_;
+      const Seconds before = span.begin - before_a_region_;
       auto first = std::ranges::lower_bound(rows, before, {}, &Row::at);
       first -= std::min<std::ptrdiff_t>(least_rows, first - rows.begin());
       one.rows.assign(first, rows.end());
     }
     series.push_back(std::move(one));
   }
-  result.account = energy::account(series, {.begin = region.begin, .end = *region.end});
-  return result;
+  return energy::account(series, span);
 }
 
 /// Keeps the last rows before that moment: the first region after it begins between readings.

@@ -40,6 +40,8 @@ class Metering {
     double hertz = 10;
     /// How long readings before a region are kept: more than any sensor's window needs.
     base::Seconds before_a_region{5};
+    /// An open region's older readings are replaced by their sums once they span this time.
+    base::Seconds sum_after{600};
   };
 
   using Sources = std::vector<std::unique_ptr<meter::Source>>;
@@ -78,20 +80,26 @@ class Metering {
     bool exact = false;
     std::vector<energy::Row> exact_rows = {};
     base::Seconds exact_cost{0};
-    std::shared_ptr<const RegionEnergy> energy = {};  ///< once readings have reached its end
+    std::shared_ptr<const RegionEnergy> energy = {};       ///< once readings have reached its end
+    std::shared_ptr<const energy::NodeAccount> sums = {};  ///< of a long region's earlier part
+
+    base::Seconds needs_rows_from() const { return sums ? sums->span.end : begin; }
   };
 
   void take(std::span<const energy::Row> rows);
   void settle();
+  void sum_long_regions();
   std::optional<RegionEnergy> energy_until(std::uint64_t id, base::Seconds end);
   bool reached(base::Seconds end) const;
   RegionEnergy accounted(const Region& region) const;
+  energy::NodeAccount account_of(energy::Span span, std::span<const energy::Row> exact_rows) const;
   void let_go(base::Seconds before);
   void read_exactly(Region& region);
   void find_counters();
   void keep(std::uint64_t id, std::shared_ptr<const RegionEnergy> energy);
 
   const base::Seconds before_a_region_;
+  const base::Seconds sum_after_;
   /// A counter that is read by whoever begins or ends a region.
   struct Exact {
     std::size_t source;  ///< the same as this one of the sampler's
@@ -111,7 +119,7 @@ class Metering {
   std::condition_variable settled_;
   std::unordered_map<std::uint64_t, Region> regions_;
   // So that nobody who begins or ends a region waits for a walk through all of them:
-  std::multiset<base::Seconds> begins_;  ///< of regions without an energy
+  std::multiset<base::Seconds> begins_;  ///< `needs_rows_from` of regions without an energy
   std::vector<std::uint64_t> ended_;     ///< of those that have ended
   std::deque<std::uint64_t> kept_;       ///< with an energy, the oldest first; some are forgotten
   bool stopped_ = false;

@@ -57,6 +57,25 @@ double joules_of(Metering& metering, std::uint64_t id) {
   return found->account.totals.measured->energy().value;
 }
 
+TEST(Metering, ALongRegionKeepsSumsInsteadOfReadings) {
+  Reads reads;
+  const Metering::Options summing{
+      .hertz = 1000, .before_a_region = Seconds(0.02), .sum_after = Seconds(0.08)};
+  Metering metering(one(counter(reads)), {}, summing);
+  reads.wait_for(5);
+  const Seconds begin = now();
+  for (const int id : {1, 2}) metering.begin(id, begin, false);
+  reads.wait_for(300);
+  const double so_far = joules_of(metering, 1);
+  EXPECT_LT(metering.kept_rows(), 150u);
+  metering.forget(2);
+  const Seconds end = now();
+  metering.end(1, end);
+  const double expected = watts * (end - begin).count();
+  EXPECT_GT(so_far, watts * 0.25);
+  EXPECT_NEAR(joules_of(metering, 1), expected, 0.05 * expected);
+}
+
 TEST(Metering, RegionsThatTileASpanAddUpToItsEnergy) {
   Reads reads;
   Metering metering(one(counter(reads)), {}, {.hertz = 200});
