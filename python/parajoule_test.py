@@ -1,6 +1,7 @@
 """Tests of parajoule.py over the library that PARAJOULE_LIBRARY names."""
 
 import asyncio
+import fcntl
 import os
 import pathlib
 import re
@@ -184,10 +185,22 @@ class Wrapped(unittest.TestCase):
             (file,) = os.listdir(folder)
             with open(os.path.join(folder, file), "rb") as text:
                 lines = [line.split(b" ") for line in text.read().splitlines()]
+        self.assertEqual(lines.pop(0), [b"F", b"locked", b"1"])
         begun = [decoded(line[3]) for line in lines if line[0] == b"B"]
         wanted = [name if isinstance(name, bytes) else name.encode() for name in NAMES]
         self.assertEqual(begun, wanted + [b"energy"])
         self.assertEqual(len(lines), 2 * len(begun))
+
+    def test_a_forked_child_does_not_keep_the_lock(self):
+        program = ("import os, parajoule\nparajoule.region('x').begin()\n"
+                   "if not os.fork(): print(flush=True)\nelse: os._exit(0)\nos.read(0, 1)")
+        with tempfile.TemporaryDirectory() as folder, subprocess.Popen(
+                [sys.executable, "-c", program], env=dict(os.environ, PARAJOULE_REGIONS=folder),
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE) as parent:
+            parent.stdout.readline()
+            parent.wait()
+            with open(os.path.join(folder, *os.listdir(folder))) as file:
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
 class Missing(unittest.TestCase):

@@ -66,7 +66,7 @@ int run(bool told, int open, int times) {
   }
   program.stop();
   if (told)
-    base::ensure(lines_in(folder) == open + 2L * times, "every begin and end is told");
+    base::ensure(lines_in(folder) == 1 + open + 2L * times, "every begin and end is told");
   else
     base::ensure(program.energy_of(last).length.count() > 0, "the last region has an account");
   std::puts(fmt::format(R"({{"kind": "{}", "open": {}, "begin_us": {}, "end_us": {}}})",

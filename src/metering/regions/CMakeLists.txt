@@ -1,9 +1,9 @@
 # Its functions are global, as C's are.
 set_source_files_properties(library.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 part(regions
-  FILES metering.cpp program.cpp running_meter.cpp
+  FILES metering.cpp program.cpp region_file.cpp running_meter.cpp
   USES base energy meter
-  TESTS library.cpp library_test.cpp metering_test.cpp program_test.cpp)
+  TESTS library.cpp library_test.cpp metering_test.cpp program_test.cpp region_file_test.cpp)
 target_include_directories(regions PUBLIC ${PROJECT_SOURCE_DIR}/include)
 
 # libparajoule_meter.so: one file that shows include/parajoule.h and nothing else. It stays loaded

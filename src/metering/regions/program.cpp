@@ -1,13 +1,12 @@
 #include "metering/regions/program.h"
 
 #include <atomic>
-#include <cerrno>
 #include <cstdlib>
 #include <iterator>
 #include <utility>
 
-#include <fcntl.h>
 #include <fmt/format.h>
+#include <pthread.h>
 #include <unistd.h>
 
 #include "base/error.h"
@@ -19,23 +18,6 @@ using base::Fault;
 using base::Seconds;
 
 namespace {
-
-bool plain(char c) {
-  const bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-  return letter || (c >= '0' && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~';
-}
-
-/// `name` in letters, digits and `-._~`, all other bytes as %XX.
-std::string percent_encoded(std::string_view name) {
-  std::string text;
-  for (const char c : name) {
-    if (plain(c))
-      text += c;
-    else
-      text += fmt::format("%{:02X}", static_cast<unsigned char>(c));
-  }
-  return text;
-}
 
 constexpr std::size_t longest_name = 1000;
 
@@ -58,31 +40,6 @@ struct Here {
 
 }  // namespace
 
-std::optional<RegionFile> RegionFile::make(const std::filesystem::path& folder) {
-  constexpr int most_attempts = 1000;
-  // A number may have been another process's before, or be one in another container.
-  for (int attempt = 0; attempt < most_attempts; ++attempt) {
-    const std::filesystem::path file = folder / fmt::format("{}-{}", ::getpid(), attempt);
-    const int descriptor =
-        ::open(file.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_APPEND | O_CLOEXEC, 0644);
-    if (descriptor >= 0) return RegionFile(descriptor);
-    if (errno != EEXIST) break;
-  }
-  return {};
-}
-
-bool RegionFile::begin(std::uint64_t id, base::Seconds at, std::string_view name) const {
-  return write(fmt::format("B {} {:.9f} {}\n", id, at.count(), percent_encoded(name)));
-}
-
-bool RegionFile::end(std::uint64_t id, base::Seconds at) const {
-  return write(fmt::format("E {} {:.9f}\n", id, at.count()));
-}
-
-bool RegionFile::write(const std::string& line) const {
-  return ::write(descriptor_, line.data(), line.size()) == ssize_t(line.size());
-}
-
 Program::Program(std::optional<std::string> regions) : folder_(std::move(regions)) {}
 
 Program& Program::here() {
@@ -92,8 +49,14 @@ Program& Program::here() {
   while (!found || found->process != process) {
     // What was there is another process's: its threads are not here to let go of its locks.
     auto fresh = std::unique_ptr<Here>(new Here{process, Program(wrapper_folder())});
-    if (current.compare_exchange_strong(found, fresh.get(), std::memory_order_acq_rel))
+    if (current.compare_exchange_strong(found, fresh.get(), std::memory_order_acq_rel)) {
+      // The file's lock shows that this process lives, so a child must not keep it.
+      if (!found)
+        ::pthread_atfork(nullptr, nullptr, [] {
+          if (auto& file = current.load()->program.file_) file->close();
+        });
       found = fresh.release();
+    }
   }
   return found->program;
 }
@@ -155,7 +118,7 @@ std::uint64_t Program::begin(std::string_view name, bool exact) {
   const bool tells = may_tell();
   if (!tells && !running_) return 0;
   const std::uint64_t id = next_id_++;
-  if (tells) tell_begin(id, name);
+  if (tells) told_.emplace(id, file_->begin(id, now(), name));
   if (!running_) return id;
   const std::shared_ptr<Metering> metering = meterings_.rbegin()->second;
   lock.unlock();
@@ -204,25 +167,17 @@ std::function<void()> Program::wait() const {
 bool Program::may_tell() {
   if (file_) return true;
   if (!folder_) return false;
-  file_ = RegionFile::make(*folder_);
+  file_ = RegionFile::make(*folder_, now());
   if (!file_) folder_.reset();
   return file_.has_value();
 }
 
-void Program::tell_begin(std::uint64_t id, std::string_view name) {
-  if (!file_->begin(id, now(), name))
-    throw Error(Fault::environment,
-                "the region cannot be written for `parajoule measure`; is the disk full?");
-  told_.insert(id);
-}
-
-/// False if the wrapper knows no such region.
+/// Returns false if no such region was begun under the wrapper.
 bool Program::tell_end(std::uint64_t id, Seconds at) {
   const std::lock_guard lock(mutex_);
-  if (told_.erase(id) == 0) return false;
-  if (!file_->end(id, at))
-    throw Error(Fault::environment,
-                "the region cannot be written for `parajoule measure`; is the disk full?");
+  const auto region = told_.extract(id);
+  if (!region) return false;
+  if (region.mapped()) file_->end(id, at);
   return true;
 }
 

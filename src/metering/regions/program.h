@@ -4,46 +4,20 @@
 // between `start` and `stop`.
 
 #include <cstdint>
-#include <filesystem>
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 
-#include "base/descriptor.h"
 #include "base/quantity.h"
 #include "metering/meter/open.h"
 #include "metering/regions/metering.h"
+#include "metering/regions/region_file.h"
 
 namespace parajoule::regions {
-
-// The file in which this process tells `parajoule measure` of its regions: one in the folder that
-// PARAJOULE_REGIONS names. Its lines are
-//
-//   B <id> <seconds> <name>     a region begins
-//   E <id> <seconds>            and ends
-//
-// with seconds of CLOCK_MONOTONIC and in the name every byte that is not plain as %XX.
-
-class RegionFile {
- public:
-  /// None if no file can be made there: whoever measured may be gone.
-  static std::optional<RegionFile> make(const std::filesystem::path& folder);
-
-  /// Each is one write, so that lines of threads do not mix. False if it did not go well.
-  bool begin(std::uint64_t id, base::Seconds at, std::string_view name) const;
-  bool end(std::uint64_t id, base::Seconds at) const;
-
- private:
-  explicit RegionFile(int descriptor) : descriptor_(descriptor) {}
-  bool write(const std::string& line) const;
-
-  base::Descriptor descriptor_;
-};
 
 /// Functions throw base::Error{usage} for what may not be asked.
 class Program {
@@ -72,7 +46,6 @@ class Program {
 
  private:
   std::function<void()> wait() const;
-  void tell_begin(std::uint64_t id, std::string_view name);
   bool tell_end(std::uint64_t id, base::Seconds at);
   bool may_tell();
   std::shared_ptr<Metering> metering_of(std::uint64_t id) const;
@@ -83,7 +56,7 @@ class Program {
   mutable std::mutex mutex_;  ///< guards what follows; never held while meters are read
   std::optional<std::string> folder_;
   std::optional<RegionFile> file_;
-  std::set<std::uint64_t> told_;  ///< regions that the wrapper knows to be open
+  std::map<std::uint64_t, bool> told_;  ///< open regions, and whether each is in the file
   std::function<void()> wait_;
   /// By the first number that its regions may have. They stay after `stop`, for what may still be
   /// asked; the last one may be running.

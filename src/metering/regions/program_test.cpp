@@ -22,6 +22,9 @@ using testing::SizeIs;
 std::vector<std::vector<std::string>> lines_in(const fs::path& file) {
   std::vector<std::vector<std::string>> lines;
   std::ifstream text(file);
+  std::string first;
+  std::getline(text, first);
+  EXPECT_EQ(first, "F locked 1");
   for (std::string line; std::getline(text, line);) {
     std::istringstream words(line);
     lines.emplace_back();

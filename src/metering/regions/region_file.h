@@ -1,0 +1,49 @@
+#pragma once
+
+// The file in which this process reports its regions to `parajoule measure`, in the folder that
+// PARAJOULE_REGIONS names. metering/measure/region_files.h describes its lines.
+
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/descriptor.h"
+#include "base/quantity.h"
+
+namespace parajoule::regions {
+
+/// The folder is usually in shared memory, which the job needs too, so the file has a bound. Space
+/// for the end of each open region and for one warning is allocated in advance. No function blocks
+/// or throws for lack of space. The class is not thread-safe.
+class RegionFile {
+ public:
+  /// Returns none if the folder is gone or not writable.
+  static std::optional<RegionFile> make(const std::filesystem::path& folder, base::Seconds now);
+
+  /// Returns false if the region is dropped. `end` is only for the others.
+  bool begin(std::uint64_t id, base::Seconds at, std::string_view name);
+  void end(std::uint64_t id, base::Seconds at);
+
+  void close() { descriptor_.close(); }
+
+ private:
+  explicit RegionFile(std::filesystem::path folder) : folder_(std::move(folder)) {}
+  bool reserve(std::int64_t bytes, base::Seconds now);
+  bool create();
+  bool allocate(std::int64_t bytes);
+  void append(std::string_view line);
+  void warn();
+
+  std::filesystem::path folder_;
+  base::Descriptor descriptor_;
+  std::int64_t size_ = 0;       ///< includes holes and `unwritten_`
+  std::int64_t allocated_ = 0;  ///< the offset up to which there is space
+  std::int64_t open_regions_ = 0;
+  std::string unwritten_;  ///< the rest of failed writes, which precedes any other line
+  base::Seconds retry_at_{0};
+  bool warned_ = false;
+};
+
+}  // namespace parajoule::regions
