@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import pathlib
+import sqlite3
 import subprocess
 import sys
 import tempfile
@@ -114,9 +116,6 @@ for step in range(4):
 print("contexts", bin(ctypes.CDLL(None).standin_count(4)))
 """
 
-# Runs the program, and then prints the line in which each rank's marks name its GPU.
-SHELL = '"$@" && grep -h ^R "$PARAJOULE_REGIONS"/*torch*'
-
 
 class Phases(unittest.TestCase):
     def measured(self, text: str, *words: str, **variables: str) -> tuple[str, dict[str, Any]]:
@@ -124,10 +123,13 @@ class Phases(unittest.TestCase):
         file = pathlib.Path(folder, "measured.json")
         done = subprocess.run(
             ["parajoule", "measure", "--torch", "--quiet", "--json", file, "--records", folder,
-             "--", "sh", "-c", SHELL, "sh", sys.executable, "-c", text, *words],
+             "--", sys.executable, "-c", text, *words],
             env={**os.environ, "STANDIN": folder, **variables}, capture_output=True, text=True,
             check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
+        path, = pathlib.Path(folder).rglob("*.db")
+        with contextlib.closing(sqlite3.connect(path)) as record:
+            self.settings = dict(record.execute("select key, value from setting"))
         return done.stdout, json.loads(file.read_text())["training"]
 
     def test_loader_processes_live_and_only_the_model_s_gpu_is_used(self) -> None:
@@ -136,7 +138,7 @@ class Phases(unittest.TestCase):
                 output, training = self.measured(LOADER, how)
                 self.assertEqual((training["steps"], training["samples"]), (8, 16))
                 self.assertIn("contexts 0b100\n", output)
-                self.assertIn(" 33333333-3333", output)
+                self.assertRegex(self.settings["process.0.gpu"], "^33333333-3333")
 
     def test_a_rank_names_all_gpus_that_it_computes_on(self) -> None:
         for how in ("split", "teacher", "thread", "replicas", "columns"):
@@ -147,7 +149,9 @@ class Phases(unittest.TestCase):
                     contexts = subprocess.check_output([sys.executable, "-c", SEVERAL, how], text=True,
                                                        env={**os.environ, "STANDIN": folder})
                 self.assertEqual(output.splitlines()[0], contexts.strip())
-                self.assertRegex(output, r"R 0 [3-]{36},[2-]{36} 1 -\n$")
+                self.assertRegex(self.settings["process.0.gpu"], "^[3-]{36},[2-]{36}$")
+                self.assertEqual([self.settings.get(f"process.0.{key}")
+                                  for key in ("rank", "ranks", "stage")], ["0", "1", None])
                 self.assertEqual((training["samples"], training["tokens"]), (28, 140))
                 self.assertEqual(training["flops_per_token"], 6 * (2 * 64 + 72))
 
