@@ -9,13 +9,15 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import Any, Callable, Iterator
 
-from .steps import Input, Pass, Step, Steps
+from .steps import Input, Pass, Step, Steps, summed
 
 SHORT = 0.05  # seconds; half of the time between two readings of the meters
 TOGETHER = 0.25  # seconds of short spans that become one span of each phase
 PAUSE = 0.001  # seconds from which an evaluation or a checkpoint keeps its place between the steps
 HANDOVER = 0.005  # seconds that a batch may take from one thread to another: Python's time slice
 ACCUMULATED = 1000  # backward passes after which no optimizer is expected any more
+MOST_KEPT = 10_000  # batches of a way, or passes of a step; older ones are added up
+MOST_WAYS = 16  # that train, before those without batches are set aside
 OTHER = "other"  # is not written
 WAITING = "exposed_communication"
 # The phase that follows a turning point of the loop.
@@ -95,6 +97,7 @@ class Course:
         self._differentiated = False  # by autograd.grad, in this step
         self._searches = False  # in this step
         self._step: Step | None = None  # the last one, which another update may extend
+        self._published: Step | None = None  # that step as it was written, if it was
         self._waited = 0.0  # for other ranks, since the last step
         # Passes with no update between them. They are steps if none ever comes, as in a program
         # that changes the weights without an optimizer; None: one came.
@@ -123,6 +126,8 @@ class Course:
         self._leave(at, "data_wait")
         if samples is not None:
             way.batches.append(samples)
+            if len(way.batches) > MOST_KEPT:
+                way.batches.appendleft(way.batches.popleft() + way.batches.popleft())
             self.steps.sizes.add(samples)
             self._batches += 1
             self._after = "batch"
@@ -296,13 +301,30 @@ class Course:
             self._until(at, self._phase())
             self._settle(evaluated=self.trained)
 
+    def catch_up(self, now: float) -> None:
+        """Writes what is finished, unless the steps have done so lately."""
+        if len(self._inputs) > MOST_KEPT:
+            self._inputs[1:] = summed(self._inputs[1:])
+        step = self._step if self._published is None else None
+        if now - (self._written if step is None else min(self._written, step.end)) >= 2 * TOGETHER:
+            self.publish(now)
+
+    def publish(self, now: float) -> None:
+        """A step is taken as finished once the next batch is there, or all optimizers of the step
+        before have updated. An update that still follows does not count as another step."""
+        finished = self._batches or self._updated >= self._earlier
+        if self._step is not None and self._published is None and finished:
+            self._published = next(iter(self._apart.values()), [self._step])[0]
+            self.steps.write(self._published)
+        self._flush(now)
+
     def finish(self, at: float) -> None:
         """The process ends. The loop has ended with its last mark."""
         if self._alone is not None and self._inputs:
             self._alone.append(self._ended(self._last, self._used()))
         self._settle(evaluated=bool(self._undecided or self._inferred))
         self._write_alone()
-        if self._step is not None:
+        if self._step is not None and self._published is None:
             self.steps.write(self._step)
         self._alone = self._step = None
         self._flush(at)
@@ -365,7 +387,11 @@ class Course:
         self._went_on = False
         if self._step is None or self._batches or again:
             if self._step is not None:
-                for each in self._apart.get(optimizer, [self._step]):
+                ended = self._apart.get(optimizer, [self._step])
+                if self._published is not None:
+                    step.waited += ended.pop(0).waited - self._published.waited
+                    self._published = None
+                for each in ended:
                     self.steps.write(each)
             self._earlier, self._updated, self._apart = self._updated, {optimizer}, {}
             self._batches = 0
@@ -438,6 +464,9 @@ class Course:
     def _hold(self, at: float, way: Pass) -> None:
         """Decides about what was held, now that this way through a loader goes on."""
         if way.trains:
+            if way.idle:
+                way.idle = False
+                self._passes.append(way)
             if self._held is not None:
                 self._settle(evaluated=True)
             return
@@ -446,6 +475,7 @@ class Course:
         # Two loaders that are read side by side belong together; else one evaluation has ended.
         last = self._undecided[-1] if self._undecided else None
         if self._inferred > 1 or last and (len(last.batches) > 1
+                                           or len(self._undecided) >= ACCUMULATED
                                            or way.gradients and not last.gradients):
             self._settle(evaluated=True)
         elif not self._undecided and not self.trained:
@@ -459,8 +489,11 @@ class Course:
         in_flight = self._microbatches if self.steps.stage is None else self._inputs
         for way in self._undecided:
             way.train(max(1, len(in_flight)) if self.in_microbatches else 1)
+        if self._undecided and len(self._passes) > MOST_WAYS:  # as with next(iter(loader))
+            for way in self._passes:
+                way.idle = not way.batches
         # A way that is over has given its last batches to the step before.
-        self._passes = [way for way in self._passes if not way.over] + self._undecided
+        self._passes = [way for way in self._passes if not (way.over or way.idle)] + self._undecided
         if not self.trained:
             self._end_short(self._last if self._held is None else self._held.begin)
             self.trained = True
@@ -514,6 +547,6 @@ class Course:
     def _flush(self, at: float) -> None:
         self._written = at
         self._end_short(self._last if self._held is None else self._held.begin)
-        if self._lines and self.trained:
+        if self.trained:  # Facts and earlier lines may be waiting too.
             self._write("".join(self._lines))
             self._lines.clear()

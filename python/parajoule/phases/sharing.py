@@ -18,6 +18,7 @@ from .steps import Input
 
 WATCHED = 256  # backward passes; the forward passes after 0, 1, 2, 4 ... of them are watched
 MOST_CALLS = 1024  # in watched passes, because a program may never come to a backward pass
+MOST_RECEIVED = 64  # tensors that are kept, because a stage that only infers may get any size
 SAMPLED = 16384  # elements of an input in its checksum
 
 
@@ -155,7 +156,7 @@ class Sharing:
         if kind == "sequence" or is_note or isinstance(tensor, self._torch.nn.Parameter):
             return
         if what == "recv":
-            if not self._passes and not self._has_sent:
+            if not self._passes and not self._has_sent and len(self._received) < MOST_RECEIVED:
                 self._received[key] = tensor
             return
         self._has_sent, given = True, self._input

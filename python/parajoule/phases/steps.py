@@ -24,7 +24,7 @@ INTEGERS = ("samples are unknown: the model gets a vector of integers (if these 
 class Pass:
     """One way through a data loader. Whether it trains shows with its first backward pass."""
 
-    __slots__ = ("ahead", "backward", "batches", "early", "gradients", "over", "trains")
+    __slots__ = ("ahead", "backward", "batches", "early", "gradients", "idle", "over", "trains")
 
     def __init__(self, gradients: bool = True) -> None:
         self.gradients = gradients  # were enabled where it began
@@ -32,6 +32,7 @@ class Pass:
         self.backward = 0  # passes of the first step
         self.trains = False
         self.over = False
+        self.idle = False  # It trains, but steps skip it until its next batch.
         self.ahead = 0  # batches that are taken before they are needed
         self.batches: deque[int] = deque()  # their samples, until a step has used them
 
@@ -67,6 +68,18 @@ class Input:
     def __init__(self, model: int, rows: int, tokens: int, packed: bool = False) -> None:
         self.model, self.rows, self.tokens = model, rows, tokens
         self.packed = packed  # several samples may lie in one row
+
+
+def summed(passes: list[list[Input]]) -> list[list[Input]]:
+    """Adds up the passes of each model, for a program that goes on for days without an update."""
+    sums: dict[tuple[int, ...], list[Input]] = {}
+    for calls in passes:
+        totals = sums.setdefault(tuple(each.model for each in calls),
+                                 [Input(each.model, 0, 0, each.packed) for each in calls])
+        for total, each in zip(totals, calls):
+            total.rows += each.rows
+            total.tokens += each.tokens
+    return [*sums.values()]
 
 
 class Step:
