@@ -64,6 +64,10 @@ class Event:
         assert not self.gpu.capturing, "it would become a part of the graph"
         self.at = max(self.gpu.free, self.gpu.loop.now)
 
+    @property
+    def cuda_event(self) -> int:
+        return round(1000 * self.at)
+
     def query(self) -> bool:
         assert not self.gpu.capturing, "CUDA refuses that"
         return self.at <= self.gpu.loop.now
@@ -165,6 +169,7 @@ class RecorderTest(unittest.TestCase):
         torch = types.SimpleNamespace(
             version=types.SimpleNamespace(cuda="13.0", hip=None), cuda=self.gpu,
             distributed=types.SimpleNamespace(is_available=lambda: False))
+        self.enterContext(unittest.mock.patch.object(recorder.Ticker, "start"))
         self.recorder = recorder.Recorder(torch, str(self.folder))
         self.weight = types.SimpleNamespace(is_cuda=True, device=types.SimpleNamespace(index=INDEX))
         self.way = Pass()
@@ -227,6 +232,38 @@ class RecorderTest(unittest.TestCase):
         self.gpu.current_device = lambda: 0
         self.recorder.gpus.add_current()
         self.assertEqual(self.recorder.gpus.describe(INDEX), ("-", {"peak_flops": 65e12, "gpus": 2}))
+
+    def test_the_ticker_asks_only_the_driver_and_waits_for_the_gpu(self) -> None:
+        modes = []
+
+        def elapsed(time: Any, earlier: Any, event: Any) -> int:
+            self.assertEqual(modes[-1], device.RELAXED)
+            time._obj.value = event.value - earlier.value
+            return 600 if event.value > 1000 * self.loop.now else 0
+
+        driver = types.SimpleNamespace(
+            cuCtxGetCurrent=id, cuCtxSetCurrent=lambda _: 0, cuEventElapsedTime=elapsed,
+            cuThreadExchangeStreamCaptureMode=lambda mode: modes.append(mode._obj.value))
+        self.enterContext(unittest.mock.patch("ctypes.CDLL", return_value=driver))
+        self.step()
+        self.gpu.launch(10)
+        self.step()
+        with unittest.mock.patch.multiple(self.gpu, capturing=True, get_device_properties=None,
+                                          is_current_stream_capturing=None):
+            for seconds, steps in ((1, 1), (10, 2)):
+                self.loop.passes(seconds)
+                self.recorder._tick()
+                self.assertEqual(next(self.folder.iterdir()).read_text().count("S"), steps)
+        self.assertEqual([round(float(line.split()[1])) for line in self.lines("S")], [1000, 1010])
+
+    def test_marks_of_other_threads_do_not_pile_up_behind_an_event(self) -> None:
+        self.enterContext(unittest.mock.patch.object(recorder, "MOST_MARKS", 10))
+        self.step()
+        for _ in range(100):
+            self.recorder.add((self.loop.now, 1, Course.evaluate, None))
+            self.recorder.trim()
+        self.assertLessEqual(len(self.recorder._marks), 100)
+        self.assertEqual(len(self.lines("S")), 1)
 
     def test_trains_in_another_thread(self) -> None:
         thread = threading.Thread(target=lambda: [self.step() for _ in range(4)])

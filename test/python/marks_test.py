@@ -380,6 +380,19 @@ class Loops(Case):
 
         self.assertNotIn(b"parajoule", self.check(program, [4] * 5).result)
 
+    def test_the_last_step_and_checkpoint_are_written_while_the_program_sleeps(self):
+        def program():
+            train(loader())
+            torch.save({}, os.devnull)
+            for _ in range(1000):
+                time.sleep(NAP)
+                for file in pathlib.Path(FOLDER.name).glob(f"{os.getpid()}-*"):
+                    if file.read_text().count("\nS ") == 5 and "checkpoint" in file.read_text():
+                        return threading.active_count()
+            return None
+
+        self.assertEqual(self.check(program, [4] * 5).result, 1)
+
     def test_waiting_for_buffers_is_no_forward_pass(self):
         def program():
             model = nn.parallel.DistributedDataParallel(nn.BatchNorm1d(4))

@@ -51,6 +51,8 @@ class Communication:
         # On a GPU, a thread of autograd runs the backward pass.
         thread = get_ident() if self._task() < 0 else ANY_THREAD
         self._recorder.add((monotonic(), thread, mark, WAITING))
+        if not self._recorder.trains:
+            self._recorder.trim()
 
     def _waiting(self, inner: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(inner)

@@ -8,8 +8,53 @@ cudaEventElapsedTime.
 
 from __future__ import annotations
 
+import ctypes
+import os
 from time import monotonic
-from typing import Any
+from typing import Any, Callable
+
+RELAXED = 2  # CU_STREAM_CAPTURE_MODE_RELAXED
+
+
+class Driver:
+    """Reads events in the ticker's thread, where PyTorch's functions could create a context or
+    invalidate another thread's graph capture.
+
+    The driver's functions never create a context, and a thread in the relaxed mode does not affect
+    the captures of others (see cuThreadExchangeStreamCaptureMode). No event of ours is captured.
+    """
+
+    def __init__(self) -> None:
+        """The training thread calls this. Without NVIDIA's driver, no event can be read."""
+        self._context = ctypes.c_void_p()
+        try:
+            self._library: Any = ctypes.CDLL("libcuda.so.1", mode=os.RTLD_NOLOAD)
+            self._library.cuCtxGetCurrent(ctypes.byref(self._context))
+        except (OSError, AttributeError):
+            self._library = None
+
+    def elapsed(self, earlier: Any, event: Any) -> float | None:
+        """Returns milliseconds, or None if the GPU has not passed the event or cannot be asked."""
+        library, mode, time = self._library, ctypes.c_int(RELAXED), ctypes.c_float()
+        try:
+            handles = [ctypes.c_void_p(each.cuda_event) for each in (earlier or event, event)]
+            failed = (library.cuCtxSetCurrent(self._context)
+                      or library.cuThreadExchangeStreamCaptureMode(ctypes.byref(mode))
+                      or library.cuEventElapsedTime(ctypes.byref(time), *handles))
+        except AttributeError:
+            return None
+        return None if failed else time.value
+
+
+def unreadable(earlier: Any, event: Any) -> None:
+    """Stands for `Driver.elapsed` where CUDA must not be called."""
+
+
+def _elapsed(earlier: Any, event: Any) -> float | None:
+    if not event.query():
+        return None
+    time: float = 0.0 if earlier is None else earlier.elapsed_time(event)
+    return time
 
 
 class Device:
@@ -27,6 +72,7 @@ class Device:
         self._last_passed = 0.0
         self._passed = 0.0  # when the last mark was
         self.follow()
+        self.driver = Driver()
 
     def follow(self) -> None:
         """The current stream is the one on which the program trains. What it does on other streams
@@ -46,17 +92,22 @@ class Device:
         event.record(self.stream)
         return event
 
-    def moments(self, marks: list[Any], last: bool) -> tuple[list[Any], list[Any]]:
+    def moments(self, marks: list[Any], last: bool,
+                elapsed: Callable[[Any, Any], float | None] | None = None,
+                ) -> tuple[list[Any], list[Any]]:
         """Of marks with the program's time first and their event last: those that the GPU has
         passed, with its time and without the event, and the others. `last`: there will be no
-        more, so the others are passed too, at the program's time."""
+        more, so the others are passed too, at the program's time. `elapsed` replaces PyTorch's
+        functions in a thread that does not train."""
         passed: list[Any] = []
-        capturing = self._cuda.is_current_stream_capturing()
+        if elapsed is None:
+            elapsed = unreadable if self._cuda.is_current_stream_capturing() else _elapsed
         for at, thread, call, about, event in marks:
             if event is not None:
-                if capturing or not event.query():
+                milliseconds = elapsed(self._last, event)
+                if milliseconds is None:
                     break
-                at = self._pass(at, event)
+                at = self._pass(at, event, milliseconds)
             if at > self._passed:  # noqa: PLR1730 - a call of max is slower
                 self._passed = at
             passed.append((self._passed, thread, call, about))
@@ -66,11 +117,11 @@ class Device:
             left = []
         return passed, left
 
-    def _pass(self, at: float, event: Any) -> float:
+    def _pass(self, at: float, event: Any, milliseconds: float) -> float:
         """Between two events the GPU's own clock counts. It passes none before it is recorded and
         none after it is seen to have been passed, which keeps its clock with the program's."""
         if self._last is not None:
-            at = max(at, self._last_passed + self._last.elapsed_time(event) / 1000)
+            at = max(at, self._last_passed + milliseconds / 1000)
             self._spare.append(self._last)
         self._last, self._last_passed = event, min(at, monotonic())
         return self._last_passed

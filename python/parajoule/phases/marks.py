@@ -40,6 +40,7 @@ def _in_phase(phase: str, inner: Callable[..., Any]) -> Callable[..., Any]:
             return inner(*arguments, **named)
         finally:
             _recorder.add((monotonic(), get_ident(), Course.leave, phase))
+            _recorder.trim()
 
     return wrapped
 
@@ -205,6 +206,7 @@ def _attach_grad(torch: Any, recorder: Recorder, models: Models) -> None:
         finally:
             recorder.sharing.depth -= 1
             add((monotonic(), get_ident(), Course.leave, "backward"))
+            recorder.trim()
 
     torch.autograd.grad = grad
 
@@ -290,6 +292,7 @@ def _attach_modes(module: Any, recorder: Recorder) -> None:
     def eval(self: Any) -> Any:
         found = evaluate(self)
         add((monotonic(), get_ident(), Course.evaluate, None))
+        recorder.trim()
         module.train = trained
         return found
 
@@ -305,8 +308,8 @@ def _attach_modes(module: Any, recorder: Recorder) -> None:
 
 def _attach_compiler(rules: Any) -> None:
     """torch.compile leaves our files out of what it compiles, as it does those of PyTorch."""
-    for name in ("communication", "course", "device", "flops", "gpus", "layers", "marks", "models",
-                 "recorder", "sharing", "steps"):
+    for name in ("communication", "course", "device", "flops", "gpus", "launch", "layers", "marks",
+                 "models", "output", "recorder", "sharing", "steps", "ticker"):
         rules.add(f"{__package__}.{name}")
 
 

@@ -7,20 +7,24 @@ import contextlib
 import ctypes
 import os
 import sys
-import tempfile
 from threading import Lock, get_ident
 from time import monotonic
 from typing import Any, Callable, Iterable
 
 from . import flops, layers
 from .course import TOGETHER, Course
-from .device import Device
+from .device import Device, unreadable
 from .gpus import Gpus
+from .launch import launch_id
+from .output import Output
 from .sharing import Sharing
+from .ticker import Ticker
 
 FIELDS = 4  # of a mark: the moment, the thread, a function of `Course`, and what it is about; where
 # there may be a GPU, also its event
 MODELS = 16  # that are examined, if a program trains one after another
+MOST_MARKS = 20_000  # that wait; beyond it, they get the program's time instead of the GPU's
+LATE = 0.1  # seconds after `due` from which the ticker works on the marks
 ANY_THREAD = 0  # in place of the thread: one of autograd's, while that of the training waits
 # Of other threads only the loaders count, and only as something for which the training may wait.
 IN_BACKGROUND = {Course.take: Course.loading, Course.taken: Course.loaded}
@@ -50,7 +54,7 @@ class Recorder:
             self._add_with_event if self._has_devices else self._marks.extend)
         self._device: Device | None = None  # the model's GPU
         self._begin()
-        os.register_at_fork(after_in_child=self._forked)
+        os.register_at_fork(before=self._before_fork, after_in_child=self._forked)
         atexit.register(self.finish)
 
     def _begin(self) -> None:
@@ -59,7 +63,10 @@ class Recorder:
         self.follows = True  # `follow` has something to do
         self.differentiated = False  # autograd.grad was called, which may stand for one
         self._place: tuple[Any, Any] = (0, 1)  # the rank, and the number of ranks
-        self._file = -1
+        self._output: Output | None = None
+        self._ticker = Ticker(self._tick)
+        self._in_background = False  # The thread that holds the lock must not call PyTorch.
+        self._uuids = "-"
         self._head = ""
         self.gpus = Gpus(self._torch)
         self.models: dict[int, Any] = {}  # of this step, by id: a weak reference, and the `Uses`
@@ -68,6 +75,7 @@ class Recorder:
         self._written: dict[str, Any] = {}  # of the facts
         self._described: list[dict[int, Any]] = []  # such models, each time that they changed
         self._works = True
+        self._failure = ""  # the line that says why not, until it is written
         self._lock = Lock()
         self.thread = get_ident()  # the one that trains
         self._marks.clear()
@@ -75,7 +83,14 @@ class Recorder:
         self.due = now + TOGETHER
         self._course = Course(now, self._write)
 
+    def _before_fork(self) -> None:
+        if self._ticker.stop_for_fork():
+            self._work_in_background(unreadable, self._course.publish)
+            self.due = 0.0  # The next `hand_on` starts the ticker again.
+
     def _forked(self) -> None:
+        if self._output is not None:
+            self._output.close()
         if self._device is not None:
             # CUDA does not work after a fork, and destroying an event would abort the process.
             ctypes.pythonapi.Py_IncRef(ctypes.py_object((self._device, self.sharing)))
@@ -120,6 +135,9 @@ class Recorder:
         # With --save-energy, the nodes of one torchrun find each other by this.
         if os.environ.get("LOCAL_WORLD_SIZE") not in (None, str(self._place[1])):
             self.facts["job"] = f"{os.environ.get('MASTER_ADDR')}:{os.environ.get('MASTER_PORT')}"
+        self.facts["launch"] = launch_id()
+        self.safely(self._find_gpus)
+        self._ticker.start()
         # A process of multiprocessing ends without what atexit knows.
         if "multiprocessing.util" in sys.modules:
             sys.modules["multiprocessing.util"].Finalize(None, self.finish, exitpriority=100)
@@ -174,6 +192,7 @@ class Recorder:
         """What is told after it is lost."""
         self.hand_on(last=True)
         self._works = False
+        self._ticker.stop()
 
     def hook(self, root: Any) -> Any:
         """Has the backward pass from there say when it has nothing more to compute: what is left
@@ -203,37 +222,75 @@ class Recorder:
     def hand_on(self, last: bool = False) -> None:
         """Works on the marks that wait; to be called when the time is `due`."""
         if self._device is not None and get_ident() != self.thread and not last:
+            self.trim()
             return  # another thread's current GPU would get a context
-        if not self._lock.acquire(blocking=False):
+        # The wait has a limit, because a signal handler may have interrupted the lock's holder.
+        if not self._lock.acquire(timeout=1 if last else 0):
             return  # another thread is at it
         try:
+            self.due = monotonic() + TOGETHER
             self._tell(passed=last)
-            if last and self._works:
+            if self._works and last:
                 self._course.finish(monotonic())
+            elif self._works:
+                self.peers = self.has_peers()
+                self._course.catch_up(monotonic())
+                if self.trains:
+                    self._ticker.start()
+            self._write_rest(last)
         except Exception as error:  # noqa: BLE001 - the program must not suffer
             self._give_up(error)
+            self.safely(self._write_rest, last)
         finally:
             self._lock.release()
 
-    def _tell(self, passed: bool) -> None:
+    def trim(self) -> None:
+        """Bounds the marks of a process that never comes to `hand_on`. Any thread may call it."""
+        if len(self._marks) > (FIELDS + 1) * 2 * MOST_MARKS:
+            self._work_in_background(unreadable, self._course.catch_up)
+
+    def _tick(self) -> None:
+        if monotonic() > self.due + LATE:
+            device = None if self._torch.version.hip else self._device
+            elapsed = unreadable if device is None else device.driver.elapsed
+            self._work_in_background(elapsed, self._course.catch_up)
+
+    def _work_in_background(self, elapsed: Any, write: Callable[[float], None]) -> None:
+        """Does the work of `hand_on` without calling PyTorch. `elapsed` reads the GPU's events."""
+        if not self._lock.acquire(blocking=False):
+            return
+        try:
+            self._in_background = True
+            self._tell(False, elapsed)
+            if self._works:
+                write(monotonic())
+            self._write_rest(last=False)
+        except Exception as error:  # noqa: BLE001 - the program must not suffer
+            self._give_up(error)
+        finally:
+            self._in_background = False
+            self._lock.release()
+
+    def _tell(self, passed: bool, elapsed: Any = None) -> None:
         """`passed`: also the marks that the GPU has not reached."""
         fields = self._marks[:]
         del self._marks[:len(fields)]
-        self.due = monotonic() + TOGETHER
         if not self._works:
             return
         course, own = self._course, self.thread
-        for at, thread, call, about in self._passed(fields, passed):
+        for at, thread, call, about in self._passed(fields, passed, elapsed):
             if thread == own or thread == ANY_THREAD:
                 call(course, at, about)
             elif call in IN_BACKGROUND:
                 IN_BACKGROUND[call](course, at, about)
-        self.peers = self.has_peers()
 
-    def _passed(self, fields: list[Any], last: bool) -> Iterable[Any]:
+    def _passed(self, fields: list[Any], last: bool, elapsed: Any) -> Iterable[Any]:
         """The marks without their events. Those that a GPU has yet to pass wait again."""
         if self._device is not None:
-            marks, left = self._device.moments(list(zip(*[iter(fields)] * (FIELDS + 1))), last)
+            marks = list(zip(*[iter(fields)] * (FIELDS + 1)))
+            marks, left = self._device.moments(marks, last, elapsed)
+            if len(left) > MOST_MARKS:
+                marks, left = marks + self._device.moments(left, True, unreadable)[0], []
             self._marks[:0] = [field for mark in left for field in mark]
             return marks
         if self._has_devices:
@@ -244,9 +301,7 @@ class Recorder:
         if self._works:
             text = f"the phases of this training are not recorded any more: {error!r}"
             print(f"parajoule: {text}", file=sys.stderr)
-            if self._file >= 0:
-                with contextlib.suppress(OSError):
-                    os.write(self._file, f"W {text.splitlines()[0]}\n".encode(errors="replace"))
+            self._failure = f"W {text.splitlines()[0][:1000]}\n"
         self._works = False
 
     def has_peers(self) -> bool:
@@ -256,18 +311,33 @@ class Recorder:
 
     # ---- the file ----
 
-    def _write(self, lines: str) -> None:
-        if self._file < 0:
-            self._file, _ = tempfile.mkstemp(prefix=f"{os.getpid()}-torch-", dir=self._folder)
-        gpus, facts = self.gpus.describe(None if self._device is None else self._device.index)
+    def _write_rest(self, last: bool) -> None:
+        """Lines that wait for room are written even after a failure."""
+        if not self._works and self._output is not None:
+            line, self._failure = self._failure, ""
+            self._output.write(line)
+        if last and self._output is not None:
+            self._output.finish()
+
+    def _find_gpus(self) -> None:
+        self._uuids, facts = self.gpus.describe(self._device.index if self._device else None)
         self.facts.update(facts)
+
+    def _write(self, lines: str) -> None:
+        if not self._in_background:
+            self._find_gpus()
+            self.facts.update(self.sharing.facts(self._course.steps.as_loaded))
+        if self._output is None:
+            if not lines:
+                return
+            self._output = Output(self._folder)
         (rank, ranks), stage = self._place, self._course.steps.stage
-        head = f"R {rank} {gpus} {ranks} {'-' if stage is None else stage}\n"
-        if head != self._head:  # a pipeline may try its model before it begins, or a GPU is added
-            self._head, lines = head, head + lines
+        head = f"R {rank} {self._uuids} {ranks} {'-' if stage is None else stage}\n"
+        # A pipeline may try its model before it begins, or a GPU is added.
+        notes, self._head = head if head != self._head else "", head
         self.facts["views"] = self._course.steps.views
-        for key, value in {**self.facts, **self.sharing.facts(self._course.steps.as_loaded)}.items():
+        for key, value in self.facts.copy().items():
             if value != self._written.get(key):
                 self._written[key] = value
-                lines += f"F {key} {value}\n"
-        os.write(self._file, lines.encode())
+                notes += f"F {key} {value}\n"
+        self._output.write(notes + lines)

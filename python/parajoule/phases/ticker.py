@@ -1,0 +1,59 @@
+"""A thread that keeps the file current while the training computes, sleeps or hangs."""
+
+from __future__ import annotations
+
+import _thread
+import contextlib
+import os
+import signal
+import sys
+import time
+from typing import Any, Callable
+
+PERIOD = 0.2  # seconds
+FORK_WARNS = sys.version_info >= (3, 12)  # in a process with several threads
+
+
+class Ticker:
+    """Calls `tick` in each period. The module `threading` does not list the thread, so a program
+    that joins all its threads does not wait for it."""
+
+    def __init__(self, tick: Callable[[], None]) -> None:
+        self._tick = tick
+        self._running: Any = None  # a lock that is held for as long as the thread is to run
+
+    def start(self) -> None:
+        if self._running is None:
+            running = _thread.allocate_lock()
+            running.acquire()
+            with contextlib.suppress(RuntimeError):  # The process may have no thread to spare.
+                _thread.start_new_thread(self._run, (running,))
+                self._running = running
+
+    def stop(self) -> None:
+        running, self._running = self._running, None
+        if running is not None:
+            running.release()
+
+    def stop_for_fork(self) -> bool:
+        """Ends the thread if it alone would make Python warn of the fork, and returns whether."""
+        if not FORK_WARNS or self._running is None or _thread_count() != 2:
+            return False
+        self.stop()
+        deadline = time.monotonic() + 1
+        while _thread_count() == 2 and time.monotonic() < deadline:
+            time.sleep(0.0001)
+        return True
+
+    def _run(self, running: Any) -> None:
+        # Signals have to interrupt the program's own threads.
+        signal.pthread_sigmask(signal.SIG_BLOCK, signal.Signals)
+        while not running.acquire(timeout=PERIOD):
+            self._tick()
+
+
+def _thread_count() -> int | None:
+    try:
+        return len(os.listdir("/proc/self/task"))
+    except OSError:
+        return None
