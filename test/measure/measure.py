@@ -22,6 +22,7 @@ import time
 
 import caps
 import gpus
+import long_jobs
 import narrow
 import saving
 import terminal
@@ -628,6 +629,7 @@ CASES = {
     "wall": wall,
     **caps.CASES,
     **gpus.CASES,
+    **long_jobs.CASES,
     **narrow.CASES,
     **saving.CASES,
     **terminal.CASES,

@@ -3,11 +3,12 @@ if(NOT PARAJOULE_TRAIN)
   return()
 endif()
 
-set(cases measure train train_without_pmi study array time_is_over plan)
+set(cases measure requeued train train_without_pmi study array time_is_over plan)
 set(slurm ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/slurm.py)
 add_test(NAME slurm.all_are_registered COMMAND ${slurm} --registered ${cases})
 foreach(case IN LISTS cases)
   add_test(NAME slurm.${case}
     COMMAND ${slurm} $<TARGET_FILE:parajoule> ${CMAKE_CURRENT_BINARY_DIR} ${case})
-  set_tests_properties(slurm.${case} PROPERTIES LABELS slurm RUN_SERIAL ON TIMEOUT 600)
+  set_tests_properties(slurm.${case} PROPERTIES LABELS slurm RUN_SERIAL ON TIMEOUT 600
+    ENVIRONMENT TORCH_PYTHON=${PARAJOULE_PACKAGES}/bin/python3)
 endforeach()

@@ -5,9 +5,13 @@
     slurm.py --registered CASE...    fails unless these are all the cases
 """
 
+import json
+import os
 import pathlib
 import re
 import sqlite3
+import statistics
+import struct
 import sys
 
 from one_node import OneNode
@@ -81,6 +85,39 @@ def measure(bench):
     assert record["tasks"] == "2" and record["slurm.job_id"].isdigit(), record
 
 
+def requeued(bench):
+    """Two ranks hang after 30 steps, and after the requeue go on from the checkpoint of step 20."""
+    program = pathlib.Path(__file__).resolve().parents[1] / "python/endurance_job.py"
+    job = bench.run("sbatch", "--parsable", "-n2", "--requeue", "-o", "said", "--wrap",
+                    f"srun {bench.program} measure --torch -- sh -c 'RANK=$SLURM_PROCID WORLD_SIZE=2 "
+                    f"exec $0 $1 --steps=60 --hangs=1 --pause=0.1' {os.environ['TORCH_PYTHON']} "
+                    f"{program}").strip()
+
+    def shown():
+        return json.loads(bench.run(bench.program, "runs", "show", "--json"))
+
+    bench.slurm.wait_for("30 steps", lambda: (bench.folder / "saved.pt").exists()
+                         and shown()["job"]["attempts"][0]["samples"] == 240)
+    bench.run("scontrol", "requeue", job)
+    bench.slurm.wait_for("the requeue", lambda: "PENDING" in bench.run("squeue", "-ho", "%T"))
+    bench.run("scontrol", "update", f"JobId={job}", "StartTime=now")
+    bench.wait_for_jobs()
+    attempts = [(each["ranks"], each["steps"], each["lost_steps"]) for each in shown()["job"]["attempts"]]
+    assert attempts == [(2, 30, 10), (2, 40, 0)], attempts
+    ends = [file.read_text().split() for file in bench.folder.glob("steps.0.*")]
+    speed = 8 * 68 / sum(float(each[-1]) - float(each[0]) for each in ends)
+    said = (bench.folder / "said").read_text()
+    assert abs(float(re.search(r"70 steps on 2 ranks, (\S+) samples/s", said)[1]) / speed - 1) < 0.05, said
+
+    bench.run(bench.program, "runs", "export", "--tensorboard", "board")
+    run, = (bench.folder / "board").iterdir()
+    events = b"".join(file.read_bytes() for file in sorted(run.iterdir()))
+    points = re.findall(rb"\x10(.)\*.\n.\n.train/samples_per_second\x15(....)", events, re.DOTALL)
+    steps = [ord(step) for step, _ in points]
+    assert steps == sorted(set(steps)) and 30 in steps and steps[-1] == 70, steps
+    assert abs(statistics.median(struct.unpack("<f", value)[0] for _, value in points) / speed - 1) < 0.05
+
+
 def train(bench):
     """The ranks are those that srun started."""
     said = bench.run("sh", "-c", f"srun -n2 --mpi=pmix {bench.program} train small.toml 2>&1")
@@ -152,7 +189,8 @@ def plan(bench):
     assert "of 1 intervals of time" in bench.run(bench.program, "validate")
 
 
-CASES = {"measure": measure, "train": train, "study": study, "array": array,
+CASES = {"measure": measure, "requeued": requeued,
+         "train": train, "study": study, "array": array,
          "time_is_over": time_is_over, "plan": plan, "train_without_pmi": train_without_pmi}
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "metering/measure/joined_record.h"
 #include "metering/store/folder.h"
 #include "runs/terminal/parse.h"
 
@@ -36,7 +37,7 @@ std::vector<std::string> assignments_in(const std::vector<std::string>& lists) {
 
 /// Returns the median step of a record, and adds to `given` what the record knows about that step.
 Measurement median_step(const std::filesystem::path& file, Given& given) {
-  const run::Run run = run::load_run(store::Reader(file));
+  const run::Run run = run::load_run(measure::open_record(file));
   if (!run.median_step || run.header.kind == store::Kind::rehearsal)
     throw base::Error(
         base::Fault::input,

@@ -16,6 +16,7 @@
 #include "base/tables/lines.h"
 #include "base/tables/number.h"
 #include "base/text.h"
+#include "metering/measure/joined_record.h"
 #include "metering/store/folder.h"
 
 namespace parajoule::plan {
@@ -176,7 +177,7 @@ Pilot pilot_in(const Cells& row) {
 namespace fs = std::filesystem;
 
 void add_record(const fs::path& file, Gathered& gathered) {
-  const store::Reader record(file);
+  const store::Reader record = measure::open_record(file);
   auto answer = pilot_of(record);
   if (const auto* why = std::get_if<std::string>(&answer))
     gathered.left_out.push_back(fmt::format("{}: {}", file.filename().string(), *why));

@@ -278,6 +278,8 @@ std::variant<Pilot, std::string> pilot_of(const store::Reader& record) {
   pilot.machine = machine_of(run);
   if (run.saves_energy) return "its power limits varied under --save-energy";
   if (auto why = add_clock(record.setting("slurm.gpu_freq").value_or(""), pilot)) return *why;
+  if (run.job.attempts.size() > 1)
+    return run.training->doubt.value_or("is of a job that was restarted");
   if (run.is_command()) return command_pilot(run, std::move(pilot));
   if (run.header.kind != store::Kind::run) return "is not of a run that was measured";
   if (run.standing != store::Standing::done) return "is of a run that did not come to its end";

@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "base/json.h"
 #include "base/public_names.h"
+#include "metering/measure/joined_record.h"
 #include "metering/store/folder.h"
 #include "runs/experiment/keys.h"
 
@@ -53,7 +54,7 @@ std::optional<std::string> unlike(const run::Run& loaded, const PlannedWork& wor
 class Validator {
  public:
   void add(const fs::path& file) {
-    const store::Reader record(file);
+    const store::Reader record = measure::open_record(file);
     const auto text = record.setting("prediction");
     // A rehearsal of a planned run simulates a few steps of it.
     const bool program = record.run().kind == store::Kind::measure;

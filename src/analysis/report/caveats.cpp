@@ -71,6 +71,10 @@ void add_caveats(const Request& request, Page& page) {
         "generations are added up, without the time between them or a lost host's last energy. "
         "Power over time and staleness are those of its last generation.",
         list_text(changed)));
+  if (std::ranges::any_of(request.points, &Point::was_continued))
+    page.not_supported.emplace_back(
+        "The attempts of a requeued or continued job are added up, without the time between them. "
+        "Figures over time are those of its last run.");
   if (std::ranges::any_of(request.ranks, &RunRanks::hosts_share_a_machine))
     page.not_supported.emplace_back(
         "Several hosts are containers on one machine, whose energy is counted once.");

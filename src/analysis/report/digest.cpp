@@ -50,6 +50,7 @@ void RunDigest::add_generation(const RunDigest& earlier) {
   for (const auto list : {&RunDigest::findings, &RunDigest::candidates}) {
     std::vector<run::Finding>& own = this->*list;
     for (const run::Finding& finding : earlier.*list) {
+      if (finding.is_of_job) continue;
       const auto same = std::ranges::find(own, finding.cause, &run::Finding::cause);
       if (same == own.end())
         own.push_back(finding);

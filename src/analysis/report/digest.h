@@ -25,7 +25,7 @@ struct RunDigest {
   std::vector<run::Finding> findings = {};       ///< as in the terminal
   std::vector<run::Finding> candidates = {};     ///< These include the small ones.
   std::vector<summary::Converted> amounts = {};  ///< cost and CO2
-  std::string incomplete = {};  ///< "interrupted", "failed" or "resumed"; empty for a whole run
+  std::string incomplete = {};  ///< such as "interrupted" or "running"; empty for a whole run
 
   std::string configuration = {};               ///< Its repeats have the same.
   bool first = true;                            ///< of its configuration

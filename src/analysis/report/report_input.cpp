@@ -20,6 +20,7 @@
 #include "base/error.h"
 #include "base/file_kind.h"
 #include "base/plain_file.h"
+#include "metering/measure/joined_record.h"
 #include "metering/store/batch.h"
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
@@ -69,7 +70,7 @@ std::map<std::string, std::string> settings_of(const store::Reader& record) {
 void try_record(const fs::path& file, ReportInput& input,
                 void (*add)(const store::Reader&, ReportInput&)) {
   try {
-    add(store::Reader(file), input);
+    add(measure::open_record(file), input);
   } catch (const base::Error& error) {
     if (error.fault == base::Fault::bug) throw;
     input.left_out[error.what()];
@@ -101,8 +102,14 @@ void add_folder(const fs::path& folder, ReportInput& input) {
                                                             folder.string(), failed.message()));
   std::vector<fs::path> files;
   for (const fs::path& each : folders)
-    for (const fs::path& file : store::records_in(each)) files.push_back(file);
+    for (const fs::path& file : store::runs_in(each)) files.push_back(file);
   std::ranges::sort(files);
+  for (const fs::path& file : files)
+    try_record(file, input, [](const store::Reader& record, ReportInput& into) {
+      if (record.run().kind != store::Kind::measure) return;
+      if (const auto earlier = record.setting("continues"); earlier && earlier != record.run().id)
+        into.continued.insert(*earlier);
+    });
   for (const fs::path& file : files) try_record(file, input, add_record);
 }
 
@@ -308,7 +315,7 @@ bool is_ours(const store::Run& header) {
 /// Whether a run is in no row, and why.
 bool is_left_out(const store::Reader& record, ReportInput& input) {
   const std::string who = record_name(record);
-  if (input.generations.contains(who)) return true;
+  if (input.generations.contains(who) || input.continued.contains(record.run().id)) return true;
   const store::Standing standing = record.standing();
   if (standing == store::Standing::done || record.setting("import.scope"))
     input.logs[record_name(record)] = log_of(record);
@@ -318,13 +325,12 @@ bool is_left_out(const store::Reader& record, ReportInput& input) {
     if (record.run().kind == store::Kind::run)
       input.unfinished[who] = record.setting("strategy").value_or(record.run().name);
     why = fmt::format("{}, so it is left out", store::word_for(standing));
-    const bool has_ended =
-        standing != store::Standing::running && standing != store::Standing::unknown;
-    if (has_ended && is_ours(record.run())) {
+    if (is_ours(record.run())) {
       input.incomplete_records.emplace(record.run().id, record.path());
       why += " of means and comparisons";
     }
-  } else if (record.setting("continues") && record.setting("elastic") != "true") {
+  } else if (record.setting("continues") && record.setting("elastic") != "true" &&
+             record.run().kind != store::Kind::measure) {
     input.incomplete_records.emplace(record.run().id, record.path());
     why =
         "left out, because it is only the last part of a training (it continues an earlier record)";
@@ -338,7 +344,8 @@ bool is_left_out(const store::Reader& record, ReportInput& input) {
   return !why.empty();
 }
 
-/// Adds the earlier generations of an elastic run. False if one is missing.
+/// Adds the earlier generations of an elastic run, or attempts of a command. False if one is
+/// missing.
 bool add_generations(const store::Reader& last, ReportedRun& run, ReportInput& input) {
   const auto missing = run::visit_earlier_records(last, [&](const store::Reader& record) {
     prepend_generation(record, run);
@@ -435,6 +442,7 @@ void keep_run(const store::Reader& record, run::Run loaded, ReportedRun run, Rep
 
 std::string why_incomplete(const run::Run& run) {
   if (run.standing == store::Standing::done) return "resumed";
+  if (store::may_be_running(run.standing)) return std::string(store::word_for(run.standing));
   return run.standing == store::Standing::failed && !run.command.signal ? "failed" : "interrupted";
 }
 
@@ -451,7 +459,7 @@ bool has_second_version(const ReportInput& input) {
 void add_record(const store::Reader& record, ReportInput& input) {
   keep_for_predictions(record, input);
   if (is_left_out(record, input)) return;
-  run::Run loaded = run::load_run(record);
+  run::Run loaded = run::load_job(record);
   ReportedRun run = reported_run(record, loaded);
   if (add_generations(record, run, input))
     keep_run(record, std::move(loaded), std::move(run), input);
@@ -460,27 +468,29 @@ void add_record(const store::Reader& record, ReportInput& input) {
 void add_incomplete_runs(ReportInput& input) {
   for (const fs::path& file : by_start(input.incomplete_records))
     try_record(file, input, [](const store::Reader& record, ReportInput& into) {
-      const run::Run loaded = run::load_run(record);
+      const run::Run loaded = run::load_job(record);
       into.incomplete.emplace_back(digest_of(loaded)).incomplete = why_incomplete(loaded);
     });
   if (!input.rows.empty() && !has_second_version(input)) return;
   for (const RunDigest& digest : input.incomplete)
-    try_record(input.incomplete_records.at(digest.run.id), input,
-               [](const store::Reader& record, ReportInput& into) {
-                 if (series_names(record).empty()) return;
-                 run::Run loaded = run::load_run(record);
-                 ReportedRun run = reported_run(record, loaded);
-                 run.digest.incomplete = why_incomplete(loaded);
-                 keep_run(record, std::move(loaded), std::move(run), into);
-                 forget(record_name(record), into.left_out);
-                 into.unfinished.erase(record_name(record));
-               });
+    if (input.incomplete_records.contains(digest.run.id))
+      try_record(input.incomplete_records.at(digest.run.id), input,
+                 [](const store::Reader& record, ReportInput& into) {
+                   if (series_names(record).empty()) return;
+                   run::Run loaded = run::load_job(record);
+                   ReportedRun run = reported_run(record, loaded);
+                   if (loaded.is_command()) add_generations(record, run, into);
+                   run.digest.incomplete = why_incomplete(loaded);
+                   keep_run(record, std::move(loaded), std::move(run), into);
+                   forget(record_name(record), into.left_out);
+                   into.unfinished.erase(record_name(record));
+                 });
 }
 
 void add_path(const fs::path& path, ReportInput& input) {
   std::error_code failed;
   if (fs::is_directory(path, failed)) return add_folder(path, input);
-  if (!fs::exists(path, failed))
+  if (!fs::exists(path, failed) && store::parts_of(path).empty())
     throw base::Error(base::Fault::input,
                       fmt::format("'{}' does not exist: give studies (.toml), records (.db), "
                                   "folders of records or CSV files of runs",

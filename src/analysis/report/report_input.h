@@ -44,8 +44,9 @@ struct ReportInput {
 
   /// Records by the ids of their runs, each once.
   using Records = std::map<std::string, std::filesystem::path>;
-  Records planned = {};    ///< of trainings that keep a prediction
-  Records trainings = {};  ///< of all trainings that ended
+  Records planned = {};                  ///< of trainings that keep a prediction
+  Records trainings = {};                ///< of all trainings that ended
+  std::set<std::string> continued = {};  ///< ids of commands that count in their next attempt
   Records incomplete_records = {};
   Records rehearsals = {};  ///< of trainings
 

@@ -39,7 +39,7 @@ void prepend_evaluations(const Point& before, Point& point) {
 }
 
 /// `before.partial` is not taken over: the meters of a lost host end before its generation does.
-void prepend(const Point& before, Point& point) {
+void prepend(const Point& before, bool is_command, Point& point) {
   prepend_evaluations(before, point);
   const double first = mean_or_zero(before.device_hours), rest = mean_or_zero(point.device_hours);
   if (first + rest > 0)
@@ -63,7 +63,7 @@ void prepend(const Point& before, Point& point) {
   point.behind.push_back(before.behind.front());
   point.ids.push_back(before.ids.front());
   point.has_steps |= before.has_steps;
-  point.ranks_changed = true;
+  (is_command ? point.was_continued : point.ranks_changed) = true;
 }
 
 }  // namespace
@@ -80,10 +80,11 @@ ReportedRun reported_run(const store::Reader& record, const run::Run& loaded) {
 
 void prepend_generation(const store::Reader& record, ReportedRun& run) {
   const ReportedRun before = reported_run(record, run::load_run(record));
-  prepend(before.point, run.point);
+  const bool is_command = record.run().kind == store::Kind::measure;
+  prepend(before.point, is_command, run.point);
   for (Point& row : run.rows) {
     const auto same = std::ranges::find(before.rows, row.label, &Point::label);
-    prepend(same == before.rows.end() ? before.point : *same, row);
+    prepend(same == before.rows.end() ? before.point : *same, is_command, row);
   }
   run.digest.add_generation(before.digest);
   for (RunRanks& later : run.ranks) ++later.generation;

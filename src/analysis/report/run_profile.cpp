@@ -16,7 +16,8 @@ constexpr std::size_t most_moments = 20000;  // a second or less, in five hours
 base::Seconds spacing_of(const energy::Series& series) {
   std::vector<double> between;
   for (std::size_t i = 1; i < series.rows.size(); ++i)
-    between.push_back((series.rows[i].at - series.rows[i - 1].at).count());
+    if (!series.condensed || series.rows[i].at > series.rows[i - 1].at)
+      between.push_back((series.rows[i].at - series.rows[i - 1].at).count());
   if (between.empty()) return base::Seconds(0);
   const auto middle = between.begin() + std::ptrdiff_t(between.size() / 2);
   std::ranges::nth_element(between, middle);
@@ -39,7 +40,8 @@ EnergyCurve curve_of(const energy::Series& series, base::Seconds end = base::Sec
   const base::Seconds longest = longest_bridge(series);
   for (std::size_t i = 0; i < points.size(); ++i) {
     const base::Watts watts{i == 0 ? 0 : (points[i].value + points[i - 1].value) / 2};
-    const bool known = counter || i == 0 || points[i].at - points[i - 1].at <= longest;
+    const bool known = counter || i == 0 || points[i].at - points[i - 1].at <= longest ||
+                       energy::is_mean(points, i);
     const base::Joules energy =
         i == 0    ? base::Joules{}
         : counter ? base::Joules{points[i].value - points[0].value}

@@ -89,7 +89,8 @@ std::vector<Version> versions_of(const Request& request) {
     const Repeats runs = repeats_of(named.point, request);
     if (runs.empty() || !runs.front()->detail) return {};
     const auto& first = runs.front()->detail;
-    const bool is_one_record = runs.size() == 1 && !named.point.ranks_changed;
+    const bool is_one_record =
+        runs.size() == 1 && !named.point.ranks_changed && !named.point.was_continued;
     versions.push_back(
         {named.name, named.point, runs, first,
          is_one_record ? first : std::make_shared<const run::Run>(mean_run(*first, runs))});

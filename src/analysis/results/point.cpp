@@ -85,6 +85,7 @@ Point mean_of(const std::vector<Point>& runs) {
     if (run.energy_kwh && run.device_hours)
       point.singles.push_back({run.energy_kwh->mean, run.device_hours->mean});
     if (run.error) point.errors.push_back(run.error->mean);
+    point.was_continued |= run.was_continued;
     point.ranks_changed |= run.ranks_changed;
     if (run.bias) point.bias = std::max(point.bias.value_or(0), *run.bias);
     point.evaluations.insert(point.evaluations.end(), run.evaluations.begin(),

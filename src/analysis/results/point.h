@@ -83,6 +83,7 @@ struct Point {
   std::string data = {};                 ///< the name of the data set
   Target target = {};  ///< at which its runs end; they then have no `data_set` and no `epochs`
   std::optional<double> start_up_hours = {};  ///< before the first step
+  bool was_continued = false;                 ///< A command has several records, in any repeat.
   bool ranks_changed = false;                 ///< in any repeat; `devices` are those at the start
   std::optional<double> tokens = {};          ///< in `samples`, of a language model
   std::string method = {};

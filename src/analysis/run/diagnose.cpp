@@ -520,7 +520,7 @@ double share_of_span(const Training& training, const Check& check, double share_
 std::vector<Finding> diagnose(const Run& run, double least) {
   const bool has_phases =
       run.training && run.training->has_phases && run.training->loop() > Seconds(0);
-  std::vector<Finding> findings;
+  std::vector<Finding> findings = job_findings(run);
   for (const Check& check : checks) {
     auto finding = has_phases || !check.needs_phases ? check.find(run) : std::nullopt;
     if (finding &&

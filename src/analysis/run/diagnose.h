@@ -23,7 +23,11 @@ struct Finding {
   std::optional<double> share = {};
   /// The most that removing the cause would save; none if that is unknown.
   std::optional<Cost> saving = {};
+  bool is_of_job = false;  ///< It covers all attempts in `Run::job`, and its saving has wall time.
 };
+
+/// Returns the part of `diagnose` that is about start-ups, stalls and lost work.
+std::vector<Finding> job_findings(const Run& run);
 
 /// Returns the findings in the order of their saving. A test over repeated runs asks for the small
 /// ones too, with a `least` share of 0.

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "base/error.h"
+#include "metering/measure/joined_record.h"
 #include "metering/store/folder.h"
 
 namespace parajoule::run {
@@ -14,7 +15,7 @@ std::optional<std::string> visit_earlier_records(
   std::optional<std::string> before = record.setting("continues");
   while (before && seen.insert(*before).second) {
     try {
-      const store::Reader found(store::find_record(folder, *before));
+      const store::Reader found = measure::open_record(store::find_record(folder, *before));
       visit(found);
       before = found.setting("continues");
     } catch (const base::Error&) {

@@ -14,6 +14,11 @@ StepTimes& StepTimes::operator+=(const StepTimes& other) {
   return *this;
 }
 
+StepTimes StepTimes::operator*(double factor) const {
+  return {whole * factor,         waited * factor,     data_wait * factor, compute * factor,
+          between_steps * factor, evaluation * factor, checkpoint * factor};
+}
+
 /// A pause has put a rank behind, and the others have gone on, as they do in local steps.
 bool WaitFold::has_pause_to_wait_for() const {
   const auto [ahead, behind] =

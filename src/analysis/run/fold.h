@@ -24,6 +24,7 @@ struct StepTimes {
   base::Seconds paused() const { return evaluation + checkpoint; }
   base::Seconds own() const { return whole - paused() - waited; }
   StepTimes& operator+=(const StepTimes& other);
+  StepTimes operator*(double factor) const;
 };
 
 struct Wait {

@@ -130,12 +130,18 @@ Gpu described_gpu(const energy::NodeGpu& found, const NodeGpuInput& input) {
 energy::GpuEvidence gpu_evidence(const Gpu& gpu, const NodeGpuInput& input) {
   energy::GpuEvidence evidence{.named = !gpu.ranks.empty()};
   for (const std::size_t place : gpu.sources) {
-    const auto& [source, rows] = input.series[place];
+    const auto& [source, rows, condensed] = input.series[place];
     if (source.quantity != energy::Quantity::utilisation) continue;
     auto row = std::ranges::upper_bound(rows, input.account.span.begin, {}, &energy::Row::at);
     if (row != rows.begin()) --row;
-    for (; row != rows.end(); ++row)
-      if (const double* value = std::get_if<double>(&row->reading)) evidence.add(source, *value);
+    for (const auto first = row; row != rows.end(); ++row) {
+      const double* value = std::get_if<double>(&row->reading);
+      if (!value) continue;
+      evidence.add(source, *value);
+      // These sources are read once a second, so a longer row stands for several readings.
+      if (condensed && row != first && row->at - row[-1].at > base::Seconds(1.5))
+        evidence.add(source, *value);
+    }
   }
   return evidence;
 }

@@ -5,31 +5,11 @@
 
 #include "analysis/run/global_steps.h"
 #include "analysis/run/loading.h"
-#include "metering/measure/sharing.h"
 
 namespace parajoule::run {
 namespace {
 
 using base::Seconds;
-
-RecordRows read_rows(const store::Reader& record, const Run& run) {
-  RecordRows rows{.record = record, .stages = store::stages_in(record)};
-  record.each<store::Phase>(
-      [&](const store::Phase& row) { rows.processes[row.rank].phases.push_back(row); });
-  record.each<store::Step>(
-      [&](const store::Step& row) { rows.processes[row.rank].steps.push_back(row); });
-  for (auto& [number, process] : rows.processes) {
-    std::ranges::stable_sort(process.phases, {}, &store::Phase::begin);
-    std::ranges::stable_sort(process.steps, {}, &store::Step::seconds);
-  }
-  if (!run.is_command()) return rows;
-  rows.program = measure::training_ranks(run.settings);
-  measure::find_sharing(rows.program);
-  std::erase_if(rows.program, [&](const measure::TrainingRank& rank) {
-    return rows.processes[rank.process].steps.empty();
-  });
-  return rows;
-}
 
 /// A resumed run does not begin with step 0.
 std::int64_t first_step(const RecordRows& rows) {
@@ -46,10 +26,10 @@ void count_steps(const RecordRows& rows, std::int64_t left_out, Period& period) 
   const std::int64_t first = first_step(rows);
   for (const auto& [number, process] : rows.processes) {
     period.ranks += std::ranges::any_of(process.steps, trains) ? 1 : 0;
-    for (const store::Step& step : process.steps) {
+    for (const Steps& step : process.steps) {
       if (step.step - first < left_out) continue;
       period.samples += step.samples;
-      period.passes += trains(step) ? 1 : 0;
+      period.passes += all_train ? step.count : step.with_samples;
       period.sent_bytes += step.sent_bytes;
       period.waited += step.waited;
     }
@@ -68,6 +48,12 @@ void add_figures(int devices, Period& period) {
 void count_whole_run(const RecordRows& rows, Run& run) {
   Period& whole = run.whole;
   count_steps(rows, 0, whole);
+  for (const auto& [number, process] : rows.processes) {
+    if (process.steps.empty()) continue;
+    const energy::Span own{process.steps.front().seconds, process.steps.back().seconds},
+        others = run.stepped.value_or(own);
+    run.stepped = {std::min(own.begin, others.begin), std::max(own.end, others.end)};
+  }
   if (run.header.kind == store::Kind::import && whole.ranks == 0) {
     whole.ranks = int(count_setting(rows.record, "devices", 1e8));
     whole.samples = count_setting(rows.record, "samples");
@@ -109,41 +95,73 @@ std::optional<energy::StudyAccount> study_account_of(const store::Reader& record
                                         .local_batch_size = batch});
 }
 
+/// Returns the sampled steps of the longest attempt, without its first.
+std::vector<MedianStep> sampled_steps(const RecordRows& rows, const Run& run) {
+  const Attempt& longest = *std::ranges::max_element(run.job.attempts, {}, &Attempt::steps);
+  const auto given = number_setting(rows.record, "samples_per_step");
+  std::map<std::int64_t, MedianStep> by_place;
+  for (const auto& [number, process] : rows.processes)
+    if (!run.training || std::ranges::count(longest.processes, number) > 0)
+      for (const store::SampledStep& own : process.sums.sample) {
+        MedianStep& step = by_place[own.place];
+        step.time += (own.whole - step.time) / ++step.ranks;
+        step.samples = given.value_or(step.samples + double(own.samples));
+      }
+  std::vector<MedianStep> steps;
+  for (const auto& [place, step] : by_place)
+    if (place > 0) steps.push_back(step);
+  return steps;
+}
+
 std::optional<MedianStep> median_step_of(const RecordRows& rows, const Run& run) {
-  const std::vector<GlobalStep> steps = global_steps(rows.record, run.settings);
-  if (steps.size() < 2) return {};
-  std::vector<std::pair<Seconds, std::size_t>> times;
-  for (std::size_t i = 1; i < steps.size(); ++i)
-    times.emplace_back(steps[i].end - steps[i - 1].end, i);
-  const auto middle = times.begin() + (std::ssize(times) - 1) / 2;
-  std::ranges::nth_element(times, middle);
-  const GlobalStep& step = steps[middle->second];
-  return MedianStep{middle->first, step.ranks, step.samples,
-                    tokens_per_sample(run.settings, steps)};
+  std::vector<MedianStep> steps;
+  if (Seconds before{0}; rows.is_summed)
+    steps = sampled_steps(rows, run);
+  else
+    each_global_step(rows.record, run, [&](const GlobalStep& step) {
+      if (!step.begins_attempt) steps.push_back({step.end - before, step.ranks, step.samples, 0});
+      before = step.end;
+    });
+  if (steps.empty()) return {};
+  std::ranges::stable_sort(steps, {}, &MedianStep::time);
+  MedianStep median = steps[(steps.size() - 1) / 2];
+  median.tokens_per_sample = tokens_per_sample(run);
+  return median;
+}
+
+RecordRows load_until_totals(const store::Reader& record, Basis basis, Run& run) {
+  run.file = record.path();
+  run.header = record.run();
+  run.standing = record.standing();
+  run.settings = record.rows<store::Setting>();
+  load_notes(record, run);
+  load_facts(record, run);
+  RecordRows rows = load_rows(record, run, basis);
+  run.without_samples = rows.without_samples;
+  load_ranks(rows, run);
+  load_nodes(rows, run);
+  return rows;
 }
 
 }  // namespace
 
-Run load_run(const store::Reader& record) {
-  Run run{.file = record.path(),
-          .header = record.run(),
-          .standing = record.standing(),
-          .settings = record.rows<store::Setting>()};
-  load_notes(record, run);
-  load_facts(record, run);
-  const RecordRows rows = read_rows(record, run);
-  load_ranks(rows, run);
-  load_nodes(rows, run);
+Run load_totals(const store::Reader& record, Basis basis) {
+  Run run{};
+  load_until_totals(record, basis, run);
+  run.training.reset();
+  return run;
+}
+
+Run load_run(const store::Reader& record, Basis basis) {
+  Run run{};
+  RecordRows rows = load_until_totals(record, basis, run);
+  load_curves(rows, run);
   load_regions(rows, run);
   count_whole_run(rows, run);
   run.settled = settled_period(rows, run);
   run.study = study_account_of(record, run);
+  load_attempts(rows, run);
   run.median_step = median_step_of(rows, run);
-  if (!run.training) return run;
-  load_attribution(rows, run);
-  run.training->stages = load_stages(rows, run);
-  run.training->steady = load_steady_state(rows, run);
-  run.training->utilisation = load_utilisation(rows, run);
   return run;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <numeric>
 
+#include "analysis/run/block_waits.h"
 #include "analysis/run/loading.h"
 #include "analysis/run/slow_ranks.h"
 
@@ -22,11 +23,14 @@ Span span_of_rank(const Rank& rank, const Run& run) {
 
 /// Returns the places of the ranks that share a source: those that compute on its GPU, or else all
 /// of its node.
-std::vector<int> users_of(const Node& node, std::size_t source, const std::vector<Rank>& ranks) {
+std::vector<int> users_of(const Node& node, std::size_t source, const std::vector<Rank>& ranks,
+                          int first_place) {
   std::vector<int> users;
   for (const Gpu& gpu : node.gpus)
     if (std::ranges::count(gpu.sources, source) > 0)
-      users.insert(users.end(), gpu.ranks.begin(), gpu.ranks.end());
+      for (const int place : gpu.ranks)
+        if (place >= first_place && place - first_place < std::ssize(ranks))
+          users.push_back(place - first_place);
   if (!users.empty()) return users;
   for (std::size_t i = 0; i < ranks.size(); ++i)
     if (!ranks[i].node || ranks[i].node == node.machine.node) users.push_back(int(i));
@@ -34,19 +38,23 @@ std::vector<int> users_of(const Node& node, std::size_t source, const std::vecto
 }
 
 /// Gives each source that counts to ranks, or to `Activity::other_nodes`.
-std::vector<EnergyShare> share_sources(const std::vector<Node>& nodes, Training& training) {
+std::vector<EnergyShare> share_sources(const RecordRows& rows, const std::vector<Node>& nodes,
+                                       Training& training) {
   std::vector<EnergyShare> shares(training.ranks.size());
   for (const Node& node : nodes)
     for (std::size_t source = 0; source < node.curves.size(); ++source) {
       const auto& curve = node.curves[source];
       if (!curve) continue;
-      const std::vector<int> users = users_of(node, source, training.ranks);
+      const std::vector<int> users = users_of(node, source, training.ranks, rows.first_place);
       if (users.empty())
         training.whole[Activity::other_nodes].energy(curve->label()) +=
-            curve->between(node.account.span);
+            curve->between(rows.within_attempt(node.account.span));
       for (const int user : users) {
-        shares[std::size_t(user)].add(curve, 1 / double(users.size()));
-        training.ranks[std::size_t(user)].metered = true;
+        Rank& rank = training.ranks[std::size_t(user)];
+        const std::vector<int>& summed = rows.of(rank).sums.sources;
+        const auto sum = std::ranges::find(summed, node.source_numbers[source]) - summed.begin();
+        shares[std::size_t(user)].add(curve, 1 / double(users.size()), std::size_t(sum));
+        rank.metered = true;
       }
     }
   return shares;
@@ -116,7 +124,8 @@ void set_late_start_apart(const ProcessRows& rows, Seconds latest, RankSteps& st
   StepTimes& step = steps.times[number];
   const Seconds waited =
       std::min({latest - rows.phases.front().begin, step.waited, steps.waited_in_phases});
-  const Seconds usual_step = steps.times[rows.steps.size() / 2].own();
+  const std::size_t middle = rows.steps.size() / 2;
+  const Seconds usual_step = steps.times[middle].own() / double(rows.steps[middle].count);
   if (waited <= std::max(shortest, usual_step)) return;
   step.whole -= waited;
   step.waited -= waited;
@@ -155,20 +164,30 @@ bool ranks_keep_in_step(const Training& training) {
          double(fewest + 1) >= nearly_all * double(training.steps);
 }
 
-void explain_each_step(const Training& training, std::span<const RankSteps> ranks,
-                       std::span<RankWaits> waits) {
+void explain_each_step(const RecordRows& rows, const Training& training,
+                       std::span<const RankSteps> ranks, std::span<RankWaits> waits) {
   const auto [fewest, most] = std::ranges::minmax_element(
       ranks, {}, [](const RankSteps& rank) { return rank.times.size(); });
   const std::size_t together =
       fewest->times.size() - (fewest->times.size() < most->times.size() ? 1 : 0);
   const bool have_own_pace = !training.servers.empty() || !training.setup.unused_speeds_key.empty();
-  WaitFold fold(ranks.size(), have_own_pace ? WaitFold::Pace::own : WaitFold::Pace::common);
+  const auto pace = have_own_pace ? WaitFold::Pace::own : WaitFold::Pace::common;
+  std::vector<const store::ProcessSums*> sums;
+  for (const Rank& rank : training.ranks) sums.push_back(&rows.of(rank).sums);
+  const std::vector<store::StepBlock>& blocks = sums.front()->blocks;
+  std::optional<BlockWaitFold> block_fold;
+  if (rows.is_summed && sums.front()->block_steps > 1) block_fold.emplace(sums, pace);
+  WaitFold fold(ranks.size(), pace);
   for (std::size_t i = 0; i < ranks.size(); ++i)
     fold.allow_head_start(i, ranks[i].times.front().waited);
   std::vector<StepTimes> step(ranks.size());
   for (std::size_t number = 0; number < together; ++number) {
     for (std::size_t i = 0; i < ranks.size(); ++i) step[i] = ranks[i].times[number];
-    fold.add(step, [&](std::size_t rank, Wait wait) { waits[rank].add(number, wait); });
+    const auto take = [&](std::size_t rank, Wait wait) { waits[rank].add(number, wait); };
+    if (block_fold)
+      block_fold->add(step, number < blocks.size() ? blocks[number].steps : 0, take);
+    else
+      fold.add(step, take);
   }
 }
 
@@ -188,14 +207,15 @@ void explain_whole_run(std::span<const RankSteps> ranks, std::span<RankWaits> wa
         waits[i].add(step, {cause, ranks[i].times[step].waited * (time / sums[i].waited)});
 }
 
-std::vector<RankWaits> explain_waits(std::span<const RankSteps> ranks, const Run& run) {
+std::vector<RankWaits> explain_waits(const RecordRows& rows, std::span<const RankSteps> ranks,
+                                     const Run& run) {
   std::vector<RankWaits> waits(ranks.size());
   for (std::size_t i = 0; i < ranks.size(); ++i) waits[i].for_pauses.resize(ranks[i].times.size());
   if (run.training->is_pipeline)
     for (std::size_t i = 0; i < ranks.size(); ++i)
       waits[i].add(0, {Activity::wait_pipeline, ranks[i].waited_in_phases});
   else if (ranks_keep_in_step(*run.training))
-    explain_each_step(*run.training, ranks, waits);
+    explain_each_step(rows, *run.training, ranks, waits);
   else if (!run.is_command())
     explain_whole_run(ranks, waits);
   // A record's steps and phases may end at different moments, and the phases decide.
@@ -208,34 +228,29 @@ std::vector<RankWaits> explain_waits(std::span<const RankSteps> ranks, const Run
   return waits;
 }
 
-/// Many ranks get fewer windows, which bounds the memory of their timelines.
-std::vector<Span> windows_of(const Run& run) {
-  constexpr std::size_t most_of_all_ranks = 32768, fewest = 20;
-  const std::size_t count =
-      std::clamp(most_of_all_ranks / run.training->ranks.size(), fewest, most_points);
-  Span all = run.whole.span;
-  for (const Node& node : run.nodes) all.end = std::max(all.end, node.account.span.end);
-  const auto edge = [&](std::size_t i) {
-    return all.begin + all.length() * (double(i) / double(count));
-  };
-  std::vector<Span> windows;
-  for (std::size_t i = 0; i < count && all.length() > Seconds(0); ++i)
-    windows.push_back({edge(i), edge(i + 1)});
-  return windows;
-}
-
-/// Returns a fold that adds to the attributions of `rank`.
-PhaseFold attributing_fold(const Run& run, const EnergyShare& share, Seconds settled, Rank& rank) {
+void attribute_rank(const RecordRows& rows, const Run& run, const EnergyShare& share,
+                    std::span<const Wait> waits, Rank& rank) {
+  const ProcessRows& own = rows.of(rank);
+  const Seconds settled = run.settled ? run.settled->span.begin : own.steps.front().seconds;
+  for (const Steps& steps : own.steps)
+    rank.settled_steps += steps.seconds > settled ? steps.count : 0;
   const std::vector<Span>& windows = run.training->windows;
   rank.timeline.resize(windows.size());
-  const auto add = [&, settled](Activity activity, std::string_view phase, Span span) {
-    const Cost cost = share.cost_of(span);
-    const auto within = [&](Span limits) {
-      const Span part{std::max(span.begin, limits.begin), std::min(span.end, limits.end)};
-      return part.length() == span.length() ? cost : share.cost_of(part);
-    };
+  std::size_t row = 0;
+  const auto add = [&](Activity activity, std::string_view phase, Span span) {
+    const bool is_summed = rows.is_summed && !phase.empty();
+    const Cost cost =
+        is_summed ? share.cost_of(span, own.summed[row].joules,
+                                  span.length() / (own.phases[row].end - own.phases[row].begin))
+                  : share.cost_of(span);
     if (!rank.start_up && (activity == Activity::data_wait || is_compute(activity)))
       rank.start_up = span.begin - run.whole.span.begin;
+    if (is_summed) span = own.summed[row].block;
+    const auto within = [&](Span limits) {
+      const Span part = span.within(limits);
+      if (part.length() == span.length()) return cost;
+      return is_summed ? cost * (part.length() / span.length()) : share.cost_of(part);
+    };
     rank.whole[activity] += cost;
     if (activity == Activity::custom) rank.custom_phases[std::string(phase)] += cost;
     if (span.end > settled) rank.settled[activity] += within({settled, span.end});
@@ -243,7 +258,19 @@ PhaseFold attributing_fold(const Run& run, const EnergyShare& share, Seconds set
          window != windows.end() && window->begin < span.end; ++window)
       rank.timeline[std::size_t(window - windows.begin())][activity] += within(*window);
   };
-  return {span_of_rank(rank, run), add};
+  PhaseFold fold(rows.within_attempt(span_of_rank(rank, run)), add);
+  for (const Wait& wait : waits) fold.expect(wait);
+  for (; row < own.phases.size(); ++row) fold.add(own.phases[row]);
+  fold.finish();
+}
+
+void count_pauses(const ProcessRows& rows, std::span<const StepTimes> times, Rank& rank) {
+  rank.evaluations = times.back().evaluation > Seconds(0) ? 1 : 0;
+  rank.checkpoints = times.back().checkpoint > Seconds(0) ? 1 : 0;
+  for (const store::StepBlock& block : rows.sums.blocks) {
+    rank.evaluations += block.evaluations;
+    rank.checkpoints += block.checkpoints;
+  }
 }
 
 std::vector<StepGroup> step_groups(const ProcessRows& rows, const RankSteps& steps,
@@ -255,16 +282,40 @@ std::vector<StepGroup> step_groups(const ProcessRows& rows, const RankSteps& ste
   for (std::size_t point = 0; point < points; ++point) {
     const std::size_t begin = skipped + point * count / points,
                       end = skipped + (point + 1) * count / points;
-    StepGroup group{std::int64_t(end), rows.steps[end - 1].seconds, Seconds(0), Seconds(0)};
+    const std::int64_t before = groups.empty() ? std::int64_t(skipped) : groups.back().last_step;
+    StepGroup group{before, rows.steps[end - 1].seconds, Seconds(0), Seconds(0)};
+    for (std::size_t i = begin; i < end; ++i) group.last_step += rows.steps[i].count;
     for (std::size_t i = begin; i < end; ++i) {
       const Seconds time = std::max(
           Seconds(0), steps.times[i].whole - steps.times[i].paused() - waits.for_pauses[i]);
-      group.mean += time / double(end - begin);
-      group.longest = std::max(group.longest, time);
+      group.mean += time / double(group.last_step - before);
+      group.longest =
+          std::max(group.longest, rows.steps[i].count > 1 ? rows.sums.blocks[i].longest : time);
     }
     groups.push_back(group);
   }
   return groups;
+}
+
+/// Returns the first step, and the mean step in each of 200 equal parts of the others, if `steps`
+/// are blocks; else all steps. `sums` has one entry for each of `steps`, and maybe more.
+template <class Sum>
+std::vector<Sum> of_equal_weight(std::vector<Sum> sums, std::span<const Steps> steps) {
+  constexpr std::size_t parts = 200;
+  sums.resize(steps.size());
+  double count = 0, done = 0;
+  for (const Steps& block : steps.subspan(1)) count += double(block.count);
+  if (count < double(steps.size())) return sums;
+  std::vector<Sum> means(1 + parts);
+  means.front() = sums.front();
+  for (std::size_t i = 1; i < steps.size(); ++i) {
+    const auto length = double(steps[i].count);
+    const double from = done / count * parts, to = (done += length) / count * parts;
+    for (auto part = std::size_t(from); double(part) < to; ++part)
+      means.at(1 + part) +=
+          sums[i] * ((std::min(to, double(part + 1)) - std::max(from, double(part))) / length);
+  }
+  return means;
 }
 
 /// A record merges short phases, and neighbouring steps share their disturbances: hence blocks.
@@ -298,51 +349,56 @@ void add_paces(const RecordRows& rows, std::span<const RankSteps> steps, Trainin
   for (std::size_t i = 0; i < steps.size(); ++i) {
     Rank& rank = training.ranks[i];
     std::vector<double> samples;
-    for (const store::Step& step : rows.of(rank).steps)
+    const std::vector<Steps>& own = rows.of(rank).steps;
+    for (const Steps& step : own)
       if (in_stages)
         samples.push_back(batches[step.step] * samples_of_rank[rank.rank] /
                           std::max(1.0, samples_of_stage[*rank.stage]));
       else
-        samples.push_back(training.paces_are_per_step ? 1 : double(step.samples));
+        samples.push_back(double(training.paces_are_per_step ? step.count : step.samples));
     rank.computed_samples = std::accumulate(samples.begin(), samples.end(), 0.0);
-    if (!rows.of(rank).phases.empty()) rank.paces = paces_of(steps[i].times, samples);
+    if (!rows.of(rank).phases.empty())
+      rank.paces = paces_of(of_equal_weight(steps[i].times, own), of_equal_weight(samples, own));
   }
 }
 
 }  // namespace
 
+std::vector<Span> windows_of(const Run& run, std::size_t ranks) {
+  constexpr std::size_t most_of_all_ranks = 32768, fewest = 20;
+  const std::size_t count = std::clamp(most_of_all_ranks / ranks, fewest, most_points);
+  Span all = run.whole.span;
+  for (const Node& node : run.nodes) all.end = std::max(all.end, node.account.span.end);
+  const auto edge = [&](std::size_t i) {
+    return all.begin + all.length() * (double(i) / double(count));
+  };
+  std::vector<Span> windows;
+  for (std::size_t i = 0; i < count && all.length() > Seconds(0); ++i)
+    windows.push_back({edge(i), edge(i + 1)});
+  return windows;
+}
+
 void load_attribution(const RecordRows& rows, Run& run) {
   Training& training = *run.training;
-  training.windows = windows_of(run);
-  const std::vector<EnergyShare> shares = share_sources(run.nodes, training);
+  const std::vector<EnergyShare> shares = share_sources(rows, run.nodes, training);
   std::vector<RankSteps> steps;
   const Seconds latest = latest_start(rows, training);
   for (const Rank& rank : training.ranks) {
-    steps.push_back(steps_of_rank(rows.of(rank), span_of_rank(rank, run)));
+    steps.push_back(steps_of_rank(rows.of(rank), rows.within_attempt(span_of_rank(rank, run))));
     set_late_start_apart(rows.of(rank), latest, steps.back());
   }
-  const std::vector<RankWaits> waits = explain_waits(steps, run);
+  const std::vector<RankWaits> waits = explain_waits(rows, steps, run);
   add_paces(rows, steps, training);
   std::vector<std::vector<StepTimes>> times;
   for (std::size_t i = 0; i < steps.size(); ++i) {
     Rank& rank = training.ranks[i];
     const ProcessRows& own = rows.of(rank);
-    const Seconds settled = run.settled ? run.settled->span.begin : own.steps.front().seconds;
-    rank.settled_steps =
-        own.steps.end() - std::ranges::upper_bound(own.steps, settled, {}, &store::Step::seconds);
-    PhaseFold fold = attributing_fold(run, shares[i], settled, rank);
-    for (const Wait& wait : waits[i].waits) fold.expect(wait);
-    for (const store::Phase& phase : own.phases) fold.add(phase);
-    fold.finish();
+    attribute_rank(rows, run, shares[i], waits[i].waits, rank);
     training.whole += rank.whole;
-    for (const StepTimes& step : steps[i].times) {
-      rank.evaluations += step.evaluation > Seconds(0) ? 1 : 0;
-      rank.checkpoints += step.checkpoint > Seconds(0) ? 1 : 0;
-    }
+    count_pauses(own, steps[i].times, rank);
     if (training.step_times.empty() && rank.steps == training.steps)
       training.step_times = step_groups(own, steps[i], waits[i]);
-    times.push_back(std::move(steps[i].times));
-    times.back().pop_back();
+    times.push_back(of_equal_weight(std::move(steps[i].times), own.steps));
   }
   find_slow_ranks(times, training);
 }

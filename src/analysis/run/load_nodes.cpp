@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "analysis/run/loading.h"
-#include "metering/measure/series.h"
 #include "metering/measure/spans.h"
 
 namespace parajoule::run {
@@ -135,10 +134,6 @@ void add_energy(const RecordRows& rows, const Run& run, Node& node) {
   for (const energy::SourceAccount& source : node.account.sources)
     node.counted_with_all_gpus.push_back(source.counts);
   node.account = without_unused_gpus(std::move(node.account), node.gpus);
-  node.curves.resize(node.series.size());
-  for (std::size_t i = 0; i < node.series.size(); ++i)
-    if (const energy::SourceAccount& source = node.account.sources[i]; source.counts)
-      node.curves[i] = std::make_shared<SourceCurve>(node.series[i], source.description);
   node.other_load = other_load_of(rows.record, node.machine.node, node.series, node.account.span);
 }
 
@@ -213,10 +208,30 @@ energy::NodeAccount above_idle(const energy::NodeAccount& command, const energy:
   return above;
 }
 
-void load_nodes(const RecordRows& rows, Run& run) {
-  auto series = measure::series_of(rows.record);
+void load_curves(const RecordRows& rows, Run& run) {
+  std::map<int, std::vector<energy::Point>> known;
+  for (const auto& process : rows.processes) {
+    const store::ProcessSums& sums = process.second.sums;
+    store::ProcessSums::each_mark(sums, [&](const store::EnergyMark& mark) {
+      for (std::size_t i = 0; i < std::min(mark.joules.size(), sums.sources.size()); ++i)
+        known[sums.sources[i]].push_back({mark.at, mark.joules[i]});
+    });
+  }
+  const std::vector<store::Source> sources = rows.record.rows<store::Source>();
+  for (Node& node : run.nodes) {
+    for (const store::Source& source : sources)
+      if (source.node == node.machine.node) node.source_numbers.push_back(source.source);
+    node.curves.resize(node.account.sources.size());
+    for (std::size_t i = 0; i < node.curves.size(); ++i)
+      if (const energy::SourceAccount& source = node.account.sources[i]; source.counts)
+        node.curves[i] = std::make_shared<SourceCurve>(node.series[i], source.description,
+                                                       known[node.source_numbers[i]]);
+  }
+}
+
+void load_nodes(RecordRows& rows, Run& run) {
   for (const store::Node& machine : rows.record.rows<store::Node>())
-    run.nodes.push_back({.machine = machine, .series = std::move(series[machine.node])});
+    run.nodes.push_back({.machine = machine, .series = std::move(rows.series[machine.node])});
   std::ranges::sort(run.nodes, {}, [](const Node& node) { return node.machine.node; });
   run.expected_nodes = std::max(run.expected_nodes, int(run.nodes.size()));
   if (run.is_command())

@@ -12,7 +12,7 @@ namespace parajoule::run {
 namespace {
 
 void count_rows(const ProcessRows& rows, Rank& rank) {
-  rank.steps = std::ssize(rows.steps);
+  rank.steps = rows.sums.steps;
   for (const store::Step& step : rows.steps) {
     rank.samples += step.samples;
     if (step.sent_bytes > 0)
@@ -31,8 +31,7 @@ std::optional<std::string> doubt_about(std::span<const measure::TrainingRank> ra
   std::set<int> numbers;
   std::int64_t all = 0;
   for (const measure::TrainingRank& rank : ranks) {
-    if (!numbers.insert(rank.rank).second)
-      return "has several trainings; measure each with a command of its own";
+    if (!numbers.insert(rank.rank).second) return several_trainings;
     all = std::max<std::int64_t>({all, rank.ranks, std::int64_t(rank.rank) + 1});
   }
   if (std::ssize(ranks) >= all) return {};
@@ -70,7 +69,8 @@ Training program_training(const RecordRows& rows, std::span<const store::Node> n
     training.tokens += rank.tokens;
     lacks_samples |= rank.samples == 0 && told.counts_samples;
     lacks_tokens |= rank.tokens == 0 && told.counts_tokens;
-    training.paces_are_per_step |= !std::ranges::all_of(rows.of(rank).steps, &store::Step::samples);
+    training.paces_are_per_step |= std::ranges::any_of(
+        rows.of(rank).steps, [](const Steps& steps) { return steps.with_samples < steps.count; });
     training.is_pipeline |= rank.stage > 0;
     training.ranks.push_back(std::move(rank));
   }

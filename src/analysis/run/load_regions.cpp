@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "analysis/run/loading.h"
-#include "metering/measure/series.h"
 
 namespace parajoule::run {
 namespace {
@@ -14,32 +13,12 @@ namespace {
 using base::Seconds;
 using energy::Span;
 
-/// Spans that touch are put together: where several processes are in a region, the node's energy
-/// is counted once. Of one without length there is nothing to tell.
-std::vector<Span> joined(std::vector<Span> spans) {
-  std::erase_if(spans, [](const Span& span) { return span.length() <= Seconds(0); });
-  std::ranges::sort(spans, {}, &Span::begin);
-  std::vector<Span> all;
-  for (const Span& span : spans) {
-    if (!all.empty() && span.begin <= all.back().end)
-      all.back().end = std::max(all.back().end, span.end);
-    else
-      all.push_back(span);
-  }
-  return all;
-}
-
-/// A region is a part of the run, whatever its file says.
-Span within(Span whole, Span part) {
-  return {std::clamp(part.begin, whole.begin, whole.end),
-          std::clamp(part.end, whole.begin, whole.end)};
-}
-
 RegionEnergy energy_of(const std::vector<Span>& spans, const energy::Series& series) {
   RegionEnergy found{.device = series.description.device, .label = series.description.label};
   if (spans.empty()) return found;
+  const auto close = energy::rows_near(series.rows, {spans.front().begin, spans.back().end});
   const energy::SourceAccount account =
-      energy::account(measure::near(series, {spans.front().begin, spans.back().end}), spans);
+      energy::account({series.description, {close.begin(), close.end()}}, spans);
   found.energy = account.energy;
   found.uncertainty = account.uncertainty;
   found.covered = account.covered;
@@ -55,11 +34,11 @@ std::vector<Region> regions_of(std::span<const store::Phase> phases,
   for (const store::Phase& phase : phases) {
     auto& all = spans[phase.name];
     if (all.empty()) regions.push_back({.name = phase.name, .node = node});
-    all.push_back(within(whole.span, {phase.begin, phase.end}));
+    all.push_back(Span{phase.begin, phase.end}.within(whole.span));
   }
   for (Region& region : regions) {
     region.entered = std::int64_t(spans[region.name].size());
-    const std::vector<Span> times = joined(spans[region.name]);
+    const std::vector<Span> times = energy::joined(spans[region.name]);
     for (const Span& span : times) region.time += span.length();
     for (std::size_t i = 0; i < series.size() && i < whole.sources.size(); ++i) {
       if (!energy::energetic(series[i].description)) continue;
@@ -70,10 +49,34 @@ std::vector<Region> regions_of(std::span<const store::Phase> phases,
   return regions;
 }
 
+Region region_of(const store::RegionSums& sums, const Node& node) {
+  Region region{sums.name, sums.node, sums.entered,
+                std::min(sums.time, node.account.span.length())};
+  for (std::size_t i = 0; i < node.account.sources.size(); ++i) {
+    const energy::Description& source = node.series[i].description;
+    if (!energy::energetic(source)) continue;
+    RegionEnergy found{
+        .device = source.device, .label = source.label, .counts = node.account.sources[i].counts};
+    const auto sum = std::ranges::find(sums.energies, node.source_numbers[i],
+                                       &store::RegionSums::Energy::source);
+    if (sum != sums.energies.end()) {
+      found.energy = sum->joules;
+      found.uncertainty = {sum->resolution, sum->joules * energy::bias_of(source)};
+      found.covered = sum->covered;
+    }
+    region.energies.push_back(std::move(found));
+  }
+  return region;
+}
+
 }  // namespace
 
 void load_regions(const RecordRows& rows, Run& run) {
   if (!run.is_command()) return;
+  for (const Node& node : run.nodes)
+    for (const store::RegionSums& sums : rows.regions)
+      if (sums.node == node.machine.node) run.regions.push_back(region_of(sums, node));
+  if (rows.is_summed) return;
   std::set<int> training;  // Their rows are phases.
   for (const measure::TrainingRank& rank : measure::training_ranks(run.settings))
     training.insert(rank.process);

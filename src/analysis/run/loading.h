@@ -10,14 +10,35 @@
 #include "analysis/run/fold.h"
 #include "analysis/run/run.h"
 #include "metering/measure/training.h"
+#include "metering/store/overview.h"
 #include "metering/store/stages.h"
 
 namespace parajoule::run {
 
+inline constexpr energy::Span all_time{base::Seconds(-1e13), base::Seconds(1e13)};
+inline constexpr const char* several_trainings =
+    "has several trainings; measure each with a command of its own";
+
+/// One step, or in a long run the sums of a block, with the number and the end of its last step.
+struct Steps : store::Step {
+  std::int64_t count = 1, with_samples = samples > 0 ? 1 : 0;
+};
+
+/// A phase of a long run is spread over its block.
+struct SummedPhase {
+  energy::Span block;
+  std::span<const double> joules;  ///< by `ProcessSums::sources`
+};
+
 /// The rows of one process, in the order of time.
 struct ProcessRows {
   std::vector<store::Phase> phases = {};
-  std::vector<store::Step> steps = {};
+  std::vector<SummedPhase> summed = {};  ///< one for each phase of a long run
+  std::vector<Steps> steps = {};
+  store::ProcessSums sums = {};  ///< They have joules only in a long run.
+
+  /// Makes the sums of a short run.
+  void sort_and_sum();
 };
 
 struct RecordRows {
@@ -26,19 +47,31 @@ struct RecordRows {
   std::vector<store::Stage> stages = {};
   /// The ranks of a measured program that took steps, in the order of `Training::ranks`.
   std::vector<measure::TrainingRank> program = {};
+  std::set<int> without_samples = {};
+  bool is_summed = false;  ///< The rows are those of the overview.
+  std::vector<store::RegionSums> regions = {};
+  std::map<int, std::vector<energy::Series>> series = {};  ///< until the nodes take them
+  /// While one of several attempts is analysed, `program` has only its ranks. In `Gpu::ranks`, they
+  /// begin at `first_place`.
+  energy::Span attempt_span = all_time;
+  int first_place = 0;
 
+  energy::Span within_attempt(energy::Span span) const { return span.within(attempt_span); }
   const ProcessRows& of(const Rank& rank) const { return processes.at(rank.process); }
 };
 
 /// Returns a setting that is a whole number up to `most`, or else 0.
 std::int64_t count_setting(const store::Reader& record, std::string_view key, double most = 1e18);
 
-void load_notes(const store::Reader& record, Run& run);  // load_facts.cpp
-void load_facts(const store::Reader& record, Run& run);  // load_facts.cpp
+void load_notes(const store::Reader& record, Run& run);                          // load_facts.cpp
+void load_facts(const store::Reader& record, Run& run);                          // load_facts.cpp
+RecordRows load_rows(const store::Reader& record, const Run& run, Basis basis);  // load_rows.cpp
 /// Makes `run.training` with its ranks and counts, if any rank trained.
 void load_ranks(const RecordRows& rows, Run& run);  // load_ranks.cpp
 /// Also sets the span and the totals of `run.whole`.
-void load_nodes(const RecordRows& rows, Run& run);    // load_nodes.cpp
+void load_nodes(RecordRows& rows, Run& run);  // load_nodes.cpp
+/// Adds the curves of the sources that count.
+void load_curves(const RecordRows& rows, Run& run);   // load_nodes.cpp
 void load_regions(const RecordRows& rows, Run& run);  // load_regions.cpp
 
 /// Returns what `command` has beyond as much of `idle` as fits its time. The bias of a sensor holds
@@ -46,7 +79,13 @@ void load_regions(const RecordRows& rows, Run& run);  // load_regions.cpp
 energy::NodeAccount above_idle(const energy::NodeAccount& command, const energy::NodeAccount& idle,
                                const std::map<std::string, std::string>& used = {});
 
+/// Sets `run.job`, and calls the rest for each attempt.
+void load_attempts(RecordRows& rows, Run& run);  // load_attempts.cpp
+
 // The rest needs a training.
+
+/// Many ranks get fewer windows, which bounds the memory of their timelines.
+std::vector<energy::Span> windows_of(const Run& run, std::size_t ranks);  // load_attribution.cpp
 
 /// Attributes the run's time and energy, and finds its slow ranks.
 void load_attribution(const RecordRows& rows, Run& run);                 // load_attribution.cpp

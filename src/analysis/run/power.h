@@ -1,42 +1,29 @@
 #pragma once
 
-// Energy between any two moments, by the same interpolation as the totals of a run.
+// A rank's part of the energy.
 
 #include <memory>
+#include <tuple>
 #include <vector>
 
 #include "analysis/run/attribution.h"
 #include "metering/energy/account.h"
-#include "metering/energy/pieces.h"
+#include "metering/energy/curve.h"
 
 namespace parajoule::run {
 
-/// The energy of one source over time.
-class SourceCurve {
- public:
-  /// `description` is that of the source's account, which may have found its averaging window.
-  SourceCurve(const energy::Series& series, const energy::Description& description);
-
-  energy::Label label() const { return label_; }
-  /// Gaps that are not bridged have no energy.
-  base::Joules between(energy::Span span) const;
-
- private:
-  double joules_until(base::Seconds moment) const;
-
-  energy::Label label_;
-  std::vector<energy::Piece> pieces_;
-  std::vector<double> joules_before_;  ///< one for each piece
-};
+using energy::SourceCurve;
 
 /// A weighted sum of sources, such as a rank's GPU and its part of the host.
 class EnergyShare {
  public:
-  void add(std::shared_ptr<const SourceCurve> curve, double weight);
-  Cost cost_of(energy::Span span) const;
+  /// `sum` is the place of the source in the rank's sums of a long run; beyond them, it has none.
+  void add(std::shared_ptr<const SourceCurve> curve, double weight, std::size_t sum);
+  /// Sources that have `sums` count with that `part` of them, instead of their curves.
+  Cost cost_of(energy::Span span, std::span<const double> sums = {}, double part = 1) const;
 
  private:
-  std::vector<std::pair<std::shared_ptr<const SourceCurve>, double>> parts_;
+  std::vector<std::tuple<std::shared_ptr<const SourceCurve>, double, std::size_t>> parts_;
 };
 
 }  // namespace parajoule::run

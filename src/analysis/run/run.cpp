@@ -6,7 +6,7 @@ namespace parajoule::run {
 
 Cost Training::step() const {
   Cost mean = whole.sum(is_in_step) * (1 / double(steps));
-  mean.time /= double(ranks.size());
+  mean.time /= mean_ranks.value_or(double(ranks.size()));
   return mean;
 }
 
@@ -24,7 +24,9 @@ std::optional<SlowRank> Training::slowest() const {
   return slowest_stage || slow_ranks.empty() ? slowest_stage : slow_ranks.front();
 }
 
-base::Seconds Training::loop() const { return whole.sum(is_in_loop).time / double(ranks.size()); }
+base::Seconds Training::loop() const {
+  return whole.sum(is_in_loop).time / mean_ranks.value_or(double(ranks.size()));
+}
 
 Cost Node::cost_of(energy::Span span) const {
   Cost cost{.time = span.length()};
@@ -71,6 +73,13 @@ Cost Run::cost_of(energy::Span span) const {
   Cost cost;
   for (const Node& node : nodes) cost += node.cost_of(span);
   cost.time = span.length();
+  return cost;
+}
+
+Cost Run::cost_within(energy::Span span) const {
+  Cost cost;
+  for (const Node& node : nodes) cost += node.cost_of(span.within(node.account.span));
+  cost.time = span.within(whole.span).length();
   return cost;
 }
 

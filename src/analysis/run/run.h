@@ -8,11 +8,13 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "analysis/run/gpus.h"
+#include "analysis/run/job.h"
 #include "analysis/run/other_load.h"
 #include "analysis/run/power.h"
 #include "analysis/run/training.h"
@@ -25,7 +27,8 @@ namespace parajoule::run {
 
 struct Node {
   store::Node machine;
-  std::vector<energy::Series> series = {};
+  std::vector<energy::Series> series = {};  ///< condensed in a long run
+  std::vector<int> source_numbers = {};     ///< of the series, in the record
   /// The account of the whole run, or of the command's time on this node. Its sources are those of
   /// `series`, or none if the span has no length. Idle GPUs and other programs' do not count.
   energy::NodeAccount account = {};
@@ -163,6 +166,9 @@ struct Run {
   std::optional<Training> training = {};  ///< none without steps, and for simulations and imports
   std::int64_t epochs = 0;                ///< that were evaluated
   std::optional<MedianStep> median_step = {};  ///< It needs two steps, but no known ranks.
+  std::optional<energy::Span> stepped = {};  ///< from the end of the first step to that of the last
+  std::set<int> without_samples = {};  ///< processes whose samples do not count, whatever rows say
+  Job job = {};  ///< It has the attempts of earlier records only after `load_job`.
   std::vector<Score> scores = {};
   std::vector<Region> regions = {};
   Command command = {};
@@ -187,6 +193,8 @@ struct Run {
   Cost cost() const;
   /// The energy of all nodes in a part of the run.
   Cost cost_of(energy::Span span) const;
+  /// The same for a span that may reach beyond the run.
+  Cost cost_within(energy::Span span) const;
   std::vector<energy::NodeAccount> accounts() const;
   std::vector<const Gpu*> gpus(const std::function<bool(const Gpu&)>& is_wanted) const;
   /// The energy of some GPUs in the whole run. The cost has no time.
@@ -196,8 +204,20 @@ struct Run {
 /// Whether heat throttled a GPU of the job for more than a few moments.
 bool is_slowed_by_heat(const Gpu& gpu);
 
+/// What a run is computed from.
+enum class Basis : std::uint8_t {
+  by_size,  ///< every row of a short record, and the overview of a long one
+  tables,   ///< the same, but a stored overview is not trusted
+  overview,
+  every_row,
+};
+
 /// Throws Error{input} as `store::Reader` does.
-Run load_run(const store::Reader& record);
+Run load_run(const store::Reader& record, Basis basis = Basis::by_size);
+/// The same, and its job includes the records that it continues.
+Run load_job(const store::Reader& record);
+/// Loads only the facts, the accounts of the nodes, and the span and totals of `whole`.
+Run load_totals(const store::Reader& record, Basis basis = Basis::by_size);
 
 /// Returns a setting that is a finite number, such as a key of an experiment or of an import.
 std::optional<double> number_setting(const store::Reader& record, std::string_view key);

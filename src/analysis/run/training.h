@@ -120,11 +120,12 @@ struct Training {
   /// The ranks' sum, with `other_nodes`. Its energies add up to the run's totals.
   Attribution whole = {};
   std::vector<energy::Span> windows = {};  ///< equal parts of the run; at most 400
-  std::vector<StepGroup> step_times = {};  ///< at most 400
+  std::vector<StepGroup> step_times = {};  ///< at most 400 of each attempt
 
-  std::int64_t steps = 0;                ///< of the rank with the most
-  std::int64_t samples = 0, tokens = 0;  ///< of all ranks; 0 if unknown
-  bool has_phases = true;                ///< Without any, all its time is `between_steps`.
+  std::int64_t steps = 0;                 ///< of the rank with the most
+  std::int64_t samples = 0, tokens = 0;   ///< of all ranks; 0 if unknown
+  bool has_phases = true;                 ///< Without any, all its time is `between_steps`.
+  std::optional<double> mean_ranks = {};  ///< over the time of several attempts
   bool paces_are_per_step = false;
   bool is_pipeline = false;               ///< Its stages wait for each other.
   std::optional<std::string> doubt = {};  ///< why these are not the ranks of one whole training

@@ -140,9 +140,10 @@ Training in_step(int count, const std::function<Work(int rank, int step)>& work_
   static const store::TemporaryFolder folder;
   static const store::Reader record(measure::made_record(folder, {}));
   RecordRows all{.record = record, .program = std::move(ranks)};
-  measure::find_sharing(all.program);
+  measure::count_once(all.program, {});
   for (const store::Phase& phase : phases) all.processes[phase.rank].phases.push_back(phase);
-  for (const store::Step& step : rows) all.processes[step.rank].steps.push_back(step);
+  for (const store::Step& step : rows) all.processes[step.rank].steps.push_back({step});
+  for (auto& [number, process] : all.processes) process.sort_and_sum();
   run::Run run{
       .file = {}, .header = record.run(), .standing = {}, .whole = {{Seconds(0), clocks[0]}}};
   load_ranks(all, run);

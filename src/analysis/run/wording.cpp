@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "metering/measure/settings.h"
 #include "runs/terminal/numbers.h"
 
 namespace parajoule::run {
@@ -82,7 +83,7 @@ std::string doubt_about_steps(const Run& run) {
     if (double(rank.steps + 1) < 0.9 * double(training.steps) &&
         rank.whole[Activity::end].time > longest.whole[Activity::end].time + loop / 10)
       stopped.insert(rank.rank);
-  if (stopped.empty() || training.doubt) return {};
+  if (stopped.empty() || training.doubt || training.mean_ranks) return {};
   return numbered("rank", std::vector(stopped.begin(), stopped.end())) +
          " stopped early, so the mean step appears too short";
 }
@@ -147,6 +148,9 @@ std::string saving_text(const Run& run, const Finding& finding) {
   const base::Joules saving = finding.saving->energy(*label), total = run.cost().energy(*label);
   if (saving.value <= 0) return {};
   std::string text = fmt::format("up to {} {}", unit_of(run).text(saving), energy::name_of(*label));
+  if (finding.is_of_job)
+    return fmt::format("{}, {:.2g} % of the job's energy", text,
+                       std::min(99.0, 100 * (saving / run.job.sum(&Attempt::cost).energy(*label))));
   if (!finding.share) return text;
   return fmt::format("{}, {:.0f} % of the run's energy", text, 100 * (saving / total));
 }
@@ -223,6 +227,12 @@ std::vector<std::string> warnings_about(const Run& run) {
   if (run.training && run.is_command())
     if (std::string doubt = doubt_about_steps(run); !doubt.empty())
       doubts.push_back(std::move(doubt));
+  if (run.is_command() && run.job.missing)
+    doubts.push_back(fmt::format(
+        "the job's total lacks the run {}, which cannot be read in this folder", *run.job.missing));
+  if (measure::number_in<int>(run.settings, "slurm.restart_count") > 0 &&
+      !measure::find(run.settings, "continues"))
+    doubts.emplace_back("the job was requeued, but this folder has no earlier run of the command");
   const auto shared = run.gpus([](const Gpu& gpu) { return gpu.counts() && gpu.shared; });
   if (!shared.empty())
     doubts.push_back("the energy includes other programs' work on " + gpu_names(run, shared));

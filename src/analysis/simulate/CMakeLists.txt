@@ -4,7 +4,7 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${gpus})
 file(STRINGS ${gpus} rows REGEX "^[^#]")
 list(POP_FRONT rows)
 list(JOIN rows ")CSV\",\nR\"CSV(" rows)
-file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/table/gpu_rows.inc CONTENT "R\"CSV(${rows})CSV\"\n")
+file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/table/free_rows.inc CONTENT "R\"CSV(${rows})CSV\"\n")
 
 part(simulate SEQUENTIAL
   FILES bounds.cpp gpu_table.cpp links.cpp machine.cpp output.cpp plan.cpp profile_file.cpp rehearsal.cpp rounds.cpp

@@ -8,7 +8,7 @@ namespace parajoule::simulate {
 
 std::vector<GpuModel> gpu_models() {
   constexpr std::string_view rows[] = {
-#include "gpu_rows.inc"
+#include "free_rows.inc"
   };
   std::vector<GpuModel> models;
   for (const std::string_view row : rows) {

@@ -12,6 +12,7 @@
 #include "analysis/run/run.h"
 #include "analysis/run/saving_claim.h"
 #include "analysis/run/wording.h"
+#include "analysis/summary/attempts.h"
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/quality.h"
 #include "analysis/summary/saving_text.h"
@@ -33,14 +34,6 @@ template <energy::Label label>
 std::string labelled_text(const energy::Total<label>& total, const terminal::EnergyUnit& unit) {
   return fmt::format("{} {}{}", unit.text(total.energy(), total.uncertainty()),
                      energy::name_of(label), total.partial().empty() ? "" : " (partial)");
-}
-
-std::string totals_line(const energy::Totals& totals, const terminal::EnergyUnit& unit) {
-  Texts texts;
-  if (totals.measured) texts.push_back(labelled_text(*totals.measured, unit));
-  if (totals.modelled) texts.push_back(labelled_text(*totals.modelled, unit));
-  if (totals.simulated) texts.push_back(labelled_text(*totals.simulated, unit));
-  return fmt::to_string(fmt::join(texts, "; "));
 }
 
 void add_rows(std::vector<Ending::Row>& rows, const std::vector<NamedLine>& lines) {
@@ -69,7 +62,7 @@ void add_energy_rows(Ending& ending, const run::Run& run) {
   for (std::string& text : texts) ending.answer.push_back({"energy", std::move(text)});
   const std::vector<NamedLine> gpus = gpu_lines(run);
   add_rows(ending.answer, gpus);
-  ending.gpu_rows = gpus.size();
+  ending.free_rows = gpus.size();
   add_rows(ending.answer, saving_lines(run::saving_proof(run)));
 }
 
@@ -152,7 +145,7 @@ void add_warnings(Ending& ending, const run::Run& run) {
 }
 
 void make_room_for_warnings(Ending& ending) {
-  const std::size_t most_answers = 9 + ending.gpu_rows;
+  const std::size_t most_answers = 9 + ending.free_rows;
   for (; ending.answer.size() > most_answers; ending.answer.pop_back())
     ending.extras.insert(ending.extras.begin(), ending.answer.back());
 }
@@ -221,9 +214,17 @@ void add_region_rows(Ending& ending, const run::Run& run, const terminal::Energy
 
 }  // namespace
 
+std::string totals_line(const energy::Totals& totals, const terminal::EnergyUnit& unit) {
+  Texts texts;
+  if (totals.measured) texts.push_back(labelled_text(*totals.measured, unit));
+  if (totals.modelled) texts.push_back(labelled_text(*totals.modelled, unit));
+  if (totals.simulated) texts.push_back(labelled_text(*totals.simulated, unit));
+  return fmt::to_string(fmt::join(texts, "; "));
+}
+
 Ending train_ending(const std::filesystem::path& file) {
   const store::Reader record(file);
-  const run::Run run = run::load_run(record);
+  const run::Run run = run::load_job(record);
   const terminal::EnergyUnit unit = run::unit_of(run);
   const bool done = run.standing == store::Standing::done;
   const std::string quality = quality_line(run.scores);
@@ -281,6 +282,9 @@ Ending measure_ending(const run::Run& run, const std::string& details) {
   const TrainingLines training = training_lines(run);
   const WasteLines waste = waste_lines(run);
   add_rows(ending.answer, {training.work, training.speed, training.finest_energy()});
+  const std::size_t usual_rows = ending.answer.size();
+  add_rows(ending.answer, attempt_lines(run));
+  ending.free_rows += ending.answer.size() - usual_rows;
   add_rows(ending.answer, {waste.waste, waste.advice, waste.saving});
   add_rows(ending.extras, {training.slow_rank, training.utilisation});
   ending.extras.push_back({"hint", saving_hint(run)});

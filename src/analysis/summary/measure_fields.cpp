@@ -165,6 +165,15 @@ json scores_of(const run::Run& run) {
   return scores;
 }
 
+json job_of(const run::Run& run) {
+  const base::Seconds wall = run.job.sum(&run::Attempt::cost).time;
+  return {{"wall_seconds", wall},
+          {"totals", totals_of(run.job.totals, wall)},
+          {"steps", run.job.sum(&run::Attempt::steps)},
+          {"missing", run.job.missing},
+          {"attempts", attempts_json(run)}};
+}
+
 json fields_of(const run::Run& run) {
   json devices = json::array();
   json nodes = json::array();
@@ -200,6 +209,7 @@ json fields_of(const run::Run& run) {
           {"regions", regions_of(run)},
           {"gpus", gpus_json(run)},
           {"training", training_json(run)},
+          {"job", job_of(run)},
           {"findings", findings_json(run)},
           {"doubts", run::doubts_about(run)},
           {"scores", scores_of(run)},

@@ -9,6 +9,7 @@
 
 #include "analysis/run/saving_claim.h"
 #include "analysis/run/wording.h"
+#include "analysis/summary/attempts.h"
 #include "analysis/summary/energy_text.h"
 #include "analysis/summary/measure_parts.h"
 #include "analysis/summary/saving_text.h"
@@ -158,6 +159,8 @@ std::string status_text(const run::Run& run) {
                   : fmt::format("status {}", *run.command.status);
   }
   if (run.standing == store::Standing::running) return "still running";
+  if (run.standing == store::Standing::unknown)
+    return "still running on another machine, or killed there";
   return "the meter was killed before the command ended";
 }
 
@@ -206,7 +209,8 @@ std::string measure_text(const run::Run& run, const TextOptions& options) {
   for (const std::string& line : converted(run)) add(text, "", line);
   const auto [work, speed, step, sample, token, utilisation, slow] = training_lines(run);
   for (const std::string& part :
-       {named_lines_text(finding_lines(run), columns),
+       {attempts_table(run, look, columns) + named_lines_text(attempt_lines(run), columns),
+        named_lines_text(finding_lines(run), columns),
         activities_table(run, look, columns) +
             named_lines_text({work, speed, step, sample, token, utilisation, slow}, columns)})
     if (!part.empty()) text += "\n" + part;

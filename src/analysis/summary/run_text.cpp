@@ -22,6 +22,7 @@
 #include "analysis/summary/told.h"
 #include "analysis/summary/whole_training.h"
 #include "base/public_names.h"
+#include "metering/measure/joined_record.h"
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
 #include "runs/terminal/numbers.h"
@@ -146,9 +147,9 @@ std::string staleness_text(const std::vector<run::RankStaleness>& ranks, termina
 }  // namespace
 
 std::string run_text(const std::filesystem::path& file, terminal::Look look, std::size_t columns) {
-  const store::Reader record(file);
+  const store::Reader record = measure::open_record(file);
   const std::string again = show_command(file, record.run().id, store::records_folder(""));
-  const run::Run run = run::load_run(record);
+  const run::Run run = run::load_job(record);
   if (run.is_command()) return measure_text(run, {again, look, std::min(columns, most_columns)});
   if (run.header.kind == store::Kind::rehearsal)
     return simulation_summary(record, run, again, look);

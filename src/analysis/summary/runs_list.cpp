@@ -10,6 +10,7 @@
 #include "analysis/summary/energy_text.h"
 #include "analysis/summary/summary.h"
 #include "base/error.h"
+#include "metering/measure/joined_record.h"
 #include "metering/store/reader.h"
 #include "runs/terminal/numbers.h"
 
@@ -98,7 +99,7 @@ std::string list_text(std::span<const std::filesystem::path> records, terminal::
   std::string unreadable;
   for (const std::filesystem::path& file : records) {
     try {
-      rows.push_back(row_of(run::load_run(store::Reader(file))));
+      rows.push_back(row_of(run::load_totals(measure::open_record(file))));
     } catch (const base::Error& error) {
       unreadable += indented(error.what());
     }

@@ -12,6 +12,7 @@
 #include "analysis/run/run.h"
 #include "analysis/summary/event_file.h"
 #include "base/error.h"
+#include "metering/measure/joined_record.h"
 #include "metering/store/file_name.h"
 
 namespace parajoule::summary {
@@ -23,10 +24,7 @@ using JoulesByLabel = std::map<energy::Label, double>;
 
 /// Returns the energy of the run within a span, which may reach beyond it.
 JoulesByLabel joules_within(const run::Run& run, energy::Span span) {
-  run::Cost cost;
-  for (const run::Node& node : run.nodes)
-    cost += node.cost_of(
-        {std::max(span.begin, node.account.span.begin), std::min(span.end, node.account.span.end)});
+  const run::Cost cost = run.cost_within(span);
   JoulesByLabel joules;
   using enum energy::Label;
   for (const energy::Label label : {measured, modelled, simulated})
@@ -41,89 +39,94 @@ std::string plain_name(std::string name) {
   return name.substr(0, 60);
 }
 
-/// One record on its way into an event file.
+/// What the earlier records of a job have taken.
+struct EarlierWork {
+  JoulesByLabel joules = {};
+  std::int64_t steps = 0;  ///< The trainer's records go on with their numbers by themselves.
+};
+
+JoulesByLabel plus_run(JoulesByLabel totals, const run::Run& run,
+                       Seconds until = Seconds(HUGE_VAL)) {
+  for (const auto& [label, joules] : joules_within(run, {Seconds(-HUGE_VAL), until}))
+    totals[label] += joules;
+  return totals;
+}
+
+/// One record with steps, on its way into an event file.
 class Curves {
  public:
-  explicit Curves(const store::Reader& record)
-      : record_(record),
-        run_(run::load_run(record)),
-        steps_(run::global_steps(record, run_.settings)),
-        start_(std::max(0.0, store::seconds_of_utc(record.run().started_utc))) {}
+  Curves(const run::Run& run, const EarlierWork& earlier, const std::filesystem::path& folder)
+      : run_(run),
+        earlier_(earlier),
+        start_(std::max(0.0, store::seconds_of_utc(run.header.started_utc))),
+        file_(folder / fmt::format("events.out.tfevents.{:010.0f}.parajoule.{}", start_,
+                                   plain_name(run.header.id)),
+              start_) {}
 
-  bool empty() const { return steps_.empty(); }
-  JoulesByLabel total() const {
-    return joules_within(run_, {Seconds(-HUGE_VAL), Seconds(HUGE_VAL)});
-  }
-
-  /// `earlier` is the energy of the starts before this one.
-  void write(const std::filesystem::path& folder, const JoulesByLabel& earlier) const {
-    const std::string id = plain_name(record_.run().id);
-    EventFile file(folder / fmt::format("events.out.tfevents.{:010.0f}.parajoule.{}", start_, id),
-                   start_);
-    for (const GlobalStep& step : steps_)
-      file.scalar("train/loss", step.loss_sum / step.loss_samples, moment(step));
-    write_energy(file, earlier);
-    record_.each<store::Epoch>([&](const store::Epoch& row) {
-      const auto after = std::ranges::upper_bound(steps_, row.seconds, {}, &GlobalStep::end);
-      file.scalar(fmt::format("{}/{}", row.set, row.metric), row.numerator / row.denominator,
-                  {after == steps_.begin() ? after->number - 1 : std::prev(after)->number,
-                   start_ + row.seconds.count()});
+  void write(const store::Reader& record) {
+    std::vector<store::Epoch> evaluations = record.rows<store::Epoch>();
+    std::ranges::stable_sort(evaluations, {}, &store::Epoch::seconds);
+    auto row = evaluations.begin();
+    const auto write_evaluations = [&](Seconds before, std::int64_t step) {
+      for (; row != evaluations.end() && row->seconds < before; ++row)
+        file_.scalar(fmt::format("{}/{}", row->set, row->metric), row->numerator / row->denominator,
+                     {step, start_ + row->seconds.count()});
+    };
+    std::optional<GlobalStep> held;
+    run::each_global_step(record, run_, [&](const GlobalStep& next) {
+      if (held) write_step(*held, next.begins_attempt, held->end);
+      write_evaluations(next.end, held ? held->number : next.number - 1);
+      held = next;
     });
-    file.finish();
+    if (held) {
+      write_step(*held, true, Seconds(HUGE_VAL));
+      write_evaluations(Seconds(HUGE_VAL), held->number);
+    }
+    file_.finish();
   }
 
  private:
-  EventFile::Moment moment(const GlobalStep& step) const {
-    return {step.number, start_ + step.end.count()};
+  /// The totals are those `until` a moment. They include start-ups and the end, and no rate does.
+  void write_step(const GlobalStep& step, bool ends_attempt, Seconds until) {
+    const EventFile::Moment at{earlier_.steps + step.number, start_ + step.end.count()};
+    file_.scalar("train/loss", step.loss_sum / step.loss_samples, at);
+    samples_ += step.samples;
+    // A shorter window would show the meters' steps, and TensorBoard shows 1000 points.
+    const Seconds window = std::max(Seconds(1), run_.stepped->length() / 1000);
+    if (!step.begins_attempt && !ends_attempt && step.end - begin_ < window) return;
+    if (!step.begins_attempt) write_rates({begin_, step.end}, at);
+    write_totals(plus_run(earlier_.joules, run_, until), at);
+    begin_ = step.end;
+    samples_ = 0;
   }
 
-  /// The first point has the energy of the start, and the last that of the end; no rate has either.
-  void write_energy(EventFile& file, const JoulesByLabel& earlier) const {
-    // A shorter window would show the meters' steps, and TensorBoard shows 1000 points.
-    const Seconds window = std::max(Seconds(1), (steps_.back().end - steps_.front().end) / 1000);
-    const double tokens = tokens_per_sample(run_.settings, steps_);
-    JoulesByLabel so_far = earlier;
-    Seconds begin{-HUGE_VAL};
-    double samples = 0;
-    for (const GlobalStep& step : steps_) {
-      const bool first = &step == &steps_.front(), last = &step == &steps_.back();
-      samples += step.samples;
-      const double seconds = (step.end - begin).count();
-      if (!last && step.end - begin < window) continue;
-      if (!first && samples > 0)
-        file.scalar("train/samples_per_second", samples / seconds, moment(step));
-      for (const auto& [label, joules] : joules_within(run_, {begin, step.end})) {
-        so_far[label] += joules;
-        if (first) continue;
-        const std::string name = fmt::format("energy/{}_", energy::name_of(label));
-        file.scalar(name + "watts", joules / seconds, moment(step));
-        file.scalar(name + "joules_per_sample", joules / samples, moment(step));
-        file.scalar(name + "joules_per_token", joules / samples / tokens, moment(step));
-      }
-      if (last) {
-        so_far = earlier;
-        for (const auto& [label, joules] : total()) so_far[label] += joules;
-      }
-      write_totals(file, so_far, moment(step));
-      begin = step.end;
-      samples = 0;
+  void write_rates(energy::Span span, EventFile::Moment at) {
+    const double seconds = span.length().count();
+    if (samples_ > 0) file_.scalar("train/samples_per_second", samples_ / seconds, at);
+    for (const auto& [label, joules] : joules_within(run_, span)) {
+      const std::string name = fmt::format("energy/{}_", energy::name_of(label));
+      file_.scalar(name + "watts", joules / seconds, at);
+      file_.scalar(name + "joules_per_sample", joules / samples_, at);
+      file_.scalar(name + "joules_per_token", joules / samples_ / tokens_per_sample_, at);
     }
   }
 
-  void write_totals(EventFile& file, const JoulesByLabel& totals, EventFile::Moment at) const {
+  void write_totals(const JoulesByLabel& totals, EventFile::Moment at) {
     const double grams_per_joule =
         run_.conversions.carbon.value_or(NAN) * run_.conversions.pue.value_or(1) / 3.6e6;
     for (const auto& [label, joules] : totals) {
-      file.scalar(fmt::format("energy/{}_joules", energy::name_of(label)), joules, at);
-      file.scalar(fmt::format("energy/{}_co2_grams", energy::name_of(label)),
-                  joules * grams_per_joule, at);
+      file_.scalar(fmt::format("energy/{}_joules", energy::name_of(label)), joules, at);
+      file_.scalar(fmt::format("energy/{}_co2_grams", energy::name_of(label)),
+                   joules * grams_per_joule, at);
     }
   }
 
-  const store::Reader& record_;
-  run::Run run_;
-  std::vector<GlobalStep> steps_;
-  double start_;
+  const run::Run& run_;
+  const EarlierWork& earlier_;
+  const double start_, tokens_per_sample_ = run::tokens_per_sample(run_);
+  EventFile file_;
+  Seconds begin_{0};    ///< of the next point's window
+  double samples_ = 0;  ///< in it so far
 };
 
 }  // namespace
@@ -132,20 +135,21 @@ Exported write_tensorboard(const store::Reader& record, const std::filesystem::p
   std::vector<std::filesystem::path> files = {record.path()};
   const auto missing = run::visit_earlier_records(
       record, [&](const store::Reader& earlier) { files.insert(files.begin(), earlier.path()); });
-  const store::Run first = store::Reader(files.front()).run();
+  const store::Run first = measure::open_record(files.front()).run();
   const auto folder = logs / fmt::format("{}-{}", plain_name(first.name), plain_name(first.id));
-  JoulesByLabel earlier;
+  EarlierWork earlier;
   bool written = false;
   for (const auto& file : files) {
-    const store::Reader start(file);
-    const Curves curves(start);
-    if (!curves.empty()) {
+    const store::Reader start = measure::open_record(file);
+    const run::Run run = run::load_run(start);
+    if (run.stepped) {
       std::error_code reported_by_the_file;
       std::filesystem::create_directories(folder, reported_by_the_file);
-      curves.write(folder, earlier);
+      Curves(run, earlier, folder).write(start);
       written = true;
     }
-    for (const auto& [label, joules] : curves.total()) earlier[label] += joules;
+    earlier.joules = plus_run(earlier.joules, run);
+    if (run.is_command()) earlier.steps += run.job.sum(&run::Attempt::steps);
   }
   if (!written)
     throw base::Error(

@@ -12,6 +12,7 @@
 #include "analysis/summary/saving_text.h"
 #include "base/error.h"
 #include "base/json.h"
+#include "metering/measure/joined_record.h"
 #include "metering/measure/saving_recompute.h"
 #include "metering/measure/settings.h"
 #include "metering/store/amend.h"
@@ -45,8 +46,8 @@ std::vector<energy::SourceAccount> all_of(std::span<const energy::NodeAccount> n
   return all;
 }
 
-bool apart(Joules a, Joules b) {
-  constexpr double digits = 1e-9;
+bool apart(Joules a, Joules b, bool is_long) {
+  const double digits = is_long ? 1e-4 : 1e-9;
   // Never near what is no number.
   return !(std::abs((a - b).value) <= digits * std::max(std::abs(a.value), std::abs(b.value)));
 }
@@ -94,6 +95,8 @@ std::string verdict(std::span<const Recomputed> sources) {
     case Recount::same:
       break;
   }
+  if (sources.front().is_long)
+    return "All energies of this long run are within 0.01 % of the stored ones.\n";
   if (std::ranges::any_of(sources, &Recomputed::uncertainty_differs))
     return "All energies are equal to the stored ones; their uncertainties are calculated "
            "differently now.\n";
@@ -148,15 +151,16 @@ RecomputedSaving recomputed_saving(const store::Reader& record) {
 
 bool Recomputed::differs() const {
   if (told.has_value() != now.energy.has_value()) return true;
-  return told && apart(*told, *now.energy);
+  return told && apart(*told, *now.energy, is_long);
 }
 
 bool Recomputed::uncertainty_differs() const {
-  return told_uncertainty && now.energy && apart(*told_uncertainty, now.uncertainty.whole());
+  return told_uncertainty && now.energy &&
+         apart(*told_uncertainty, now.uncertainty.whole(), is_long);
 }
 
 void keep_told(const std::filesystem::path& file, std::span<const energy::NodeAccount> nodes) {
-  const std::vector<store::Source> sources = in_order(store::Reader(file));
+  const std::vector<store::Source> sources = in_order(measure::open_record(file));
   const std::vector<energy::SourceAccount> accounts = all_of(nodes);
   store::Amendment told;
   for (std::size_t i = 0; i < std::min(sources.size(), accounts.size()); ++i) {
@@ -168,14 +172,15 @@ void keep_told(const std::filesystem::path& file, std::span<const energy::NodeAc
     add(energy_word, *accounts[i].energy);
     add(uncertainty, accounts[i].uncertainty.whole());
   }
-  if (const auto proof = measure::proof_in(store::Reader(file).rows<store::Setting>(), nodes))
+  if (const auto proof =
+          measure::proof_in(measure::open_record(file).rows<store::Setting>(), nodes))
     told.settings.push_back({claim_key, base::json_text(saving_json(proof)), "told"});
-  if (!told.settings.empty()) store::amend(file, told);
+  if (!told.settings.empty()) measure::add_settings(file, std::move(told.settings));
 }
 
 std::string keep_told(const std::filesystem::path& file) {
   try {
-    keep_told(file, run::load_run(store::Reader(file)).accounts());
+    keep_told(file, run::load_totals(measure::open_record(file)).accounts());
     return {};
   } catch (const base::Error& error) {
     return fmt::format("cannot save the energies in the record: {}", error.what());
@@ -184,7 +189,8 @@ std::string keep_told(const std::filesystem::path& file) {
 
 std::vector<Recomputed> recomputed(const store::Reader& record) {
   const std::vector<store::Source> sources = in_order(record);
-  const std::vector<energy::SourceAccount> accounts = all_of(run::load_run(record).accounts());
+  const std::vector<energy::SourceAccount> accounts =
+      all_of(run::load_totals(record, run::Basis::tables).accounts());
   const auto settings = record.rows<store::Setting>();
   auto counts = counted(record);
   std::vector<Recomputed> all;
@@ -200,6 +206,7 @@ std::vector<Recomputed> recomputed(const store::Reader& record) {
       one.told = Joules{*told};
     if (const auto told = measure::number_in<double>(settings, key_of(source, uncertainty)))
       one.told_uncertainty = Joules{*told};
+    one.is_long = record.is_long();
     all.push_back(std::move(one));
   }
   return all;

@@ -29,6 +29,7 @@ struct Recomputed {
   energy::SourceAccount now;
   std::size_t readings;
   std::size_t gaps;
+  bool is_long = false;  ///< The readings were condensed, so energies may differ by 0.01 %.
   std::optional<base::Joules> told = {};
   std::optional<base::Joules> told_uncertainty = {};
 

@@ -53,6 +53,7 @@ std::string no_waste_text(const run::Run& run) {
 }
 
 std::string title_with_share(const run::Run& run, const run::Finding& finding) {
+  if (finding.is_of_job) return finding.title + ": " + terminal::spoken(finding.saving->time);
   if (!finding.share) return finding.title;
   return fmt::format("{}: {:.0f} % of the loop's {}", finding.title, 100 * *finding.share,
                      terminal::spoken(run.training->loop()));
@@ -101,6 +102,8 @@ TrainingLines training_lines(const run::Run& run) {
     lines.work.text =
         "none was seen: no PyTorch program finished a step, or Python was started with -I, -E or "
         "another PYTHONPATH";
+  if (!lines.work.text.empty() && store::may_be_running(run.standing))
+    lines.work.text = "no step yet";
   if (!run.training) return lines;
   const Training& training = *run.training;
   const bool is_metered = run.label() && std::ranges::any_of(training.ranks, &run::Rank::metered);

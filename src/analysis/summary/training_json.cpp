@@ -140,6 +140,24 @@ json training_json(const run::Run& run) {
           {"slowest_rank", slowest ? json(slowest->rank) : json()}};
 }
 
+json attempts_json(const run::Run& run) {
+  json attempts = json::array();
+  for (const run::Attempt& attempt : run.job.attempts)
+    attempts.push_back({{"id", attempt.run_id},
+                        {"state", store::word_for(attempt.standing)},
+                        {"ranks", attempt.processes.size()},
+                        {"steps", attempt.steps},
+                        {"samples", count_or_null(attempt.samples)},
+                        {"tokens", count_or_null(attempt.tokens)},
+                        {"lost_steps", attempt.has_died() ? attempt.unsaved_steps : 0},
+                        {"whole", cost_json(run, attempt.cost)},
+                        {"start_up", cost_json(run, attempt.start_up)},
+                        {"in_steps", cost_json(run, attempt.in_steps)},
+                        {"stalled", cost_json(run, attempt.stalled + attempt.hang)},
+                        {"lost", cost_json(run, attempt.has_died() ? attempt.unsaved : Cost())}});
+  return attempts;
+}
+
 json gpus_json(const run::Run& run) {
   json gpus = json::array();
   for (const run::Node& node : run.nodes)

@@ -10,6 +10,7 @@ namespace parajoule::summary {
 
 /// Null without a training.
 nlohmann::json training_json(const run::Run& run);
+nlohmann::json attempts_json(const run::Run& run);
 nlohmann::json gpus_json(const run::Run& run);
 nlohmann::json findings_json(const run::Run& run);
 

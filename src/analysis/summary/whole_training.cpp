@@ -20,7 +20,7 @@ namespace fs = std::filesystem;
 using Align = terminal::Table::Align;
 
 WholeTraining::Start start_of(const store::Reader& record) {
-  const run::Run run = run::load_run(record);
+  const run::Run run = run::load_totals(record);
   return {.id = record.run().id,
           .standing = run.standing,
           .wall = run.wall(),

@@ -12,8 +12,11 @@
 #include "base/error.h"
 #include "base/parse.h"
 #include "base/shell.h"
+#include "metering/measure/joined_record.h"
+#include "metering/measure/requeue.h"
 #include "metering/measure/saving_record.h"
 #include "metering/store/folder.h"
+#include "runs/launch/surroundings.h"
 #include "runs/terminal/output_file.h"
 #include "runs/terminal/parse.h"
 
@@ -120,6 +123,22 @@ void add_limits(const MeasureArguments& arguments, measure::Measurement& measure
   measurement.phases_of_torch = true;
 }
 
+/// A script's first launch has nothing to continue, so that is no reason to refuse the command.
+void add_earlier_run(const std::string& wanted, measure::NodeMeter::Options& meter) {
+  try {
+    const std::filesystem::path& folder = meter.record.folder;
+    const store::Run earlier = measure::open_record(store::find_record(folder, wanted)).run();
+    store::find_record(folder, earlier.id);  // Readers look for it there.
+    if (earlier.kind != store::Kind::measure)
+      throw base::Error(base::Fault::usage, "that is no record of `parajoule measure`");
+    meter.settings.push_back({std::string(measure::continues_key), earlier.id, "command line"});
+  } catch (const base::Error& error) {
+    if (launch::speaks_for_all(base::environment))
+      fmt::print(stderr, "parajoule: --continues: this run begins a new job, because {}\n",
+                 base::one_line(error.what()));
+  }
+}
+
 }  // namespace
 
 void add_saving_options(CLI::App& app, measure::SavingOptions& options) {
@@ -174,6 +193,10 @@ void add_options(CLI::App& app, MeasureArguments& arguments) {
   add_typed(app, "--name", arguments.name, "NAME", "name of the record (default: the program's)");
   add_typed(app, "--records", arguments.records, "DIR",
             "folder of the records (default: PARAJOULE_RECORDS, else records)");
+  add_typed(app, "--continues", arguments.continues, "RUN",
+            "count this as the next attempt of an earlier run: its id, its name, or last");
+  add_typed(app, "--detail-hours", arguments.detail_hours, "HOURS",
+            "keep every reading and phase for so long (default: PARAJOULE_DETAIL_HOURS, else 2)");
   add_typed(
       app, "--pue", arguments.pue, "RATIO",
       "also report the energy times this PUE: energy of the building / energy of its machines");
@@ -238,6 +261,11 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
                                  origin(measurement.idle > base::Seconds(0))}};
   add_torch_settings(arguments, measurement.meter.settings);
   add_limits(arguments, measurement);
+  require_positive("--detail-hours", arguments.detail_hours, 0);
+  measurement.meter.record.full_detail = arguments.detail_hours
+                                             ? base::Seconds(3600 * *arguments.detail_hours)
+                                             : store::usual_full_detail();
+  if (!arguments.continues.empty()) add_earlier_run(arguments.continues, measurement.meter);
   for (store::Setting& setting : run::settings_of(conversions))
     measurement.meter.settings.push_back(std::move(setting));
   return measurement;

@@ -31,6 +31,8 @@ struct MeasureArguments {
   std::optional<std::string> power_cap = {};
   std::string records;
   std::string name;
+  std::string continues = {};
+  std::optional<double> detail_hours = {};
   std::vector<Output> outputs;  ///< in the order of `exporters`
   bool quiet = false;
   bool torch = false;

@@ -22,8 +22,8 @@
 #include "apps/cli/measure_options.h"
 #include "base/descriptor.h"
 #include "base/error.h"
+#include "metering/measure/joined_record.h"
 #include "metering/serve/prometheus.h"
-#include "metering/store/amend.h"
 #include "metering/store/folder.h"
 #include "runs/terminal/output_file.h"
 
@@ -95,12 +95,12 @@ run::Conversions kept_conversions(const std::filesystem::path& record,
   run::Conversions all{.pue = arguments.pue};
   if (arguments.tariffs.carbon.empty() && arguments.tariffs.price.empty()) return all;
   attempt([&] {
-    const store::Reader run(record);
+    const store::Reader run = measure::open_record(record);
     const tables::Notation notation = notation_of(arguments.notation);
     attempt([&] { all.carbon = plan::factor_of(Of::carbon, arguments.tariffs, notation, &run); });
     attempt([&] { all.price = plan::factor_of(Of::price, arguments.tariffs, notation, &run); });
   });
-  attempt([&] { store::amend(record, {.settings = run::settings_of(all)}); });
+  attempt([&] { measure::add_settings(record, run::settings_of(all)); });
   return all;
 }
 
@@ -128,7 +128,7 @@ std::vector<std::string> tell_measurement(const std::filesystem::path& record,
   };
   attempt([&] {
     const run::Conversions conversions = kept_conversions(record, arguments, attempt);
-    Measured measured{run::load_run(store::Reader(record)), ""};
+    Measured measured{run::load_job(measure::open_record(record)), ""};
     measured.run.conversions = conversions;  // also if the record could not take them
     measured.show_again =
         summary::show_command(record, measured.run.header.id, store::records_folder(""));

@@ -22,17 +22,20 @@
 #include "analysis/summary/told.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
+#include "apps/cli/runs_watch.h"
 #include "base/error.h"
 #include "base/nearest.h"
 #include "base/shell.h"
 #include "base/text.h"
 #include "metering/measure/join.h"
+#include "metering/measure/joined_record.h"
 #include "metering/measure/merge.h"
 #include "metering/store/export.h"
 #include "metering/store/folder.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/json_output.h"
 #include "runs/terminal/live.h"
+#include "runs/terminal/number_range.h"
 #include "runs/terminal/output_file.h"
 #include "runs/terminal/table.h"
 
@@ -62,6 +65,7 @@ struct Arguments {
   std::string tensorboard;
   std::vector<std::string> sides;
   std::vector<std::string> limits;
+  WatchOptions watch;
 };
 
 /// The record that a person names, of the given or the usual folder. Prints which ones are passed
@@ -270,7 +274,12 @@ int print_changed_run(const path& file) {
 int show(const Arguments& arguments) {
   const path file = named_record(arguments.records, arguments.run);
   if (!arguments.json) return print_run(file);
-  std::cout << summary::run_json(run::load_run(store::Reader(file)));
+  std::cout << summary::run_json(run::load_job(measure::open_record(file)));
+  return launch::done;
+}
+
+int show_live(const Arguments& arguments) {
+  watch_run(named_record(arguments.records, arguments.run), arguments.watch);
   return launch::done;
 }
 
@@ -317,7 +326,8 @@ int export_named(const Arguments& arguments, const NamedExport& form) {
     throw base::Error(base::Fault::usage,
                       fmt::format("runs export {} names its own output: leave out --table and --to",
                                   form.option));
-  form.write(store::Reader(named_record(arguments.records, arguments.run)), arguments.*form.place);
+  form.write(measure::open_record(named_record(arguments.records, arguments.run)),
+             arguments.*form.place);
   return launch::done;
 }
 
@@ -339,7 +349,7 @@ int export_record(const Arguments& arguments) {
   if (arguments.json && !arguments.table.empty())
     throw base::Error(base::Fault::usage,
                       "runs export --json writes all tables; leave out --table");
-  const store::Reader record(named_record(arguments.records, arguments.run));
+  const store::Reader record = measure::open_record(named_record(arguments.records, arguments.run));
   if (to_folder) {
     export_tables(record, to);
     return launch::done;
@@ -363,6 +373,8 @@ int merge_records(const Arguments& arguments) {
         throw base::Error(base::Fault::usage,
                           fmt::format("runs merge: '{}' is named twice", files.back().string()));
   }
+  if (files.size() == 1 && !store::parts_of(files.front()).empty())
+    files = store::parts_of(files.front());
   const auto file = measure::merge(files, store::records_folder(arguments.records));
   if (!file)
     throw base::Error(
@@ -373,6 +385,11 @@ int merge_records(const Arguments& arguments) {
 
 int join_later(const Arguments& arguments) {
   const path file = named_record(arguments.records, arguments.run);
+  if (!store::parts_of(file).empty())
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("this run has a file for each node; first run `parajoule runs merge {}`",
+                    base::shell_word(arguments.run)));
   if (arguments.wall.empty()) {
     measure::join_slurm(file);
     return print_run(file);
@@ -384,7 +401,7 @@ int join_later(const Arguments& arguments) {
 }
 
 int recompute(const Arguments& arguments) {
-  const store::Reader record(named_record(arguments.records, arguments.run));
+  const store::Reader record = measure::open_record(named_record(arguments.records, arguments.run));
   const std::vector<summary::Recomputed> sources = summary::recomputed(record);
   std::cout << summary::recomputed_text(record, sources, terminal::look_of(STDOUT_FILENO));
   const summary::RecomputedSaving saving = summary::recomputed_saving(record);
@@ -404,8 +421,8 @@ int recompute(const Arguments& arguments) {
 using Action = int (*)(const Arguments&);
 
 void refuse_unknown(const std::vector<std::string>& words) {
-  static constexpr std::string_view known[] = {"list",      "show", "export", "merge",
-                                               "recompute", "join", "compare"};
+  static constexpr std::string_view known[] = {"list",      "show", "export",  "merge",
+                                               "recompute", "join", "compare", "watch"};
   if (!words.empty())
     throw base::Error(base::Fault::usage, fmt::format("no command 'runs {}'{}", words.front(),
                                                       base::hint(words.front(), known)));
@@ -431,6 +448,17 @@ void add_export_options(CLI::App& exporting, Arguments& arguments, const std::st
   add_typed(exporting, "--to", arguments.to, "PATH",
             "folder for --csv, file for --json, instead of standard output")
       ->check(terminal::wrong_name);
+}
+
+void add_watch_options(CLI::App& watching, Arguments& arguments, const std::string& which) {
+  add_typed(watching, "run", arguments.run, "RUN", which);
+  add_typed(watching, "--every", arguments.watch.every_seconds, "SECONDS",
+            "time between updates (default: 2, or 10 in a pipe)")
+      ->check(terminal::within(0.1, 86400));
+  add_typed(watching, "--price", arguments.watch.price, "X",
+            "price of a kWh (default: the number that `measure` was given)")
+      ->check(terminal::within(0, 1e9));
+  watching.add_flag("--once", arguments.watch.once, "print the whole view once, also in a pipe");
 }
 
 void add_compare_options(CLI::App& comparing, Arguments& arguments) {
@@ -461,7 +489,7 @@ void add_join_options(CLI::App& joining, Arguments& arguments, const std::string
 
 void add_runs(CLI::App& app, Chosen& chosen) {
   CLI::App* runs =
-      app.add_subcommand("runs", "list, show, compare, export and merge recorded runs");
+      app.add_subcommand("runs", "list, show, watch, compare, export and merge recorded runs");
   runs->require_subcommand(0, 1);
   runs->allow_extras();  // to say what is wrong with them
   const auto arguments = std::make_shared<Arguments>();
@@ -490,6 +518,8 @@ void add_runs(CLI::App& app, Chosen& chosen) {
   showing->add_flag("--json", arguments->json,
                     "print JSON, for programs: docs/measure.schema.json");
 
+  add_watch_options(*add("watch", "show a running job live; q ends the view", show_live),
+                    *arguments, which);
   add_export_options(
       *add("export", "export the record of one run for other programs", export_record), *arguments,
       which);
@@ -510,7 +540,7 @@ void add_runs(CLI::App& app, Chosen& chosen) {
 
   CLI::App* merging = add("merge", "merge the records of a job's nodes into one", merge_records);
   add_typed(*merging, "files", arguments->files, "FILE...",
-            "records of `parajoule measure`, one for each node")
+            "records of `parajoule measure`, one for each node; or the id of their run")
       ->required();
 }
 

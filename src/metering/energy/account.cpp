@@ -59,21 +59,21 @@ std::string frozen(const Series& counter, const Series& power, Span span) {
   const Seconds update = counter.description.update_period.value_or(Seconds(0));
   if (!still || still->length() < std::max(Seconds(1), 10 * update)) return "";
   const SourceAccount meanwhile = account(power, *still);
-  if (!meanwhile.energy || !meanwhile.peak_power || *meanwhile.mean_power < drawn) return "";
+  const auto peak = power.condensed ? power.condensed->peak : meanwhile.peak_power;
+  if (!meanwhile.energy || !peak || *meanwhile.mean_power < drawn) return "";
   if (meanwhile.energy->value < 10 * counter.description.resolution.value_or(0)) return "";
   // At both ends power may have been drawn that the counter tells a little later or earlier.
-  const Seconds end = std::max(update, distance_within(points_of(power, Seconds(0)), *still));
-  if (*meanwhile.energy <= *meanwhile.peak_power * (2 * end)) return "";
+  const Seconds end =
+      std::max(update, power.condensed ? power.condensed->usual_distance
+                                       : distance_within(points_of(power, Seconds(0)), *still));
+  if (*meanwhile.energy <= *peak * (2 * end)) return "";
   return fmt::format("did not change for {:.1f} s while {:.1f} W were drawn",
                      still->length().count(), meanwhile.mean_power->value);
 }
 
 std::string slipping(const Series& counter, Span span) {
-  const auto slips = std::ranges::count_if(counter.rows, [&](const Row& row) {
-    const auto* gap = std::get_if<Gap>(&row.reading);
-    return gap && row.at >= span.begin && row.at <= span.end &&
-           (gap->cause == Gap::Cause::reset || gap->cause == Gap::Cause::implausible);
-  });
+  const GapCounts gaps = count_gaps(counter, span);
+  const std::int64_t slips = gaps.of(Gap::Cause::reset) + gaps.of(Gap::Cause::implausible);
   if (std::size_t(slips) <= slips_of_one_reset) return "";
   return fmt::format("jumped in {} readings", slips);
 }
@@ -90,7 +90,7 @@ void drop(SourceAccount& counter, SourceAccount& power, const std::string& why) 
 
 /// Without a stated window, power is set back by half of the one that the counter shows.
 void find_window(const Series& counter, const Series& power, SourceAccount& account, Span span) {
-  if (power.description.window) return;
+  if (power.description.window || power.condensed) return;
   const auto window = found_window(power, counter);
   if (!window) return;
   Series known = power;
@@ -472,6 +472,34 @@ std::vector<std::string> SourceAccount::warnings() const {
   std::vector<std::string> doubts = remarks;
   for (const std::string& remark : descriptive_remarks) std::erase(doubts, remark);
   return doubts;
+}
+
+std::vector<Span> joined(std::vector<Span> spans) {
+  std::erase_if(spans, [](const Span& span) { return span.length() <= Seconds(0); });
+  std::ranges::sort(spans, {}, &Span::begin);
+  std::vector<Span> all;
+  for (const Span& span : spans) {
+    if (!all.empty() && span.begin <= all.back().end)
+      all.back().end = std::max(all.back().end, span.end);
+    else
+      all.push_back(span);
+  }
+  return all;
+}
+
+std::span<const Row> rows_near(std::span<const Row> rows, Span span) {
+  constexpr Seconds around{10};  // readings this far away still make the ends sharper
+  auto first = std::ranges::lower_bound(rows, span.begin - around, {}, &Row::at);
+  auto last = std::ranges::upper_bound(rows, span.end + around, {}, &Row::at);
+  if (first != rows.begin()) --first;
+  if (first != rows.begin() && first[-1].at == first->at) --first;  // A mean begins there.
+  if (last != rows.end()) ++last;
+  return {first, last};
+}
+
+const Condensed* Series::condensed_over(Span span) const {
+  const bool fits = condensed && !rows.empty() && 2 * span.length() >= rows.back().at - rows[0].at;
+  return fits ? &*condensed : nullptr;
 }
 
 bool is_whole(std::string_view device_kind) {

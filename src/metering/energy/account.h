@@ -3,6 +3,9 @@
 // From the readings of a span of time to energies and how sure they are. Works on rows, live or out
 // of a record, so that a number can be computed again later.
 
+#include <algorithm>
+#include <array>
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
@@ -21,12 +24,44 @@ struct Span {
   base::Seconds begin;
   base::Seconds end;
   base::Seconds length() const { return end - begin; }
+  /// Returns the part that lies in `whole`, which may have no length.
+  Span within(Span whole) const {
+    const base::Seconds from = std::min(std::max(begin, whole.begin), whole.end);
+    return {from, std::max(from, std::min(end, whole.end))};
+  }
+};
+
+/// Returns the spans in order, with those that touch put together, and without empty ones.
+std::vector<Span> joined(std::vector<Span> spans);
+
+/// Returns the rows near a span, so that many short spans of a long run take no time.
+std::span<const Row> rows_near(std::span<const Row> rows, Span span);
+
+struct GapCounts {
+  static constexpr std::size_t causes = std::size_t(Gap::Cause::late);
+  std::array<std::int64_t, causes> by_cause = {};
+  std::int64_t missed_rounds = 0;  ///< in the late ones
+
+  void add(const Gap& gap);
+  std::int64_t of(Gap::Cause cause) const { return by_cause.at(std::size_t(cause) - 1); }
+};
+
+/// What the rows of a condensed series (condense.h) no longer show of all its readings.
+struct Condensed {
+  base::Watts peak = {};
+  base::Joules scatter = {};  ///< the random error of an integrated power
+  base::Seconds usual_distance{0};
+  GapCounts gaps = {};
 };
 
 /// A source with its rows, in the order of their moments.
 struct Series {
   Description description;
   std::vector<Row> rows;
+  std::optional<Condensed> condensed = {};
+
+  /// Returns `condensed` if it speaks for a span, which must be most of the run; else null.
+  const Condensed* condensed_over(Span span) const;
 };
 
 /// What one source says about a span.

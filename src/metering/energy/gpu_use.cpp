@@ -133,9 +133,8 @@ void Sightings::add(bool seen) {
 }
 
 void GpuEvidence::add(const Description& source, double value) {
-  constexpr double least_work = 0.05;  // Queries and new contexts cause a little utilisation.
   if (source.quantity != Quantity::utilisation) return;
-  if (source.unit == busy_unit) busy.add(value > least_work);
+  if (source.unit == busy_unit) busy.add(value > least_busy_share);
   if (source.unit == processes_unit) processes.add(value > 0);
   if (source.unit == job_processes_unit) job_processes.add(value > 0);
   if (source.unit == other_processes_unit) other_processes.add(value > 0);

@@ -21,6 +21,9 @@ inline constexpr std::string_view job_processes_unit = "job_processes";
 inline constexpr std::string_view other_processes_unit = "other_processes";
 inline constexpr std::string_view clock_reasons_unit = "reasons";
 
+/// Queries and new contexts cause a little utilisation.
+inline constexpr double least_busy_share = 0.05;
+
 /// These take a reading in `clock_reasons_unit`.
 bool is_slowed_by_heat(double reasons);
 bool is_slowed_by_limit(double reasons);

@@ -204,7 +204,8 @@ Integral integrate(const Series& series, std::span<const Span> spans) {
   if (readings.points.size() < 2) return without_number(series, hull, "fewer than two readings");
   readings.update = std::max(source.update_period.value_or(Seconds(0)),
                              readings.found_period.value_or(Seconds(0)));
-  readings.pieces = counter ? pieces_of_counter(readings.points, readings.update)
+  readings.pieces = counter ? pieces_of_counter(readings.points,
+                                                series.condensed ? Seconds::max() : readings.update)
                             : pieces_of_power(readings.points, back);
   readings.parts = parts_in(readings.pieces, spans);
   if (readings.covered() <= Seconds(0))
@@ -215,6 +216,10 @@ Integral integrate(const Series& series, std::span<const Span> spans) {
   if (spans.size() > 1)
     integral.resolution = {
         std::hypot(integral.resolution.value, error_between(series, readings, hull).value)};
+  if (const Condensed* all = series.condensed_over(hull)) {
+    integral.peak = std::max(integral.peak, std::optional(all->peak));
+    integral.resolution = std::max(integral.resolution, all->scatter);
+  }
   integral.found_period = readings.found_period;
   for (std::string& gap : gaps_told(series, hull)) integral.remarks.push_back(std::move(gap));
   judge_shortness(integral);

@@ -53,7 +53,8 @@ std::vector<Seconds> lost_stretches(const Series& series, Span span) {
     const auto* gap = std::get_if<Gap>(&row.reading);
     if (!gap) last = row.at;
     if (!gap || gap->cause != Gap::Cause::reset || !last) continue;
-    if (row.at >= span.begin && *last <= span.end) stretches.push_back(row.at - *last);
+    if (row.at >= span.begin && *last <= span.end)
+      stretches.push_back(series.condensed ? series.condensed->usual_distance : row.at - *last);
   }
   return stretches;
 }

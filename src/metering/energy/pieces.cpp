@@ -17,6 +17,7 @@ bool finds_changes(const std::vector<Point>& points, Seconds renewal) {
 
 std::vector<Piece> pieces_of_counter(const std::vector<Point>& points, Seconds renewal) {
   std::vector<Piece> even;
+  even.reserve(points.size());
   std::size_t from = 0;
   for (std::size_t i = 1; i < points.size(); ++i) {
     // Of readings at one moment the last: what the counter took between them is not lost.
@@ -29,6 +30,7 @@ std::vector<Piece> pieces_of_counter(const std::vector<Point>& points, Seconds r
   }
   if (!finds_changes(points, renewal)) return even;
   std::vector<Piece> pieces;
+  pieces.reserve(points.size() + 1);
   for (std::size_t i = 0; i < even.size(); ++i) {
     const Piece& piece = even[i];
     const double before = even[i - (i > 0)].from, after = even[i + (i + 1 < even.size())].from;
@@ -48,32 +50,35 @@ std::vector<Piece> pieces_of_counter(const std::vector<Point>& points, Seconds r
 
 Seconds usual_distance(const std::vector<Point>& points) {
   std::vector<Seconds> distances;
+  distances.reserve(points.size());
   for (std::size_t i = 1; i < points.size(); ++i)
-    distances.push_back(points[i].at - points[i - 1].at);
+    if (points[i].at != points[i - 1].at && !is_mean(points, i))
+      distances.push_back(points[i].at - points[i - 1].at);
+  if (distances.empty()) return (points.back().at - points.front().at) / double(points.size() - 1);
   const auto middle = distances.begin() + std::ptrdiff_t(distances.size() / 2);
   std::ranges::nth_element(distances, middle);
   return *middle;
 }
 
+Seconds longest_bridge(Seconds usual_distance) { return std::max(10 * usual_distance, Seconds(5)); }
+
 std::vector<Piece> pieces_of_power(const std::vector<Point>& points, Seconds held) {
   const Seconds usual = usual_distance(points);
-  const Seconds longest_bridge = std::max(10 * usual, Seconds(5));
   const auto beyond = [&](const Point& point, Span span) {
     return Piece{.span = span, .from = point.value, .to = point.value, .bridged = true};
   };
   const Seconds longest = held + 2 * usual;
   const Point &first = points.front(), &last = points.back();
   std::vector<Piece> pieces;
+  pieces.reserve(points.size() + 1);
   if (longest > Seconds(0)) pieces.push_back(beyond(first, {first.at - longest, first.at}));
   for (std::size_t i = 1; i < points.size(); ++i) {
     const Span span{points[i - 1].at, points[i].at};
-    if (span.length() > longest_bridge || span.length() <= Seconds(0)) continue;
+    const Seconds unread = is_mean(points, i) ? usual : span.length();
+    if (unread > longest_bridge(usual) || span.length() <= Seconds(0)) continue;
     const double from = points[i - 1].value, to = points[i].value;
-    pieces.push_back({.span = span,
-                      .from = from,
-                      .to = to,
-                      .jump = to - from,
-                      .bridged = span.length() > 2.5 * usual});
+    pieces.push_back(
+        {.span = span, .from = from, .to = to, .jump = to - from, .bridged = unread > 2.5 * usual});
   }
   if (longest > Seconds(0)) pieces.push_back(beyond(last, {last.at, last.at + longest}));
   return pieces;

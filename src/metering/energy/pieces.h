@@ -45,6 +45,9 @@ struct Part {
 /// One for each piece. `spans` follow each other and do not overlap.
 std::vector<Part> parts_in(const std::vector<Piece>& pieces, std::span<const Span> spans);
 
+/// Returns how far apart two powers may be, if the line between them is to count.
+base::Seconds longest_bridge(base::Seconds usual_distance);
+
 /// The middle one of the distances between readings, of which there are two at least.
 base::Seconds usual_distance(const std::vector<Point>& points);
 

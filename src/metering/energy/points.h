@@ -20,6 +20,14 @@ struct Point {
 /// The values of a series without its gaps, each set `earlier` in time.
 std::vector<Point> points_of(const Series& series, base::Seconds earlier);
 
+/// Whether the power until point `i` is a mean over a window of a condensed series. A mean stands
+/// at both ends of its window, and its first point has the moment of the point before it.
+inline bool is_mean(std::span<const Point> points, std::size_t i) {
+  return i > 1 && points[i - 2].at == points[i - 1].at && points[i - 1].value == points[i].value;
+}
+
+GapCounts count_gaps(const Series& series, Span span);
+
 /// The gaps of a span, a line for each cause: how often, and the first in words.
 std::vector<std::string> gaps_told(const Series& series, Span span);
 

@@ -32,9 +32,10 @@ Powers powers_of(const Series& series) {
   }
   for (std::size_t i = 1; i < values.size(); ++i) {
     const Seconds passed = values[i].first - values[i - 1].first;
-    if (passed > Seconds(0))
-      powers.emplace_back(values[i].first,
-                          Joules{values[i].second - values[i - 1].second} / passed);
+    if (passed <= Seconds(0)) continue;
+    const Watts power = Joules{values[i].second - values[i - 1].second} / passed;
+    if (series.condensed && i > 1) powers.emplace_back(values[i - 1].first, power);
+    powers.emplace_back(values[i].first, power);
   }
   return powers;
 }

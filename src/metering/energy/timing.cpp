@@ -54,6 +54,7 @@ std::vector<Seconds> distances(const std::vector<Point>& points) {
 }  // namespace
 
 std::optional<Seconds> found_update_period(const Series& series) {
+  if (series.condensed) return {};
   const std::vector<Point> points = points_of(series, Seconds(0));
   std::vector<Point> changes;
   for (std::size_t i = 1; i < points.size(); ++i)

@@ -15,7 +15,7 @@ file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/python/python_files.inc CONTENT
 
 part(measure
   FILES command.cpp gathering.cpp inherited.cpp job.cpp join.cpp keeper.cpp left.cpp
-        measurement.cpp merge.cpp node_meter.cpp
+        intake.cpp joined_record.cpp measurement.cpp merge.cpp node_meter.cpp region_lines.cpp requeue.cpp
         region_files.cpp rows.cpp series.cpp signals.cpp slurm_energy.cpp spans.cpp together.cpp
         sharing.cpp training.cpp witness.cpp cap_guard.cpp
         mailbox.cpp saver.cpp saving_node.cpp saving_options.cpp saving_record.cpp

@@ -28,7 +28,9 @@ std::optional<Task> under_srun(const Environment& environment) {
   const auto job = environment("SLURM_JOB_ID");
   const auto step = environment("SLURM_STEP_ID");
   if (!rank || !ranks || *ranks < 2 || !job || !step) return {};
-  Task task{.job = fmt::format("slurm-{}.{}", *job, *step),
+  // A requeued job keeps its id, and may count its steps from 0 again.
+  const auto restarts = environment("SLURM_RESTART_COUNT");
+  Task task{.job = fmt::format("slurm-{}.{}{}", *job, *step, restarts ? "-" + *restarts : ""),
             .rank = *rank,
             .ranks = *ranks,
             .nodes = whole(environment, "SLURM_STEP_NUM_NODES")};
@@ -158,6 +160,7 @@ std::vector<store::Setting> slurm_settings(const Environment& environment) {
   static constexpr std::pair<std::string_view, std::string_view> known[] = {
       {"SLURM_JOB_ID", "slurm.job_id"},
       {"SLURM_STEP_ID", "slurm.step_id"},
+      {"SLURM_RESTART_COUNT", "slurm.restart_count"},
       {"SLURM_JOB_NAME", "slurm.job_name"},
       {"SLURM_ARRAY_JOB_ID", "slurm.array_job_id"},
       {"SLURM_ARRAY_TASK_ID", "slurm.array_task_id"},

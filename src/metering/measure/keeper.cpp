@@ -107,6 +107,7 @@ class Keeping {
     if (guard)
       meter.save_energy({*wanted_.slowdown_percent, *guard, std::move(gpus), regions.folder(),
                          wanted_.meter.record.folder, task_.job});
+    meter.follow(regions);
     meter.begin(command_span, meter.now());
     leave_word({.record = meter.path().string(), .troubles = {std::string(was_killed)}},
                gathering_);
@@ -114,7 +115,6 @@ class Keeping {
     wait_for_the_end(gathering_);
     meter.stop();
     tell(meter, metered);
-    meter.add(regions);
     meter.finish(store::State::done, fmt::format("the highest status of a task was {}", status_));
     return {.record = meter.path().string(), .troubles = meter.troubles()};
   }

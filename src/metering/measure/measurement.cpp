@@ -91,6 +91,7 @@ class Run {
     if (meter_ && wanted_.slowdown_percent)
       meter_->save_energy({*wanted_.slowdown_percent, guard_, std::move(gpus), regions_.folder(),
                            wanted_.meter.record.folder});
+    if (meter_) meter_->follow(regions_);
     try {
       return with_command();
     } catch (const NotStarted& error) {
@@ -164,7 +165,6 @@ class Run {
     meter_->stop();
     meter_->add(command_span, span);
     tell(ended);
-    meter_->add(regions_);
     meter_->finish(store::State::done,
                    ended.signal ? fmt::format("the command was killed by signal {}", *ended.signal)
                                 : fmt::format("the command's status was {}", ended.status));

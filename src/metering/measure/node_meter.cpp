@@ -10,7 +10,9 @@
 #include "base/error.h"
 #include "metering/measure/job.h"
 #include "metering/measure/join.h"
+#include "metering/measure/requeue.h"
 #include "metering/measure/rows.h"
+#include "metering/measure/settings.h"
 #include "metering/measure/slurm_energy.h"
 #include "metering/store/notes.h"
 #include "metering/store/spare_folder.h"
@@ -27,12 +29,21 @@ constexpr int own_node = 0;  // a record of several nodes is merged of those of 
 }  // namespace
 
 NodeMeter::NodeMeter(Options options)
-    : wall_(std::move(options.wall)), per_step_(per_step_in(options.settings)) {
+    : wall_(std::move(options.wall)),
+      intake_{.given = per_step_in(options.settings),
+              .expects_ranks = find(options.settings, "torch").has_value()} {
   // A counter that stands still is waited for, and a disk too: both at once.
   auto opening =
       std::async(std::launch::async, [&options] { return meter::open_sources(options.sources); });
   open_record(options.record);
   record_->add(this_node(own_node));
+  // The last run of a name may be this one, if another node was faster.
+  std::erase_if(options.settings, [&](const store::Setting& setting) {
+    return setting.key == continues_key && setting.value == id();
+  });
+  if (!find(options.settings, continues_key))
+    if (const auto id = run_before_requeue(options.record, record_->id(), environment))
+      add({std::string(continues_key), *id, "SLURM_RESTART_COUNT"});
   for (store::Setting& setting : options.settings) add(std::move(setting));
   for (store::Setting& setting : slurm_settings(environment)) add(std::move(setting));
   add({"clock", fmt::format("{}", base::Seconds(start().time_since_epoch()).count()), "record"});
@@ -55,10 +66,11 @@ NodeMeter::NodeMeter(Options options)
                               .start = start()});
 }
 
-NodeMeter::~NodeMeter() = default;
+NodeMeter::~NodeMeter() { record_->collect_from({}); }
 
 void NodeMeter::open_record(store::Record::Options options) {
   options.write_every = waits;
+  if (!options.full_detail) options.full_detail = store::usual_full_detail();
   try {
     record_ = std::make_unique<store::Record>(options);
     return;
@@ -107,12 +119,17 @@ void NodeMeter::add(store::Setting setting) {
   attempt([&] { record_->add(std::move(setting)); });
 }
 
-void NodeMeter::add(RegionFiles& regions) {
-  const std::vector<store::Phase> phases = regions.phases(start(), per_step_);
-  attempt([&] { record_->add(std::span<const store::Phase>(phases)); });
-  for (const store::Step& step : regions.steps()) attempt([&] { record_->add(step); });
-  for (const store::Setting& setting : regions.settings()) add(setting);
-  for (const std::string& trouble : regions.troubles()) note(store::Severity::warning, trouble);
+void NodeMeter::follow(const RegionFiles& regions) {
+  if (regions.folder().empty())
+    return note(store::Severity::warning,
+                "regions are not recorded, because there is no folder for them");
+  intake_.folder = regions.folder();
+  intake_.origin = start().time_since_epoch();
+  intake_.read_by_saver = [this](const std::filesystem::path& file) {
+    return saver_.bytes_read(file);
+  };
+  record_->collect_from([&record = *record_, intake = std::make_shared<Intake>(intake_)](
+                            bool is_last) { return intake->collect(record.now(), is_last); });
 }
 
 void NodeMeter::note(store::Severity severity, std::string text) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/quantity.h"
+#include "metering/measure/intake.h"
 #include "metering/measure/region_files.h"
 #include "metering/measure/saver.h"
 #include "metering/measure/spans.h"
@@ -47,8 +48,8 @@ class NodeMeter {
   void begin(std::string_view name, base::Seconds at);
   void add(std::string_view name, energy::Span span);
   void add(store::Setting setting);
-  /// What programs have told, and what was odd about it.
-  void add(RegionFiles& regions);
+  /// Records what programs write there, from now until `finish`.
+  void follow(const RegionFiles& regions);
   void note(store::Severity severity, std::string text);
   void add(store::Note note);
 
@@ -78,7 +79,7 @@ class NodeMeter {
   void attempt(Call&& call);
 
   std::vector<std::filesystem::path> wall_;
-  PerStep per_step_;
+  Intake::Options intake_;
   int sources_ = 0;  ///< in the record
   std::optional<meter::CpuLoad> load_;
   base::Seconds own_cpu_at_begin_{0};

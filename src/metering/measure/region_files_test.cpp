@@ -3,13 +3,17 @@
 #include <cstdlib>
 #include <fstream>
 
+#include <fcntl.h>
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <signal.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "metering/measure/intake.h"
 #include "metering/testing/test_record.h"
 
 namespace parajoule::measure {
@@ -22,6 +26,15 @@ using testing::SizeIs;
 
 store::Phase region(std::string name, double begin, double end) {
   return {.rank = 3, .name = std::move(name), .begin = Seconds(begin), .end = Seconds(end)};
+}
+
+/// Returns all that the files hold at the end of a command.
+store::Record::Collected last_rows(const RegionFiles& files, double origin = 0) {
+  return Intake({.folder = files.folder(), .origin = Seconds(origin)}).collect(Seconds(5), true);
+}
+
+auto note_with(const char* text) {
+  return testing::Field(&store::Note::text, testing::HasSubstr(text));
 }
 
 TEST(Regions, NestAndOverlap) {
@@ -77,17 +90,22 @@ TEST(RegionFiles, ThoseOfRanksComeFirstAndInTheirOrder) {
   std::ofstream(folder / "2") << "R 1 aa 4\nP 1 2 forward\nS 2 8 0\n";
   std::ofstream(folder / "3") << "R 0 -\nP 1 2 backward\nS 2 8 0\nS 3 8 0\n";
   std::filesystem::create_directory(folder / "4");
-  const std::vector<store::Phase> phases = files.phases({});
+  store::Record::Collected rows = last_rows(files);
+  std::vector<store::Phase>& phases = rows.phases;
+  std::ranges::sort(phases, {}, &store::Phase::rank);
   ASSERT_THAT(phases, SizeIs(3));
   EXPECT_EQ(phases[0].name, "backward");
   EXPECT_EQ(phases[2].name, "a");
   EXPECT_EQ(phases[2].rank, 2);
-  EXPECT_THAT(files.steps(), SizeIs(3));
-  EXPECT_THAT(files.settings(), ElementsAre(store::Setting{"process.0.rank", "0", "found"},
-                                            store::Setting{"process.1.rank", "1", "found"},
-                                            store::Setting{"process.1.ranks", "4", "found"},
-                                            store::Setting{"process.1.gpu", "aa", "found"}));
-  EXPECT_THAT(files.troubles(), IsEmpty());
+  EXPECT_THAT(rows.steps, SizeIs(3));
+  EXPECT_THAT(rows.settings, ElementsAre(store::Setting{"processes", "0-2", "found"},
+                                         store::Setting{"process.0.rank", "0", "found"},
+                                         store::Setting{"process.0.stepped", "2 3", "found"},
+                                         store::Setting{"process.1.rank", "1", "found"},
+                                         store::Setting{"process.1.ranks", "4", "found"},
+                                         store::Setting{"process.1.gpu", "aa", "found"},
+                                         store::Setting{"process.1.stepped", "2 2", "found"}));
+  EXPECT_THAT(rows.notes, IsEmpty());
 }
 
 TEST(RegionFiles, AreReadByProcessAndGoWithTheirOwner) {
@@ -100,13 +118,14 @@ TEST(RegionFiles, AreReadByProcessAndGoWithTheirOwner) {
     std::ofstream(folder / "12") << std::fixed << "B 1 " << origin + 1 << " a\nE 1 " << origin + 2
                                  << "\n";
     std::ofstream(folder / "7") << std::fixed << "B 1 " << origin + 3 << " b\n";
-    const std::vector<store::Phase> phases = files.phases(start);
+    const store::Record::Collected rows = last_rows(files, origin);
+    const std::vector<store::Phase>& phases = rows.phases;
     ASSERT_THAT(phases, SizeIs(2));
     EXPECT_NE(phases[0].rank, phases[1].rank);
     EXPECT_NEAR(phases[0].begin.count(), 1, 1e-5);
     EXPECT_NEAR(phases[0].end.count(), 2, 1e-5);
     EXPECT_GE(phases[1].end.count(), 5);
-    EXPECT_THAT(files.troubles(), SizeIs(1));
+    EXPECT_THAT(rows.notes, SizeIs(1));
   }
   EXPECT_FALSE(std::filesystem::exists(folder));
 }
@@ -117,9 +136,10 @@ TEST(RegionFiles, OfAnotherKindAreToldAndNotWaitedFor) {
   ASSERT_EQ(mkfifo((folder / "1").c_str(), 0600), 0);
   std::filesystem::create_symlink("/dev/zero", folder / "2");
   std::ofstream(folder / "3") << "B 1 1 a\nE 1 2\n";
-  EXPECT_THAT(files.phases(std::chrono::steady_clock::now()), SizeIs(1));
-  EXPECT_THAT(files.troubles(), ElementsAre(testing::HasSubstr("not a regular file"),
-                                            testing::HasSubstr("it is a symbolic link")));
+  const store::Record::Collected rows = last_rows(files);
+  EXPECT_THAT(rows.phases, SizeIs(1));
+  EXPECT_THAT(rows.notes,
+              ElementsAre(note_with("not a regular file"), note_with("it is a symbolic link")));
 }
 
 TEST(RegionFiles, OfAnOwnerThatWasKilledGoWithTheNext) {
@@ -137,10 +157,50 @@ TEST(RegionFiles, OfAnOwnerThatWasKilledGoWithTheNext) {
   EXPECT_TRUE(std::filesystem::exists(living.environment().at("PARAJOULE_REGIONS")));
 }
 
+TEST(Intake, FreesWhatItHasReadAndTheFileOfAnEndedProcess) {
+  const RegionFiles files = RegionFiles::make();
+  Intake intake({.folder = files.folder()});
+  const auto name = files.folder() / "rank";
+  base::Descriptor file(open(name.c_str(), O_CREAT | O_WRONLY | O_APPEND, 0600));
+  flock(file, LOCK_SH);
+  std::string lines = "R 0 -\nF locked 1\n";
+  for (int step = 0; step < 10'000; ++step) lines += fmt::format("S {}.000000 8 0.000000\n", step);
+  base::write_all(file, lines + "S 10000 ");
+  EXPECT_THAT(intake.collect(Seconds(1), false).steps, SizeIs(10'000));
+  struct stat about {};
+  fstat(file, &about);
+  EXPECT_LE(512 * about.st_blocks, getpagesize());
+  base::write_all(file, "3 0\n");
+  EXPECT_EQ(intake.collect(Seconds(2), false).steps.at(0).samples, 3)
+      << "the torn line is whole now";
+  EXPECT_TRUE(std::filesystem::exists(name));
+  file.close();
+  EXPECT_THAT(intake.collect(Seconds(3), false).settings,
+              ElementsAre(store::Setting{"process.0.end_seconds", "3", "found"}));
+  EXPECT_FALSE(std::filesystem::exists(name));
+}
+
+TEST(Intake, SumsBecomeStepsABoundedNumberAtATime) {
+  const RegionFiles files = RegionFiles::make();
+  std::ofstream(files.folder() / "rank") << "R 0 -\nM 0 70 70000 560003 7 5000000000\n";
+  Intake intake({.folder = files.folder()});
+  const auto first = intake.collect(Seconds(99), true), second = intake.collect(Seconds(99), true);
+  EXPECT_TRUE(first.has_more && !second.has_more);
+  EXPECT_THAT(first.notes, ElementsAre(note_with("estimated times")));
+  EXPECT_THAT(first.settings,
+              testing::Contains(store::Setting{"process.0.tokens", "5000000000", "found"}));
+  std::int64_t samples = 0;
+  for (const auto* rows : {&first, &second})
+    for (const store::Step& step : rows->steps) samples += step.samples;
+  EXPECT_EQ(samples, 560'003);
+  EXPECT_EQ(std::pair(second.steps.back().step, second.steps.back().seconds),
+            std::pair(std::int64_t(69'999), Seconds(70)));
+}
+
 TEST(RegionFiles, WithoutAFolderThereAreNone) {
   RegionFiles files;
   EXPECT_THAT(files.environment(), IsEmpty());
-  EXPECT_THAT(files.phases(std::chrono::steady_clock::now()), IsEmpty());
+  EXPECT_THAT(last_rows(files).phases, IsEmpty());
 }
 
 }  // namespace region_files_test

@@ -17,23 +17,6 @@
 #include "metering/store/source_settings.h"
 
 namespace parajoule::measure {
-store::Reading row_of(const energy::Row& row, int first_source) {
-  store::Reading reading{.source = first_source + int(row.source), .seconds = row.at};
-  if (const auto* value = std::get_if<double>(&row.reading))
-    reading.value = *value;
-  else
-    reading.gap = energy::written(std::get<energy::Gap>(row.reading));
-  return reading;
-}
-
-energy::Row meter_row(const store::Reading& row, std::size_t source) {
-  energy::Row metered{.source = source, .at = row.seconds, .reading = 0.0};
-  if (row.value)
-    metered.reading = *row.value;
-  else
-    metered.reading = energy::parse_gap(row.gap.value_or(""));
-  return metered;
-}
 
 std::vector<store::Note> not_metered(const meter::Opened& opened,
                                      std::span<const energy::Description> sources) {

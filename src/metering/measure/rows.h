@@ -12,15 +12,12 @@
 #include "metering/meter/sampler.h"
 #include "metering/meter/source.h"
 #include "metering/meter/sweep.h"
-#include "metering/store/rows.h"
+#include "metering/store/overview.h"
 
 namespace parajoule::measure {
 
-/// `first_source`: the number in the record of the sampler's source 0.
-store::Reading row_of(const energy::Row& row, int first_source);
-
-/// `source`: the place of the row's source in a list of descriptions.
-energy::Row meter_row(const store::Reading& row, std::size_t source);
+using store::meter_row;
+using store::row_of;
 
 /// What nobody measures on this node, a note each: sources that cannot be
 /// read with their remedy, those that a model stands in for apart, and parts that no source covers.

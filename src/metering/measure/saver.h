@@ -28,7 +28,7 @@ class Saver {
     double percent;  ///< of allowed slowdown
     const CapGuard& guard;
     std::vector<meter::LimitRange> gpus;  ///< that the guard has claimed
-    std::filesystem::path steps;          ///< where the node's ranks write, as in region_files.h
+    std::filesystem::path steps;          ///< where the node's ranks write, as in region_lines.h
     std::filesystem::path records;        ///< where nodes find each other
     std::string name = {};                ///< the same on all nodes; empty: the ranks may tell one
     /// Nobody else reads the steps, so the saver frees them, and removes their files when it ends.

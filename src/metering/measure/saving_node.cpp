@@ -72,7 +72,7 @@ void SavingNode::tick() {
   if (was_paused && !paused_) log_.switched(now());
   const base::Seconds needed(needed_from_.value_or(measures_ ? log_.begin() : now()));
   const std::lock_guard lock(mutex_);
-  for (auto& [description, rows] : series_)
+  for (auto& [description, rows, condensed] : series_)
     rows.erase(rows.begin(),
                std::ranges::lower_bound(rows, needed - readings_before, {}, &energy::Row::at));
 }

@@ -58,7 +58,7 @@ class WindowPass {
 
   void trim() {
     held_ = 0;
-    for (auto& [description, rows] : series) {
+    for (auto& [description, rows, condensed] : series) {
       rows.erase(rows.begin(), std::ranges::lower_bound(rows, from(), {}, &energy::Row::at));
       const auto last = std::ranges::lower_bound(rows, until(), {}, &energy::Row::at);
       if (last != rows.end()) rows.erase(last + 1, rows.end());

@@ -172,7 +172,7 @@ bool is_read_for_windows(const energy::Description& source) {
 bool add_energy(std::span<const energy::Series> series, saving::NodeWindow& window) {
   const base::Seconds begin(window.begin), end(window.end);
   std::vector<energy::Series> close;
-  for (const auto& [description, rows] : series) {
+  for (const auto& [description, rows, condensed] : series) {
     if (!is_read_for_windows(description)) continue;
     const auto first =
         std::ranges::lower_bound(rows, begin - readings_before, {}, &energy::Row::at);

@@ -47,13 +47,14 @@ void require_sound_settings(const store::Reader& record) {
   const auto settings = record.rows<store::Setting>();
   for (const store::Setting& setting : settings)
     if (setting.key.ends_with("_seconds"))
-      if (const auto seconds = number_in<double>(settings, setting.key))
+      if (const auto seconds = base::parse_number<double>(setting.value))
         require(record, fmt::format("setting '{}'", setting.key), *seconds, most_seconds);
 }
 
 }  // namespace
 
-std::map<int, std::vector<energy::Series>> series_of(const store::Reader& record) {
+std::map<int, std::vector<energy::Series>> series_of(const store::Reader& record,
+                                                     store::Overview* overview) {
   require_sound_settings(record);
   struct Place {
     int node;
@@ -69,8 +70,10 @@ std::map<int, std::vector<energy::Series>> series_of(const store::Reader& record
     require_sound(record, source, known);
     auto& series = nodes[source.node];
     places[source.source] = {source.node, series.size()};
-    series.push_back({source, {}});
+    series.push_back(overview ? std::move(overview->series[source.source]) : energy::Series());
+    series.back().description = static_cast<const energy::Description&>(source);
   }
+  if (overview) return nodes;
   std::size_t row = 0;
   record.each<store::Reading>([&](const store::Reading& reading) {
     ++row;
@@ -86,16 +89,6 @@ std::map<int, std::vector<energy::Series>> series_of(const store::Reader& record
     nodes[place->second.node][number].rows.push_back(meter_row(reading, number));
   });
   return nodes;
-}
-
-energy::Series near(const energy::Series& series, energy::Span span) {
-  constexpr base::Seconds around{10};  // readings this far away still make the ends sharper
-  const auto& rows = series.rows;
-  auto first = std::ranges::lower_bound(rows, span.begin - around, {}, &energy::Row::at);
-  auto last = std::ranges::upper_bound(rows, span.end + around, {}, &energy::Row::at);
-  if (first != rows.begin()) --first;
-  if (last != rows.end()) ++last;
-  return {series.description, {first, last}};
 }
 
 }  // namespace parajoule::measure

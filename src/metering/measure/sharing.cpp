@@ -134,14 +134,9 @@ bool repeats_batches(std::span<const TrainingRank> ranks) {
   });
 }
 
-}  // namespace
-
-void find_sharing(std::span<TrainingRank> ranks) { decide(ranks); }
-
-std::vector<std::string> count_once(std::span<TrainingRank> ranks, std::span<store::Step> steps,
-                                    const PerStep& given) {
+void count_attempt(std::span<TrainingRank> ranks, const PerStep& given, Counted& counted) {
   const Undecided why = decide(ranks);
-  std::vector<std::string> warnings;
+  auto& [without_samples, warnings] = counted;
   if (!given.samples && !why.samples.empty())
     warnings.push_back(
         fmt::format("samples are unknown (--samples-per-step sets them): {}", why.samples));
@@ -152,15 +147,22 @@ std::vector<std::string> count_once(std::span<TrainingRank> ranks, std::span<sto
     warnings.emplace_back(
         "ranks get equal batches, and each counts as a replica, because they exchange no "
         "activations; if they are one model, give --samples-per-step and --tokens-per-step");
-  std::set<int> without_samples;
   for (TrainingRank& rank : ranks) {
     if (!given.tokens && !(rank.counts_tokens && why.tokens.empty())) rank.tokens = 0;
-    if (!given.samples && !(rank.counts_samples && why.samples.empty()))
+    if (!given.samples && !(rank.counts_samples && why.samples.empty() && !rank.lacks_samples))
       without_samples.insert(rank.process);
   }
-  for (store::Step& step : steps)
-    if (without_samples.contains(step.rank)) step.samples = 0;
-  return warnings;
+}
+
+}  // namespace
+
+Counted count_once(std::span<TrainingRank> ranks, const PerStep& given) {
+  Counted counted;
+  for (auto first = ranks.begin(); first != ranks.end();) {
+    const auto end = std::ranges::upper_bound(ranks, first->attempt, {}, &TrainingRank::attempt);
+    count_attempt({std::exchange(first, end), end}, given, counted);
+  }
+  return counted;
 }
 
 }  // namespace parajoule::measure

@@ -3,6 +3,7 @@
 // Which ranks of a PyTorch program work on the same samples, by the facts that each has recorded
 // (python/parajoule/phases/sharing.py). Samples and tokens count on the first of such ranks.
 
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -11,12 +12,14 @@
 
 namespace parajoule::measure {
 
-/// Sets `stage`, `counts_samples` and `counts_tokens`.
-void find_sharing(std::span<TrainingRank> ranks);
+struct Counted {
+  std::set<int> without_samples = {};  ///< processes whose steps are to have none
+  std::vector<std::string> warnings = {};
+};
 
-/// Also takes from ranks and steps what another rank counts or nobody knows, except what is
-/// `given`, and returns warnings. It may be repeated with more ranks, as when nodes are merged.
-std::vector<std::string> count_once(std::span<TrainingRank> ranks, std::span<store::Step> steps,
-                                    const PerStep& given);
+/// Sets `stage`, `counts_samples` and `counts_tokens`, and takes from the ranks what another rank
+/// counts or nobody knows, except what is `given`. It may be repeated with more ranks, as when
+/// nodes are merged. Only the ranks of one attempt are compared.
+Counted count_once(std::span<TrainingRank> ranks, const PerStep& given);
 
 }  // namespace parajoule::measure

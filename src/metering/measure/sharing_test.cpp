@@ -18,7 +18,10 @@ struct Counted {
       steps[ranks.size()].samples = 4;
       ranks.push_back({.process = rank, .rank = rank, .node = 0, .tokens = 40, .facts = own});
     }
-    warnings = count_once(ranks, steps, given);
+    const measure::Counted counted = count_once(ranks, given);
+    warnings = counted.warnings;
+    for (store::Step& step : steps)
+      if (counted.without_samples.contains(step.rank)) step.samples = 0;
     for (const store::Step& step : steps) samples.push_back(step.samples);
     for (const TrainingRank& rank : ranks) tokens.push_back(rank.tokens);
   }

@@ -13,9 +13,12 @@
 #include "base/error.h"
 #include "base/fnv.h"
 #include "base/plain_file.h"
+#include "metering/measure/joined_record.h"
 #include "metering/measure/keeper.h"
 #include "metering/measure/merge.h"
 #include "metering/meter/open.h"
+#include "metering/store/contents.h"
+#include "metering/store/folder.h"
 
 namespace parajoule::measure {
 namespace {
@@ -176,13 +179,20 @@ class Together {
       return;
     }
     const std::string& id = wanted_.meter.record.part->id;
-    const std::vector<path> parts = parts_in(record.parent_path(), id);
+    const std::vector<path> parts = store::parts_in(record.parent_path(), id);
     const int tasks = tasks_in(parts);
     if (parts.size() == 1 && tasks >= task_.ranks) {
       outcome_.record = record;
       return;
     }
     if (parts.size() > 1 && tasks >= task_.ranks) {
+      // Copying the rows of a long job would keep its nodes for minutes.
+      constexpr std::int64_t most_merged_rows = 1'000'000;
+      if (const store::Reader whole = join_records(parts, record.parent_path());
+          whole.contents().row_count() > most_merged_rows) {
+        outcome_.record = whole.path();
+        return;
+      }
       outcome_.record = merge(parts, record.parent_path());
       if (!outcome_.record) return;  // another node did, and tells
       std::error_code nothing;

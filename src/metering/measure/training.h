@@ -5,11 +5,13 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "metering/energy/account.h"
 #include "metering/store/rows.h"
 
 namespace parajoule::measure {
@@ -20,6 +22,11 @@ struct PerStep {
   std::optional<std::int64_t> tokens = {};
 };
 PerStep per_step_in(const std::vector<store::Setting>& settings);
+
+/// The setting with the numbers of all processes that have rows, as ranges: `0-7 100000-100003`.
+inline constexpr std::string_view processes_key = "processes";
+std::string ranges_text(const std::set<int>& numbers);
+std::set<int> numbers_in_ranges(std::string_view text);
 
 /// What a rank has seen of its model and its communication; docs/record.md lists the keys.
 using Facts = std::map<std::string, std::string, std::less<>>;
@@ -35,6 +42,11 @@ struct TrainingRank {
   Facts facts = {};
   bool counts_samples = true;  ///< false: another rank has the same ones, and counts them
   bool counts_tokens = true;
+  bool lacks_samples = false;  ///< Those of some step are unknown, so none count.
+  /// The ends of its first and its latest step. Records up to 0.4.0 do not have them as settings.
+  std::optional<energy::Span> stepped = {};
+  std::optional<base::Seconds> ended = {};  ///< when its process was found gone
+  int attempt = 0;
 
   /// A fact that is missing is empty.
   std::string_view fact(std::string_view key) const;
@@ -42,6 +54,10 @@ struct TrainingRank {
 
 /// The ranks of a record by its settings, without what they did.
 std::vector<TrainingRank> training_ranks(std::span<const store::Setting> settings);
+
+/// Sets `attempt`, and sorts by it and then by rank. An attempt begins when all earlier ranks have
+/// stopped, and one of them comes again or their number changes.
+void number_attempts(std::vector<TrainingRank>& ranks);
 
 /// Adds the settings from which `training_ranks` reads this rank, except its node.
 void add_rank_settings(const TrainingRank& rank, const std::string& origin,

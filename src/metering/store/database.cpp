@@ -96,7 +96,8 @@ void make_file(const std::filesystem::path& file) {
 }
 
 bool writes(Database::Access access) {
-  return access != Database::Access::read && access != Database::Access::still;
+  return access != Database::Access::read && access != Database::Access::still &&
+         access != Database::Access::unlocked;
 }
 
 // A file name as SQLite's URI: what is not plain is written as %xx.
@@ -131,11 +132,17 @@ Database::Database(const std::filesystem::path& file, const Options& options)
   const std::string name = access_ == Access::memory  ? ":memory:"
                            : access_ == Access::still ? still_uri(file)
                                                       : std::filesystem::absolute(file).string();
-  const int code = sqlite3_open_v2(name.c_str(), &handle_, flags, nullptr);
+  const int code = sqlite3_open_v2(name.c_str(), &handle_, flags,
+                                   access_ == Access::unlocked ? "unix-none" : nullptr);
   try {
     check(code);
     distrust(handle_);
     check(sqlite3_busy_timeout(handle_, patience_milliseconds));
+    if (access_ == Access::unlocked) {
+      // The log's index is then kept in this process (sqlite.org/wal.html, section 8).
+      sqlite3_db_config(handle_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
+      run("PRAGMA locking_mode = EXCLUSIVE");
+    }
     run("PRAGMA cell_size_check = ON");
   } catch (...) {
     sqlite3_close(handle_);
@@ -198,6 +205,15 @@ void Statement::bind(int place, double value) {
 void Statement::bind(int place, std::string_view value) {
   check(sqlite3_bind_text64(statement_, place + 1, value.data() ? value.data() : "", value.size(),
                             SQLITE_TRANSIENT, SQLITE_UTF8));
+}
+
+void Statement::bind_blob(int place, std::string_view bytes) {
+  check(sqlite3_bind_blob64(statement_, place + 1, bytes.data(), bytes.size(), SQLITE_STATIC));
+}
+
+std::string_view Statement::blob(int column) const {
+  const auto* bytes = static_cast<const char*>(sqlite3_column_blob(statement_, column));
+  return {bytes, bytes ? std::size_t(sqlite3_column_bytes(statement_, column)) : 0};
 }
 
 void Statement::bind_null(int place) { check(sqlite3_bind_null(statement_, place + 1)); }

@@ -45,6 +45,7 @@ class Statement {
   void bind(int place, std::int64_t value);
   void bind(int place, double value);  ///< not a number is stored as NULL
   void bind(int place, std::string_view value);
+  void bind_blob(int place, std::string_view bytes);  ///< They must outlive the run.
   void bind(int place, int value) { bind(place, std::int64_t(value)); }
   void bind(int place, const std::string& value) { bind(place, std::string_view(value)); }
   void bind(int place, base::Seconds value) { bind(place, value.count()); }
@@ -67,6 +68,7 @@ class Statement {
   void run();
 
   void read(int column, std::int64_t& value) const;  ///< a count: from 0, exact in a double
+  std::string_view blob(int column) const;           ///< valid until the next row
   void read(int column, int& value) const;
   void read(int column, double& value) const;  ///< NULL is not a number
   void read(int column, std::string& value) const;
@@ -99,11 +101,12 @@ class Statement {
 class Database {
  public:
   enum class Access {
-    create,  ///< a new file; it must not be there yet
-    memory,  ///< no file: a new one in memory
-    write,   ///< also recovers what a killed writer left
-    read,    ///< changes nothing, in the file or beside it
-    still,   ///< reads a file that nobody writes, in a folder where nothing can be made
+    create,    ///< a new file; it must not be there yet
+    memory,    ///< no file: a new one in memory
+    write,     ///< also recovers what a killed writer left
+    read,      ///< changes nothing, in the file or beside it
+    still,     ///< reads a file that nobody writes, in a folder where nothing can be made
+    unlocked,  ///< reads a file and its write-ahead log without locks or shared memory
   };
   struct Options {
     Access access;

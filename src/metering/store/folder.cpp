@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -42,6 +43,11 @@ bool is_called(const path& file, std::string_view name) {
          without_start(file.filename()) == without_start(file_name("", name, id_of(file)));
 }
 
+Run header_of(const path& file) {
+  const std::vector<path> parts = parts_of(file);
+  return Reader(parts.empty() ? file : parts.front()).run();
+}
+
 /// File names tell the start to the second; of those that share one the records know more.
 void sort_newest_first(std::vector<path>& files) {
   const auto second = [](const path& file) {
@@ -50,7 +56,7 @@ void sort_newest_first(std::vector<path>& files) {
   };
   const auto start = [](const path& file) {
     try {
-      return Reader(file).run().started_utc;
+      return header_of(file).started_utc;
     } catch (const base::Error& error) {
       if (error.fault == base::Fault::bug) throw;
       return std::string();  // whoever reads it says why it cannot be read
@@ -78,7 +84,7 @@ path last_readable(const std::vector<path>& files,
   std::vector<std::string> wrong;
   for (const path& file : files) {
     try {
-      const Reader record(file);
+      header_of(file);
       if (passed_over) std::ranges::for_each(wrong, passed_over);
       return file;
     } catch (const base::Error& error) {
@@ -113,8 +119,47 @@ std::vector<path> records_in(const path& folder) {
   return files;
 }
 
-std::vector<path> records_of_all(const path& folder) {
+std::vector<path> parts_in(const path& folder, const std::string& id) {
+  std::vector<path> parts;
+  std::error_code failed;
+  for (auto entry = std::filesystem::directory_iterator(folder, failed);
+       !failed && entry != std::filesystem::directory_iterator(); entry.increment(failed)) {
+    const std::string name = entry->path().filename();
+    if (name.starts_with(id + ".") && name.ends_with(".db") && is_part(name))
+      parts.push_back(entry->path());
+  }
+  std::ranges::sort(parts);
+  return parts;
+}
+
+std::vector<path> parts_of(const path& record) {
+  if (std::error_code unknown; std::filesystem::exists(record, unknown)) return {};
+  return parts_in(record.has_parent_path() ? record.parent_path() : ".", id_of(record));
+}
+
+std::vector<path> runs_in(const path& folder) {
   std::vector<path> files = records_in(folder);
+  std::set<std::string> ids;
+  for (const path& file : files) ids.insert(id_of(file));
+  std::error_code failed;
+  for (const auto& entry : std::filesystem::directory_iterator(folder, failed)) {
+    const path& part = entry.path();
+    const std::string id = part.stem().stem();
+    if (part.extension() != ".db" || !is_part(part) || ids.contains(id)) continue;
+    try {
+      const Run run = Reader(part).run();
+      files.push_back(folder / file_name(run.started_utc, run.name, id));
+      ids.insert(id);
+    } catch (const base::Error&) {
+      // Its node is making it at this moment, or another has just merged it.
+    }
+  }
+  std::ranges::sort(files, std::ranges::greater(), &path::filename);
+  return files;
+}
+
+std::vector<path> records_of_all(const path& folder) {
+  std::vector<path> files = runs_in(folder);
   std::error_code failed;
   for (const auto& run : std::filesystem::directory_iterator(folder / "runs", failed)) {
     if (!run.is_directory(failed) || !digits(run.path().filename().native())) continue;

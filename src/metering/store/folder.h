@@ -19,7 +19,18 @@ std::filesystem::path records_folder(const std::string& given);
 /// be merged. A folder that is not there has none. Throws Error{environment} if it cannot be read.
 std::vector<std::filesystem::path> records_in(const std::filesystem::path& folder);
 
-/// The same, and for the folder of a study the records of its runs, which are in `runs/NUMBER`.
+/// The same with the runs whose parts are not merged, each under the name that merging would give
+/// it. Only `measure::open_record` can open such a name.
+std::vector<std::filesystem::path> runs_in(const std::filesystem::path& folder);
+
+/// The parts `<id>.<number>.db` in a folder.
+std::vector<std::filesystem::path> parts_in(const std::filesystem::path& folder,
+                                            const std::string& id);
+
+/// The parts that stand for a record which does not exist; else none.
+std::vector<std::filesystem::path> parts_of(const std::filesystem::path& record);
+
+/// As `runs_in`, and for the folder of a study the records of its runs, which are in `runs/NUMBER`.
 std::vector<std::filesystem::path> records_of_all(const std::filesystem::path& folder);
 
 /// The record that `wanted` names: the path of a file; else, of those of `folder`, the one with

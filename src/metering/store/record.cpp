@@ -6,11 +6,15 @@
 
 #include <fmt/format.h>
 
+#include "base/environment.h"
 #include "base/error.h"
 #include "base/no_signals.h"
+#include "base/parse.h"
+#include "base/thread_time.h"
 #include "metering/store/database.h"
 #include "metering/store/file_name.h"
 #include "metering/store/insert.h"
+#include "metering/store/live_tables.h"
 #include "metering/store/notes.h"
 #include "metering/store/process.h"
 #include "metering/store/schema.h"
@@ -23,18 +27,26 @@ constexpr int tries_at_the_end = 6;  // each waits as long as SQLite's patience 
 
 [[noreturn]] void refuse(const std::string& what) { throw base::Error(base::Fault::bug, what); }
 
-void put_in_front(auto& queues, auto& batch) {
-  const auto each = [](auto& queue, auto& rows) {
-    rows.insert(rows.end(), std::make_move_iterator(queue.begin()),
-                std::make_move_iterator(queue.end()));
-    queue.swap(rows);
-  };
-  std::apply(
-      [&](auto&... queue) { std::apply([&](auto&... rows) { (each(queue, rows), ...); }, batch); },
-      queues);
+/// Keeps the last value of each key, so that settings which change do not pile up.
+void drop_replaced(std::vector<Setting>& settings) {
+  std::set<std::string> keys;
+  std::ranges::reverse(settings);
+  std::erase_if(settings, [&](const Setting& setting) { return !keys.insert(setting.key).second; });
+  std::ranges::reverse(settings);
 }
 
 }  // namespace
+
+base::Seconds usual_full_detail() {
+  const std::string text = base::environment("PARAJOULE_DETAIL_HOURS").value_or("");
+  const auto hours = text.empty() ? 2 : base::parse_number<double>(text);
+  if (!(hours >= 0))
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format("PARAJOULE_DETAIL_HOURS is '{}', but must be a number of hours, such as 48",
+                    text));
+  return base::Seconds(3600 * *hours);
+}
 
 Record::Record(const Options& options)
     : run_{.id = options.part ? options.part->id : random_id(),
@@ -54,6 +66,10 @@ Record::Record(const Options& options)
   if (!on.locks)
     written_to_ = folder_of_records(options.local.empty() ? temporary_folder() : options.local) /
                   path_.filename();
+  if (options.full_detail) {
+    live_ = std::make_unique<LiveTables>(run_.kind, *options.full_detail, options.most_rows);
+    most_queued_ = options.most_rows;
+  }
   open(on);
   const base::NoSignals held;
   writer_ = std::thread([this, period = options.write_every] { write_regularly(period); });
@@ -121,6 +137,13 @@ void Record::add(Epoch row) { queue(std::span<const Epoch>(&row, 1)); }
 void Record::add(Note row) { queue(std::span<const Note>(&row, 1)); }
 void Record::add(std::span<const Reading> rows) { queue(rows); }
 void Record::add(std::span<const Phase> rows) { queue(rows); }
+void Record::add(std::span<const Step> rows) { queue(rows); }
+
+void Record::collect_from(std::function<Collected(bool)> collect) {
+  base::ensure(live_ != nullptr, "only the record of a run that goes on collects rows");
+  const std::lock_guard database(database_mutex_);
+  collect_ = std::move(collect);
+}
 
 template <class Row>
 void Record::queue(std::span<const Row> rows) {
@@ -128,7 +151,10 @@ void Record::queue(std::span<const Row> rows) {
   base::ensure(!finished_, "nothing is added to a finished record");
   for (const Row& row : rows) admit(row);
   auto& queue = std::get<std::vector<Row>>(queued_);
-  queue.insert(queue.end(), rows.begin(), rows.end());
+  if (queue.size() < most_queued_)
+    queue.insert(queue.end(), rows.begin(), rows.end());
+  else
+    refused_rows_ += std::ssize(rows);
   if (failure_) std::rethrow_exception(std::exchange(failure_, nullptr));
 }
 
@@ -170,38 +196,105 @@ void Record::admit(const Note& row) {
 
 void Record::write_regularly(base::Seconds period) {
   std::unique_lock lock(mutex_);
-  while (!wake_.wait_for(lock, period, [this] { return finished_; })) {
+  while (true) {
+    wake_.wait_for(lock, period,
+                   [this] { return finished_ || requested_writes_ > answered_writes_; });
+    if (finished_) return;
+    const std::int64_t requested = requested_writes_;
     lock.unlock();
-    std::exception_ptr failure;
+    const std::exception_ptr failure = write_when_due(false);
+    lock.lock();
+    if (failure) failure_ = failure;
+    if (std::exchange(answered_writes_, requested) < requested) wake_.notify_all();
+  }
+}
+
+/// Writes until nothing more is to be collected, and returns what failed. On a full disk, the
+/// attempts take at most a fiftieth of a core.
+std::exception_ptr Record::write_when_due(bool is_last) {
+  const std::lock_guard database(database_mutex_);
+  std::exception_ptr failure;
+  for (bool has_more = true; std::exchange(has_more, false);) {
+    base::Seconds used = base::thread_cpu_time();
     try {
-      write_queued();
+      has_more = gather(is_last);
+      used = base::thread_cpu_time();
+      if (now() >= retry_at_ && (has_more || !is_last)) commit();
     } catch (const DatabaseError& error) {
+      retry_at_ = now() + 50 * (base::thread_cpu_time() - used);
       if (!error.busy()) failure = std::current_exception();
     } catch (...) {
       failure = std::current_exception();
     }
-    lock.lock();
-    if (failure) failure_ = failure;
+    const std::lock_guard lock(mutex_);
+    if (finished_ && !is_last) break;
   }
+  return failure;
+}
+
+/// Moves the queued and collected rows to those that wait for the disk. Returns `has_more`.
+bool Record::gather(bool is_last) {
+  Collected collected = collect_ ? collect_(is_last) : Collected();
+  EachTable<Queues> batch;
+  std::int64_t lost = 0;
+  {
+    const std::lock_guard lock(mutex_);
+    std::swap(batch, queued_);
+    std::swap(lost, refused_rows_);
+  }
+  const auto append = []<class Row>(EachTable<Queues>& queues, std::vector<Row>& rows) {
+    std::ranges::move(rows, std::back_inserter(std::get<std::vector<Row>>(queues)));
+  };
+  if (live_) {
+    append(batch, collected.settings);
+    append(batch, collected.phases);
+    append(batch, collected.steps);
+    append(batch, collected.notes);
+    auto& [settings, nodes, sources, readings, phases, steps, epochs, notes] = batch;
+    if (std::get<std::vector<Note>>(unwritten_).size() >= most_queued_)
+      lost += std::ssize(std::exchange(notes, {}));
+    live_->add_lost_rows(lost);
+    live_->describe(sources, settings);
+    live_->set_open_regions(std::move(collected.open_regions));
+    live_->add({std::exchange(readings, {}), std::exchange(phases, {}), std::exchange(steps, {})},
+               now());
+    for (const int process : collected.without_samples) live_->clear_samples(process);
+  }
+  std::apply([&](auto&... rows) { (append(unwritten_, rows), ...); }, batch);
+  return collected.has_more;
+}
+
+void Record::commit() {
+  try {
+    database_->run("BEGIN IMMEDIATE");
+    const auto& [settings, nodes, sources, readings, phases, steps, epochs, notes] = unwritten_;
+    const auto insert_all = [this](const auto&... rows) {
+      (insert(*database_, std::span(rows)), ...);
+    };
+    insert_all(settings, nodes, sources, readings, phases, steps, epochs);
+    if (live_) live_->write(*database_);
+    insert_all(notes);
+    database_->run("COMMIT");
+  } catch (...) {
+    database_->roll_back();
+    drop_replaced(std::get<std::vector<Setting>>(unwritten_));
+    throw;
+  }
+  unwritten_ = {};
+  if (live_) live_->committed();
 }
 
 void Record::write_queued() {
   const std::lock_guard database(database_mutex_);
-  EachTable<Queues> batch;
-  {
-    const std::lock_guard lock(mutex_);
-    std::swap(batch, queued_);
-  }
-  try {
-    database_->run("BEGIN IMMEDIATE");
-    std::apply([this](const auto&... rows) { (insert(*database_, std::span(rows)), ...); }, batch);
-    database_->run("COMMIT");
-  } catch (...) {
-    database_->roll_back();
-    const std::lock_guard lock(mutex_);
-    put_in_front(queued_, batch);
-    throw;
-  }
+  for (bool has_more = true; has_more; commit()) has_more = gather(false);
+}
+
+void Record::write_within(base::Seconds patience) {
+  std::unique_lock lock(mutex_);
+  const std::int64_t request = ++requested_writes_;
+  wake_.notify_all();
+  wake_.wait_for(lock, patience, [&] { return answered_writes_ >= request; });
+  if (failure_) std::rethrow_exception(std::exchange(failure_, nullptr));
 }
 
 void Record::write() {
@@ -222,10 +315,13 @@ void Record::finish(State state, std::string_view why) {
     const std::lock_guard lock(mutex_);
     base::ensure(!finished_, "a record is finished once");
     finished_ = true;
-    std::get<std::vector<Note>>(queued_).push_back(stamped(ending_note(state, why), now()));
   }
   wake_.notify_all();
   writer_.join();
+  write_when_due(true);  // What fails here fails again below.
+  collect_ = nullptr;
+  if (live_) live_->finish();
+  std::get<std::vector<Note>>(unwritten_).push_back(stamped(ending_note(state, why), now()));
   run_.state = state;
   require_file();
   write_last();

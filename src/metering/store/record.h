@@ -26,6 +26,10 @@
 namespace parajoule::store {
 
 class Database;
+class LiveTables;
+
+/// Returns the hours of PARAJOULE_DETAIL_HOURS, or else two. Throws Error{usage} for other text.
+base::Seconds usual_full_detail();
 
 /// The record of one run while it goes on. Rows are queued by `add`, which never waits for the
 /// disk, and written by a thread of the record's own, three times a second: a run killed with
@@ -55,6 +59,10 @@ class Record {
     std::function<FileSystem(const std::filesystem::path&)> file_system = store::file_system;
     std::filesystem::path local = {};  ///< folder on a local disk; empty: TMPDIR
     base::Seconds write_every{0.3};
+    /// A run whose rows come in the order of time keeps them all for so long. It gets an overview,
+    /// and bounds on its memory (live_tables.h).
+    std::optional<base::Seconds> full_detail = {};
+    std::size_t most_rows = 200'000;
   };
 
   /// Creates the file with its tables and its `run` row; they are on disk when this returns.
@@ -89,10 +97,28 @@ class Record {
   void add(Note row);
   void add(std::span<const Reading> rows);
   void add(std::span<const Phase> rows);
+  void add(std::span<const Step> rows);
+
+  /// Rows from a source that is asked before each write.
+  struct Collected {
+    std::vector<Setting> settings = {};
+    std::vector<Phase> phases = {};
+    std::vector<Step> steps = {};
+    std::vector<Note> notes = {};
+    std::vector<Phase> open_regions = {};   ///< They replace those of the last time.
+    std::vector<int> without_samples = {};  ///< Their steps get 0 samples, the earlier ones too.
+    bool has_more = false;                  ///< It wants to be asked again at once.
+  };
+
+  /// `collect` is called by one thread at a time. `finish` asks it with `is_last`, until it has no
+  /// more. This needs `full_detail`.
+  void collect_from(std::function<Collected(bool is_last)> collect);
 
   /// Returns when everything added so far is in the file: at the end of phases and epochs.
   /// Throws like `add`. While another process holds the file, rows stay queued without an error.
   void write();
+  /// The same for a thread that must not wait for a slow disk or a reader.
+  void write_within(base::Seconds patience);
 
   /// The last call: writes what is left, the state the run ended in and a note that says why, and
   /// closes the file, which then stands alone. Throws like `add`; everything written is readable.
@@ -121,6 +147,9 @@ class Record {
   void admit(const Epoch&) {}
   void admit(const Note& row);
   void write_regularly(base::Seconds period);
+  bool gather(bool is_last);
+  void commit();
+  std::exception_ptr write_when_due(bool is_last);
   void write_queued();
   void write_last();
   void require_file() const;
@@ -135,6 +164,11 @@ class Record {
 
   std::mutex database_mutex_;  ///< taken before mutex_, never while holding it
   std::unique_ptr<Database> database_;
+  std::unique_ptr<LiveTables> live_;
+  std::function<Collected(bool)> collect_;
+  EachTable<Queues> unwritten_;  ///< apart from the rows that `live_` has
+  base::Seconds retry_at_{0};
+  std::size_t most_queued_ = SIZE_MAX;  ///< rows of each table
 
   std::mutex mutex_;  ///< guards what follows
   std::condition_variable wake_;
@@ -142,6 +176,8 @@ class Record {
   std::set<int> nodes_;
   std::set<int> sources_;
   std::exception_ptr failure_;
+  std::int64_t refused_rows_ = 0;
+  std::int64_t requested_writes_ = 0, answered_writes_ = 0;
   bool finished_ = false;
 
   std::thread writer_;

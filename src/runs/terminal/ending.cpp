@@ -69,7 +69,7 @@ class EndingLayout {
 
 std::string ending_text(const Ending& ending, Look look, std::size_t columns) {
   constexpr std::size_t most_warnings = 4, rule_columns = 78;
-  EndingLayout layout(columns, most_ending_lines + ending.gpu_rows);
+  EndingLayout layout(columns, most_ending_lines + ending.free_rows);
   std::vector<Placed> answer, warnings, unmetered, details;
   layout.place(details, {"details", ending.details, true});
   layout.place(unmetered, {ending.unmetered_name, ending.unmetered});

@@ -181,7 +181,8 @@ void Recorder::open_record(const experiment::Experiment& experiment) {
                                          .name = experiment.name,
                                          .kind = store::Kind::run,
                                          .version = PARAJOULE_VERSION,
-                                         .command = experiment.command});
+                                         .command = experiment.command,
+                                         .full_detail = store::usual_full_detail()});
   path_ = record_->path();
   for (const std::string& remark : record_->remarks()) reporter_.note(remark);
   for (const experiment::Setting& setting : experiment.settings)
@@ -459,7 +460,7 @@ void Recorder::write() {
   stream_.drain();
   if (!record_) return;
   try {
-    record_->write();
+    record_->write_within(base::Seconds(0.1));
   } catch (const base::Error& error) {
     keep_cause(error);
   }

@@ -1,0 +1,99 @@
+// The findings about a whole job: its start-ups, stalls and lost work.
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "analysis/run/diagnose.h"
+#include "runs/terminal/numbers.h"
+
+namespace parajoule::run {
+
+namespace {
+
+using base::Seconds;
+
+std::string count_of(std::int64_t count, std::string_view noun) {
+  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+}
+
+/// A job's only start-up is a finding if it is long, and once the job has had time to train.
+std::optional<Finding> check_start_ups(const Run& run) {
+  constexpr Seconds long_start{60};
+  const Job& job = run.job;
+  const Cost cost = job.sum(&Attempt::start_up);
+  const bool is_long = cost.time > std::max(long_start, least_share * run.wall()) &&
+                       !store::may_be_running(run.standing);
+  const auto count = std::ssize(job.attempts);
+  if (job.sum(&Attempt::steps) == 0 || (count < 2 && !is_long)) return {};
+  return Finding{.cause = "start_up",
+                 .title = count > 1 ? count_of(count, "start-up") : "start-up",
+                 .evidence = fmt::format("{} took {} until all ranks trained",
+                                         count > 1 ? "an average attempt" : "the job",
+                                         terminal::spoken(cost.time / double(count))),
+                 .remedy = count > 1 ? "restart less often, and keep prepared data and caches"
+                                     : "prepare data and weights before the job gets its devices",
+                 .saving = cost};
+}
+
+/// A last attempt without any checkpoint is left out, because it may be a trial.
+std::optional<Finding> check_lost_work(const Run& run) {
+  Cost cost;
+  std::int64_t steps = 0, deaths = 0, unsaved = 0;
+  for (const Attempt& attempt : run.job.attempts) {
+    const bool is_trial = &attempt == &run.job.attempts.back() && !attempt.has_checkpoint;
+    if (!attempt.has_died() || attempt.unsaved_steps == 0 || is_trial) continue;
+    cost += attempt.unsaved;
+    steps += attempt.unsaved_steps;
+    ++deaths;
+    unsaved += attempt.has_checkpoint ? 0 : 1;
+  }
+  if (deaths == 0) return {};
+  return Finding{.cause = "lost_work",
+                 .title = count_of(steps, "lost step"),
+                 .evidence = fmt::format(
+                     "{} died with steps after {} last checkpoint{}", count_of(deaths, "attempt"),
+                     deaths == 1 ? "its" : "their",
+                     unsaved > 0 ? fmt::format("; in {}, no checkpoint was seen", unsaved) : ""),
+                 .remedy = "save more often, and also on the scheduler's signal",
+                 .saving = cost};
+}
+
+std::optional<Finding> check_stalls(const Run& run) {
+  const Job& job = run.job;
+  const auto hangs = std::ranges::count_if(
+      job.attempts, [](const Attempt& attempt) { return attempt.hang.time > Seconds(0); });
+  const int stalls = job.sum(&Attempt::stalls);
+  if (stalls + hangs == 0) return {};
+  const bool lasts =
+      store::may_be_running(run.standing) && job.attempts.back().hang.time > Seconds(0);
+  std::vector<std::string> evidence;
+  if (stalls > 0)
+    evidence.push_back(count_of(stalls, "step") + " took over ten times as long as usual");
+  if (const auto fatal = hangs - (lasts ? 1 : 0); fatal > 0)
+    evidence.push_back(count_of(fatal, "attempt") + " stood still before dying");
+  if (lasts)
+    evidence.emplace_back(
+        "the job stands still now, unless it is in its longest evaluation or checkpoint so far");
+  return Finding{.cause = "stall",
+                 .title = count_of(stalls + hangs, "stall"),
+                 .evidence = fmt::to_string(fmt::join(evidence, "; ")),
+                 .remedy = hangs > 0
+                               ? "find the rank that hangs, and shorten the collectives' timeout"
+                               : "check the storage, the network, and rare work between steps",
+                 .saving = job.sum(&Attempt::stalled) + job.sum(&Attempt::hang)};
+}
+
+}  // namespace
+
+std::vector<Finding> job_findings(const Run& run) {
+  std::vector<Finding> findings;
+  for (const auto check : {check_start_ups, check_lost_work, check_stalls})
+    if (auto finding = check(run)) {
+      finding->is_of_job = true;
+      findings.push_back(*std::move(finding));
+    }
+  return findings;
+}
+
+}  // namespace parajoule::run

@@ -1,0 +1,34 @@
+#pragma once
+
+// The last minutes of a run, for a live view.
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "analysis/run/run.h"
+
+namespace parajoule::run {
+
+/// A number is missing if its source has given nothing lately.
+struct GpuNow {
+  const Node* node;
+  const Gpu* gpu;
+  std::optional<double> watts = {}, memory_bytes = {}, utilisation = {}, celsius = {};
+};
+
+struct Recent {
+  base::Seconds now{0};   ///< the latest reading
+  Cost last_second = {};  ///< a mean over the last five, of all that counts
+  std::vector<GpuNow> gpus = {};
+
+  energy::Span span = {};  ///< about five minutes of the last attempt, for the members below
+  std::map<Activity, double> shares =
+      {};  ///< `Activity::end` is the time since a rank's last phase.
+  double steps_per_second = 0, samples_per_second = 0;
+};
+
+/// The result points into `run`.
+Recent load_recent(const store::Reader& record, const Run& run);
+
+}  // namespace parajoule::run

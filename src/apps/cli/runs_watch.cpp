@@ -1,0 +1,114 @@
+#include "apps/cli/runs_watch.h"
+
+#include <chrono>
+#include <iostream>
+#include <thread>
+
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "analysis/summary/live_view.h"
+#include "base/environment.h"
+#include "base/error.h"
+#include "base/thread_time.h"
+#include "metering/measure/joined_record.h"
+#include "metering/store/contents.h"
+#include "metering/store/folder.h"
+#include "runs/terminal/full_screen.h"
+
+namespace parajoule::cli {
+
+namespace {
+
+/// The record is open only during `update`.
+class WatchedRun {
+ public:
+  WatchedRun(std::filesystem::path file, const WatchOptions& options)
+      : file_(std::move(file)),
+        options_(options),
+        earlier_(run::earlier_attempts(measure::open_record(file_))) {
+    read();
+  }
+
+  /// The nodes' files may be merged at any moment, and then the record may have another name.
+  void update() {
+    constexpr int most_tries = 3;
+    for (int tries = 1;; ++tries) try {
+        if (tries > 1)
+          file_ =
+              store::find_record(std::filesystem::absolute(file_).parent_path(), run_.header.id);
+        return read();
+      } catch (const base::Error&) {
+        if (tries == most_tries) throw;
+        std::this_thread::sleep_for(std::chrono::milliseconds(500));
+      }
+  }
+
+  summary::LiveView view() const { return {run_, recent_, age_}; }
+  bool has_ended() const { return !store::may_be_running(run_.standing); }
+
+  /// Reading takes at most a fifth of a core.
+  base::Seconds pause(double usual_seconds) const {
+    return std::max(base::Seconds(options_.every_seconds.value_or(usual_seconds)), 4 * effort_);
+  }
+
+ private:
+  void read() {
+    const base::Seconds before = base::thread_cpu_time();
+    const store::Reader record = measure::open_record(file_);
+    age_ = base::Seconds::max();
+    for (const std::filesystem::path& file : record.contents().files())
+      for (const char* ending : {"", "-wal"}) {
+        std::error_code absent;
+        const auto written = std::filesystem::last_write_time(file.string() + ending, absent);
+        if (!absent) age_ = std::min<base::Seconds>(age_, std::chrono::file_clock::now() - written);
+      }
+    const auto last = run_.header.id.empty() ? base::Seconds::max() : recent_.now;
+    run_ = run::load_run(record, run::Basis::overview);
+    run_.job.prepend(earlier_);
+    if (options_.price) run_.conversions.price = options_.price;
+    recent_ = run::load_recent(record, run_);
+    if (recent_.now > last) age_ = base::Seconds(0);  // The file server's clock may be wrong.
+    effort_ = base::thread_cpu_time() - before;
+  }
+
+  std::filesystem::path file_;
+  const WatchOptions& options_;
+  run::Job earlier_;
+  run::Run run_{};
+  run::Recent recent_;
+  base::Seconds age_{0}, effort_{0};
+};
+
+void watch_in_lines(WatchedRun& watched) {
+  while (std::cout << watched.view().line() << '\n' << std::flush && !watched.has_ended()) {
+    std::this_thread::sleep_for(watched.pause(10));
+    watched.update();
+  }
+}
+
+void watch_on_screen(WatchedRun& watched) {
+  for (terminal::FullScreen screen; !watched.has_ended(); watched.update()) {
+    const auto [columns, lines] = terminal::FullScreen::size();
+    terminal::FullScreen::draw(
+        watched.view().screen(terminal::look_of(STDOUT_FILENO), columns, lines));
+    if (!screen.wait(watched.pause(2))) return;
+  }
+}
+
+}  // namespace
+
+void watch_run(const std::filesystem::path& file, const WatchOptions& options) {
+  constexpr int after_the_job = 10;
+  setpriority(PRIO_PROCESS, 0, std::max(after_the_job, getpriority(PRIO_PROCESS, 0)));
+  WatchedRun watched(file, options);
+  const bool has_screen = isatty(STDOUT_FILENO) == 1 && base::environment("TERM") != "dumb";
+  if (!options.once && !has_screen) return watch_in_lines(watched);
+  if (!options.once) watch_on_screen(watched);
+  const auto [columns, lines] = terminal::FullScreen::size();
+  std::cout << watched.view().screen(terminal::look_of(STDOUT_FILENO), columns,
+                                     options.once ? 100'000 : lines - 1)
+            << '\n';
+}
+
+}  // namespace parajoule::cli

@@ -1,0 +1,235 @@
+#include "metering/measure/intake.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "metering/measure/region_files.h"
+#include "metering/measure/sharing.h"
+
+namespace parajoule::measure {
+
+using base::Seconds;
+using std::filesystem::path;
+
+namespace {
+
+constexpr int first_process_without_rank = 100'000;
+
+/// Deals out what the user has said of each step, in turn among the ranks.
+std::int64_t dealt(std::int64_t each, std::int64_t steps, int rank, int ranks) {
+  return (each * steps + ranks - 1 - rank % ranks) / ranks;
+}
+
+}  // namespace
+
+Intake::Intake(Options options)
+    : options_(std::move(options)),
+      next_process_(options_.expects_ranks ? first_process_without_rank : 0) {
+  std::error_code failed;
+  if (!options_.folder.empty() && can_free_in(options_.folder))
+    std::filesystem::create_directory(options_.folder / "freed", failed);
+}
+
+void Intake::warn(const std::string& text) {
+  constexpr std::size_t most = 1000;
+  if (warnings_.size() < most && warnings_.insert(text).second)
+    rows_.notes.push_back({.seconds = now_, .severity = store::Severity::warning, .text = text});
+}
+
+void Intake::set(store::Setting setting) {
+  const auto [known, is_new] = settings_.try_emplace(setting.key);
+  if (std::exchange(known->second, setting.value) != setting.value || is_new)
+    rows_.settings.push_back(std::move(setting));
+}
+
+void Intake::read_file(const path& name, File& file, bool is_last) {
+  constexpr std::int64_t of_all_files = 2 << 20, longest_line = 64 << 10, page = 4096;
+  constexpr int flags = O_NONBLOCK | O_NOFOLLOW | O_NOCTTY | O_CLOEXEC;
+  file.has_more = false;
+  base::Descriptor opened(open(name.c_str(), O_RDWR | flags));
+  if (opened < 0 && errno == EACCES) opened = base::Descriptor(open(name.c_str(), flags));
+  const auto refuse = [&](const char* why) {
+    warn(fmt::format("regions: cannot read '{}': {}", name.string(), why));
+  };
+  file.can_go = opened < 0 && errno == ENOENT;
+  if (file.can_go) return;
+  if (opened < 0) return refuse(errno == ELOOP ? "it is a symbolic link" : std::strerror(errno));
+  file.is_writer_gone =
+      file.lines.told.facts.contains("locked") && flock(opened, LOCK_EX | LOCK_NB) == 0;
+  struct stat about {};
+  if (fstat(opened, &about) != 0 || !S_ISREG(about.st_mode))
+    return refuse("it is not a regular file");
+  if (about.st_size < file.read) file.read = file.freed = 0;  // It was written anew.
+  const std::int64_t size = std::min<std::int64_t>(file.last_size, about.st_size);
+  if (is_last) file.last_size = size;
+
+  const std::int64_t most = std::max(longest_line, of_all_files / std::ssize(files_));
+  std::string text(std::size_t(std::min(most, size - file.read)), '\0');
+  text.resize(
+      std::size_t(std::max<ssize_t>(0, pread(opened, text.data(), text.size(), file.read))));
+  const auto most_steps = std::size_t(most / 32);
+  std::size_t used = file.lines.read(text, most_steps);
+  if (std::ssize(text) == most && text.find('\n') == text.npos) {
+    ++file.lines.told.misread;
+    used = text.size();
+  }
+  file.read += std::int64_t(used);
+  file.has_more = std::ssize(text) == most || file.lines.told.steps.size() >= most_steps;
+
+  const auto by_saver = options_.read_by_saver ? options_.read_by_saver(name) : std::nullopt;
+  const std::int64_t done = std::min(file.read, by_saver.value_or(file.read));
+  if (done / page > file.freed / page) free_beginning(opened, file.freed = done);
+  file.can_go =
+      file.is_writer_gone && !file.has_more && done == file.read && unlink(name.c_str()) == 0;
+}
+
+/// A rank's process has the rank as its number, unless that is taken, as after a restart.
+void Intake::number_processes() {
+  const std::size_t before = processes_.size();
+  for (auto& [name, file] : files_) {
+    const ToldRegions& told = file.lines.told;
+    if (!told.trains) continue;
+    const int ranks = std::clamp(told.ranks, 1, first_process_without_rank);
+    for (int number = *told.trains % first_process_without_rank; !file.process; number += ranks)
+      if (processes_.insert(number).second) file.process = number;
+    if (ranks_.try_emplace(*file.process).second) newest_rank_ = now_;
+  }
+  for (auto& [name, file] : files_)
+    for (; !file.process && file.lines.has_rows(); ++next_process_)
+      if (processes_.insert(next_process_).second) file.process = next_process_;
+  if (processes_.size() > before)
+    set({std::string(processes_key), ranges_text(processes_), "found"});
+}
+
+void Intake::describe_rank(File& file) {
+  ToldRegions& told = file.lines.told;
+  TrainingRank& rank = ranks_.at(*file.process);
+  rank = {.process = *file.process,
+          .rank = *told.trains,
+          .node = 0,
+          .ranks = told.ranks,
+          .gpu = told.gpu == "-" ? "" : told.gpu,
+          .tokens = told.tokens,
+          .stage = told.stage,
+          .facts = told.facts,
+          .lacks_samples = told.lacks_samples,
+          .stepped = rank.stepped,
+          .ended = file.is_writer_gone ? rank.ended.value_or(now_) : rank.ended};
+  rank.facts.erase("locked");
+  const int ranks = told.ranks > 0 ? told.ranks : int(ranks_.size());
+  const auto [samples, tokens] = options_.given;
+  for (store::Step& step : told.steps) {
+    rank.stepped = {rank.stepped ? rank.stepped->begin : step.seconds, step.seconds};
+    file.steps = step.step + 1;
+    if (samples)
+      step.samples = dealt(*samples, file.steps, rank.rank, ranks) -
+                     dealt(*samples, step.step, rank.rank, ranks);
+    if (without_samples_.contains(rank.process)) step.samples = 0;
+  }
+  if (tokens) rank.tokens = dealt(*tokens, file.steps, rank.rank, ranks);
+  if (!samples) doubts_[rank.process] = told.doubts;
+}
+
+void Intake::take_rows(File& file) {
+  constexpr std::size_t most_open_rows = 1000;  // They are written again twice a second.
+  ToldRegions& told = file.lines.told;
+  for (const std::string& text : told.warnings) warn(text);
+  if (!file.process) return;
+  const auto add = [&](std::vector<store::Phase> phases, std::vector<store::Phase>& rows) {
+    if (!told.trains) std::ranges::stable_sort(phases, {}, &store::Phase::begin);
+    for (store::Phase& phase : phases)
+      rows.push_back({*file.process, std::move(phase.name), phase.begin - options_.origin,
+                      phase.end - options_.origin});
+  };
+  add(std::exchange(told.phases, {}), rows_.phases);
+  if (rows_.open_regions.size() < most_open_rows && !file.has_more)
+    add(file.lines.open_regions(options_.origin + now_), rows_.open_regions);
+  rows_.open_regions.resize(std::min(rows_.open_regions.size(), most_open_rows));
+  for (store::Step& step : told.steps) {
+    step.rank = *file.process;
+    step.seconds -= options_.origin;
+  }
+  if (told.trains) describe_rank(file);
+  std::ranges::copy(std::exchange(told.steps, {}), std::back_inserter(rows_.steps));
+}
+
+/// Ranks compare their inputs in their first steps. Until then, steps keep their samples.
+void Intake::count_samples(bool is_final) {
+  constexpr Seconds settling_time{10};
+  constexpr std::int64_t settling_steps = 20;
+  const auto is_settled = [&](const auto& file) {
+    return file.second.steps >= settling_steps || !file.second.lines.told.trains;
+  };
+  is_final |= now_ - newest_rank_ > settling_time && std::ranges::all_of(files_, is_settled);
+  std::vector<TrainingRank> ranks;
+  for (const auto& [process, rank] : ranks_) ranks.push_back(rank);
+  if (is_final) {
+    number_attempts(ranks);
+    const Counted counted = count_once(ranks, options_.given);
+    for (const std::string& text : counted.warnings) warn(text);
+    for (const int process : counted.without_samples)
+      if (without_samples_.insert(process).second) rows_.without_samples.push_back(process);
+  }
+  std::vector<store::Setting> settings;
+  for (const TrainingRank& rank : ranks) {
+    add_rank_settings(rank, "found", settings);
+    if (const auto key = fmt::format("process.{}.tokens", rank.process);
+        rank.tokens == 0 && settings_.contains(key))
+      settings.push_back({key, "0", "found"});
+    if (is_final && rank.counts_samples)
+      for (std::string text : doubts_[rank.process])  // A summary may cut the reason at the end.
+        warn(text.insert(std::min(text.find(':'), text.size()), " (--samples-per-step sets them)"));
+  }
+  for (store::Setting& setting : settings) set(std::move(setting));
+}
+
+void Intake::tell_end(const path& name, const File& file) {
+  const ToldRegions& told = file.lines.told;
+  const std::string process = name.filename().string();
+  if (told.open > 0)
+    warn(fmt::format("{} of process {} not ended, and counted until {}",
+                     told.open == 1 ? "1 region" : fmt::format("{} regions", told.open), process,
+                     file.last_size == INT64_MAX ? "the process's end" : "the command's end"));
+  if (told.misread > 0)
+    warn(fmt::format("{} lines of regions of process {} could not be read", told.misread, process));
+}
+
+store::Record::Collected Intake::collect(Seconds now, bool is_last) {
+  now_ = now;
+  std::error_code failed;
+  for (auto entry = std::filesystem::directory_iterator(options_.folder, failed);
+       !failed && entry != std::filesystem::directory_iterator(); entry.increment(failed))
+    if (std::error_code unknown; !entry->is_directory(unknown)) files_.try_emplace(entry->path());
+  for (auto& [name, file] : files_) {
+    read_file(name, file, is_last);
+    rows_.has_more |= file.has_more;
+  }
+  number_processes();
+  bool any_trains = false;
+  for (auto next = files_.begin(); next != files_.end();) {
+    auto& [name, file] = *next;
+    const bool ends = file.can_go || (is_last && !rows_.has_more);
+    if (ends) file.lines.end(options_.origin + now);
+    take_rows(file);
+    if (ends) tell_end(name, file);
+    any_trains |= !ends && file.lines.told.trains;
+    next = ends ? files_.erase(next) : std::next(next);
+  }
+  count_samples(!any_trains);
+  if (!any_trains && !ranks_.empty()) {
+    ranks_.clear();
+    doubts_.clear();
+    settings_.clear();
+  }
+  return std::exchange(rows_, {});
+}
+
+}  // namespace parajoule::measure
