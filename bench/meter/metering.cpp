@@ -23,9 +23,9 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "base/thread_time.h"
 #include "metering/meter/rapl.h"
 #include "metering/meter/sampler.h"
-#include "metering/meter/thread_time.h"
 #include "metering/testing/made_up_source.h"
 #include "metering/testing/made_up_tree.h"
 
@@ -107,7 +107,7 @@ int run_bare(int count, double hertz, double seconds) {
   const std::vector<int> files = opened_files(tree, count);
   const long early = resident();
   const auto begin = std::chrono::steady_clock::now();
-  meter::SamplingCost cost{.cpu = -meter::thread_cpu_time()};
+  meter::SamplingCost cost{.cpu = -base::thread_cpu_time()};
   while (cost.wall < Seconds(seconds)) {
     std::this_thread::sleep_until(begin + std::chrono::duration_cast<std::chrono::nanoseconds>(
                                               Seconds(double(++cost.rounds) / hertz)));
@@ -116,7 +116,7 @@ int run_bare(int count, double hertz, double seconds) {
       base::ensure(::pread(file, text.data(), text.size(), 0) > 0, "every file is read");
     cost.wall = std::chrono::steady_clock::now() - begin;
   }
-  cost.cpu += meter::thread_cpu_time();
+  cost.cpu += base::thread_cpu_time();
   for (int file : files) ::close(file);
   tell("bare", count, hertz, cost, early, resident());
   return 0;

@@ -35,10 +35,10 @@ def watched(bench):
     assert max(map(len, view.splitlines())) <= 80, view
     assert "(running)" in said(bench, "report", "last")
     watcher = bench.start([], words=[bench.program, "runs", "watch", "--every", "0.1"])
-    assert watcher.stdout.readline().startswith(b"running for ")
+    assert b"UTC  running for " in watcher.stdout.readline()
     job.communicate()
     last = watcher.communicate()[0].splitlines()[-1]
-    assert watcher.returncode == 0 and last.startswith(b"done after ") and b"; cost " in last, last
+    assert watcher.returncode == 0 and b"UTC  done after " in last and b"; cost " in last, last
 
 
 def continued(bench):

@@ -36,8 +36,19 @@ RunDigest digest_of(const run::Run& run) {
 void RunDigest::add_generation(const RunDigest& earlier) {
   // A generation can end before its first step.
   if (!activities) activities.emplace()[run::Activity::start] = total;
+  // An attempt without a price or an intensity takes that of the later ones.
+  for (summary::Converted& amount : amounts) {
+    const auto same = std::ranges::find_if(earlier.amounts, [&](const summary::Converted& other) {
+      return other.what == amount.what && other.label == amount.label;
+    });
+    const bool has_own = same != earlier.amounts.end();
+    const double factor =
+        has_own ? 1 : earlier.total.energy(amount.label) / total.energy(amount.label);
+    for (const auto number : {&summary::Converted::value, &summary::Converted::half_width})
+      amount.*number += factor * (has_own ? *same : amount).*number;
+  }
   total += earlier.total;
-  if (!label) label = earlier.label;
+  if (!label || earlier.label == energy::Label::measured) label = earlier.label;
   if (earlier.activities)
     *activities += *earlier.activities;
   else

@@ -110,6 +110,8 @@ std::string remark_on(const Version& version) {
   if (run.training && run.training->ranks.size() > 1 && !version.point.ranks_changed)
     text += fmt::format(" · {} ranks", run.training->ranks.size());
   if (run.nodes.size() > 1) text += fmt::format(" · {} nodes", run.nodes.size());
+  if (run.is_command() && version.runs.size() == 1 && run.job.attempts.size() > 1)
+    text += fmt::format(" · {} attempts", run.job.attempts.size());
   return text;
 }
 

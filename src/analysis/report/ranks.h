@@ -39,6 +39,7 @@ struct RunRanks {
   RunName run;
   std::vector<RankWork> ranks;
   int generation = 1;
+  bool is_command = false;  ///< Its generations are runs that continue each other.
   std::string transport = {};
   bool per_step = false;                      ///< samples are unknown, so each step counts as one
   std::vector<std::string> other_hosts = {};  ///< whose ranks are unknown

@@ -28,7 +28,8 @@ RanksByName ranks_by_name(const Request& request) {
   RanksByName all;
   for (const RunRanks& run : request.ranks) {
     std::string name = name_in(names, run.run);
-    if (run.generation > 1) name += fmt::format(" (generation {})", run.generation);
+    if (run.generation > 1)
+      name += fmt::format(" ({} {})", run.is_command ? "run" : "generation", run.generation);
     all[name].runs.push_back(&run);
   }
   for (auto& [name, repeats] : all) repeats.slow = slow_ranks(repeats.runs, int(all.size()));

@@ -496,7 +496,7 @@ void add_path(const fs::path& path, ReportInput& input) {
                                   "folders of records or CSV files of runs",
                                   path.string()));
   if (path.extension() == ".db" || base::file_kind(path) == base::FileKind::sqlite)
-    return try_record(path, input, add_record);
+    return try_record(store::run_of_part(path), input, add_record);
   constexpr std::size_t most_bytes = 1 << 30;
   const std::string bytes = base::plain_text(path, most_bytes);
   if (is_study(path, bytes)) return add_study(path, input);

@@ -41,6 +41,7 @@ void prepend_evaluations(const Point& before, Point& point) {
 /// `before.partial` is not taken over: the meters of a lost host end before its generation does.
 void prepend(const Point& before, bool is_command, Point& point) {
   prepend_evaluations(before, point);
+  const double hours = point.wall_hours().value_or(0) + before.wall_hours().value_or(0);
   const double first = mean_or_zero(before.device_hours), rest = mean_or_zero(point.device_hours);
   if (first + rest > 0)
     point.waiting =
@@ -52,6 +53,7 @@ void prepend(const Point& before, bool is_command, Point& point) {
   for (const auto number : {&Point::samples, &Point::tokens, &Point::passes, &Point::sent_bytes,
                             &Point::start_up_hours})
     if (before.*number) point.*number = (point.*number).value_or(0) + *(before.*number);
+  if (is_command) point.wall = Measured{.mean = hours};
   for (const auto& [kind, energy] : before.kinds) point.kinds[kind] += energy;
   if (point.energy_kwh && !before.energy_kwh && before.samples)
     point.partial.emplace_back("a generation has no such energy");
@@ -81,13 +83,23 @@ ReportedRun reported_run(const store::Reader& record, const run::Run& loaded) {
 void prepend_generation(const store::Reader& record, ReportedRun& run) {
   const ReportedRun before = reported_run(record, run::load_run(record));
   const bool is_command = record.run().kind == store::Kind::measure;
+  for (const Point& row : before.rows) {
+    if (!is_command || std::ranges::count(run.rows, row.label, &Point::label) > 0) continue;
+    Point& lacking = *run.rows.insert(run.rows.begin(), run.point);
+    lacking.label = row.label;
+    lacking.energy_kwh = Measured{.mean = 0};
+    lacking.partial.emplace_back("the last attempt has no such energy");
+  }
   prepend(before.point, is_command, run.point);
   for (Point& row : run.rows) {
     const auto same = std::ranges::find(before.rows, row.label, &Point::label);
     prepend(same == before.rows.end() ? before.point : *same, is_command, row);
   }
   run.digest.add_generation(before.digest);
-  for (RunRanks& later : run.ranks) ++later.generation;
+  for (RunRanks& later : run.ranks) {
+    ++later.generation;
+    later.is_command = is_command;
+  }
   run.ranks.push_back(before.ranks.front());
 }
 

@@ -214,6 +214,35 @@ Table conversions_table(const Request& request) {
   return table;
 }
 
+Table attempts_table(const Request& request) {
+  const Units& units = request.units;
+  Table table{.id = "attempts",
+              .title = "Attempts",
+              .columns = {{"run", "run"},
+                          {"state", "state"},
+                          {"energy, " + units.energy.name, "energy_kwh"},
+                          {"label", "label"},
+                          {"time, " + units.time.name, "wall_minutes"},
+                          {"ranks", "ranks"},
+                          {"steps", "steps"},
+                          {"lost steps", "lost_steps"}}};
+  const auto count = [](auto number) { return cell_of(std::optional(double(number))); };
+  for (const RunDigest& run : request.digests) {
+    if (!run.detail || !run.detail->is_command() || run.detail->job.attempts.size() < 2) continue;
+    for (const run::Attempt& attempt : run.detail->job.attempts)
+      table.rows.push_back(
+          {{attempt.run_id},
+           {std::string(store::word_for(attempt.standing))},
+           cell_of(in(units.energy, base::kilowatt_hours({run.joules(attempt.cost)}))),
+           {std::string(run.label ? energy::name_of(*run.label) : "-")},
+           cell_of(in(units.time, attempt.cost.time.count() / 60)),
+           count(attempt.processes.size()),
+           count(attempt.steps),
+           count(attempt.has_died() ? attempt.unsaved_steps : 0)});
+  }
+  return table;
+}
+
 Table incomplete_table(const Request& request) {
   const Units& units = request.units;
   Table table{.id = "incomplete",
@@ -309,7 +338,8 @@ void add_runs(const Request& request, Page& page) {
   // Of commands that ran once, the top of the page has said it all.
   table.aside = !request.versions.empty() && !repeated && !once.front().program.empty();
   section.parts.emplace_back(std::move(table));
-  for (Table more : {conversions_table(request), incomplete_table(request)})
+  for (Table more :
+       {conversions_table(request), incomplete_table(request), attempts_table(request)})
     if (!more.rows.empty()) section.parts.emplace_back(std::move(more));
   page.sections.push_back(std::move(section));
 }

@@ -45,7 +45,7 @@ std::span<const Use> uses_of(bool is_pipeline) {
       {"start-up", "start_up", {start, wait_start}},
       {"idle and other",
        "idle_and_other",
-       {between_steps, wait_between_steps, end, other_nodes},
+       {between_steps, wait_between_steps, stall, end, other_nodes},
        {"between_steps"},
        false},
       {"pipeline bubble", "pipeline_bubble", {wait_pipeline}, {"pipeline_bubble"}}};

@@ -28,6 +28,7 @@ run::Run mean_run(const run::Run& first, const Repeats& runs) {
     const auto [resolution, bias] = uncertainty_of(first, label);
     mean.whole.totals.add(label, total.energy(label), {resolution * factor, bias * factor}, "");
   }
+  if (runs.size() == 1 && first.is_command()) mean.whole.totals = first.job.totals;
   if (mean.training) mean.training->whole = activities;
   if (!std::ranges::all_of(runs, [](const RunDigest* run) { return run->steps > 0; }))
     mean.training.reset();

@@ -33,7 +33,9 @@ bool is_in_loop(Activity activity) {
   return activity != start && activity != wait_start && activity != end && activity != other_nodes;
 }
 
-bool is_in_step(Activity activity) { return is_in_loop(activity) && !is_pause(activity); }
+bool is_in_step(Activity activity) {
+  return is_in_loop(activity) && !is_pause(activity) && activity != Activity::stall;
+}
 
 base::Joules& Cost::energy(energy::Label label) {
   if (label == energy::Label::measured) return measured;

@@ -32,6 +32,7 @@ enum class Activity : std::uint8_t {
   checkpoint,
   custom,  ///< a phase that the program has named itself
   between_steps,
+  stall,        ///< The job stood still for a long time, without a known reason.
   end,          ///< the time after the rank's last phase
   other_nodes,  ///< Nodes without a training rank, such as a server's, have energy but no time.
 };
@@ -68,6 +69,7 @@ inline constexpr auto activities = std::to_array<ActivityNames>({
     {Activity::checkpoint, "checkpoint", "checkpoint", "checkpoint"},
     {Activity::custom, "custom", "the program's own phases", "custom"},
     {Activity::between_steps, "between_steps", "between steps", "other"},
+    {Activity::stall, "stall", "stall", "stall"},
     {Activity::end, "end", "end", "end"},
     {Activity::other_nodes, "other_nodes", "nodes that do not train", "other_nodes"},
 });
@@ -82,9 +84,8 @@ Activity activity_of(std::string_view phase);
 bool is_waiting(Activity activity);  ///< for other ranks
 bool is_compute(Activity activity);  ///< both passes, the update, and the program's own phases
 bool is_pause(Activity activity);    ///< evaluations, checkpoints, and the waiting for them
-bool is_in_loop(
-    Activity activity);  ///< all from a rank's first phase to its last, except `wait_start`
-bool is_in_step(Activity activity);  ///< the loop without its pauses
+bool is_in_loop(Activity activity);  ///< from a rank's first phase to its last, less `wait_start`
+bool is_in_step(Activity activity);  ///< the loop without its pauses and stalls
 
 /// An energy of a label that the run has no total of is 0; see `Run::has`.
 struct Cost {

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "analysis/run/diagnose.h"
+#include "analysis/run/wording.h"
 #include "runs/terminal/numbers.h"
 
 namespace parajoule::run {
@@ -27,7 +28,7 @@ std::optional<Finding> check_start_ups(const Run& run) {
   const auto count = std::ssize(job.attempts);
   if (job.sum(&Attempt::steps) == 0 || (count < 2 && !is_long)) return {};
   return Finding{.cause = "start_up",
-                 .title = count > 1 ? count_of(count, "start-up") : "start-up",
+                 .title = count > 1 ? "start-up of " + count_of(count, "attempt") : "start-up",
                  .evidence = fmt::format("{} took {} until all ranks trained",
                                          count > 1 ? "an average attempt" : "the job",
                                          terminal::spoken(cost.time / double(count))),
@@ -50,13 +51,24 @@ std::optional<Finding> check_lost_work(const Run& run) {
   }
   if (deaths == 0) return {};
   return Finding{.cause = "lost_work",
-                 .title = count_of(steps, "lost step"),
+                 .title = "lost work of " + count_of(steps, "step"),
                  .evidence = fmt::format(
                      "{} died with steps after {} last checkpoint{}", count_of(deaths, "attempt"),
                      deaths == 1 ? "its" : "their",
                      unsaved > 0 ? fmt::format("; in {}, no checkpoint was seen", unsaved) : ""),
                  .remedy = "save more often, and also on the scheduler's signal",
                  .saving = cost};
+}
+
+/// The steps count on from attempt to attempt.
+Stall longest_stall_of(const Job& job) {
+  Stall longest;
+  for (std::int64_t before = 0; const Attempt& attempt : job.attempts) {
+    if (attempt.longest_stall.cost.time > longest.cost.time)
+      (longest = attempt.longest_stall).step += before;
+    before += attempt.steps;
+  }
+  return longest;
 }
 
 std::optional<Finding> check_stalls(const Run& run) {
@@ -67,20 +79,26 @@ std::optional<Finding> check_stalls(const Run& run) {
   if (stalls + hangs == 0) return {};
   const bool lasts =
       store::may_be_running(run.standing) && job.attempts.back().hang.time > Seconds(0);
+  const Stall longest = longest_stall_of(job);
   std::vector<std::string> evidence;
   if (stalls > 0)
-    evidence.push_back(count_of(stalls, "step") + " took over ten times as long as usual");
+    evidence.push_back(fmt::format(
+        "step {} took {} longer than usual ({})", longest.step, terminal::spoken(longest.cost.time),
+        longest.ranks.empty() ? "all ranks waited for each other"
+                              : fmt::format("{} on {}", names_of(longest.activity).title,
+                                            numbered("rank", longest.ranks))));
   if (const auto fatal = hangs - (lasts ? 1 : 0); fatal > 0)
     evidence.push_back(count_of(fatal, "attempt") + " stood still before dying");
   if (lasts)
     evidence.emplace_back(
         "the job stands still now, unless it is in its longest evaluation or checkpoint so far");
   return Finding{.cause = "stall",
-                 .title = count_of(stalls + hangs, "stall"),
+                 .title = stalls + hangs > 1 ? fmt::format("stalls ({})", stalls + hangs) : "stall",
+                 .ranks = longest.ranks,
                  .evidence = fmt::to_string(fmt::join(evidence, "; ")),
                  .remedy = hangs > 0
                                ? "find the rank that hangs, and shorten the collectives' timeout"
-                               : "check the storage, the network, and rare work between steps",
+                               : "look in the job's and the system's logs at that step",
                  .saving = job.sum(&Attempt::stalled) + job.sum(&Attempt::hang)};
 }
 

@@ -14,6 +14,20 @@
 
 namespace parajoule::run {
 
+/// The factors that the user gave. No energy includes them.
+struct Conversions {
+  std::optional<double> pue = {};     ///< power of the whole centre over that of its computers
+  std::optional<double> carbon = {};  ///< grams of CO2 per kWh
+  std::optional<double> price = {};   ///< per kWh
+};
+
+struct Stall {
+  std::int64_t step = 0;  ///< from 1
+  Cost cost = {};
+  Activity activity = Activity::wait_unknown;
+  std::vector<int> ranks = {};  ///< that were in this activity, while the others waited
+};
+
 /// Costs have the wall time, and the energy of all nodes.
 struct Attempt {
   std::string run_id;
@@ -22,6 +36,7 @@ struct Attempt {
   std::vector<int> processes = {};  ///< one for each rank
   std::int64_t steps = 0, samples = 0, tokens = 0;
   Cost cost = {};
+  Conversions conversions = {};
   Cost in_steps = {};
   Cost start_up = {};  ///< until the last rank's first phase
 
@@ -31,12 +46,14 @@ struct Attempt {
   Cost unsaved = {};
 
   int stalls = 0;
+  Stall longest_stall = {};
   Cost stalled = {};  ///< beyond the usual time of those steps
-  Cost hang = {};     ///< the time after its last phase, if that is as long as a stall
+  Cost hang = {};     ///< the time after its last step or pause, if that is as long as a stall
 
   bool has_died() const {
     return standing == store::Standing::failed || standing == store::Standing::killed;
   }
+  bool has_finished() const { return !has_died() && !store::may_be_running(standing); }
 };
 
 struct Job {

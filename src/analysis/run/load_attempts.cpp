@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "analysis/run/loading.h"
+#include "metering/measure/settings.h"
 
 namespace parajoule::run {
 
@@ -22,38 +23,15 @@ Seconds last_moment_of(const ProcessSums& sums) {
   return std::max(sums.end.at, sums.blocks.back().end);
 }
 
-/// A step is no stall if some rank was in an evaluation or a checkpoint, and so did not find it
-/// long. The rank with the fewest long steps speaks for all.
-void add_stalls(std::span<const ProcessSums* const> ranks, const Run& run, Attempt& attempt) {
-  const auto count = [](const ProcessSums* sums) { return sums->long_steps.size(); };
-  for (const store::LongStep& step : std::ranges::min(ranks, {}, count)->long_steps) {
-    const Span span{step.begin.at, step.end.at};
-    const auto overlaps = [&](const store::LongStep& other) {
-      return other.begin.at < span.end && span.begin < other.end.at;
-    };
-    const auto agrees = [&](const ProcessSums* sums) {
-      return count(sums) >= ProcessSums::most_long_steps ||
-             std::ranges::any_of(sums->long_steps, overlaps);
-    };
-    if (span.length() <= Seconds(0) || !std::ranges::all_of(ranks, agrees)) continue;
-    ++attempt.stalls;
-    attempt.stalled += run.cost_within(span) * std::min(1.0, step.excess / span.length());
-  }
-}
-
-void add_interruptions(std::span<const ProcessSums* const> ranks, const Run& run,
-                       Attempt& attempt) {
-  Seconds begun = attempt.span.begin, last = begun, threshold{0};
+void add_start_up_and_unsaved_work(std::span<const ProcessSums* const> ranks, const Run& run,
+                                   Attempt& attempt) {
+  Seconds begun = attempt.span.begin, last = begun;
   for (const ProcessSums* sums : ranks) {
     begun = std::max(begun, first_moment_of(*sums));
-    last = std::max(last, last_moment_of(*sums));
-    threshold = std::max({threshold, sums->stall_threshold(), 2 * sums->longest_pause});
+    last = std::max(last, last_progress(*sums));
   }
   attempt.start_up = run.cost_within({attempt.span.begin, begun});
-  add_stalls(ranks, run, attempt);
-  const bool has_finished = !attempt.has_died() && !store::may_be_running(attempt.standing);
-  if (has_finished) return;
-  if (attempt.span.end - last > threshold) attempt.hang = run.cost_within({last, attempt.span.end});
+  if (attempt.has_finished()) return;
   // A trainer that fails still saves its weights, and an elastic one hands them on.
   if (!run.is_command() && (run.trainer.is_elastic || attempt.standing == store::Standing::failed))
     return;
@@ -65,17 +43,23 @@ void add_interruptions(std::span<const ProcessSums* const> ranks, const Run& run
     attempt.unsaved = run.cost_within({std::max(begun, saver.last_checkpoint.at), last});
 }
 
-/// Describes the attempt that `rows` and `run.training` are set to.
-Attempt attempt_of(const RecordRows& rows, const Run& run, store::Standing standing) {
+/// Analyses the attempt that `rows` and `run.training` are set to.
+Attempt analyse_attempt(RecordRows& rows, Run& run, store::Standing standing) {
   Attempt attempt{.run_id = run.header.id,
                   .standing = standing,
                   .span = rows.within_attempt(run.whole.span),
-                  .cost = run.cost_within(rows.attempt_span)};
+                  .cost = run.cost_within(rows.attempt_span),
+                  .conversions = run.conversions};
   if (!run.training) {
     if (run.command.expects_training || !run.is_command()) attempt.start_up = attempt.cost;
     return attempt;
   }
-  const Training& training = *run.training;
+  load_stalls(rows, run, attempt);
+  load_attribution(rows, run);
+  Training& training = *run.training;
+  training.stages = load_stages(rows, run);
+  training.steady = load_steady_state(rows, run);
+  training.utilisation = load_utilisation(rows, run);
   attempt.steps = training.steps;
   attempt.samples = training.samples;
   attempt.tokens = training.tokens;
@@ -85,15 +69,19 @@ Attempt attempt_of(const RecordRows& rows, const Run& run, store::Standing stand
     attempt.processes.push_back(rank.process);
     ranks.push_back(&rows.of(rank).sums);
   }
-  add_interruptions(ranks, run, attempt);
+  add_start_up_and_unsaved_work(ranks, run, attempt);
   return attempt;
 }
 
-void analyse_training(const RecordRows& rows, Run& run) {
-  load_attribution(rows, run);
-  run.training->stages = load_stages(rows, run);
-  run.training->steady = load_steady_state(rows, run);
-  run.training->utilisation = load_utilisation(rows, run);
+/// A task that has left no status was killed together with its `measure`.
+store::Standing last_standing(const Run& run) {
+  const auto statuses = std::ranges::count_if(run.settings, [](const store::Setting& setting) {
+    return setting.key.starts_with("task.") && setting.key.ends_with(".status");
+  });
+  const bool lacks_status = measure::find(run.settings, "tasks_of_job") &&
+                            statuses < measure::number_in<int>(run.settings, "tasks");
+  return run.standing == store::Standing::done && lacks_status ? store::Standing::killed
+                                                               : run.standing;
 }
 
 /// An attempt lasts until its processes were gone, and the next one's start-up begins there.
@@ -182,11 +170,10 @@ void load_several_attempts(RecordRows& rows, Run& run) {
     rows.attempt_span.end = next.empty() ? all_time.end : boundary_between(rows, own, next);
     load_ranks(rows, run);
     run.training->windows = windows;
-    analyse_training(rows, run);
     const auto ending = is_restart(own, next) ? store::Standing::failed : store::Standing::done;
     are_restarts &= next.empty() || is_restart(own, next);
-    const Attempt& attempt =
-        run.job.attempts.emplace_back(attempt_of(rows, run, next.empty() ? run.standing : ending));
+    const Attempt& attempt = run.job.attempts.emplace_back(
+        analyse_attempt(rows, run, next.empty() ? last_standing(run) : ending));
     if (number == 0)
       whole = *std::move(run.training);
     else
@@ -208,11 +195,8 @@ void load_attempts(RecordRows& rows, Run& run) {
   run.job = {.records = 1, .totals = run.whole.totals};
   if (!rows.program.empty() && rows.program.back().attempt > 0)
     return load_several_attempts(rows, run);
-  if (run.training) {
-    run.training->windows = windows_of(run, run.training->ranks.size());
-    analyse_training(rows, run);
-  }
-  run.job.attempts = {attempt_of(rows, run, run.standing)};
+  if (run.training) run.training->windows = windows_of(run, run.training->ranks.size());
+  run.job.attempts = {analyse_attempt(rows, run, last_standing(run))};
 }
 
 }  // namespace parajoule::run

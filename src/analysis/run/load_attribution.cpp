@@ -94,6 +94,7 @@ RankSteps steps_of_rank(const ProcessRows& rows, Span run) {
     StepTimes& step = found.times[step_at(span.begin + span.length() / 2)];
     if (activity == Activity::evaluation) step.evaluation += span.length();
     if (activity == Activity::checkpoint) step.checkpoint += span.length();
+    if (activity == Activity::stall) step.whole -= span.length();
     if (activity == Activity::data_wait) spread(&StepTimes::data_wait, span);
     if (activity == Activity::between_steps) spread(&StepTimes::between_steps, span);
     if (is_compute(activity)) spread(&StepTimes::compute, span);

@@ -119,8 +119,8 @@ std::vector<Gpu> gpus_on(const Node& node, const RecordRows& rows, const Run& ru
   for (const Rank& rank : run.training ? run.training->ranks : std::span<const Rank>()) {
     const bool is_here = !rank.node || rank.node == node.machine.node;
     uuids.push_back(is_here ? rank.gpu_uuids : std::vector<std::string>());
-    const std::vector<store::Phase>& phases = rows.of(rank).phases;
-    if (is_here && !phases.empty()) widen(loop, {phases.front().begin, phases.back().end});
+    const store::ProcessSums& sums = rows.of(rank).sums;
+    if (is_here && sums.has_phases) widen(loop, {sums.begin.at, sums.end.at});
   }
   const Span whole = node.account.span;
   if (loop) loop = {std::max(loop->begin, whole.begin), std::min(loop->end, whole.end)};

@@ -170,7 +170,7 @@ void load_ranks(const RecordRows& rows, Run& run) {
   if (training.ranks.empty()) return;
   training.steps = std::ranges::max_element(training.ranks, {}, &Rank::steps)->steps;
   training.has_phases = std::ranges::any_of(
-      training.ranks, [&](const Rank& rank) { return !rows.of(rank).phases.empty(); });
+      training.ranks, [&](const Rank& rank) { return rows.of(rank).sums.has_phases; });
   run.training = std::move(training);
 }
 

@@ -71,7 +71,7 @@ void add_recent_phases(const store::Reader& record, const Attempt& attempt, Rece
   for (auto& [activity, share] : recent.shares) share = all > Seconds(0) ? share / all.count() : 0;
 }
 
-/// A rank's speed is taken between its first and last step, or until now in a hang.
+/// A rank's speed is taken between its first and last step, or until now if the next is overdue.
 void add_recent_speed(const store::Reader& record, const Run& run, Recent& recent) {
   struct Count {
     double steps = 0, samples = 0;
@@ -85,7 +85,9 @@ void add_recent_speed(const store::Reader& record, const Run& run, Recent& recen
              {std::min(count.span.begin, step.seconds), std::max(count.span.end, step.seconds)}};
   });
   for (auto& [process, count] : counts) {
-    if (run.job.attempts.back().hang.time > Seconds(0)) count.span.end = recent.now;
+    const Seconds overdue = Seconds(2) + 2 * count.span.length() / std::max(1.0, count.steps - 1);
+    if (store::may_be_running(run.standing) && recent.now - count.span.end > overdue)
+      count.span.end = recent.now;
     if (count.span.length() <= Seconds(0)) continue;
     const double speed = (count.steps - 1) / count.span.length().count();
     recent.steps_per_second = std::max(recent.steps_per_second, speed);

@@ -49,32 +49,34 @@ void match_blocks(RecordRows& rows) {
   for (auto& [number, process] : rows.processes) process.sums.coarsen(longest[attempt_of[number]]);
 }
 
-/// Makes one step of each block, whose phases lie end to end.
-void lay_out_blocks(int number, ProcessRows& rows) {
-  const store::ProcessSums& sums = rows.sums;
+void make_steps_of_blocks(int number, ProcessRows& rows) {
+  for (const store::StepBlock& block : rows.sums.blocks) {
+    const store::Step all{number, block.last_number, block.end,   block.samples,
+                          NAN,    block.sent_bytes,  block.waited};
+    rows.steps.push_back({all, block.steps, block.steps_with_samples});
+  }
+}
+
+}  // namespace
+
+void ProcessRows::lay_out_phases() {
   Seconds now = sums.begin.at;
-  const auto lay_out_phases = [&](const store::StepBlock& block) {
-    const std::size_t first = rows.phases.size();
+  const auto lay_out = [&](const store::StepBlock& block) {
+    const std::size_t first = phases.size();
     const Seconds begin = now;
     for (std::size_t phase = 0; phase < sums.phase_names.size(); ++phase) {
       const std::span<const double> spent = sums.sums_of(block, phase);
       if (spent.empty()) continue;
-      rows.phases.push_back({number, sums.phase_names[phase], now, now + Seconds(spent.front())});
-      rows.summed.push_back({.block = {}, .joules = spent.subspan(1)});
-      now = rows.phases.back().end;
+      phases.push_back(
+          {steps.front().rank, sums.phase_names[phase], now, now + Seconds(spent.front())});
+      summed.push_back({.block = {}, .joules = spent.subspan(1)});
+      now = phases.back().end;
     }
-    for (SummedPhase& phase : std::span(rows.summed).subspan(first)) phase.block = {begin, now};
+    for (SummedPhase& phase : std::span(summed).subspan(first)) phase.block = {begin, now};
   };
-  for (const store::StepBlock& block : sums.blocks) {
-    const store::Step all{number, block.last_number, block.end,   block.samples,
-                          NAN,    block.sent_bytes,  block.waited};
-    rows.steps.push_back({all, block.steps, block.steps_with_samples});
-    lay_out_phases(block);
-  }
-  lay_out_phases(sums.unfinished);
+  std::ranges::for_each(sums.blocks, lay_out);
+  lay_out(sums.unfinished);
 }
-
-}  // namespace
 
 void ProcessRows::sort_and_sum() {
   // Of regions that begin together, the outer one comes first.
@@ -105,7 +107,7 @@ RecordRows load_rows(const store::Reader& record, const Run& run, Basis basis) {
   if (run.is_command()) find_program(run, rows);
   if (rows.is_summed) {
     match_blocks(rows);
-    for (auto& [number, process] : rows.processes) lay_out_blocks(number, process);
+    for (auto& [number, process] : rows.processes) make_steps_of_blocks(number, process);
   }
   for (const int process : rows.without_samples) {
     for (Steps& steps : rows.processes.at(process).steps) steps.samples = steps.with_samples = 0;

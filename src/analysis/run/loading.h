@@ -39,6 +39,8 @@ struct ProcessRows {
 
   /// Makes the sums of a short run.
   void sort_and_sum();
+  /// Makes the phases of a long run from its sums. Those of a block lie end to end.
+  void lay_out_phases();
 };
 
 struct RecordRows {
@@ -83,6 +85,11 @@ energy::NodeAccount above_idle(const energy::NodeAccount& command, const energy:
 void load_attempts(RecordRows& rows, Run& run);  // load_attempts.cpp
 
 // The rest needs a training.
+
+/// Finds the attempt's stalls, and makes phases of them. A long run has its phases only after this.
+void load_stalls(RecordRows& rows, const Run& run, Attempt& attempt);  // load_stalls.cpp
+/// Returns the end of a rank's last step, with the evaluations and checkpoints after it.
+base::Seconds last_progress(const store::ProcessSums& sums);  // load_stalls.cpp
 
 /// Many ranks get fewer windows, which bounds the memory of their timelines.
 std::vector<energy::Span> windows_of(const Run& run, std::size_t ranks);  // load_attribution.cpp

@@ -170,7 +170,10 @@ TEST_F(LongRun, RestartsAreAttemptsWithStartUpsStallsAndLostWork) {
     EXPECT_NEAR(run.job.sum(&Attempt::cost).measured / run.cost().measured, 1, 1e-9);
     EXPECT_NEAR(finding(run, "start_up").saving->measured.value / idle_watts, 40, 1);
     EXPECT_NEAR(finding(run, "stall").saving->measured.value / idle_watts, 302, 2);
-    EXPECT_EQ(finding(run, "lost_work").title, fmt::format("{} lost steps", first - 100));
+    EXPECT_EQ(finding(run, "lost_work").title, fmt::format("lost work of {} steps", first - 100));
+    EXPECT_NEAR(run.training->whole[Activity::stall].time.count(), 2 * 300, 2);
+    EXPECT_NEAR(run.training->step().time.count(), 0.96, 0.02);
+    EXPECT_THROW(finding(run, "between_steps"), std::out_of_range);
     std::int64_t number = 0;
     each_global_step(record, run, [&](const GlobalStep& step) {
       EXPECT_EQ(step.begins_attempt, number == 0 || number == first);
@@ -202,6 +205,25 @@ TEST_F(LongRun, TheFilesOfNodesAreOneRunBeforeAndAfterTheyAreMerged) {
   EXPECT_THAT(store::runs_in(folder_.path()), SizeIs(1));
 }
 
+TEST_F(LongRun, PhasesAndLateRegionsKeepTheirEnergyAcrossAGapInTheReadings) {
+  store::OverviewFold fold(store::Kind::measure);
+  fold.describe(std::array{store::Example().package},
+                std::array{store::Setting{"process.0.rank", "0", "found"}});
+  store::TimedRows rows{.phases = {{1, "region", Seconds(50), Seconds(60)}}};
+  for (const double at : {0, 1, 2, 200, 201}) rows.readings.push_back({0, Seconds(at), 10 * at});
+  for (int step = 0; step < 100; ++step) {
+    rows.phases.push_back({0, "backward", Seconds(2 * step + 1), Seconds(2 * step + 2)});
+    rows.steps.push_back({0, step, Seconds(2 * step + 2), 8, 0, 0, Seconds(0)});
+  }
+  fold.take(rows, Seconds(120));
+  rows.phases.push_back({2, "region", Seconds(20), Seconds(150)});
+  fold.take(rows, store::OverviewFold::after_all_rows);
+  const store::ProcessSums& sums = fold.overview().processes.at(0);
+  for (const store::StepBlock& block : sums.blocks)
+    EXPECT_NEAR(sums.sums_of(block, sums.phase_names.size() - 1)[1], 10, 1e-9);
+  EXPECT_NEAR(fold.overview().regions.at(0).energies.at(0).joules.value, 1300, 1e-6);
+}
+
 TEST_F(LongRun, TheLastMinutesShowAHang) {
   MadeUpDays job(options());
   train(job, 4);
@@ -224,6 +246,8 @@ TEST_F(LongRun, ADamagedOverviewIsRefusedWithItsRemedy) {
       .run("UPDATE overview SET data = substr(data, 1, 900) WHERE kind = 'process'");
   EXPECT_THAT([&] { load_run(Reader(file)); },
               testing::ThrowsMessage<base::Error>(testing::HasSubstr("DROP TABLE overview")));
+  Database(file, {Database::Access::write}).run("DELETE FROM overview WHERE kind = 'process'");
+  EXPECT_THROW(load_run(Reader(file)), base::Error);
   Database(file, {Database::Access::write}).run("DROP TABLE overview");
   EXPECT_EQ(load_run(Reader(file)).training->steps, job.steps());
 }

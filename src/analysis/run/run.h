@@ -115,12 +115,6 @@ struct RankStaleness {
   std::optional<double> dropped = {};  ///< its gradients that a server did not use
 };
 
-/// The factors that the user gave. No energy includes them.
-struct Conversions {
-  std::optional<double> pue = {};     ///< power of the whole centre over that of its computers
-  std::optional<double> carbon = {};  ///< grams of CO2 per kWh
-  std::optional<double> price = {};   ///< per kWh
-};
 std::vector<store::Setting> settings_of(const Conversions& conversions);
 
 /// What only a record of `parajoule measure` has.

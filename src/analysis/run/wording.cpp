@@ -109,7 +109,7 @@ std::string numbered(std::string_view noun, std::span<const int> ascending) {
 terminal::EnergyUnit unit_of(const Run& run) {
   if (run.header.kind == store::Kind::run)
     return {"Wh", 3600};  // as in the trainer's progress line
-  const Cost cost = run.cost();
+  const Cost cost = run.job.records > 1 ? run.job.sum(&Attempt::cost) : run.cost();
   return terminal::unit_for(std::max({cost.measured, cost.modelled, cost.simulated}));
 }
 

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "analysis/run/wording.h"
 #include "analysis/summary/endings.h"
 #include "runs/terminal/numbers.h"
 
@@ -12,11 +13,6 @@ namespace parajoule::summary {
 namespace {
 
 using run::Attempt;
-
-terminal::EnergyUnit unit_of_job(const run::Job& job) {
-  const run::Cost cost = job.sum(&Attempt::cost);
-  return terminal::unit_for(std::max(cost.measured, cost.modelled));
-}
 
 std::string job_work_text(const run::Job& job) {
   const std::int64_t steps = job.sum(&Attempt::steps);
@@ -40,6 +36,25 @@ std::string job_work_text(const run::Job& job) {
 
 }  // namespace
 
+std::string job_amount_text(const run::Job& job, std::optional<double> run::Conversions::*factor,
+                            const char* unit) {
+  std::vector<std::string> texts;
+  for (const energy::Label label : {energy::Label::measured, energy::Label::modelled}) {
+    double amount = 0;
+    for (const Attempt& attempt : job.attempts) {
+      const run::Conversions& given =
+          (attempt.conversions.*factor ? attempt : job.attempts.back()).conversions;
+      if (!(given.*factor)) return {};
+      amount += base::kilowatt_hours(attempt.cost.energy(label)) * *(given.*factor) *
+                given.pue.value_or(1);
+    }
+    if (job.sum(&Attempt::cost).energy(label).value > 0)
+      texts.push_back(
+          fmt::format("{}{} {}", terminal::rounded(amount), unit, energy::name_of(label)));
+  }
+  return fmt::to_string(fmt::join(texts, ", "));
+}
+
 std::vector<NamedLine> attempt_lines(const run::Run& run) {
   const run::Job& job = run.job;
   if (job.attempts.size() < 2) return {};
@@ -48,7 +63,9 @@ std::vector<NamedLine> attempt_lines(const run::Run& run) {
   return {{"whole job",
            fmt::format("{} attempts in {}; the other figures are this run's", job.attempts.size(),
                        terminal::spoken(job.sum(&Attempt::cost).time))},
-          {"  energy", totals_line(job.totals, unit_of_job(job))},
+          {"  energy", totals_line(job.totals, run::unit_of(run))},
+          {"  cost", job_amount_text(job, &run::Conversions::price, "")},
+          {"  CO2", job_amount_text(job, &run::Conversions::carbon, " g")},
           {"  training", job_work_text(job)}};
 }
 
@@ -69,7 +86,7 @@ std::string attempts_table(const run::Run& run, terminal::Look look, std::size_t
   for (int number = 0; const Attempt& attempt : run.job.attempts)
     table.add({fmt::to_string(++number), attempt.run_id,
                std::string(store::word_for(attempt.standing)), terminal::clock(attempt.cost.time),
-               unit_of_job(run.job).text(attempt.cost.energy(label)),
+               run::unit_of(run).text(attempt.cost.energy(label)),
                fmt::to_string(attempt.processes.size()), fmt::to_string(attempt.steps),
                fmt::to_string(attempt.has_died() ? attempt.unsaved_steps : 0),
                terminal::clock(attempt.start_up.time)});

@@ -7,6 +7,7 @@
 
 #include "analysis/run/diagnose.h"
 #include "analysis/run/wording.h"
+#include "analysis/summary/attempts.h"
 #include "analysis/summary/training.h"
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/units.h"
@@ -74,7 +75,7 @@ std::string live_step(const LiveView& view) {
   const run::Run& run = view.run;
   if (!run.stepped)
     return run.is_command() && !run.command.expects_training ? "none is recorded without --torch"
-                                                             : "none yet";
+                                                             : "none yet in this attempt";
   const std::string steps = fmt::to_string(run.job.sum(&Attempt::steps));
   if (!store::may_be_running(run.standing)) return steps;
   const Seconds ago = std::max(Seconds(0), view.recent.now - run.stepped->end) +
@@ -112,20 +113,10 @@ std::string live_power(const LiveView& view) {
 
 std::string live_energy(const run::Run& run) {
   return by_label(run.job.sum(&Attempt::cost),
-                  [](base::Joules joules) { return terminal::unit_for(joules).text(joules); });
+                  [&](base::Joules joules) { return run::unit_of(run).text(joules); });
 }
 
-std::string live_amount(const run::Run& run, std::optional<double> per_kilowatt_hour,
-                        const char* unit) {
-  if (!per_kilowatt_hour) return {};
-  return by_label(run.job.sum(&Attempt::cost), [&](base::Joules joules) {
-    return terminal::rounded(base::kilowatt_hours(joules) * *per_kilowatt_hour *
-                             run.conversions.pue.value_or(1)) +
-           unit;
-  });
-}
-
-std::string live_phases(const run::Recent& recent) {
+std::string live_phases(const run::Recent& recent, std::size_t columns) {
   std::vector<std::pair<double, run::Activity>> shares;
   for (const auto& [activity, share] : recent.shares) shares.emplace_back(share, activity);
   std::ranges::sort(shares, std::greater());
@@ -136,6 +127,7 @@ std::string live_phases(const run::Recent& recent) {
     if (activity == run::Activity::end) title = "no phase ended";
     if (share >= 0.005) texts.push_back(fmt::format("{} {:.0f} %", title, 100 * share));
   }
+  while (texts.size() > 1 && with_separator(texts, ", ").size() > columns) texts.pop_back();
   return with_separator(texts, ", ");
 }
 
@@ -284,17 +276,17 @@ std::string LiveView::screen(Look look, std::size_t columns, std::size_t lines) 
     all.push_back(coloured(
         row({"record", "not written for " + duration_text(age) + "; the figures are as old"}),
         Colour::yellow, look));
-  const std::string cost = with_separator({live_amount(run, run.conversions.price, ""),
-                                           live_amount(run, run.conversions.carbon, " g CO2")},
-                                          "; ");
+  const std::string cost = job_amount_text(run.job, &run::Conversions::price, "");
+  const std::string power = live_power(*this);
   const std::string lately = ", in the last " + terminal::approximate_time(recent.span.length());
   for (const NamedLine& line :
        std::vector<NamedLine>{{"speed", run.training ? live_speed(*this) + lately : ""},
-                              {"phases", live_phases(recent)},
+                              {"phases", live_phases(recent, width)},
                               {"energy", live_energy(run)},
                               {"cost", cost.empty() ? "give --price to see it" : cost},
-                              {"power", live_power(*this)},
-                              {"  so far", power_history(run, width)}})
+                              {"CO2", job_amount_text(run.job, &run::Conversions::carbon, " g")},
+                              {"power", power.empty() ? "no recent reading" : power},
+                              {"  history", power_history(run, width)}})
     if (!line.text.empty()) all.push_back(row(line));
   const std::vector<NamedLine> findings = live_findings(run);
   const std::size_t taken = all.size() + 2 + std::min<std::size_t>(findings.size(), 3);
@@ -318,7 +310,7 @@ std::string LiveView::line() const {
   return with_separator(
       {live_state(*this), named("step ", run.stepped ? live_step(*this) : ""), live_speed(*this),
        named("power ", live_power(*this)), named("energy ", live_energy(run)),
-       named("cost ", live_amount(run, run.conversions.price, "")),
+       named("cost ", job_amount_text(run.job, &run::Conversions::price, "")),
        named("waste: ", with_separator(findings, ", ")),
        named("record not written for ", is_stale(*this) ? duration_text(age) : "")},
       "; ");

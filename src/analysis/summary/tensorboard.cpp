@@ -94,7 +94,10 @@ class Curves {
     // A shorter window would show the meters' steps, and TensorBoard shows 1000 points.
     const Seconds window = std::max(Seconds(1), run_.stepped->length() / 1000);
     if (!step.begins_attempt && !ends_attempt && step.end - begin_ < window) return;
-    if (!step.begins_attempt) write_rates({begin_, step.end}, at);
+    // A killed rank has lost its last steps, and their samples with them.
+    if (step.begins_attempt) ranks_ = step.ranks;
+    const bool lacks_ranks = run_.is_command() && ends_attempt && step.ranks < ranks_;
+    if (!step.begins_attempt && !lacks_ranks) write_rates({begin_, step.end}, at);
     write_totals(plus_run(earlier_.joules, run_, until), at);
     begin_ = step.end;
     samples_ = 0;
@@ -125,6 +128,7 @@ class Curves {
   const EarlierWork& earlier_;
   const double start_, tokens_per_sample_ = run::tokens_per_sample(run_);
   EventFile file_;
+  int ranks_ = 0;       ///< of the attempt
   Seconds begin_{0};    ///< of the next point's window
   double samples_ = 0;  ///< in it so far
 };

@@ -12,6 +12,7 @@
 #include "base/error.h"
 #include "base/parse.h"
 #include "base/shell.h"
+#include "metering/measure/job.h"
 #include "metering/measure/joined_record.h"
 #include "metering/measure/requeue.h"
 #include "metering/measure/saving_record.h"
@@ -125,18 +126,27 @@ void add_limits(const MeasureArguments& arguments, measure::Measurement& measure
 
 /// A script's first launch has nothing to continue, so that is no reason to refuse the command.
 void add_earlier_run(const std::string& wanted, measure::NodeMeter::Options& meter) {
-  try {
-    const std::filesystem::path& folder = meter.record.folder;
-    const store::Run earlier = measure::open_record(store::find_record(folder, wanted)).run();
-    store::find_record(folder, earlier.id);  // Readers look for it there.
-    if (earlier.kind != store::Kind::measure)
-      throw base::Error(base::Fault::usage, "that is no record of `parajoule measure`");
-    meter.settings.push_back({std::string(measure::continues_key), earlier.id, "command line"});
-  } catch (const base::Error& error) {
+  const auto say = [](const std::string& text) {
     if (launch::speaks_for_all(base::environment))
-      fmt::print(stderr, "parajoule: --continues: this run begins a new job, because {}\n",
-                 base::one_line(error.what()));
+      fmt::print(stderr, "parajoule: --continues: {}\n", base::one_line(text));
+  };
+  std::string id;
+  try {
+    const std::string name = store::find_record(meter.record.folder, wanted).stem();
+    id = name.substr(name.rfind('-') + 1);
+    // Readers will look for it by its id, in the same folder.
+    const store::Reader earlier = measure::open_record(store::find_record(meter.record.folder, id));
+    if (earlier.run().kind != store::Kind::measure)
+      throw base::Error(base::Fault::usage, "that is no record of `parajoule measure`");
+    if (earlier.standing() == store::Standing::running && !measure::task_in(base::environment))
+      say(fmt::format("the run {} is still going on, so the job's total counts this node twice",
+                      id));
+  } catch (const base::Error& error) {
+    // A damaged record stays in the job, whose summary then says what its total lacks.
+    if (id.empty() || error.fault == base::Fault::usage)
+      return say(fmt::format("this run begins a new job, because {}", error.what()));
   }
+  meter.settings.push_back({std::string(measure::continues_key), id, "command line"});
 }
 
 }  // namespace

@@ -30,6 +30,7 @@
 #include "metering/measure/join.h"
 #include "metering/measure/joined_record.h"
 #include "metering/measure/merge.h"
+#include "metering/store/contents.h"
 #include "metering/store/export.h"
 #include "metering/store/folder.h"
 #include "runs/launch/exit_status.h"
@@ -374,7 +375,7 @@ int merge_records(const Arguments& arguments) {
                           fmt::format("runs merge: '{}' is named twice", files.back().string()));
   }
   if (files.size() == 1 && !store::parts_of(files.front()).empty())
-    files = store::parts_of(files.front());
+    files = measure::open_record(files.front()).contents().files();
   const auto file = measure::merge(files, store::records_folder(arguments.records));
   if (!file)
     throw base::Error(

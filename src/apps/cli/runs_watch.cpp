@@ -13,8 +13,10 @@
 #include "base/thread_time.h"
 #include "metering/measure/joined_record.h"
 #include "metering/store/contents.h"
+#include "metering/store/file_name.h"
 #include "metering/store/folder.h"
 #include "runs/terminal/full_screen.h"
+#include "runs/terminal/numbers.h"
 
 namespace parajoule::cli {
 
@@ -56,17 +58,12 @@ class WatchedRun {
   void read() {
     const base::Seconds before = base::thread_cpu_time();
     const store::Reader record = measure::open_record(file_);
-    age_ = base::Seconds::max();
-    for (const std::filesystem::path& file : record.contents().files())
-      for (const char* ending : {"", "-wal"}) {
-        std::error_code absent;
-        const auto written = std::filesystem::last_write_time(file.string() + ending, absent);
-        if (!absent) age_ = std::min<base::Seconds>(age_, std::chrono::file_clock::now() - written);
-      }
+    age_ = record.contents().age();
     const auto last = run_.header.id.empty() ? base::Seconds::max() : recent_.now;
     run_ = run::load_run(record, run::Basis::overview);
     run_.job.prepend(earlier_);
-    if (options_.price) run_.conversions.price = options_.price;
+    if (options_.price)
+      for (run::Attempt& attempt : run_.job.attempts) attempt.conversions.price = options_.price;
     recent_ = run::load_recent(record, run_);
     if (recent_.now > last) age_ = base::Seconds(0);  // The file server's clock may be wrong.
     effort_ = base::thread_cpu_time() - before;
@@ -80,8 +77,14 @@ class WatchedRun {
   base::Seconds age_{0}, effort_{0};
 };
 
+std::string time_of_day() {
+  return terminal::spoken_utc(store::written_utc(std::chrono::system_clock::now()));
+}
+
 void watch_in_lines(WatchedRun& watched) {
-  while (std::cout << watched.view().line() << '\n' << std::flush && !watched.has_ended()) {
+  while (std::cout << time_of_day() << "  " << watched.view().line() << '\n'
+                   << std::flush &&
+         !watched.has_ended()) {
     std::this_thread::sleep_for(watched.pause(10));
     watched.update();
   }

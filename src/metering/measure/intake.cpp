@@ -50,6 +50,16 @@ void Intake::set(store::Setting setting) {
     rows_.settings.push_back(std::move(setting));
 }
 
+/// A file that was renamed is read on from where it was.
+void Intake::add_file(const path& name) {
+  struct stat about {};
+  if (files_.contains(name) || lstat(name.c_str(), &about) != 0) return;
+  const auto same =
+      std::ranges::find(files_, about.st_ino, [](const auto& file) { return file.second.inode; });
+  const bool has_moved = same != files_.end() && access(same->first.c_str(), F_OK) != 0;
+  files_.emplace(name, has_moved ? std::move(files_.extract(same).mapped()) : File());
+}
+
 void Intake::read_file(const path& name, File& file, bool is_last) {
   constexpr std::int64_t of_all_files = 2 << 20, longest_line = 64 << 10, page = 4096;
   constexpr int flags = O_NONBLOCK | O_NOFOLLOW | O_NOCTTY | O_CLOEXEC;
@@ -67,6 +77,7 @@ void Intake::read_file(const path& name, File& file, bool is_last) {
   struct stat about {};
   if (fstat(opened, &about) != 0 || !S_ISREG(about.st_mode))
     return refuse("it is not a regular file");
+  file.inode = about.st_ino;
   if (about.st_size < file.read) file.read = file.freed = 0;  // It was written anew.
   const std::int64_t size = std::min<std::int64_t>(file.last_size, about.st_size);
   if (is_last) file.last_size = size;
@@ -76,6 +87,7 @@ void Intake::read_file(const path& name, File& file, bool is_last) {
   text.resize(
       std::size_t(std::max<ssize_t>(0, pread(opened, text.data(), text.size(), file.read))));
   const auto most_steps = std::size_t(most / 32);
+  file.lines.run_time = now_;
   std::size_t used = file.lines.read(text, most_steps);
   if (std::ssize(text) == most && text.find('\n') == text.npos) {
     ++file.lines.told.misread;
@@ -207,7 +219,7 @@ store::Record::Collected Intake::collect(Seconds now, bool is_last) {
   std::error_code failed;
   for (auto entry = std::filesystem::directory_iterator(options_.folder, failed);
        !failed && entry != std::filesystem::directory_iterator(); entry.increment(failed))
-    if (std::error_code unknown; !entry->is_directory(unknown)) files_.try_emplace(entry->path());
+    if (std::error_code unknown; !entry->is_directory(unknown)) add_file(entry->path());
   for (auto& [name, file] : files_) {
     read_file(name, file, is_last);
     rows_.has_more |= file.has_more;

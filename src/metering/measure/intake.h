@@ -36,9 +36,11 @@ class Intake {
     std::int64_t last_size = INT64_MAX;  ///< A process that outlives the command may go on.
     std::optional<int> process = {};
     std::int64_t steps = 0;
+    std::uint64_t inode = 0;
     bool has_more = false, is_writer_gone = false, can_go = false;
   };
 
+  void add_file(const std::filesystem::path& name);
   void read_file(const std::filesystem::path& name, File& file, bool is_last);
   void number_processes();
   void take_rows(File& file);

@@ -205,8 +205,19 @@ std::set<int> processes_of(const Part& part, std::vector<TrainingRank>& ranks) {
 
 class JoinedRecord : public store::RecordContents {
  public:
-  explicit JoinedRecord(std::span<const path> files) {
-    for (const path& file : files) parts_.emplace_back(file);
+  enum class BadParts : std::uint8_t { refused, left_out };
+
+  JoinedRecord(std::span<const path> files, BadParts bad_parts) {
+    for (const path& file : files) try {
+        parts_.emplace_back(file);
+      } catch (const base::Error& error) {
+        const bool is_last_hope = parts_.empty() && &file == &files.back();
+        if (bad_parts == BadParts::refused || error.fault == base::Fault::bug || is_last_hope)
+          throw;
+        warnings_.push_back({.seconds = Seconds(0),
+                             .severity = store::Severity::warning,
+                             .text = fmt::format("a node is left out: {}", error.what())});
+      }
     parts_.sort([](const Part& a, const Part& b) {
       return a.record.run().started_utc < b.record.run().started_utc;
     });
@@ -390,7 +401,7 @@ class JoinedRecord : public store::RecordContents {
     std::optional<double> cpu, load;
     for (const Part* part : parts) {
       const store::RowExtent own = part->record.contents().extent();
-      if (part != &first && !overlap(metered, part->shifted(own.readings)))
+      if (metered && own.readings && !overlap(metered, part->shifted(own.readings)))
         throw unmergeable(part->record.path(),
                           fmt::format("is of the same node as another ({}), but of another time: "
                                       "these are two runs, not two nodes of one run",
@@ -501,32 +512,18 @@ class JoinedRecord : public store::RecordContents {
   store::RowExtent extent_;
 };
 
-/// Whether a node has only just made its part, or was killed at that moment.
-bool has_not_begun(const path& part) {
-  if (std::error_code gone; std::filesystem::file_size(part, gone) == 0) return true;
-  const store::Reader record(part);
-  return record.run().state == store::State::running && !record.contents().extent().readings;
-}
-
 }  // namespace
 
 store::Reader join_records(std::span<const path> files, const path& folder) {
-  auto joined = std::make_unique<JoinedRecord>(files);
+  auto joined = std::make_unique<JoinedRecord>(files, JoinedRecord::BadParts::refused);
   const store::Run run = joined->run();
   return {folder / store::file_name(run.started_utc, run.name, run.id), std::move(joined)};
 }
 
 store::Reader open_record(const path& file) {
-  std::vector<path> parts = store::parts_of(file);
+  const std::vector<path> parts = store::parts_of(file);
   if (parts.empty()) return store::Reader(file);
-  try {
-    return {file, std::make_unique<JoinedRecord>(parts)};
-  } catch (const base::Error&) {
-    const path first = parts.front();
-    if (std::erase_if(parts, has_not_begun) == 0) throw;
-    if (parts.empty()) return store::Reader(first);
-    return {file, std::make_unique<JoinedRecord>(parts)};
-  }
+  return {file, std::make_unique<JoinedRecord>(parts, JoinedRecord::BadParts::left_out)};
 }
 
 void add_settings(const path& file, std::vector<store::Setting> settings) {

@@ -17,7 +17,8 @@ namespace parajoule::measure {
 store::Reader join_records(std::span<const std::filesystem::path> files,
                            const std::filesystem::path& folder);
 
-/// Opens a record, or the parts that stand for it (`store::runs_in`).
+/// Opens a record, or the parts that stand for it (`store::runs_in`). Parts that cannot be read are
+/// left out with a warning.
 store::Reader open_record(const std::filesystem::path& file);
 
 /// Adds settings to such a record, as `store::amend` does.

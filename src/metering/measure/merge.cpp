@@ -12,6 +12,7 @@
 #include "metering/store/contents.h"
 #include "metering/store/database.h"
 #include "metering/store/file_name.h"
+#include "metering/store/folder.h"
 #include "metering/store/insert.h"
 #include "metering/store/schema.h"
 
@@ -74,6 +75,14 @@ std::optional<path> merge(std::span<const path> files, const path& folder) {
   if (files.size() < 2)
     throw base::Error(base::Fault::usage, "runs merge needs the records of at least two nodes");
   const store::Reader whole = join_records(files, folder);
+  // Readers prefer the merged record, so it would hide the rest of the job.
+  const bool is_written =
+      whole.standing() == store::Standing::running ||
+      (whole.standing() == store::Standing::unknown && whole.contents().age() < base::Seconds(10));
+  if (is_written && !store::parts_in(folder, whole.run().id).empty())
+    throw base::Error(base::Fault::usage,
+                      "the job is still running; until its end, `parajoule runs show` reads the "
+                      "nodes' files as one");
   const path name = store::folder_of_records(folder) / whole.path().filename();
   path draft = name;
   draft += fmt::format(".{}.{}", store::random_id(), getpid());

@@ -95,7 +95,7 @@ bool RegionLines::read_steps(Sums sums, std::string_view counts) {
 
 bool RegionLines::read_line(std::string_view line) {
   constexpr std::size_t most_facts = 32;
-  constexpr double most_steps_per_second = 1e5, most_summed_steps = 1e9;
+  constexpr double most_steps_per_second = 1e5;
   const std::string_view kind = word(line);
   if (kind == "B" || kind == "E") return read_region(kind, line);
   if (kind == "U" || kind == "W") {
@@ -123,7 +123,7 @@ bool RegionLines::read_line(std::string_view line) {
   if (kind == "P") told.phases.push_back({0, decoded(line), Seconds(*first), Seconds(*end)});
   if (kind != "M") return kind == "P";
   const auto steps = number<std::uint32_t>(word(line));
-  if (!steps || *steps > std::min(most_summed_steps, 1 + most_steps_per_second * (*end - *first)))
+  if (!steps || *steps > 1 + most_steps_per_second * std::min(*end - *first, run_time.count()))
     return false;
   add_text(told.warnings,
            "some steps have estimated times, because they were not read in time; their counts are "

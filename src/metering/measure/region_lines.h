@@ -61,6 +61,7 @@ class RegionLines {
 
   /// The caller may take its phases and steps. Regions come when they have ended.
   ToldRegions told = {.phases = {}};
+  base::Seconds run_time{60};  ///< No line of sums has more steps than fit into it.
 
  private:
   struct Sums {

@@ -4,8 +4,8 @@
 
 #include "base/error.h"
 #include "base/parse.h"
+#include "metering/measure/joined_record.h"
 #include "metering/store/folder.h"
-#include "metering/store/reader.h"
 
 namespace parajoule::measure {
 
@@ -23,8 +23,7 @@ std::optional<std::string> run_before_requeue(const store::Record::Options& reco
   std::optional<std::string> cut_short;
   std::set<std::string> continued;
   for (int latest = 0; const std::filesystem::path& file : files) try {
-      const auto parts = store::parts_of(file);
-      const store::Reader earlier(parts.empty() ? file : parts.front());
+      const store::Reader earlier = open_record(file);
       const store::Run& run = earlier.run();
       if (run.id == own_id || run.name != record.name ||
           earlier.setting("slurm.job_id") != environment("SLURM_JOB_ID") ||

@@ -48,6 +48,9 @@ class RecordContents {
   virtual RowExtent extent() const = 0;
   virtual Overview overview() const = 0;
 
+  /// The time since any of its files was changed.
+  base::Seconds age() const;
+
   template <class Row>
   Chunks<Row> chunks(std::int64_t size) const {
     Chunks<Row> all;

@@ -45,7 +45,12 @@ bool is_called(const path& file, std::string_view name) {
 
 Run header_of(const path& file) {
   const std::vector<path> parts = parts_of(file);
-  return Reader(parts.empty() ? file : parts.front()).run();
+  for (const path& part : parts) try {
+      return Reader(part).run();
+    } catch (const base::Error&) {
+      // Any other part has the same header.
+    }
+  return Reader(file).run();
 }
 
 /// File names tell the start to the second; of those that share one the records know more.
@@ -156,6 +161,13 @@ std::vector<path> runs_in(const path& folder) {
   }
   std::ranges::sort(files, std::ranges::greater(), &path::filename);
   return files;
+}
+
+path run_of_part(const path& file) {
+  if (is_part(file))
+    for (const path& run : runs_in(file.has_parent_path() ? file.parent_path() : "."))
+      if (id_of(run) == file.stem().stem() && parts_of(run).size() > 1) return run;
+  return file;
 }
 
 std::vector<path> records_of_all(const path& folder) {

@@ -30,6 +30,9 @@ std::vector<std::filesystem::path> parts_in(const std::filesystem::path& folder,
 /// The parts that stand for a record which does not exist; else none.
 std::vector<std::filesystem::path> parts_of(const std::filesystem::path& record);
 
+/// Returns the run of which a file is one of several unmerged parts; else the file itself.
+std::filesystem::path run_of_part(const std::filesystem::path& file);
+
 /// As `runs_in`, and for the folder of a study the records of its runs, which are in `runs/NUMBER`.
 std::vector<std::filesystem::path> records_of_all(const std::filesystem::path& folder);
 

@@ -69,17 +69,19 @@ void LiveTables::Tail<Row>::committed(const std::vector<Row>& open) {
 }
 
 void LiveTables::add(TimedRows rows, Seconds now) {
-  now_ = std::max({now_, now, rows.readings.empty() ? now : rows.readings.back().seconds});
+  if (fold_.overview().series.empty()) now_ = now;
+  if (!rows.readings.empty()) now_ = std::max(now_, rows.readings.back().seconds);
   append_rows(open_.readings, rows.readings);
   append_rows(open_.phases, rows.phases);
   append_rows(open_.steps, rows.steps);
   const Seconds cut =
       closing_period * std::floor((now_ - OverviewFold::look_ahead) / closing_period);
   if (cut > closed_until_.value_or(Seconds(0))) close(cut, true);
-  if (open_.size() <= most_rows_) return;
+  const std::size_t most_open = most_rows_ * ((nodes_ + 3) / 4);
+  if (open_.size() <= most_open) return;
   constexpr Seconds latest_rows{2};  // Their readings may still be on the way.
   close(now_ - latest_rows, true);
-  if (open_.size() > most_rows_ / 2) close(OverviewFold::after_all_rows, false);
+  if (open_.size() > most_open / 2) close(OverviewFold::after_all_rows, false);
 }
 
 void LiveTables::finish() {

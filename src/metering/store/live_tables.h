@@ -19,14 +19,16 @@ inline constexpr std::string_view lost_rows_key = "lost_rows";
 
 class LiveTables {
  public:
-  /// At most `most_rows` rows are open, and about as many of each table wait for the disk.
+  /// At most `most_rows` rows are open for every four nodes, and about as many of each table wait
+  /// for the disk.
   LiveTables(Kind kind, base::Seconds full_detail, std::size_t most_rows)
       : fold_(kind), thinning_(full_detail), most_rows_(most_rows) {}
 
   void describe(std::span<const Source> sources, std::span<const Setting> settings) {
     fold_.describe(sources, settings);
+    for (const Source& source : sources) nodes_ = std::max(nodes_, std::size_t(source.node) + 1);
   }
-  /// Closes rows when it is time, by `now` or by the latest reading.
+  /// Closes rows when it is time, by the latest reading, or without any source by `now`.
   void add(TimedRows rows, base::Seconds now);
   /// These rows replace those of the call before.
   void set_open_regions(std::vector<Phase> regions) { open_regions_ = std::move(regions); }
@@ -60,7 +62,7 @@ class LiveTables {
 
   OverviewFold fold_;
   Thinning thinning_;
-  std::size_t most_rows_;
+  std::size_t most_rows_, nodes_ = 1;
   TimedRows open_;
   std::vector<Phase> open_regions_;
   Tail<Reading> readings_;

@@ -161,13 +161,32 @@ std::size_t OverviewFold::region_of(const Phase& phase) {
   return found->second;
 }
 
-void OverviewFold::add_spans(RegionSums& region, std::vector<Span> spans,
+/// Returns the parts of `spans` that a region does not have yet. One process's lines may come later
+/// than another's.
+std::vector<Span> OverviewFold::uncounted(std::size_t region, std::vector<Span> spans) {
+  constexpr std::size_t most_of_all = 200'000;
+  std::vector<Span>& counted = counted_spans_[region];
+  if (counted.empty()) counted = {{-after_all_rows, overview_.regions[region].until}};
+  std::vector<Span> fresh;
+  for (Span span : energy::joined(std::move(spans))) {
+    auto old = std::ranges::upper_bound(counted, span.begin, {}, &Span::end);
+    for (; old != counted.end() && old->begin < span.end; span.begin = old++->end)
+      if (old->begin > span.begin) fresh.push_back({span.begin, old->begin});
+    if (span.begin < span.end) fresh.push_back(span);
+  }
+  counted.insert(counted.end(), fresh.begin(), fresh.end());
+  counted = energy::joined(std::move(counted));
+  const std::size_t kept = std::min(counted.size(), 1 + most_of_all / counted_spans_.size());
+  counted = std::vector(counted.end() - std::ptrdiff_t(kept), counted.end());
+  counted.front().begin = -after_all_rows;
+  return fresh;
+}
+
+void OverviewFold::add_spans(RegionSums& region, const std::vector<Span>& spans,
                              const RowsBySource& readings) {
-  for (Span& span : spans) span.begin = std::max(span.begin, region.until);
-  spans = energy::joined(std::move(spans));
   if (spans.empty()) return;
   const Span hull{spans.front().begin, spans.back().end};
-  region.until = hull.end;
+  region.until = std::max(region.until, hull.end);
   for (const Span& span : spans) region.time += span.length();
   for (const Source& source : sources_) {
     if (source.node != region.node || !energy::energetic(source)) continue;
@@ -194,23 +213,33 @@ void OverviewFold::add_spans(RegionSums& region, std::vector<Span> spans,
 void OverviewFold::add_regions(const TimedRows& rows, std::span<const Phase> open_regions,
                                Seconds cut, const RowsBySource& readings) {
   std::map<std::size_t, std::vector<Span>> spans;
-  const auto add = [&](const Phase& phase, bool has_ended) {
-    if (phase.begin > cut || trains(phase.rank)) return;
-    const std::size_t place = region_of(phase);
+  std::vector<std::pair<const Phase*, bool>> regions;  // and whether they have ended
+  for (const Phase& phase : open_regions) regions.emplace_back(&phase, false);
+  for (const Phase& phase : rows.phases) regions.emplace_back(&phase, phase.end <= cut);
+  std::erase_if(regions,
+                [&](const auto& one) { return one.first->begin > cut || trains(one.first->rank); });
+  put_in_order(regions,
+               [](const auto& one) { return std::pair(one.first->begin, -one.first->end); });
+  for (const auto& [phase, has_ended] : regions) {
+    const std::size_t place = region_of(*phase);
     overview_.regions[place].entered += has_ended ? 1 : 0;
-    spans[place].push_back({phase.begin, std::min(phase.end, cut)});
-  };
-  for (const Phase& phase : open_regions) add(phase, false);
-  for (const Phase& phase : rows.phases) add(phase, phase.end <= cut);
-  for (auto& [place, own] : spans) add_spans(overview_.regions[place], std::move(own), readings);
+    spans[place].push_back({phase->begin, std::min(phase->end, cut)});
+  }
+  for (auto& [place, own] : spans)
+    add_spans(overview_.regions[place], uncounted(place, std::move(own)), readings);
 }
 
 TimedRows OverviewFold::take(TimedRows& rows, Seconds cut, std::span<const Phase> open_regions,
                              bool waits_for_steps) {
   RowsBySource readings;
   for (const auto& [source, series] : overview_.series) readings.try_emplace(source);
-  for (const Reading& row : rows.readings)
-    if (row.seconds <= cut + look_ahead) readings[row.source].push_back(meter_row(row, 0));
+  // A source's next value may come much later, as when `measure` was stopped.
+  for (const Reading& row : rows.readings) {
+    std::vector<energy::Row>& own = readings[row.source];
+    if (row.seconds <= cut + look_ahead ||
+        (row.value && (own.empty() || own.back().at <= cut + look_ahead)))
+      own.push_back(meter_row(row, 0));
+  }
   for (auto& [source, own] : readings) put_in_order(own, &energy::Row::at);
   add_regions(rows, open_regions, cut, readings);
 

@@ -24,7 +24,7 @@ struct RegionSums {
   std::string name = {};
   std::int64_t entered = 0;
   base::Seconds time{0};   ///< in which any process of the node was inside
-  base::Seconds until{0};  ///< Earlier moments are already counted.
+  base::Seconds until{0};  ///< the end of its latest span
   std::vector<Energy> energies = {};
 };
 
@@ -76,13 +76,16 @@ class OverviewFold {
   std::size_t region_of(const Phase& phase);
   void add_regions(const TimedRows& rows, std::span<const Phase> open_regions, base::Seconds cut,
                    const RowsBySource& readings);
-  void add_spans(RegionSums& region, std::vector<energy::Span> spans, const RowsBySource& readings);
+  std::vector<energy::Span> uncounted(std::size_t region, std::vector<energy::Span> spans);
+  void add_spans(RegionSums& region, const std::vector<energy::Span>& spans,
+                 const RowsBySource& readings);
 
   Kind kind_;
   Overview overview_;
   std::vector<Source> sources_;
   std::map<std::string, Setting> settings_;  ///< those on processes and GPUs
   std::map<std::pair<int, std::string>, std::size_t> region_places_;
+  std::map<std::size_t, std::vector<energy::Span>> counted_spans_;  ///< the latest of each region
   std::map<int, energy::RecentCurve> curves_;
   base::Seconds last_cut_{0};
 };

@@ -26,7 +26,9 @@ concept Is = std::same_as<std::remove_const_t<Type>, Plain>;
 void members(auto& code, Is<base::Joules> auto& joules) { code(joules.value); }
 void members(auto& code, Is<energy::Span> auto& span) { code(span.begin, span.end); }
 void members(auto& code, Is<EnergyMark> auto& mark) { code(mark.at, mark.joules); }
-void members(auto& code, Is<LongStep> auto& step) { code(step.begin, step.end, step.excess); }
+void members(auto& code, Is<LongStep> auto& step) {
+  code(step.begin, step.end, step.excess, step.place, step.phase, step.spent);
+}
 void members(auto& code, Is<energy::Series> auto& series) { code(series.condensed, series.rows); }
 
 void members(auto& code, Is<energy::Condensed> auto& lost) {
@@ -184,6 +186,10 @@ class Decoder {
 bool is_consistent(const ProcessSums& sums) {
   double steps = 0;
   for (const StepBlock& block : sums.blocks) steps += double(block.steps);
+  for (const LongStep& step : sums.long_steps)
+    if (step.place >= sums.steps || step.phase >= sums.phase_names.size() ||
+        step.spent.size() != 1 + sums.sources.size() || step.spent.front() <= 0)
+      return false;
   const std::size_t sources = sums.has_phases ? sums.sources.size() : 0;
   return steps == double(sums.steps) && std::ranges::all_of(sums.blocks, &StepBlock::steps) &&
          sums.block_steps > 0 && sums.phase_names.size() > ProcessSums::short_wait &&
@@ -212,6 +218,7 @@ OverviewRows encode_overview(const Overview& overview, const SummedRows& summed)
     rows[{"process", process}] = Encoder::data_of(sums);
   for (int place = 0; const RegionSums& region : overview.regions)
     rows[{"region", place++}] = Encoder::data_of(region);
+  rows[{"count", 0}] = Encoder::data_of(rows.size() + 1);
   return rows;
 }
 
@@ -239,13 +246,16 @@ SummedRows read_summed_rows(const Database& database) {
 Overview read_overview(const Database& database) {
   Overview overview;
   Statement statement(database, "SELECT kind, number, data FROM overview ORDER BY kind, number");
-  while (statement.next()) {
+  std::size_t count = 0, expected = 0;
+  for (; statement.next(); ++count) {
     std::string kind;
     int number = 0;
     statement.read(0, kind);
     statement.read(1, number);
     Decoder decode(database, statement.blob(2));
-    if (kind == "source") {
+    if (kind == "count") {
+      decode(expected);
+    } else if (kind == "source") {
       decode(overview.series[number]);
       decode.require(std::ranges::is_sorted(overview.series[number].rows, {}, &energy::Row::at));
     } else if (kind == "process") {
@@ -255,6 +265,7 @@ Overview read_overview(const Database& database) {
       decode(overview.regions.emplace_back());
     }
   }
+  if (count != expected) refuse_overview(database);
   return overview;
 }
 

@@ -105,7 +105,16 @@ class ProcessFold {
     if (sums_.steps == 0) return;
     if (sums_.steps > warm_up && sums_.has_phases && time > sums_.stall_threshold()) {
       std::vector<LongStep>& all = sums_.long_steps;
-      all.push_back({sums_.last_step, sums_.end, time - sums_.usual_step});
+      std::size_t longest = ProcessSums::between_steps;
+      for (std::size_t phase = longest; phase < sums_.phase_names.size(); ++phase)
+        if (time_in(phase) > time_in(longest)) longest = phase;
+      if (const auto spent = sums_.sums_of(sums_.unfinished, longest); !spent.empty())
+        all.push_back({sums_.last_step,
+                       sums_.end,
+                       time - sums_.usual_step,
+                       sums_.steps,
+                       longest,
+                       {spent.begin(), spent.end()}});
       if (all.size() > ProcessSums::most_long_steps)
         all.erase(std::ranges::min_element(all, {}, &LongStep::excess));
       time = sums_.stall_threshold();  // Steps that stay so long soon become usual.

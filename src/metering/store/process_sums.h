@@ -41,6 +41,9 @@ struct EnergyMark {
 struct LongStep {
   EnergyMark begin = {}, end = {};
   base::Seconds excess{0};
+  std::int64_t place = 0;
+  std::size_t phase = 0;           ///< that took longest
+  std::vector<double> spent = {};  ///< its seconds and joules
 };
 
 struct ProcessSums {

@@ -52,6 +52,17 @@ Overview with_rows(const RecordContents& record, Overview so_far, TimedChunks ro
   return std::move(fold.overview());
 }
 
+base::Seconds RecordContents::age() const {
+  base::Seconds least = base::Seconds::max();
+  for (const std::filesystem::path& file : files())
+    for (const char* ending : {"", "-wal"}) {
+      std::error_code absent;
+      const auto written = std::filesystem::last_write_time(file.string() + ending, absent);
+      if (!absent) least = std::min<base::Seconds>(least, std::chrono::file_clock::now() - written);
+    }
+  return least;
+}
+
 Overview overview_of_rows(const RecordContents& record) {
   constexpr std::int64_t size = ChunksInOrder<Step>::chunk_size;
   return with_rows(

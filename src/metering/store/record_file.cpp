@@ -121,9 +121,9 @@ struct TableState {
     settled =
         database.whole(fmt::format("SELECT coalesce(max(rowid), 0) FROM {}", Table<Row>::name));
   }
-  void read_open_rows(const Database& database) {
+  void read_open_rows(const Database& database, std::int64_t nodes) {
     constexpr std::int64_t most_open = 220'000;  // Earlier releases have more, but replace none.
-    if (settled - summed > most_open) return;
+    if (settled - summed > most_open * (1 + nodes / 4)) return;
     open = rows_in<Row>(database, Rowids{summed, std::exchange(settled, summed)});
   }
 };
@@ -154,8 +154,9 @@ Snapshot snapshot_of(const Database& database, bool is_written) {
   }
   if (!is_written) return now;
   if (now.summed) now.overview = read_overview(database);
-  [&](auto&... tables) { (tables.read_open_rows(database), ...); }(now.readings, now.phases,
-                                                                   now.steps);
+  [&](auto&... tables) {
+    (tables.read_open_rows(database, std::ssize(std::get<std::vector<Node>>(now.small))), ...);
+  }(now.readings, now.phases, now.steps);
   return now;
 }
 
