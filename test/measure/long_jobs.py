@@ -46,6 +46,7 @@ def continued(bench):
     slurm = {"SLURM_JOB_ID": "7"}
     job = bench.start(RANK, ["--name", "llm", "--continues", "llm"], stdin=subprocess.PIPE)
     wait_for("the steps", lambda: "5 steps" in said(bench, "runs", "show"))
+    wait_for("the readings", lambda: "\nenergy " in said(bench, "runs", "watch", "--once"))
     job.send_signal(signal.SIGKILL)
     assert b"begins a new job" in job.communicate()[1]
     bench.run(RANK, ["--name", "llm", "--continues", "llm"], environment=slurm)
