@@ -12,9 +12,9 @@ set(cases
   unreadable_meter grace one_machine mpiexec
   power_cap lost_cap refused_cap killed_with_cap killed_guard tasks_with_cap gpu_users
   saves saving_refused saving_lets_go failing_script admin_script saving_on_nodes saving_hint
-  plan_with_clocks watched continued)
+  plan_with_clocks watched continued emptied_memory)
 set(long_cases hanging_script saving_suspended saving_apart saving_loses_node saving_killed
-  saving_agrees saving_agrees_on_hosts saving_benchmark saving_on_several_gpus)
+  saving_agrees saving_agrees_on_hosts saving_benchmark saving_on_several_gpus saving_loses_steps)
 list(APPEND cases ${long_cases})
 if(PARAJOULE_TRAIN)
   list(APPEND cases mpirun aborted)

@@ -1,11 +1,14 @@
 """Jobs that are watched while they run, and that continue each other."""
 
 import json
+import pathlib
+import shutil
 import signal
 import subprocess
 import sys
 
 from bench import wait_for
+from together import started, tables
 
 # Five steps with a checkpoint after the third. Then the rank waits for the end of its input.
 RANK = [sys.executable, "-S", "-c", """
@@ -18,6 +21,20 @@ with open(os.environ["PARAJOULE_REGIONS"] + "/rank", "a") as file:
         if phase == "backward":
             print(f"S {end:f} 8 0", file=file)
 sys.stdin.read()
+"""]
+
+# One step for each line of its input, through the writer of `--torch`. A second process then shows
+# that a restarted rank would find that writer too.
+STEPPER = [sys.executable, "-S", "-c", """
+import os, subprocess, sys, time
+from parajoule_phases.output import Output
+output = Output(os.environ["PARAJOULE_REGIONS"])
+output.write(f"R {os.getenv('SLURM_PROCID', 0)} - {os.getenv('SLURM_STEP_NUM_TASKS', 1)} -\\n")
+print(os.environ["PARAJOULE_REGIONS"], flush=True)
+for _ in sys.stdin:
+    output.write(f"S {time.monotonic():f} 8 0 0\\n")
+subprocess.run([sys.executable, "-S", "-c", "import parajoule_phases.output"], check=True)
+sys.exit(9)
 """]
 
 
@@ -66,4 +83,31 @@ def continued(bench):
     assert len(other["job"]["attempts"]) == 1 and "requeued" in " ".join(other["doubts"])
 
 
-CASES = {"watched": watched, "continued": continued}
+def outlive_their_folder(bench, tasks):
+    regions, = {pathlib.Path(task.stdout.readline().decode().strip()) for task in tasks}
+    folder = regions.parent if len(tasks) > 1 else regions
+    for steps in (1, 2, 3):
+        for task in tasks:
+            task.stdin.write(b"\n")
+            task.stdin.flush()
+        counted = f", {8 * steps * len(tasks)} samples"
+        wait_for("the steps", lambda counted=counted: counted in said(bench, "runs", "show"))
+        if steps < 3:
+            shutil.rmtree(folder.rename(folder.with_suffix(".deleted")))
+            wait_for("the new folder", (regions / "restored").exists)
+    texts = [task.communicate(b"\n")[1] for task in tasks]
+    assert all(task.returncode == 9 for task in tasks) and not folder.exists(), texts
+    assert tables(b"".join(texts)) == tables(texts[-1]) == 1, texts
+    run = json.loads(said(bench, "runs", "show", "--json"))
+    assert [rank["steps"] for rank in run["training"]["ranks"]] == [4] * len(tasks), run["training"]
+    assert run["settings"]["status"] == "9" and b"RemoveIPC" in texts[-1], texts
+
+
+def emptied_memory(bench):
+    """systemd deletes a user's files in /dev/shm at their last logout, also those of batch jobs."""
+    outlive_their_folder(bench, [bench.start(STEPPER, ["--torch"], stdin=subprocess.PIPE)])
+    outlive_their_folder(bench, [started(bench, rank, 2, STEPPER, ["--torch"], stdin=subprocess.PIPE)
+                                 for rank in range(2)])
+
+
+CASES = {"watched": watched, "continued": continued, "emptied_memory": emptied_memory}

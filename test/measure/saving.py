@@ -6,6 +6,7 @@ import os
 import pathlib
 import random
 import re
+import shutil
 import signal
 import socket
 import sqlite3
@@ -194,6 +195,18 @@ def saving_lets_go(bench):
     assert "somebody else" in finish(bench, process) and node.limits() == [123, 400]
     assert command(bench, "report", "records", "-o", "page")[0] == 0
     assert "has stopped: somebody else" in (bench.folder / "page/summary.md").read_text()
+
+
+def saving_loses_steps(bench):
+    """Limits are restored when somebody deletes the folder in which the ranks write their steps."""
+    node = Node(bench)
+    process = node.start()
+    node.wait_until_lowered()
+    variables = pathlib.Path(f"/proc/{(bench.folder / 'job').read_text()}/environ").read_text()
+    shutil.rmtree(variables.split("PARAJOULE_REGIONS=")[1].split("\0")[0])
+    assert b"were deleted" in process.stderr.readline()
+    wait_for("lifted limits", lambda: node.limits() == FOUND)
+    assert "were deleted" in finish(bench, process)
 
 
 def failing_script(bench):
@@ -460,5 +473,5 @@ def ending_its_job(case):
 CASES = {case.__name__: ending_its_job(case) for case in (
     saves, saving_refused, saving_lets_go, failing_script, admin_script, saving_on_nodes,
     saving_hint, plan_with_clocks, hanging_script, saving_suspended, saving_apart,
-    saving_on_several_gpus,
+    saving_on_several_gpus, saving_loses_steps,
     saving_loses_node, saving_killed, saving_agrees, saving_agrees_on_hosts, saving_benchmark)}

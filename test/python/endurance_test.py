@@ -95,7 +95,7 @@ class Space(InFolder):
 
     def start_ranks(self, seconds=600, mounts=""):
         ranks = ('for rank in 0 1; do RANK=$rank WORLD_SIZE=2 "$0" "$1" --workers 2 '
-                 f"--seconds {seconds} & done; wait")
+                 f"--seconds {seconds} & done; wait; touch ended")
         job = self.start("unshare", "--mount", "sh", "-ec",
                          f'mount -t tmpfs -o size=2000000 none /dev/shm; {mounts} exec "$@"', "sh",
                          PROGRAM, "measure", "--torch", "--json", "run.json", "--",
@@ -127,9 +127,9 @@ class Space(InFolder):
             shared = os.statvfs(f"/proc/{job.pid}/root/dev/shm")
             used = max(used, (shared.f_blocks - shared.f_bfree) * shared.f_frsize)
             time.sleep(0.1)
-        ended = time.monotonic()
         job.wait()
-        print(f"{time.monotonic() - ended:.1f} s to exit, {len(self.ends())} steps, {used} bytes of "
+        ended = (self.folder / "ended").stat().st_mtime
+        print(f"{time.time() - ended:.1f} s to exit, {len(self.ends())} steps, {used} bytes of "
               f"/dev/shm, measure {status.split('VmHWM:')[1].split()[0]} kB")
         self.assertNotIn("estimated times", self.assert_whole(job))
 

@@ -181,6 +181,8 @@ class Output:
             file, system = os.fstat(self._file), os.fstatvfs(self._file)
         except OSError:
             return 0
+        if not file.st_nlink and not os.access(f"{self._folder}/restored", os.F_OK):
+            return 0
         total = system.f_blocks * system.f_frsize
         # A tmpfs without a size limit reports no blocks at all.
         free = system.f_bavail * system.f_frsize if total else KIB * MIB
@@ -188,7 +190,7 @@ class Output:
             bound, left_to_job = min(16 * MIB, max(128 * KIB, free // 64)), 256 * KIB
         else:
             bound, left_to_job = 256 * MIB, min(total // 2, 64 * MIB)
-        return min(bound - 512 * file.st_blocks, free - left_to_job) if file.st_nlink else 0
+        return min(bound - 512 * file.st_blocks, free - left_to_job)
 
     def _append(self, text: str) -> bool:
         """Returns whether all of it was written."""

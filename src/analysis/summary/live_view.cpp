@@ -76,7 +76,7 @@ std::string live_step(const LiveView& view) {
   if (!run.stepped)
     return run.is_command() && !run.command.expects_training ? "none is recorded without --torch"
                                                              : "none yet in this attempt";
-  const std::string steps = fmt::to_string(run.job.sum(&Attempt::steps));
+  std::string steps = fmt::to_string(run.job.sum(&Attempt::steps));
   if (!store::may_be_running(run.standing)) return steps;
   const Seconds ago = std::max(Seconds(0), view.recent.now - run.stepped->end) +
                       (is_stale(view) ? view.age : Seconds(0));

@@ -137,6 +137,9 @@ std::vector<path> Gathering::files() const {
   for (auto entry = std::filesystem::directory_iterator(folder_, failed);
        !failed && entry != std::filesystem::directory_iterator(); entry.increment(failed))
     if (entry->path().filename().string().starts_with("task.")) names.push_back(entry->path());
+  for (const auto& [name, file] : kept_open_)
+    if (name.filename().string().starts_with("task.") && std::ranges::count(names, name) == 0)
+      names.push_back(reachable(name));
   std::ranges::sort(names);
   return names;
 }
@@ -147,6 +150,22 @@ std::vector<Page> Gathering::pages() const {
     if (auto page = page_in(base::text_if_any(file))) all.push_back(std::move(*page));
   std::ranges::sort(all, {}, &Page::rank);
   return all;
+}
+
+void Gathering::keep_open() const {
+  const auto most_files = std::size_t(sysconf(_SC_OPEN_MAX) / 4);
+  std::vector<path> names = files();
+  names.insert(names.begin(), {meter_lock(), result()});
+  for (const path& name : names)
+    if (name.parent_path() == folder_ && kept_open_.size() < most_files)
+      if (base::Descriptor file(open(name.c_str(), O_PATH | O_CLOEXEC)); file >= 0)
+        kept_open_[name] = std::make_shared<base::Descriptor>(std::move(file));
+}
+
+path Gathering::reachable(const path& file) const {
+  const auto kept = kept_open_.find(file);
+  if (kept == kept_open_.end() || access(file.c_str(), F_OK) == 0) return file;
+  return fmt::format("/proc/self/fd/{}", int(*kept->second));
 }
 
 void Gathering::clear() const {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <filesystem>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -68,9 +69,9 @@ class Gathering {
             const std::filesystem::path& memory = "/dev/shm");
 
   const std::filesystem::path& folder() const { return folder_; }
-  std::filesystem::path meter_lock() const { return folder_ / "meter"; }
+  std::filesystem::path meter_lock() const { return reachable(folder_ / "meter"); }
   std::filesystem::path ready() const { return folder_ / "ready"; }
-  std::filesystem::path result() const { return folder_ / "result"; }
+  std::filesystem::path result() const { return reachable(folder_ / "result"); }
   std::filesystem::path told() const { return folder_ / "told"; }
   std::filesystem::path regions() const { return folder_ / "regions"; }
 
@@ -82,12 +83,18 @@ class Gathering {
   std::vector<std::filesystem::path> files() const;
   std::vector<Page> pages() const;
 
+  /// Keeps the present files within this process's reach, even if somebody empties /dev/shm.
+  void keep_open() const;
+
   /// Removes what tasks of an earlier life left behind.
   void clear() const;
   void remove() const;
 
  private:
+  std::filesystem::path reachable(const std::filesystem::path& file) const;
+
   std::filesystem::path folder_;
+  mutable std::map<std::filesystem::path, std::shared_ptr<base::Descriptor>> kept_open_;
 };
 
 }  // namespace parajoule::measure

@@ -11,8 +11,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/error.h"
+#include "metering/measure/python_hook.h"
 #include "metering/measure/region_files.h"
 #include "metering/measure/sharing.h"
+#include "metering/store/file_name.h"
 
 namespace parajoule::measure {
 
@@ -28,11 +31,26 @@ std::int64_t dealt(std::int64_t each, std::int64_t steps, int rank, int ranks) {
   return (each * steps + ranks - 1 - rank % ranks) / ranks;
 }
 
+bool is_own(const path& folder) {
+  struct stat about {};
+  return lstat(folder.c_str(), &about) == 0 && about.st_uid == geteuid();
+}
+
+/// Another user may have taken the name of a deleted folder.
+bool make_own_folder(const path& folder) {
+  return mkdir(folder.c_str(), 0700) == 0 || is_own(folder);
+}
+
 }  // namespace
 
 Intake::Intake(Options options)
     : options_(std::move(options)),
+      owns_parent_(is_own(options_.folder.parent_path())),
       next_process_(options_.expects_ranks ? first_process_without_rank : 0) {
+  offer_freeing();
+}
+
+void Intake::offer_freeing() const {
   std::error_code failed;
   if (!options_.folder.empty() && can_free_in(options_.folder))
     std::filesystem::create_directory(options_.folder / "freed", failed);
@@ -50,6 +68,36 @@ void Intake::set(store::Setting setting) {
     rows_.settings.push_back(std::move(setting));
 }
 
+void Intake::list_folder() {
+  if (options_.folder.empty()) return;
+  std::error_code failed, unknown;
+  for (auto entry = std::filesystem::directory_iterator(options_.folder, failed);
+       !failed && entry != std::filesystem::directory_iterator(); entry.increment(failed))
+    if (!entry->is_directory(unknown))
+      add_file(entry->path());
+    else if (entry->path().filename().string().starts_with(python_hook_prefix))
+      python_hooks_.insert(entry->path());
+  needs_restoring_ |= failed == std::errc::no_such_file_or_directory;
+}
+
+void Intake::restore_folder() {
+  const path& folder = options_.folder;
+  warn(
+      fmt::format("a process may be missing, because '{}' was emptied during the job; systemd does "
+                  "that at a logout, unless RemoveIPC=no",
+                  folder.string()));
+  if ((owns_parent_ && !make_own_folder(folder.parent_path())) || !make_own_folder(folder)) return;
+  if (base::Descriptor lock = store::lock_folder(folder); lock >= 0) folder_lock_ = std::move(lock);
+  offer_freeing();
+  try {
+    for (const path& hook : python_hooks_)
+      if (access((hook / "sitecustomize.py").c_str(), F_OK) != 0) write_python_hook(hook);
+  } catch (const base::Error& error) {
+    warn(fmt::format("ranks that start later are not recorded: {}", error.what()));
+  }
+  needs_restoring_ = !make_own_folder(folder / "restored");
+}
+
 /// A file that was renamed is read on from where it was.
 void Intake::add_file(const path& name) {
   struct stat about {};
@@ -64,7 +112,8 @@ void Intake::read_file(const path& name, File& file, bool is_last) {
   constexpr std::int64_t of_all_files = 2 << 20, longest_line = 64 << 10, page = 4096;
   constexpr int flags = O_NONBLOCK | O_NOFOLLOW | O_NOCTTY | O_CLOEXEC;
   file.has_more = false;
-  base::Descriptor opened(open(name.c_str(), O_RDWR | flags));
+  base::Descriptor opened = std::move(file.kept_open);
+  if (opened < 0) opened = base::Descriptor(open(name.c_str(), O_RDWR | flags));
   if (opened < 0 && errno == EACCES) opened = base::Descriptor(open(name.c_str(), flags));
   const auto refuse = [&](const char* why) {
     warn(fmt::format("regions: cannot read '{}': {}", name.string(), why));
@@ -78,6 +127,7 @@ void Intake::read_file(const path& name, File& file, bool is_last) {
   if (fstat(opened, &about) != 0 || !S_ISREG(about.st_mode))
     return refuse("it is not a regular file");
   file.inode = about.st_ino;
+  if (about.st_nlink == 0 && !std::exchange(file.is_deleted, true)) needs_restoring_ = true;
   if (about.st_size < file.read) file.read = file.freed = 0;  // It was written anew.
   const std::int64_t size = std::min<std::int64_t>(file.last_size, about.st_size);
   if (is_last) file.last_size = size;
@@ -96,11 +146,16 @@ void Intake::read_file(const path& name, File& file, bool is_last) {
   file.read += std::int64_t(used);
   file.has_more = std::ssize(text) == most || file.lines.told.steps.size() >= most_steps;
 
-  const auto by_saver = options_.read_by_saver ? options_.read_by_saver(name) : std::nullopt;
+  const auto by_saver =
+      options_.read_by_saver && !file.is_deleted ? options_.read_by_saver(name) : std::nullopt;
   const std::int64_t done = std::min(file.read, by_saver.value_or(file.read));
   if (done / page > file.freed / page) free_beginning(opened, file.freed = done);
-  file.can_go =
-      file.is_writer_gone && !file.has_more && done == file.read && unlink(name.c_str()) == 0;
+  file.can_go = file.is_writer_gone && !file.has_more && done == file.read &&
+                (file.is_deleted || unlink(name.c_str()) == 0);
+  constexpr std::size_t most_kept_open = 128;
+  if (file.lines.told.facts.contains("locked") &&
+      (file.lines.told.trains || file.is_deleted || files_.size() <= most_kept_open))
+    file.kept_open = std::move(opened);
 }
 
 /// A rank's process has the rank as its number, unless that is taken, as after a restart.
@@ -216,14 +271,12 @@ void Intake::tell_end(const path& name, const File& file) {
 
 store::Record::Collected Intake::collect(Seconds now, bool is_last) {
   now_ = now;
-  std::error_code failed;
-  for (auto entry = std::filesystem::directory_iterator(options_.folder, failed);
-       !failed && entry != std::filesystem::directory_iterator(); entry.increment(failed))
-    if (std::error_code unknown; !entry->is_directory(unknown)) add_file(entry->path());
+  list_folder();
   for (auto& [name, file] : files_) {
     read_file(name, file, is_last);
     rows_.has_more |= file.has_more;
   }
+  if (needs_restoring_) restore_folder();
   number_processes();
   bool any_trains = false;
   for (auto next = files_.begin(); next != files_.end();) {

@@ -7,6 +7,7 @@
 #include <map>
 #include <set>
 
+#include "base/descriptor.h"
 #include "metering/measure/region_lines.h"
 #include "metering/store/record.h"
 
@@ -37,9 +38,14 @@ class Intake {
     std::optional<int> process = {};
     std::int64_t steps = 0;
     std::uint64_t inode = 0;
+    base::Descriptor kept_open{-1};  ///< in case somebody deletes it
+    bool is_deleted = false;
     bool has_more = false, is_writer_gone = false, can_go = false;
   };
 
+  void offer_freeing() const;
+  void list_folder();
+  void restore_folder();
   void add_file(const std::filesystem::path& name);
   void read_file(const std::filesystem::path& name, File& file, bool is_last);
   void number_processes();
@@ -52,6 +58,10 @@ class Intake {
 
   Options options_;
   std::map<std::filesystem::path, File> files_;
+  std::set<std::filesystem::path> python_hooks_;
+  bool owns_parent_;  ///< of the folder, which may then be deleted too
+  bool needs_restoring_ = false;
+  base::Descriptor folder_lock_;  ///< once it is restored
   std::set<int> processes_;
   int next_process_;
   /// The ranks whose files are still read, and those that may belong to the same attempt.

@@ -111,6 +111,7 @@ class Keeping {
     meter.begin(command_span, meter.now());
     leave_word({.record = meter.path().string(), .troubles = {std::string(was_killed)}},
                gathering_);
+    gathering_.keep_open();
     std::ofstream(gathering_.ready()) << "ready\n";
     wait_for_the_end(gathering_);
     meter.stop();

@@ -21,6 +21,7 @@
 #include "metering/measure/cap_guard.h"
 #include "metering/measure/gathering.h"
 #include "metering/measure/job.h"
+#include "metering/measure/python_hook.h"
 #include "metering/measure/region_files.h"
 #include "metering/measure/rows.h"
 #include "metering/measure/spans.h"
@@ -31,19 +32,6 @@
 namespace parajoule::measure {
 namespace {
 
-// How PyTorch programs are made to tell the phases of their training: Python runs our
-// `sitecustomize` first, which lies in a folder on PYTHONPATH. Its source is in
-// python/parajoule/phases, and goes with the program.
-
-struct PythonFile {
-  std::string_view name;
-  std::string_view text;
-};
-
-constexpr PythonFile python_files[] = {
-#include "python_files.inc"
-};
-
 /// What the command gets in its environment beside `regions`, which names the folder for regions:
 /// PYTHONPATH with a folder that is made in that one. Throws Error{environment} if it cannot be.
 std::map<std::string, std::string> with_python_hook(std::map<std::string, std::string> regions) {
@@ -51,13 +39,8 @@ std::map<std::string, std::string> with_python_hook(std::map<std::string, std::s
   if (place == regions.end()) return regions;
   // Of this task alone: others of the node write theirs at the same time.
   const std::filesystem::path folder =
-      std::filesystem::path(place->second) / fmt::format("python-{}", getpid());
-  std::error_code failed;
-  std::filesystem::create_directories(folder / "parajoule_phases", failed);
-  if (failed)
-    throw base::Error(base::Fault::environment, fmt::format("cannot make the folder '{}': {}",
-                                                            folder.string(), failed.message()));
-  for (const PythonFile& file : python_files) base::write_text(folder / file.name, file.text);
+      std::filesystem::path(place->second) / fmt::format("{}{}", python_hook_prefix, getpid());
+  write_python_hook(folder);
   const auto others = base::environment("PYTHONPATH");
   regions["PYTHONPATH"] = folder.string() + (others && !others->empty() ? ":" + *others : "");
   return regions;

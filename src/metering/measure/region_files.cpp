@@ -13,6 +13,11 @@ namespace parajoule::measure {
 
 using std::filesystem::path;
 
+bool was_emptied(const path& folder) {
+  return !folder.empty() &&
+         (access(folder.c_str(), F_OK) != 0 || access((folder / "restored").c_str(), F_OK) == 0);
+}
+
 bool free_beginning(int file, std::int64_t bytes) {
   return fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, bytes) == 0;
 }

@@ -34,6 +34,9 @@ class RegionFiles {
   base::Descriptor lock_;  ///< of the folder
 };
 
+/// Whether somebody has deleted the folder or its files, as systemd does at a user's last logout.
+bool was_emptied(const std::filesystem::path& folder);
+
 /// Gives the memory of a file's first bytes back. Its size stays, so a writer notices nothing.
 bool free_beginning(int file, std::int64_t bytes);
 

@@ -19,6 +19,10 @@
 //   F <key> <value>                        one of its `Facts`; the last value counts
 //   U <text>                               why the samples are in doubt
 //   W <text>                               any other warning
+//
+// `F locked 1` says that the writer holds a shared flock while it lives; its file is removed after
+// that. The reader answers with empty subfolders. With `freed`, it punches holes in what it has
+// read. With `restored`, somebody has deleted the files, and it still reads the locked ones.
 
 #include <map>
 #include <optional>

@@ -63,6 +63,8 @@ void SavingNode::set_limits() {
 void SavingNode::tick() {
   std::this_thread::sleep_for(std::chrono::milliseconds(50));
   if (ended_) throw Over();
+  if (was_emptied(job.steps))
+    throw std::runtime_error(fmt::format("the steps in '{}' were deleted", job.steps.string()));
   files.read(std::bind_front(&SavingNode::take_lines, this));
   if (job.owns_steps) files.free_read();
   const bool was_paused = std::exchange(paused_, measures_ && log_.pauses(now()));

@@ -64,6 +64,7 @@ class Together {
   Outcome to_the_end() {
     int ended_early = 0;
     without_fail([&] { ended_early = wait_for_meter(); });
+    gathering_.keep_open();
     page_.begin = monotonic_now();
     without_fail([&] { gathering_.rewrite(seat_, page_); });
     if (ended_early)

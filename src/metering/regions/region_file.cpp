@@ -133,7 +133,8 @@ bool RegionFile::create() {
 bool RegionFile::allocate(std::int64_t bytes) {
   const Space space = space_in(folder_);
   struct stat file {};
-  if (::fstat(descriptor_, &file) != 0 || file.st_nlink == 0) return false;
+  if (::fstat(descriptor_, &file) != 0) return false;
+  if (file.st_nlink == 0 && ::access((folder_ / "restored").c_str(), F_OK) != 0) return false;
   if (bytes > std::min(space.spare, space.bound - file.st_blocks * stat_block)) return false;
   if (!is_allowed_size(allocated_ + bytes)) return false;
   // Other errors mean that the file system cannot allocate in advance.

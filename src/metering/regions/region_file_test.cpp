@@ -54,9 +54,11 @@ TEST_F(RegionFileTest, IsLockedUntilItIsClosedAndItsNameIsNotReused) {
   EXPECT_FALSE(fs::exists(path));
 }
 
-TEST_F(RegionFileTest, StopsWhenItIsRemoved) {
+TEST_F(RegionFileTest, StopsWhenItIsRemovedUntilTheFolderIsRestored) {
   fs::remove(path);
   EXPECT_LT(fill(), 4);
+  fs::create_directory(tree.root() / "restored");
+  EXPECT_TRUE(file.begin(3, Seconds(3), std::string(1000, ' ')));
 }
 
 TEST_F(RegionFileTest, StaysBelowTheLimitOfFileSizes) {
