@@ -7,8 +7,9 @@ import signal
 import subprocess
 import sys
 
-from bench import wait_for
 from together import started, tables
+
+from bench import wait_for
 
 # Five steps with a checkpoint after the third. Then the rank waits for the end of its input.
 RANK = [sys.executable, "-S", "-c", """
