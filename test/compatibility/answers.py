@@ -8,6 +8,7 @@ import hashlib
 import json
 import math
 import pathlib
+import re
 import shutil
 import sqlite3
 import subprocess
@@ -80,6 +81,19 @@ def json_values(place: str, value: Any) -> Values:
         yield place, value
 
 
+def event_values(name: str, content: bytes) -> Values:
+    """A digest of each curve's events, byte for byte and in their order."""
+    curves: dict[str, bytes] = {}
+    while content:
+        size = 16 + int.from_bytes(content[:8], "little")  # with the length and two checksums
+        event, content = content[:size], content[size:]
+        scalar = re.search(rb"([a-z]+/\w+)\x15.{8}\Z", event, re.DOTALL)
+        tag = scalar[1].decode() if scalar else "header"
+        curves[tag] = curves.get(tag, b"") + event
+    for tag, events in curves.items():
+        yield f"{name}.curve[{tag}]", hashlib.sha256(events).hexdigest()[:16]
+
+
 def file_values(name: str, file: pathlib.Path) -> Values:
     yield name, "present"
     if file.suffix == ".json":
@@ -94,6 +108,10 @@ def file_values(name: str, file: pathlib.Path) -> Values:
         if file.suffix == ".hdf5":  # HDF5 stamps each data set with the second of its creation.
             for second in range(written - 10, written + 2):
                 content = content.replace(second.to_bytes(4, "little"), bytes(4))
+            dump = subprocess.check_output(["h5dump", "--format=%.12g", file])
+            yield f"{name}.contents", hashlib.sha256(dump).hexdigest()[:16]
+        elif ".tfevents." in name:
+            yield from event_values(name, content)
         yield f"{name}.sha256", hashlib.sha256(content).hexdigest()[:16]
 
 
