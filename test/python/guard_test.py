@@ -8,9 +8,11 @@ Failures are injected on one of two ranks, so that a collective that is left out
 import nvml  # noqa: F401  isort: skip
 
 import contextlib
+import functools
 import io
 import os
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -97,8 +99,13 @@ class Rules(unittest.TestCase):
             signal.signal(number, signal.SIG_IGN)
             raise KeyError("time is up")
 
+        def forgetful(number, frame):
+            del number, frame
+            raise KeyError("time is up")
+
         guard = Guard()
         for handler, kind in ((fail, KeyError), (once, KeyError), (lambda *_: sys.exit(), SystemExit),
+                              (forgetful, KeyError), (functools.partial(forgetful), KeyError),
                               (signal.default_int_handler, KeyboardInterrupt)):
             signal.signal(signal.SIGUSR1, handler)
             self.assertRaises(kind, guard.call, signal.raise_signal, signal.SIGUSR1)
@@ -106,6 +113,13 @@ class Rules(unittest.TestCase):
             with self.assertRaises(kind), guard:
                 signal.raise_signal(signal.SIGUSR1)
         self.assertTrue(guard.works)
+
+    def test_a_warning_that_cannot_be_written_leaves_the_exit_status(self):
+        program = "from parajoule.logs.guard import warn; warn('text')"
+        with open("/dev/full", "w") as full_disk:
+            status = subprocess.call([sys.executable, "-c", program], stderr=full_disk,
+                                     env=dict(os.environ, PYTHONUNBUFFERED=""))
+        self.assertEqual(status, 0)
 
     def test_only_our_own_warnings_can_be_made_errors(self):
         with warnings.catch_warnings():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 
-from parajoule.phases.guard import Guard, reason, tolerated
+from parajoule.phases.guard import Guard, reason, say, tolerated
 
 _said: set[str] = set()
 
@@ -14,7 +14,11 @@ def warn(text: str, topic: str | None = None) -> None:
     if (topic or text) not in _said:
         _said.add(topic or text)
         with tolerated:
-            logging.getLogger("parajoule").warning("parajoule: %s", text)
+            logger = logging.getLogger("parajoule")
+            if logger.hasHandlers() or logger.filters:
+                logger.warning("parajoule: %s", text)
+            elif logger.isEnabledFor(logging.WARNING):
+                say(text)
 
 
 def warn_of(error: Exception, what: str) -> None:

@@ -9,6 +9,7 @@ one out would hang the others, so guard what a rank contributes, and send None i
 
 from __future__ import annotations
 
+import os
 import signal
 import sys
 from typing import Any, Callable, TypeVar
@@ -65,7 +66,12 @@ def is_for_the_program(error: Exception) -> bool:
 
 
 def _is_signal_handler(frame: Any, caller: Any) -> bool:
-    """A handler may have uninstalled itself, but it was given the frame that it has interrupted."""
+    """A handler is known by its code or, if it has uninstalled itself, by its arguments: it was
+    given the frame that it has interrupted."""
+    for handler in map(signal.getsignal, range(1, signal.NSIG)):
+        function = getattr(handler, "func", handler)  # of a functools.partial
+        if frame.f_code in (getattr(each, "__code__", None) for each in (function, type(function).__call__)):
+            return True
     values = [each for value in frame.f_locals.values()
               for each in (value if type(value) is tuple else [value])]
     return any(each is caller for each in values) and any(
@@ -77,5 +83,11 @@ def reason(error: Exception) -> str:
 
 
 def say(line: str) -> None:
-    with tolerated:  # The disk may be full, or the pipe closed.
-        print(f"parajoule: {line}", file=sys.stderr)
+    """The disk may be full, or the pipe closed. If the line then stayed in the buffer of standard
+    error, Python would exit with status 120."""
+    text = f"parajoule: {line}\n"
+    with tolerated:
+        if sys.stderr is sys.__stderr__:
+            os.write(sys.stderr.fileno(), text.encode(sys.stderr.encoding, "backslashreplace"))
+        else:
+            sys.stderr.write(text)
