@@ -62,8 +62,8 @@ class Unfinished:
         elif not self._told and self._apart():
             self._told = True
             warn("between two averages of the ranks the model has weights of this rank alone; "
-                  "call state_dict() within `with method.averaged():` or after method.finish(), "
-                  "or save method.checkpoint() to resume from here")
+                  "call state_dict() within `with method.averaged():`, which all ranks must enter, "
+                  "or after method.finish(), or save method.checkpoint() to resume from here")
 
     def saves_optimizer(self) -> None:
         """The program asks the optimizer for its state_dict, but a server has that state."""
