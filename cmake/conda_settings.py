@@ -12,8 +12,10 @@ from urllib.parse import urlsplit
 import yaml
 
 LISTS = ("channels", "default_channels")
-MAPS = ("custom_channels", "custom_multichannels", "mirrored_channels", "proxy_servers")
+MAPS = {"custom_channels": str, "custom_multichannels": list, "mirrored_channels": list,
+        "proxy_servers": str}  # the type of each entry
 VALUES = ("channel_alias", "ssl_verify", "remote_read_timeout_secs")
+NOUNS = {list: "list", dict: "table", str: "URL"}
 
 
 def expanded(text: str) -> str:
@@ -36,18 +38,32 @@ def settings_files() -> Iterator[Path]:
             yield Path(place)
 
 
+def check_types(file: Path, settings: dict[str, Any]) -> None:
+    def require(name: str, value: object, kind: type) -> None:
+        if value is not None and not isinstance(value, kind):
+            raise TypeError(f"{file}: {name} must be a {NOUNS[kind]}")
+
+    for key in LISTS:
+        require(key, settings.get(key), list)
+    for key, kind in MAPS.items():
+        require(key, settings.get(key) or None, dict)
+        for name, value in (settings.get(key) or {}).items():
+            require(f"{name} in {key}", value, kind)
+
+
 def settings_in_file(file: Path) -> dict[str, Any]:
+    """Like mamba, it accepts tabs, comments in any encoding, and further YAML documents."""
+    text = file.read_text("utf-8-sig", errors="replace").expandtabs()
     try:
-        settings = yaml.safe_load(file.read_bytes()) or {}
-    except yaml.YAMLError:
-        settings = None  # The error would quote a line, which may have a password.
+        settings = next(yaml.safe_load_all(text), None) or {}
+    except yaml.YAMLError as error:
+        # The error's own text would quote the line, which may have a password.
+        mark = getattr(error, "problem_mark", None)
+        raise ValueError(f"{file} is not YAML" + (f" at line {mark.line + 1}" if mark else "")) from None
     if not isinstance(settings, dict):
         raise TypeError(f"{file} is not a YAML table of settings")
-    for keys, kind, noun in ((LISTS, list, "list"), (MAPS, dict, "table")):
-        for key in keys:
-            if not isinstance(settings.get(key) or kind(), kind):
-                raise TypeError(f"{file}: {key} must be a {noun}")
-    return settings
+    check_types(file, settings)
+    return {"ssl_verify": settings.get("verify_ssl"), **settings}
 
 
 def settings_in_variables(prefix: str) -> dict[str, Any]:
@@ -74,24 +90,32 @@ class CondaSettings:
     def locations(self, channel: str) -> list[str]:
         """The URLs, folders and names at which to look for the packages of `channel`.
 
-        The bare name, which means the public server, is left out if the channel has a mirror.
-        Other listed URLs are tried too, because a company's repository may have any name.
+        The bare name, which means the public server, is left out if the channel has a mirror,
+        unless the user lists both. Other listed channels that have a URL are tried too, because a
+        company's repository may have any name.
         """
-        listed = [each for key in LISTS for each in self.lists[key]
-                  if "://" in each or each.startswith("/")]
-        server = self.maps["custom_channels"].get(channel) or self.values.get("channel_alias")
-        mirrors = [*self.maps["custom_multichannels"].get(channel, []),
-                   *(each for each in listed if channel in each.rstrip("/").rpartition("/")[2]),
+        names = [each for key in LISTS for each in self.lists[key]]
+        urls = [each for each in names if "://" in each or each.startswith("/")]
+        alias = self.values.get("channel_alias", "").rstrip("/")
+        others = urls + [f"{alias}/{each}" for each in names
+                         if alias and each not in (*urls, "defaults", "nodefaults")]
+        server = self.maps["custom_channels"].get(channel) or alias
+        namesakes = [each for each in urls if channel in each.rstrip("/").rpartition("/")[2]]
+        mirrors = [*(self.maps["custom_multichannels"].get(channel) or []),
                    *([f"{server.rstrip('/')}/{channel}"] if server else []),
-                   *self.maps["mirrored_channels"].get(channel, [])]
-        return list(dict.fromkeys([*map(expanded, mirrors), *listed] if mirrors
-                                  else [*listed, channel]))
+                   *(self.maps["mirrored_channels"].get(channel) or [])]
+        public = [] if mirrors or (namesakes and channel not in names) else [channel]
+        return list(dict.fromkeys([*namesakes, *map(expanded, mirrors), *others, *public]))
 
     def verifies_certificates(self) -> bool:
         return self.values.get("ssl_verify", "").lower() not in ("false", "<false>", "no", "off", "0")
 
     def timeout_seconds(self) -> float:
-        return float(self.values.get("remote_read_timeout_secs", 60))
+        seconds = self.values.get("remote_read_timeout_secs", "60")
+        try:
+            return float(seconds)
+        except ValueError:
+            raise ValueError(f"conda's remote_read_timeout_secs must be a number, not {seconds}") from None
 
     def client_variables(self, url: str) -> dict[str, str]:
         """The proxies and certificates for `url`, as the variables that py-rattler's client reads."""

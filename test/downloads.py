@@ -96,6 +96,19 @@ class CondaMirrors(Case):
 
     def test_a_listed_repository_may_have_any_name(self) -> None:
         self.download(f"channels: [{self.url}/good/company]")
+        self.download(f"channel_alias: {self.url}\nchannels: [good]")
+
+    def test_a_local_channel_does_not_hide_the_listed_public_one(self) -> None:
+        self.write(".condarc", "channels: [/conda-forge-local, conda-forge]")
+        program = "from conda_settings import *; print(*CondaSettings().locations('conda-forge'))"
+        self.assertEqual(self.output([sys.executable, "-c", program], PYTHONPATH=str(ROOT / "cmake")),
+                         "/conda-forge-local conda-forge\n")
+
+    def test_settings_are_read_as_people_save_them(self) -> None:
+        text = f"channel_alias: {self.url}/good\t# Müller\r\nmirrored_channels:\n conda-forge:\n---\n"
+        for encoding in ("latin-1", "utf-8-sig"):
+            (self.home / "saved").write_text(text, encoding)
+            self.download("", CONDARC="saved")
 
     def test_later_sources_override_earlier_ones(self) -> None:
         good = f"{self.url}/good"
@@ -156,7 +169,7 @@ class CondaMirrors(Case):
         self.assertRegex(said, r"^\S+ no data for 0.2 s\n$")
 
     def test_a_damaged_file_of_settings_is_named(self) -> None:
-        for condarc in ["channels: [", "words", "custom_channels: [a]"]:
+        for condarc in ["channels: [", "words", "custom_channels: [a]", "mirrored_channels: {a: b}"]:
             self.assertRegex(self.download(condarc, 1), r"^\S+/\.condarc.*\n$")
 
 
