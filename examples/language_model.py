@@ -269,9 +269,19 @@ def device_mesh() -> Any:
                             mesh_dim_names=("pipeline", "replica", "shard", "tensor"))
 
 
+def model_config(source: str | dict[str, Any]) -> Any:
+    """`source` is the path of a config.json, or has its keys."""
+    if isinstance(source, str):
+        return transformers.AutoConfig.from_pretrained(source)
+    if source["model_type"] not in transformers.CONFIG_MAPPING:
+        raise SystemExit(f"transformers {transformers.__version__} has no {source['model_type']}; "
+                         "upgrade it with pip")
+    return transformers.AutoConfig.for_model(**source)
+
+
 class Training:
     def __init__(self) -> None:
-        self.config = transformers.AutoConfig.from_pretrained(CONFIG).get_text_config()
+        self.config = model_config(CONFIG).get_text_config()
         self.mesh = device_mesh()
         self.place, data_rank = divmod(dist.get_rank() // TENSOR_PARALLEL, REPLICAS * SHARDS)
         self.first_microbatch = data_rank * MICROBATCHES

@@ -161,6 +161,9 @@ class Planning(unittest.TestCase):
     def test_one_of_several_revisions_is_taken_only_if_it_is_main(self):
         self.cached("hub/models--lab--net", "1a", "step10", 1)
         self.assertIn("(revision 1a in", self.basis("lab/net", TRANSFORMERS_CACHE="./hub"))
+        self.cached("copy/models--lab--net", "1a", "step10", 1)
+        (self.folder / "copy/models--lab--net/snapshots/.ipynb_checkpoints").mkdir()
+        self.assertIn("(revision 1a in", self.basis("lab/net", TRANSFORMERS_CACHE="copy"))
         self.cached("hub/models--lab--net", "f2", "step9000", 2)
         self.assertRegex(self.simulate("--model=lab/net", status=2, HF_HUB_CACHE="hub"),
                          r"snapshots/1a \(step10\), \S+snapshots/f2 \(step9000\)\n")
@@ -179,6 +182,12 @@ class Planning(unittest.TestCase):
         self.config(LLAMA | {"num_hidden_layers": 2}, "Llama-3.1-8B")
         self.assertIn("Llama-3.1-8B with 1.49 billion", self.basis("Llama-3.1-8B"))
 
+    def test_a_built_in_name_needs_no_choice_among_revisions(self):
+        built_in = self.basis("Llama-3.1-8B")
+        for commit in ("1a", "f2"):
+            self.cached("hub/models--meta-llama--Llama-3.1-8B", commit, commit, 1)
+        self.assertEqual(self.basis("Llama-3.1-8B"), built_in)
+
     def test_the_manual_lists_the_built_in_names(self):
         names = self.simulate("--model=?", status=2).strip().split("Built-in names: ")[1].split(", ")
         page = (ROOT / "docs/language-models.md").read_text()
@@ -187,8 +196,6 @@ class Planning(unittest.TestCase):
     def test_the_program_for_a_built_in_name_holds_the_shape(self):
         for name in ("Mistral-7B-v0.3", "Qwen3-4B"):
             text = self.simulate(f"--model={name}", "--best", "--write=1", HF_HUB_CACHE="hub", TRANSFORMERS_CACHE="")
-            self.assertIn("AutoConfig.for_model(**CONFIG", text)
-            self.assertNotIn("from_pretrained(CONFIG", text)
             self.config(next(ast.literal_eval(node.value) for node in ast.parse(text).body
                              if isinstance(node, ast.Assign) and node.targets[0].id == "CONFIG"))
             self.assertEqual(self.rows(), self.rows(f"--model={name}"))

@@ -89,24 +89,28 @@ std::optional<fs::path> hub_snapshot(const std::string& name,
     return std::ranges::any_of(files,
                                [&](auto file) { return fs::exists(snapshot / file, error); });
   };
+  std::set<fs::path> revisions;  // Both caches may have the same one.
   std::vector<fs::path> snapshots;
   for (const fs::path& repository : repositories_of(name)) {
     const fs::path folder = repository / "snapshots";
     const std::string main(trimmed(text_if_any(repository / "refs/main")));
     if (!main.empty() && has_one(folder / main)) return folder / main;
-    for (const fs::path& snapshot : fs::directory_iterator(folder, error))
-      if (fs::is_directory(snapshot, error)) snapshots.push_back(snapshot);
+    for (const fs::path& snapshot : fs::directory_iterator(folder, error)) {
+      if (!fs::is_directory(snapshot, error) || snapshot.filename().string().starts_with('.'))
+        continue;
+      revisions.insert(snapshot.filename());
+      if (has_one(snapshot)) snapshots.push_back(snapshot);
+    }
   }
+  if (snapshots.empty()) return {};
+  if (revisions.size() == 1) return snapshots.front();
   std::set<std::string> choices;
-  for (const fs::path& snapshot : snapshots)
-    if (has_one(snapshot)) choices.insert(shown(with_branches(snapshot), 400));
-  if (choices.empty()) return {};
-  if (snapshots.size() == 1) return snapshots.front();
+  for (const fs::path& snapshot : snapshots) choices.insert(shown(with_branches(snapshot), 400));
   throw Error(
       Fault::input,
       fmt::format("{}: Hugging Face's cache has {} revisions, but no {} of the branch main; "
                   "download that, or give a revision's folder: {}",
-                  shown(name, 300), snapshots.size(), *files.begin(), fmt::join(choices, ", ")));
+                  shown(name, 300), revisions.size(), *files.begin(), fmt::join(choices, ", ")));
 }
 
 }  // namespace parajoule::base

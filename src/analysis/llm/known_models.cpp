@@ -1,6 +1,8 @@
 #include "analysis/llm/known_models.h"
 
 #include <algorithm>
+#include <cctype>
+#include <sstream>
 #include <vector>
 
 #include <fmt/format.h>
@@ -41,7 +43,7 @@ constexpr KnownModel shapes[] = {
         "moe_intermediate_size": 768)"},
     {"google/gemma-2-9b", "gemma2", 42, 3584, 16, 8, 14336, 256000, 8192},
     {"google/gemma-2-27b", "gemma2", 46, 4608, 32, 16, 36864, 256000, 8192, R"("head_dim": 128)"},
-    {"microsoft/phi-4", "phi3", 40, 5120, 40, 10, 17920, 100352, 16384},
+    {"microsoft/phi-4", "phi3", 40, 5120, 40, 10, 17920, 100352, 16384, R"("pad_token_id": null)"},
     // These sizes are from the model's own config.json.
     {"openai-community/gpt2", "gpt2", 12, 768, 12, 12, 3072, 50257, 1024},
 };
@@ -50,11 +52,27 @@ std::string_view without_organisation(std::string_view name) {
   return name.substr(name.find('/') + 1);
 }
 
+/// Returns what determines the shape: `llama3.1-8b` of `meta-llama/Meta-Llama-3.1-8B-Instruct`.
+std::string shape_name(std::string_view name) {
+  constexpr std::string_view ignored[] = {"", "base", "chat", "hf", "instruct", "it", "meta"};
+  const auto is_digit = [](unsigned char letter) { return std::isdigit(letter) != 0; };
+  std::string lowered = base::lower_case(without_organisation(name)), shape;
+  for (const char separator : {'_', ' '}) std::ranges::replace(lowered, separator, '-');
+  std::istringstream words(lowered);
+  for (std::string word; std::getline(words, word, '-');) {
+    if (std::ranges::count(ignored, word) > 0) continue;
+    if (!shape.empty() && is_digit(shape.back()) && is_digit(word.front())) shape += '-';
+    shape += word;
+  }
+  return shape;
+}
+
 /// Returns the names that contain `wanted` or are a part of it, or else up to three that are
-/// spelled nearly like it. All are in lower case.
+/// spelled nearly like it, or else those that begin with the same word. All are shape names.
 std::vector<std::string_view> names_near(std::string_view wanted,
                                          std::vector<std::string_view> names) {
   std::vector<std::string_view> found;
+  if (wanted.empty()) return found;
   for (const std::string_view name : names)
     if (name.find(wanted) != name.npos || wanted.find(name) != name.npos) found.push_back(name);
   if (!found.empty()) return found;
@@ -64,7 +82,11 @@ std::vector<std::string_view> names_near(std::string_view wanted,
     found.push_back(*name);
     std::erase(names, *name);
   }
-  return found;
+  if (!found.empty()) return found;
+  std::erase_if(names, [&](std::string_view name) {
+    return !wanted.starts_with(name.substr(0, name.find_first_of("0123456789")));
+  });
+  return names;
 }
 
 }  // namespace
@@ -86,20 +108,19 @@ std::string KnownModel::config() const {
 std::span<const KnownModel> known_models() { return shapes; }
 
 const KnownModel* known_model(std::string_view name) {
-  const std::string wanted = base::lower_case(name);
-  for (const KnownModel& model : shapes) {
-    const std::string known = base::lower_case(model.name);
-    if (wanted == known || wanted == without_organisation(known)) return &model;
-  }
+  const std::string shape = shape_name(name),
+                    organisation = base::lower_case(name.substr(0, name.find('/') + 1));
+  for (const KnownModel& model : shapes)
+    if (shape == shape_name(model.name) && base::lower_case(model.name).starts_with(organisation))
+      return &model;
   return nullptr;
 }
 
 std::string known_names_hint(std::string_view name) {
-  std::vector<std::string> lowered;
-  for (const KnownModel& model : shapes)
-    lowered.push_back(base::lower_case(without_organisation(model.name)));
-  const std::vector<std::string_view> all(lowered.begin(), lowered.end());
-  const auto nearest = names_near(base::lower_case(without_organisation(name)), all);
+  std::vector<std::string> shape_names;
+  for (const KnownModel& model : shapes) shape_names.push_back(shape_name(model.name));
+  const std::vector<std::string_view> all(shape_names.begin(), shape_names.end());
+  const auto nearest = names_near(shape_name(name), all);
   std::vector<std::string_view> listed = nearest.empty() ? all : nearest;
   for (std::string_view& each : listed) each = without_organisation(known_model(each)->name);
   return fmt::format("{}: {}", nearest.empty() ? "Built-in names" : "Nearest built-in names",

@@ -20,7 +20,8 @@ struct KnownModel {
 
 std::span<const KnownModel> known_models();
 
-/// Returns the model of this name, or null. The organisation may be left out, and case is ignored.
+/// Returns the model of this name, or null. The organisation may be left out. Case, separators
+/// and words that leave the shape as it is, such as `Instruct`, are ignored.
 const KnownModel* known_model(std::string_view name);
 
 /// Returns a sentence with the known names that are nearest to `name`, or with all if none is near.

@@ -305,16 +305,22 @@ Model model_in(std::string_view text, const std::string& file) {
 Model read_model(const std::string& wanted) {
   if (std::error_code error; fs::exists(wanted, error)) return model_at(wanted);
   const KnownModel* known = known_model(wanted);
-  auto snapshot = base::hub_snapshot(wanted, {"config.json"});
-  if (!snapshot && known) snapshot = base::hub_snapshot(std::string(known->name), {"config.json"});
+  std::optional<fs::path> snapshot;
+  try {
+    snapshot = base::hub_snapshot(wanted, {"config.json"});
+    if (!snapshot && known)
+      snapshot = base::hub_snapshot(std::string(known->name), {"config.json"});
+  } catch (const base::Error&) {  // A built-in shape needs no choice among cached revisions.
+    if (!known) throw;
+  }
   if (!snapshot && !known)
     throw base::Error(
         base::Fault::input,
-        fmt::format(
-            "--model {}: is no file or folder, and is not in the cache {}; give a "
-            "config.json, or download one with `hf download ORGANISATION/NAME config.json`. {}",
-            base::shown(wanted, 300), base::shown(base::hub_cache().string(), 300),
-            known_names_hint(wanted)));
+        fmt::format("--model {}: is no file or folder, and is not in the cache {}; give a "
+                    "config.json, or download one with `hf download {} config.json`. {}",
+                    base::shown(wanted, 300), base::shown(base::hub_cache().string(), 300),
+                    base::is_hub_name(wanted) ? base::shown(wanted, 300) : "ORGANISATION/NAME",
+                    known_names_hint(wanted)));
   Model model = snapshot ? model_at(*snapshot) : model_in(known->config(), "");
   model.name = base::shown(wanted);
   if (snapshot) model.revision = snapshot->filename().string();

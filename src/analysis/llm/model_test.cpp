@@ -82,9 +82,24 @@ TEST(KnownModels, HaveTheirPublishedNumbersOfParameters) {
   }
 }
 
+TEST(KnownModels, AreFoundAsPeopleSpellThem) {
+  for (const auto& [typed, name] :
+       {std::pair{"meta-llama/Meta-Llama-3.1-8B-Instruct", "meta-llama/Llama-3.1-8B"},
+        {"llama 3.3 70b", "meta-llama/Llama-3.3-70B-Instruct"},
+        {"llama2_7b", "meta-llama/Llama-2-7b-hf"},
+        {"Mistral-7B-Instruct-v0.3", "mistralai/Mistral-7B-v0.3"},
+        {"GPT-2", "openai-community/gpt2"}}) {
+    ASSERT_NE(known_model(typed), nullptr) << typed;
+    EXPECT_EQ(known_model(typed)->name, name);
+  }
+}
+
 TEST(KnownModels, AreSuggestedButNeverTakenForAnotherName) {
   for (const auto& [name, start] :
-       {std::pair{"meta-llama/Llama-3.1-8B-Instruct", "Nearest built-in names: Llama-3.1-8B"},
+       {std::pair{"meta-llama/Llama-3.1-8B-FP8", "Nearest built-in names: Llama-3.1-8B"},
+        {"llama-27b", "Nearest built-in names: Llama-2-7b-hf"},
+        {"mistral-7b", "Nearest built-in names: Mistral-7B-v0.3"},
+        {"Phi-3-mini-4k-instruct", "Nearest built-in names: phi-4"},
         {"other/Qwen3-8B", "Nearest built-in names: Qwen3-8B"},
         {"llama3.1-7b", "Nearest built-in names: Llama-3.1-8B, Llama-3.1-70B"},
         {"gemma", "Nearest built-in names: gemma-2-9b, gemma-2-27b"},

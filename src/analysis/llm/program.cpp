@@ -36,14 +36,6 @@ std::string python(const KnownModel& model) {
   return text + "}";
 }
 
-/// Returns the example's code after its settings. For a built-in shape, it reads no file.
-std::string code_for(const Model& model) {
-  std::string code(example.substr(example.find("# The end of the layout")));
-  constexpr std::string_view reading = "from_pretrained(CONFIG";
-  if (model.file.empty()) code.replace(code.find(reading), reading.size(), "for_model(**CONFIG");
-  return code;
-}
-
 std::string_view why_no_tensor_parallelism(const Setup& setup) {
   const Model& model = setup.model;
   const std::int64_t ranks = setup.layout.tensor_parallel;
@@ -141,7 +133,7 @@ std::string program(const Setup& setup, const Given& given, const std::string& t
   set("LORA_TARGETS: list[str]", fmt::format("[{}]", fmt::join(targets, ", ")));
   set("FROZEN_LAYERS", training.frozen_layers);
   set("MEASURED_WITH", python(measured_with(setup, given)));
-  return text + code_for(model);
+  return text + std::string(example.substr(example.find("# The end of the layout")));
 }
 
 }  // namespace parajoule::llm

@@ -220,9 +220,15 @@ std::optional<fs::path> find_pretrained(const std::string& meant, const fs::path
     return fs::path(meant).filename() == "config.json" ? fs::absolute(meant).parent_path()
                                                        : fs::path(meant);
   if (fs::exists(meant, error)) return {};
-  if (auto folder =
-          base::hub_snapshot(meant, {"model.safetensors", "model.safetensors.index.json"}))
-    return folder;
+  try {
+    if (auto folder =
+            base::hub_snapshot(meant, {"model.safetensors", "model.safetensors.index.json"}))
+      return folder;
+  } catch (const base::Error&) {
+    // The shape of the branch main serves a simulation. A training says that its weights are
+    // missing.
+    if (!base::hub_snapshot(meant, {"config.json"})) throw;
+  }
   for (const char* file : {"config.json", "adapter_config.json"})
     if (auto folder = base::hub_snapshot(meant, {file})) return folder;
   return {};
