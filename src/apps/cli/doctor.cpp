@@ -50,8 +50,10 @@ struct DoctorArguments {
 };
 
 void say_what_is_waited_for(const launch::Command& command, base::Seconds limit) {
+  const std::string words = fmt::format("{}", fmt::join(command.words, " "));
+  const bool has_script = words.find('\n') != words.npos;
   std::cerr << fmt::format("parajoule: waiting for `{}`, at most {:.0f} s\n",
-                           base::one_line(fmt::format("{}", fmt::join(command.words, " "))),
+                           base::one_line(has_script ? command.words.front() : words),
                            limit.count())
             << std::flush;
 }

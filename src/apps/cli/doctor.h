@@ -49,6 +49,7 @@ struct Patient {
   std::filesystem::path sys = "/sys";
   std::filesystem::path proc = "/proc";
   std::filesystem::path dev = "/dev";
+  std::filesystem::path records = "records";
   std::string nvml = "libnvidia-ml.so.1";
   meter::PerfOpener perf = {};                                        ///< as in meter::Options
   std::optional<base::Seconds> patience = meter::Options().patience;  ///< for a counter to move
@@ -69,7 +70,7 @@ Patient this_machine(const WhenSlow& when_slow = {});
 
 // In doctor_machine.cpp, doctor_programs.cpp and doctor_meters.cpp.
 Findings machine_findings(const Patient& patient);  ///< processor, cores, limits, memory, clock
-Findings program_findings(const Patient& patient);  ///< parajoule-train, BLAS, MPI
+Findings program_findings(const Patient& patient);  ///< Python, parajoule-train, BLAS, MPI
 Findings meter_findings(const Patient& patient);    ///< counters, permissions, NVIDIA's driver
 Findings cluster_findings(const Patient& patient);  ///< Slurm
 

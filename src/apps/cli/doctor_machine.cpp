@@ -6,6 +6,7 @@
 
 #include "apps/cli/doctor.h"
 #include "base/error.h"
+#include "base/text.h"
 #include "metering/meter/control_group.h"
 #include "metering/meter/kernel_file.h"
 #include "metering/meter/machine.h"
@@ -85,6 +86,19 @@ void look_at_shared_memory(const Patient& patient, Findings& findings) {
                       small ? remedy : ""});
 }
 
+/// The commands make the folder if it is missing, so its nearest existing parent counts.
+void look_at_records(const Patient& patient, Findings& findings) {
+  std::error_code error;
+  fs::path existing = fs::absolute(patient.records, error);
+  while (existing.has_relative_path() && !fs::exists(existing, error))
+    existing = existing.parent_path();
+  if (fs::is_directory(existing, error) && patient.size_of(existing)) return;
+  findings.push_back(
+      {State::worth_knowing, "records",
+       fmt::format("the folder {} cannot be written", base::shown(patient.records.string(), 300)),
+       "name another with --records or PARAJOULE_RECORDS"});
+}
+
 void look_at_clock(const Patient& patient, Findings& findings) {
   const auto name =
       line_of(patient.sys / "devices/system/clocksource/clocksource0/current_clocksource");
@@ -127,7 +141,7 @@ void look_at_governor(const Patient& patient, Findings& findings) {
 Findings machine_findings(const Patient& patient) {
   Findings findings;
   for (const auto look : {look_at_processor, look_at_affinity, look_at_limits,
-                          look_at_shared_memory, look_at_clock, look_at_governor})
+                          look_at_shared_memory, look_at_records, look_at_clock, look_at_governor})
     look(patient, findings);
   return findings;
 }

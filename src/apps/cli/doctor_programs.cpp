@@ -153,10 +153,32 @@ void look_at_mpi(const Patient& patient, bool trains, Findings& findings) {
                       "for its full message: " + base::shell_command(command.words)});
 }
 
+/// A failure is only worth knowing, because the user's programs may run with another Python.
+void look_at_python(const Patient& patient, Findings& findings) {
+  constexpr const char* imports = R"(import sys
+sys.path[:] = filter(None, sys.path)
+try:
+    import torch, parajoule.torch
+except Exception as error:
+    sys.exit("%s: %s" % (sys.executable, error))
+print("%s loads parajoule.torch with PyTorch %s" % (sys.executable, torch.__version__)))";
+  const Answer answer = patient.ask({.words = {"python3", "-Wignore", "-c", imports}});
+  if (answer.how == Answer::How::late)
+    findings.push_back(too_late("Python", "python3"));
+  else if (answer.well())
+    findings.push_back({State::ok, "Python", first_line(answer.output)});
+  else
+    findings.push_back({State::worth_knowing, "Python",
+                        "python3 cannot load parajoule.torch; " + how_it_failed(answer),
+                        "for Method and energy logs, activate an environment with PyTorch, and "
+                        "install Parajoule there"});
+}
+
 }  // namespace
 
 Findings program_findings(const Patient& patient) {
   Findings findings;
+  look_at_python(patient, findings);
   const bool trains = look_at_train(patient, findings);
   look_at_mpi(patient, trains, findings);
   return findings;

@@ -57,6 +57,7 @@ struct Healthy {
     answers["mpirun --version"] = {.how = Answer::How::ended,
                                    .output = "mpirun (Open MPI) 4.1.4\n\nReport bugs\n"};
     answers["mpirun true"] = {.how = Answer::How::ended};
+    answers["python3"] = {.how = Answer::How::ended, .output = "PyTorch 2.7\n"};
     answers["train --backend"] = {
         .how = Answer::How::ended,
         .output = launch::written(launch::BackendFacts{
@@ -76,6 +77,7 @@ struct Healthy {
     return {.sys = tree.root() / "sys",
             .proc = tree.root() / "proc",
             .dev = tree.root() / "dev",
+            .records = tree.root() / "work/records",
             .nvml = nvml,
             .perf = [this](const meter::PerfEvent&) -> meter::OpenedPerfCounter {
               if (perf_error != 0) return meter::Failure{perf_error, "refused"};
@@ -94,7 +96,8 @@ struct Healthy {
                 [this](const launch::Command& command) {
                   const std::string program =
                       std::filesystem::path(command.words.front()).filename().string();
-                  const auto found = answers.find(program + " " + command.words.back());
+                  const auto found = answers.find(
+                      program == "python3" ? program : program + " " + command.words.back());
                   return found == answers.end() ? Answer{.how = Answer::How::not_found}
                                                 : found->second;
                 },
@@ -127,6 +130,16 @@ TEST(Doctor, OfAHealthyMachineNothingIsWrong) {
   EXPECT_THAT(healthy.only("memory").what, HasSubstr("16.0 GiB"));
   EXPECT_THAT(healthy.only("training").what, HasSubstr("libtorch 1.13.1"));
   EXPECT_THAT(healthy.only("MPI").what, HasSubstr("Open MPI) 4.1.4; it can start two ranks"));
+}
+
+TEST(Doctor, NamesWhatKeepsPythonAndRecordsFromWorking) {
+  Healthy machine;
+  machine.answers["python3"] = {
+      .how = Answer::How::ended, .exit = {.code = 1}, .errors = "No module named 'torch'\n"};
+  EXPECT_EQ(machine.only("Python").state, State::worth_knowing);
+  EXPECT_THAT(machine.only("Python").what, HasSubstr("No module named 'torch'"));
+  machine.tree.write("work", "a file");
+  EXPECT_THAT(machine.only("records").what, HasSubstr("work/records cannot be written"));
 }
 
 TEST(Doctor, ShowsTheTrainersLineAboutGpusWithItsRemedy) {

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "apps/cli/doctor.h"
+#include "metering/store/folder.h"
 
 namespace parajoule::cli {
 namespace {
@@ -65,7 +66,8 @@ Answer asked(const launch::Command& command, base::Seconds limit, const WhenSlow
 }
 
 Patient this_machine(const WhenSlow& when_slow) {
-  return {.processors = meter::own_cores(),
+  return {.records = store::records_folder(""),
+          .processors = meter::own_cores(),
           .avx2 = launch::has_avx2(),
           .train_program = launch::train_program(),
           .environment = base::environment,
