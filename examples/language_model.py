@@ -271,7 +271,7 @@ def device_mesh() -> Any:
 
 def model_config(source: str | dict[str, Any]) -> Any:
     """`source` is the path of a config.json, or has its keys."""
-    if isinstance(source, str):
+    if not isinstance(source, dict):
         return transformers.AutoConfig.from_pretrained(source)
     if source["model_type"] not in transformers.CONFIG_MAPPING:
         raise SystemExit(f"transformers {transformers.__version__} has no {source['model_type']}; "

@@ -74,8 +74,8 @@ class Setup(Case):
         _, said = doctor(LD_DEBUG="files", LD_DEBUG_OUTPUT="loaded",
                          LD_LIBRARY_PATH=f"{os.getcwd()}:{os.environ['LD_LIBRARY_PATH']}")
         self.assertIn("4 x stand-in", said)
-        self.assertTrue(any("/libnvrtc-builtins.so" in file.read_text()
-                            for file in Path().glob("loaded.*")))
+        self.assertTrue(any("parajoule-train" in text and "/libnvrtc-builtins.so" in text
+                            for text in map(Path.read_text, Path().glob("loaded.*"))))
 
     def test_wheels_with_a_folder_for_each_package(self) -> None:
         """A damaged library shows that it was found."""

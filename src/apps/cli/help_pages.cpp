@@ -98,12 +98,12 @@ std::vector<HelpPage> training_pages() {
        "parajoule sweep study.toml"},
       {"parajoule data",
        "parajoule data list\n"
-       "parajoule data check images photos"},
+       "parajoule data check images imagenet"},
       {"parajoule evaluate", "parajoule evaluate experiment.toml"},
       {"parajoule predict", "parajoule predict experiment.toml photos --top 1"},
       {"parajoule generate", "parajoule generate experiment.toml --prompt 'Once upon'"},
       {"parajoule forecast", "parajoule forecast experiment.toml --steps 8"},
-      {"parajoule export", "parajoule export experiment.toml tuned"},
+      {"parajoule export", "parajoule export finetune_gpt2.toml tuned"},
   };
 }
 

@@ -229,7 +229,7 @@ std::string typed(const RehearseArguments& arguments) {
 void check(const simulate::Request& request, bool has_model) {
   const auto refuse = [](const std::string& what) { throw base::Error(base::Fault::usage, what); };
   if (request.machine.empty())
-    refuse("simulate needs --machine FILE, such as machines/a100-hdr.toml");
+    refuse("simulate needs --machine with a file, or a name such as a100-hdr");
   if (request.experiment.path.empty() && !request.profile && !has_model)
     refuse("simulate needs an experiment file, a model's --profile FILE, or --model config.json");
   constexpr double most_seconds = 1e6;

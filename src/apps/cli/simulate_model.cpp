@@ -23,16 +23,25 @@ void write_program(const llm::Answer& answer, const llm::Given& given, int numbe
   const llm::Question& question = answer.question;
   const llm::Prediction& row = rows[std::size_t(number) - 1];
   const llm::Setup setup{question.model, question.training, row.layout};
-  if (const std::string_view why = why_no_program(setup); !why.empty())
+  if (const std::string_view why = why_no_program(setup); !why.empty()) {
+    const auto writable = std::ranges::find_if(rows, [&](const llm::Prediction& other) {
+      return why_no_program(llm::Setup{question.model, question.training, other.layout}).empty();
+    });
     throw base::Error(
         base::Fault::usage,
         fmt::format("--write {}: the program for FSDP2 does not have {}. --best marks such "
-                    "rows with *, and --json has their settings",
-                    number, why));
+                    "rows with *, and --json has their settings{}",
+                    number, why,
+                    writable == rows.end() ? ""
+                                           : fmt::format("; the first row with a program is {}",
+                                                         writable - rows.begin() + 1)));
+  }
   if (row.fit == llm::Fit::no) std::cerr << "parajoule: " << answer.sentence() << '\n';
-  std::cout << llm::program(setup, given,
-                            fmt::format("The layout for {} GPUs of {}: {}", question.training.ranks,
-                                        question.cluster.machine().name, description(row.layout)));
+  std::cout << llm::program(
+      setup, given,
+      fmt::format("The layout for {} GPU{} of {}: {}", question.training.ranks,
+                  question.training.ranks == 1 ? "" : "s", question.cluster.machine().name,
+                  description(row.layout)));
 }
 
 }  // namespace

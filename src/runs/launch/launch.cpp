@@ -19,6 +19,7 @@
 #include "base/environment.h"
 #include "base/error.h"
 #include "base/packaged.h"
+#include "base/parse.h"
 #include "metering/meter/kernel_file.h"
 #include "metering/meter/machine.h"
 #include "runs/launch/spawn.h"
@@ -193,6 +194,12 @@ std::optional<std::string> first_value(std::span<const char* const> names) {
   return {};
 }
 
+/// Open MPI ignores the case of a policy.
+std::optional<std::string> binding_policy() {
+  const auto policy = first_value(binding_variables);
+  return policy ? std::optional(base::lower_case(*policy)) : std::nullopt;
+}
+
 /// Whether one of `ranks` with `share` cores each would have cores of two packages. Open MPI 5
 /// refuses to bind such a rank, and then starts none.
 bool spans_packages(int ranks, int share, const std::filesystem::path& sys) {
@@ -212,7 +219,7 @@ bool spans_packages(int ranks, int share, const std::filesystem::path& sys) {
 /// cores, not their threads. Open MPI may see fewer cores than the kernel tells: then ranks share
 /// them. Whoever has told Open MPI how to bind has told us.
 std::vector<std::string> binding(const LaunchFacts& facts, const std::filesystem::path& sys) {
-  const auto policy = first_value(binding_variables);
+  const auto policy = binding_policy();
   // --oversubscribe would make Open MPI 5 fill the first host's cores here, whatever its slots.
   if (policy && policy != "none") return {"--bind-to", *policy};
   const int share = facts.node_cores / facts.ranks_on_node;
@@ -224,8 +231,7 @@ std::vector<std::string> binding(const LaunchFacts& facts, const std::filesystem
 
 /// Whether the user, PBS, LSF or Grid Engine has told Open MPI where the ranks go.
 bool open_mpi_places_ranks() {
-  if (first_value(hostfile_variables) || first_value(binding_variables).value_or("none") != "none")
-    return true;
+  if (first_value(hostfile_variables) || binding_policy().value_or("none") != "none") return true;
   std::set<std::string> hosts;
   for (const char* name : {"PBS_NODEFILE", "LSB_DJOB_HOSTFILE", "PE_HOSTFILE"}) {
     std::ifstream file(base::environment(name).value_or(""));
