@@ -15,7 +15,7 @@ LISTS = ("channels", "default_channels")
 MAPS = {"custom_channels": str, "custom_multichannels": list, "mirrored_channels": list,
         "proxy_servers": str}  # the type of each entry
 VALUES = ("channel_alias", "ssl_verify", "remote_read_timeout_secs")
-NOUNS = {list: "list", dict: "table", str: "URL"}
+NOUNS: dict[type, str] = {list: "list", dict: "table", str: "URL"}
 
 
 def expanded(text: str) -> str:

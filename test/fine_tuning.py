@@ -89,6 +89,16 @@ class Tiny(Case):
         self.assertAlmostEqual(self.metric("loss", "e.toml", "gpt2.context=8"), EXPECTED["gpt2 8"], delta=1e-5)
         self.assertIn("hf download us/tiny", self.command("train e.toml", "start_from=us/tiny", 2))
 
+    def test_the_weights_of_another_revision_are_not_taken_for_those_of_main(self):
+        repository = self.folder / "hub/models--us--tiny"
+        shutil.copytree(TINY / "gpt2", repository / "snapshots/00")
+        shutil.copytree(TINY / "gpt2", repository / "snapshots/0a", ignore=shutil.ignore_patterns("*.safetensors"))
+        (repository / "refs").mkdir()
+        (repository / "refs/main").write_text("0a")
+        said = self.command("train e.toml", "start_from=us/tiny", 2,
+                            env={**os.environ, "HF_HUB_CACHE": str(self.folder / "hub")})
+        self.assertRegex(said, "snapshots/0a.*safetensors")
+
     def test_resnets_give_the_logits_of_their_libraries(self):
         self.experiment("")
         bare = ("model=resnet18 resnet18.width=2 data=images images.size=32 images.resize=40 "

@@ -154,6 +154,12 @@ class Ddp(Case):
     def test_the_program_runs_under_torchrun(self):
         self.run_under_torchrun("llama", "zero=0")
 
+    def test_a_shape_in_the_program_gives_the_model_or_one_line(self):
+        self.write("llama", 1, "zero=0")
+        model_config = runpy.run_path(f"{self.folder}/train.py")["model_config"]
+        self.assertEqual(model_config({"model_type": "llama", "num_hidden_layers": 3}).num_hidden_layers, 3)
+        self.assertRaisesRegex(SystemExit, "has no llama9; upgrade", model_config, {"model_type": "llama9"})
+
     def test_older_libraries_get_one_line(self):
         for layout, versions, line in [("zero=0", ("2.0.1", "5.0.0"), "torch 2.1 or later, not 2.0.1"),
                                        ("zero=3", ("2.7.1+cu126", "5.0.0"), "torch 2.8 or later"),

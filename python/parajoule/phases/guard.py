@@ -87,7 +87,7 @@ def say(line: str) -> None:
     error, Python would exit with status 120."""
     text = f"parajoule: {line}\n"
     with tolerated:
-        if sys.stderr is sys.__stderr__:
+        if sys.stderr is sys.__stderr__ and sys.stderr is not None:
             os.write(sys.stderr.fileno(), text.encode(sys.stderr.encoding, "backslashreplace"))
         else:
             sys.stderr.write(text)

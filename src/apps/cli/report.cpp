@@ -121,7 +121,9 @@ std::string make(const ReportArguments& arguments, int refresh_seconds) {
   std::string said;
   for (const std::string& sentence : pages.shown.answer)
     said += base::without_controls(sentence) + '\n';
-  for (const char* label : {"modelled", "simulated"}) said += label_line(request.points, label);
+  for (const char* label : {"modelled", "simulated"})
+    if (said.find(fmt::format("{}, not measured", label)) == said.npos)
+      said += label_line(report::distinct(request.points), label);
   const std::string left_out = report::write_page(std::move(pages), arguments.to);
   said += fmt::format("{} configuration{}: {}\n", count, count == 1 ? "" : "s",
                       (std::filesystem::path(arguments.to) / "index.html").string());
