@@ -28,4 +28,3 @@ part(nn
     channel_loops_test.cpp forecast_test.cpp fourcastnet_test.cpp gelu_test.cpp gradients_test.cpp initialise_test.cpp
     linear_test.cpp loss_scale_test.cpp precision_test.cpp profile_test.cpp replica_test.cpp
     snn_test.cpp spectrum_test.cpp task_test.cpp gpt2_test.cpp device_test.cpp convolution_test.cpp convolution_choice_test.cpp)
-set_target_properties(nn PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
