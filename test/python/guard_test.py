@@ -114,6 +114,11 @@ class Rules(unittest.TestCase):
                 signal.raise_signal(signal.SIGUSR1)
         self.assertTrue(guard.works)
 
+    def test_code_that_a_handler_shares_is_still_guarded(self):
+        signal.signal(signal.SIGUSR1, torch.no_grad()(lambda *_: None))
+        self.assertIsNone(Guard().call(torch.no_grad()(fail)))
+        self.assertIsNone(Guard().call(signal.Signals, -1))  # SIG_DFL is a member of an enum too.
+
     def test_a_warning_that_cannot_be_written_leaves_the_exit_status(self):
         program = "from parajoule.logs.guard import warn; warn('text')"
         with open("/dev/full", "w") as full_disk:

@@ -65,13 +65,20 @@ def is_for_the_program(error: Exception) -> bool:
     return any(map(_is_signal_handler, frames[1:], frames))
 
 
+def _is_installed_handler(code: Any) -> bool:
+    handlers = filter(callable, map(signal.getsignal, range(1, signal.NSIG)))
+    functions = (getattr(handler, "func", handler) for handler in handlers)  # of a functools.partial
+    return any(getattr(each, "__code__", None) is code
+               for function in functions for each in (function, type(function).__call__))
+
+
 def _is_signal_handler(frame: Any, caller: Any) -> bool:
-    """A handler is known by its code or, if it has uninstalled itself, by its arguments: it was
-    given the frame that it has interrupted."""
-    for handler in map(signal.getsignal, range(1, signal.NSIG)):
-        function = getattr(handler, "func", handler)  # of a functools.partial
-        if frame.f_code in (getattr(each, "__code__", None) for each in (function, type(function).__call__)):
-            return True
+    """A handler may have uninstalled itself, but it was given the frame that it has interrupted.
+    Only one that has deleted an argument is known by its code, because decorators share theirs."""
+    code = frame.f_code
+    has_arguments = all(name in frame.f_locals for name in code.co_varnames[:code.co_argcount])
+    if not has_arguments and _is_installed_handler(code):
+        return True
     values = [each for value in frame.f_locals.values()
               for each in (value if type(value) is tuple else [value])]
     return any(each is caller for each in values) and any(
