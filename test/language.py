@@ -196,6 +196,8 @@ class Planning(unittest.TestCase):
     def test_the_program_for_a_built_in_name_holds_the_shape(self):
         for name in ("Mistral-7B-v0.3", "Qwen3-4B"):
             text = self.simulate(f"--model={name}", "--best", "--write=1", HF_HUB_CACHE="hub", TRANSFORMERS_CACHE="")
+            self.assertIn("model_config(CONFIG)", text)
+            self.assertIn("AutoConfig.for_model(**source)", text)
             self.config(next(ast.literal_eval(node.value) for node in ast.parse(text).body
                              if isinstance(node, ast.Assign) and node.targets[0].id == "CONFIG"))
             self.assertEqual(self.rows(), self.rows(f"--model={name}"))
