@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 import sys
 from collections.abc import Iterator
@@ -53,7 +54,9 @@ def check_types(file: Path, settings: dict[str, Any]) -> None:
 
 def settings_in_file(file: Path) -> dict[str, Any]:
     """Like mamba, it accepts tabs, comments in any encoding, and further YAML documents."""
-    text = file.read_text("utf-8-sig", errors="replace").expandtabs()
+    contents = file.read_bytes()
+    is_utf_16 = contents.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    text = contents.decode("utf-16" if is_utf_16 else "utf-8-sig", errors="replace").expandtabs()
     try:
         settings = next(yaml.safe_load_all(text), None) or {}
     except yaml.YAMLError as error:

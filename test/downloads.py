@@ -106,7 +106,7 @@ class CondaMirrors(Case):
 
     def test_settings_are_read_as_people_save_them(self) -> None:
         text = f"channel_alias: {self.url}/good\t# Müller\r\nmirrored_channels:\n conda-forge:\n---\n"
-        for encoding in ("latin-1", "utf-8-sig"):
+        for encoding in ("latin-1", "utf-8-sig", "utf-16"):
             (self.home / "saved").write_text(text, encoding)
             self.download("", CONDARC="saved")
 
