@@ -446,6 +446,22 @@ class LongJobs(Case):
                 sizes.append(self.file.stat().st_size)
         self.assertEqual((len(set(sizes)), said.getvalue().count("stops growing")), (3, 2))
 
+    def test_no_answer_to_a_method_or_a_sampler_is_a_small_object(self):
+        def compare_set(*arguments):
+            answers.append(store.compare_set(*arguments))
+            return answers[-1]
+
+        store, answers = self.store(), []
+        first, second = (Meetings(mock.Mock(count=2, rank=rank, key="method"), False, "")
+                         for rank in range(2))
+        with mock.patch.object(dist.distributed_c10d, "_get_default_store", lambda: mock.Mock(
+                ["add"], wraps=store, compare_set=compare_set)):
+            second._write(1)
+            second._write(1 << 60)
+            self.assertRaisesRegex(RuntimeError, "rank 1 waits in", first._look)
+            Sampler._compare(mock.Mock(_compared=collections.Counter()), "loop", mock.Mock())
+        self.assertGreaterEqual(min(map(len, answers)), 512)
+
     def test_a_frozen_store_does_not_abort_an_exit(self):
         for name, use in (("logs", lambda: EnergyLog().close()),
                           ("torch", lambda: notes.asked(lambda store: store.add("key", 1)))):

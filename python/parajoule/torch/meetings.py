@@ -10,7 +10,7 @@ from typing import Any
 import torch
 import torch.distributed as dist
 
-from parajoule.logs.store import file_of, peek
+from parajoule.logs.store import compare_set, file_of, peek
 from parajoule.torch.ranks import Gone, Ranks
 from parajoule.torch.store import asked, has_room
 from parajoule.torch.telling import warn
@@ -40,7 +40,7 @@ class Meetings:
             self._advice = "all ranks must call it, after at least one step"
         elif own_pace:
             self._advice = f"ranks may take different numbers of steps only without {unless}"
-        self._ranks, self._met, self._written = ranks, 0, 0
+        self._ranks, self._met, self._written = ranks, 0, ""
         self._looks = 0
         self._waiting: tuple[str, float] | None = None  # in which call, and since when
         self._group: Any = None
@@ -85,8 +85,9 @@ class Meetings:
         if (file_of(dist.distributed_c10d._get_default_store())
                 and not has_room("the early check for ranks that wait in different calls")):
             return
-        asked(lambda store: store.add(self._key(self._ranks.rank), value - self._written))
-        self._written = value
+        key, note = self._key(self._ranks.rank), str(value)
+        asked(lambda store: compare_set(store, key, self._written, note))
+        self._written = note
 
     def _key(self, rank: int) -> str:
         return f"{self._ranks.key}/{rank}"

@@ -14,6 +14,7 @@ from typing import Any, Iterator, Sequence
 import torch
 from torch.utils.data import DataLoader
 
+from parajoule.logs.store import compare_set
 from parajoule.torch.passes import Passes
 from parajoule.torch.ranks import place
 from parajoule.torch.shares import Position, Shares
@@ -202,7 +203,7 @@ class Sampler(torch.utils.data.Sampler):
                f"samples taken, global batch {shares.size}, shuffle {self._shuffle}, drop_last "
                f"{shares.drop_last}, speeds {shares.speeds}")
         name = key("sampler", shares.ranks, occasion, self._compared[occasion])
-        first = asked(lambda store: store.compare_set(name, "", own))
+        first = asked(lambda store: compare_set(store, name, "", own))
         if first.decode() != own:
             raise RuntimeError(f"rank {shares.rank} would train on samples of other ranks: its "
                                f"sampler has {own}; another rank's has {first.decode()}")
