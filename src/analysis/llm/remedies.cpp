@@ -12,6 +12,7 @@ namespace {
 struct Change {
   std::string_view words, assignment;
   bool keeps_result = false;
+  bool (*applies)(const Question&) = [](const Question&) { return true; };
 };
 
 /// Those that leave the result of the training as it is come first.
@@ -22,8 +23,10 @@ constexpr auto memory_changes = std::to_array<Change>({
     {"offloading", "offload=all", true},
     {"an 8-bit optimizer", "optimizer_bits=8"},
     {"no float32 weights", "master_weights=false"},
-    {"LoRA", "lora_rank=16"},
-    {"no LoRA on experts", "lora_targets=dense"},
+    {"LoRA", "lora_rank=16", false,
+     [](const Question& asked) { return asked.training.lora_rank == 0; }},
+    {"no LoRA on experts", "lora_targets=dense", false,
+     [](const Question& asked) { return asked.model.experts > 0; }},
     {"4-bit weights", "weight_bits=4"},
 });
 
@@ -33,9 +36,8 @@ std::optional<Remedy> tried(Question question, const Given& given, unsigned chos
   Remedy remedy;
   for (std::size_t bit = 0; bit < memory_changes.size(); ++bit) {
     if ((chosen >> bit & 1U) == 0) continue;
-    const auto& [words, assignment, keeps_result] = memory_changes.at(bit);
-    if (words == "LoRA" && question.training.lora_rank > 0) return {};
-    if (assignment == "lora_targets=dense" && question.model.experts == 0) return {};
+    const auto& [words, assignment, keeps_result, applies] = memory_changes.at(bit);
+    if (!applies(question)) return {};
     remedy.keeps_result &= keeps_result;
     remedy.changes.emplace_back(words);
     remedy.assignments.emplace_back(assignment);
