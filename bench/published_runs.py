@@ -3,7 +3,7 @@
 
     published_runs.py BUILD TABLE.csv...              the errors by source and by kind of run
     published_runs.py BUILD --no-fit TABLE.csv...     the same, only with the installed constants
-    published_runs.py BUILD --only-fit TABLE.csv...   only the step times, with each publisher left out
+    published_runs.py BUILD --only-fit TABLE.csv...   only with each publisher left out of its fit
     published_runs.py BUILD --rows TABLE.csv...       the time and memory of each run
     published_runs.py BUILD --best TABLE.csv...       --best against each group's fastest run
     published_runs.py BUILD --predict TABLE.csv OUT.csv
@@ -34,6 +34,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from published_fit import Fitter, Outcome, quantile
+from published_gaps import Finished, gaps_without_publisher, memory_gib
 from published_rows import (
     assignments,
     config_of,
@@ -54,7 +55,6 @@ from published_table import Row, read
 Answer = dict[str, Any]
 
 USUAL_MFU = 0.4  # the rule of thumb for a well-tuned training
-CONTEXT_BYTES = 1.5e9  # what `memory_bytes` has for CUDA and NCCL, beyond what PyTorch reserves
 
 
 def gpu_of(row: Row) -> str:
@@ -124,12 +124,6 @@ class Simulator:
 
 def error(row: Row, answer: Answer) -> float:
     return math.log(answer["seconds_per_step"] / seconds(row))
-
-
-def memory_gib(row: Row, answer: Answer) -> float:
-    """The prediction of what the publisher read."""
-    kinds: dict[str, float] = {"allocated": answer["allocated_bytes"], "reserved": answer["memory_bytes"] - CONTEXT_BYTES}
-    return kinds.get(row["memory_kind"], float(answer["memory_bytes"])) / 2**30
 
 
 def kinds_of(row: Row, simulator: Simulator) -> dict[str, bool]:
@@ -272,6 +266,22 @@ def judge_kinds(simulator: Simulator, rows: list[Row]) -> None:
                                         for row, answer in zip(close, simulator.all(close)) if answer})
 
 
+def cross_validate_memory(simulator: Simulator, rows: list[Row]) -> None:
+    finished = [row for row in rows if row["status"] == "ok"]
+    runs = gaps_without_publisher([Finished(row, answer, machine["device"]["memory_bytes"])
+                                   for row, answer in zip(finished, simulator.all(finished))
+                                   if answer and (machine := simulator.machine(row))])
+    print("Memory, with each publisher left out of the fit of the allocator's gaps:")
+    parts = {source: [pair for pair in runs if pair[0].row["source"] == source]
+             for source in dict.fromkeys(run.row["source"] for run, _ in runs)}
+    for name, some in (parts | {"all but basic tables": [pair for pair in runs if not pair[0].row["basic"]],
+                                "all": runs}).items():
+        errors = [run.error(gaps) for run, gaps in some if run.row["memory_gib"]]
+        if some:
+            print(f"  {name:21}refused {share(run.is_refused(gaps) for run, gaps in some)}"
+                  + (f"; peak: {spread(errors)}" if errors else ""))
+
+
 def cross_validate(simulator: Simulator, build: str, rows: list[Row]) -> None:
     program = os.path.join(build, "test/step_times")
     if not os.path.exists(program):
@@ -280,6 +290,7 @@ def cross_validate(simulator: Simulator, build: str, rows: list[Row]) -> None:
     outcomes, fitted = fitter.cross_validate()
     print("Step times, with each publisher left out of its fit:")
     print_step_times(simulator, rows, outcomes)
+    cross_validate_memory(simulator, rows)
     print("Fitted to all:", ", ".join(f"{name} = {value:.3g}" for name, value in fitted.items()))
 
 
