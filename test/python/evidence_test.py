@@ -353,6 +353,16 @@ class Names(unittest.TestCase):
         self.assertEqual(recorded(program).facts["stack.0"].split()[1:],
                          ["other", f"{file}:6:main", f"{file}:2:get_batch"])
 
+    def test_no_frame_of_another_thread_is_read_without_pythons_lock(self):
+        def program():
+            sys._is_gil_enabled, sys._current_frames = lambda: False, mock.Mock()
+            train(loader(8))
+            return marks._recorder._sampler.sample(threading.get_ident()).stack, sys._current_frames.called
+
+        told = recorded(program)
+        self.assertEqual((told.result, told.said), (((), False), [stacks.NO_SAMPLES]))
+        self.assertEqual(told.samples, [4, 4])
+
 
 class Threads(unittest.TestCase):
     @staticmethod
@@ -470,7 +480,25 @@ class Facts(unittest.TestCase):
         self.assertEqual([facts[f"loader_{key}"] for key in ("workers", "restarts", "batches")],
                          ["1", "2", "6"])
         self.assertGreaterEqual(float(facts["loader_restart_seconds"]), 2 * NAP)
+        self.assertEqual(facts["other_loader_restarts"], "0")
         self.assertEqual(recorded(lambda: program(True)).facts["loader_restarts"], "0")
+
+    def test_workers_that_start_again_for_each_evaluation(self):
+        def program(is_persistent):
+            held_out = DataLoader(torch.ones(8, 4), 4, num_workers=1, multiprocessing_context="fork",
+                                  worker_init_fn=lambda _: time.sleep(NAP),
+                                  persistent_workers=is_persistent)
+            model = nn.Linear(4, 1)
+            for _ in range(3):
+                train(loader(8), model)
+                with torch.no_grad():
+                    for batch in held_out:
+                        model(batch)
+
+        facts = recorded(lambda: program(False)).facts
+        self.assertEqual((facts["other_loader_restarts"], facts["loader_restarts"]), ("2", "0"))
+        self.assertGreaterEqual(float(facts["other_loader_restart_seconds"]), 2 * NAP)
+        self.assertEqual(recorded(lambda: program(True)).facts["other_loader_restarts"], "0")
 
     def test_all_reduces_that_no_update_follows(self):
         def program(uses_no_sync):
@@ -485,6 +513,7 @@ class Facts(unittest.TestCase):
         for uses_no_sync, share in ((False, 0.75), (True, 0)):
             told = recorded(lambda: program(uses_no_sync), 2)[0]  # noqa: B023 - it is called at once
             self.assertAlmostEqual(float(told.facts["needless_all_reduces"]), share, delta=0.02)
+            self.assertEqual("no_sync" in told.facts, uses_no_sync)
 
     def test_the_memory_has_few_points_however_long_the_training(self):
         def program():

@@ -67,8 +67,12 @@ class Conditions:
         """A model is called with gradients, in a program with several ranks."""
         if type(model).__name__ == "OptimizedModule":  # of torch.compile
             model = getattr(model, "_orig_mod", model)
-        if isinstance(model, self._replicated) and model.require_backward_grad_sync:
+        if not isinstance(model, self._replicated):
+            return
+        if model.require_backward_grad_sync:
             self._called.add(id(model))
+        else:
+            self._facts["no_sync"] = 1
 
     def layer(self, layer: Any, arguments: Any) -> None:
         """A model calls one of its layers for the first time. Convolutions use TF32 by default."""

@@ -1,4 +1,4 @@
-"""The settings of the training's loader, and what it costs to start its workers again."""
+"""The settings of the training's loader, and what it costs to start a loader's workers again."""
 
 from __future__ import annotations
 
@@ -16,6 +16,8 @@ class Loading:
         self._way: Pass | None = None  # the last one that began to train
         self._restarts = self._batches = 0
         self._restart_seconds = 0.0
+        self._other_starts = 0  # of workers whose batches have led to no backward pass
+        self._other_seconds = 0.0
 
     def waits(self, since: float, until: float) -> list[tuple[float, float]]:
         """The loop has waited for another thread's batch if it went on as soon as that came."""
@@ -31,6 +33,11 @@ class Loading:
             self._restart_seconds += seconds if _starts_workers(way) else 0.0
         elif not way.batches:
             way.start += seconds
+            if _starts_workers(way):
+                self._other_starts += 1
+                self._other_seconds += way.start
+        elif samples is None and _starts_workers(way):
+            self._other_seconds += seconds
 
     def add_way(self, way: Pass, is_first: bool) -> None:
         """A way through a loader has led to a backward pass."""
@@ -38,17 +45,22 @@ class Loading:
             return
         self._batches += len(way.batches)
         self._way = way
+        if _starts_workers(way) and way.batches:
+            self._other_starts -= 1
+            self._other_seconds -= way.start
         if _starts_workers(way) and not is_first:
             self._restarts += 1
             self._restart_seconds += way.start
 
     def facts(self) -> dict[str, Any]:
-        way = self._way
-        if way is None or way.workers is None:
-            return {}
-        return {"loader_workers": way.workers, "loader_is_persistent": int(way.is_persistent),
-                "loader_batches": self._batches, "loader_restarts": self._restarts,
-                "loader_restart_seconds": f"{self._restart_seconds:.3f}"}
+        way, restarts = self._way, max(0, self._other_starts - 1)
+        seconds = max(0.0, self._other_seconds) * restarts / (restarts + 1)
+        facts = {"other_loader_restarts": restarts, "other_loader_restart_seconds": f"{seconds:.3f}"}
+        if way is not None and way.workers is not None:
+            facts.update(loader_workers=way.workers, loader_is_persistent=int(way.is_persistent),
+                         loader_batches=self._batches, loader_restarts=self._restarts,
+                         loader_restart_seconds=f"{self._restart_seconds:.3f}")
+        return facts
 
 
 def _starts_workers(way: Pass) -> bool:

@@ -25,7 +25,7 @@ from .purposes import Purposes
 from .recompilations import Compilations
 from .sharing import Sharing
 from .spans import TOGETHER
-from .stacks import Sampler
+from .stacks import NO_SAMPLES, Sampler, can_sample
 from .ticker import Ticker
 
 FIELDS = 4  # of a mark: the moment, the thread, a function of `Course`, and what it is about; where
@@ -191,6 +191,8 @@ class Recorder:
         self._began = monotonic()
         self._profile_due = self._began + PROFILE_PERIOD
         self._sampler.resume()
+        if not can_sample():
+            self._course.steps.warn(NO_SAMPLES)
         self._ticker.start()
         # A process of multiprocessing ends without what atexit knows.
         if "multiprocessing.util" in sys.modules:

@@ -32,6 +32,7 @@ MOST_STACKS = 2000  # in memory; beyond it, the lighter half is forgotten
 TOLD_STACKS = 64  # the heaviest
 MOST_CODES = 4096
 LONGEST_NAME = 80  # characters
+NO_SAMPLES = "lines are not named, because Python runs without its lock; PYTHON_GIL=1 turns it on"
 IDLE = 0.1  # of one processor, below which the process rests
 _WAITS_FOR_GPU = frozenset(["item", "tolist", "cpu", "synchronize"])
 _LOADS = re.compile(r"_?(get|next|load|fetch|read|sample)_(\w+_)?batch$")
@@ -110,8 +111,15 @@ def _resume_collector() -> None:
 os.register_at_fork(after_in_child=_resume_collector)  # The thread that would do so is gone.
 
 
+def can_sample() -> bool:
+    """Without the interpreter's lock, reading another thread's frames may crash the process."""
+    return bool(getattr(sys, "_is_gil_enabled", lambda: True)())
+
+
 def _frames_of(thread: int) -> list[tuple[CodeType, int]]:
     """The innermost comes first. No frame is kept, because it would keep its tensors."""
+    if not can_sample():
+        return []
     # In Python 3.11, a collection within `_current_frames` can deadlock (CPython's gh-106883).
     if sys.version_info[:2] == (3, 11) and gc.isenabled():
         _pauses.append(True)

@@ -6,6 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "analysis/run/diagnose.h"
 
 namespace parajoule::run {
@@ -17,7 +19,15 @@ std::string remedy_for(std::string_view situation, const Run& run,
 /// Returns the finding with this saving, and its share of the loop.
 Finding costing(const Training& training, const Cost& cost, Finding finding);  // diagnose.cpp
 
-// diagnose_program.cpp has the rest. It needs `Training::conditions`.
+inline std::string percent_text(double share) { return fmt::format("{:.0f} %", 100 * share); }
+
+// diagnose_program.cpp and diagnose_loader.cpp have the rest. It needs `Training::conditions`.
+
+inline const Conditions& conditions_of(const Run& run) { return *run.training->conditions; }
+
+/// Closing a gap saves no work, only the idle power. No meter resolves short gaps, so metered
+/// devices get their power before the first step.
+Cost at_idle_power(const Run& run, Cost cost);
 
 /// Returns the findings that follow from a program's settings and memory.
 std::vector<Finding> program_findings(const Run& run);
@@ -27,5 +37,7 @@ void explain_data_wait(const Run& run, Finding& finding);
 void explain_evaluation(const Run& run, Finding& finding);
 void explain_network(const Run& run, Finding& finding);
 void name_costliest_line(const Run& run, Finding& finding);
+/// Returns false, and leaves the finding as it is, unless restarts are most of the evaluations.
+bool explain_evaluation_by_restarts(const Run& run, Finding& finding);
 
 }  // namespace parajoule::run

@@ -19,11 +19,7 @@ using base::Seconds;
 constexpr double usual_share_of_a_wrong_setting = 0.5;
 constexpr double mebibyte = 1 << 20, gibibyte = 1 << 30;
 
-const Conditions& conditions_of(const Run& run) { return *run.training->conditions; }
-
 Seconds time_in_loop(const Training& training) { return training.whole.sum(is_in_loop).time; }
-
-std::string percent_text(double share) { return fmt::format("{:.0f} %", 100 * share); }
 
 std::string bytes_text(double bytes) {
   if (bytes >= gibibyte) return terminal::to_digits(bytes / gibibyte, 3) + " GiB";
@@ -222,17 +218,6 @@ base::Watts modelled_idle_power(const Run& run) {
   return power;
 }
 
-/// Closing a gap saves no work, only the idle power. No meter resolves short gaps, so metered
-/// devices get their power before the first step.
-Cost at_idle_power(const Run& run, Cost cost) {
-  const double ranks = double(run.training->ranks.size());
-  const Cost& start = run.training->whole[Activity::start];
-  if (start.time >= Seconds(ranks))
-    cost.measured = std::min(cost.measured, start.measured * (cost.time / start.time));
-  cost.modelled = std::min(cost.modelled, modelled_idle_power(run) * (cost.time / ranks));
-  return cost;
-}
-
 /// The phases outside the passes have findings of their own, and are taken to be idle throughout.
 std::optional<Finding> check_idle_passes(const Run& run) {
   constexpr double least_idle = 0.2, least_waiting = 0.1;
@@ -362,57 +347,16 @@ std::optional<Finding> check_growing_memory(const Run& run) {
                  .remedy = remedy_for("memory_growth", run)};
 }
 
-struct MoreWorkers {
-  double count;
-  double hidden_share;  ///< of the wait; below 1 if the cores allow too few
-};
-
-/// Returns the workers for a starved loader, if there are cores for more.
-std::optional<MoreWorkers> more_workers(const Training& training) {
-  const Conditions& conditions = *training.conditions;
-  const int workers = conditions.loader->workers;
-  const double free_cores =
-      std::floor(conditions.cores - (conditions.on_gpus ? 1 : conditions.threads));
-  if (free_cores <= workers) return {};
-  const Seconds waited = training.whole[Activity::data_wait].time;
-  const Seconds steps = training.whole.sum(is_in_step).time;
-  const Seconds loading = workers > 0 ? workers * steps : waited;
-  const double needed = std::ceil(loading / std::max(steps - waited, steps / 100));
-  const double count = std::clamp(needed + 1, workers + 1.0, free_cores);
-  return MoreWorkers{count, std::min(1.0, (steps - loading / count) / waited)};
-}
-
-/// Sets the remedy and the saving for a loader whose batches come too slowly.
-void explain_starving(const Run& run, Finding& finding) {
-  constexpr Seconds handover{0.001};         // of a batch from a worker
-  constexpr Seconds crowded_handover{0.01};  // from one that has to wait for a core
-  constexpr Seconds shortest_metered_wait{0.5};
-  const Training& training = *run.training;
-  const Conditions::Loader& loader = *conditions_of(run).loader;
-  const Seconds wait = training.whole[Activity::data_wait].time /
-                       (double(training.ranks.size()) * std::max(1.0, loader.batches));
-  const auto workers = wait < handover ? std::nullopt : more_workers(training);
-  if (workers)
-    finding.remedy =
-        remedy_for(loader.is_persistent ? "too few persistent workers" : "too few workers", run,
-                   fmt::to_string(workers->count));
-  else if (wait < handover)
-    finding.remedy = remedy_for("quick batches", run);
-  else if (loader.workers > 0 && wait < crowded_handover)
-    finding.remedy = remedy_for("workers without free cores", run);
-  else
-    finding.remedy = remedy_for("loader without free cores", run);
-  if (workers && workers->hidden_share < 1) {
-    finding.saving = *finding.saving * workers->hidden_share;
-    finding.evidence +=
-        fmt::format("; the free cores can hide {} of that", percent_text(workers->hidden_share));
-  }
-  // Workers only move the loading to other cores.
-  if (conditions_of(run).on_gpus ? wait < shortest_metered_wait : workers.has_value())
-    finding.saving = at_idle_power(run, *finding.saving);
-}
-
 }  // namespace
+
+Cost at_idle_power(const Run& run, Cost cost) {
+  const double ranks = double(run.training->ranks.size());
+  const Cost& start = run.training->whole[Activity::start];
+  if (start.time >= Seconds(ranks))
+    cost.measured = std::min(cost.measured, start.measured * (cost.time / start.time));
+  cost.modelled = std::min(cost.modelled, modelled_idle_power(run) * (cost.time / ranks));
+  return cost;
+}
 
 std::vector<Finding> program_findings(const Run& run) {
   std::vector<Finding> findings;
@@ -449,29 +393,8 @@ std::string examined_text(const Run& run) {
   return fmt::to_string(fmt::join(names, ", "));
 }
 
-void explain_data_wait(const Run& run, Finding& finding) {
-  const Training& training = *run.training;
-  const auto& loader = conditions_of(run).loader;
-  if (!loader) return;
-  const Cost restarts =
-      (training.whole[Activity::data_wait] + training.whole[Activity::wait_data]) *
-      loader->restart_share;
-  if (loader->restarts > 0 && 2 * restarts.time > finding.saving->time) {
-    const double seconds = loader->restart_share * training.whole[Activity::data_wait].time.count();
-    finding.title += " for restarting workers";
-    finding.evidence =
-        fmt::format("the loader started its workers again {} time{}, which took {}",
-                    loader->restarts, loader->restarts == 1 ? "" : "s",
-                    terminal::spoken(Seconds(seconds) / double(training.ranks.size())));
-    finding.remedy = remedy_for("restarting workers", run);
-    finding = costing(training, restarts, finding);
-    return;
-  }
-  finding.evidence += fmt::format(", with num_workers={}", loader->workers);
-  if (finding.ranks.empty()) explain_starving(run, finding);
-}
-
 void explain_evaluation(const Run& run, Finding& finding) {
+  if (explain_evaluation_by_restarts(run, finding)) return;
   const Training& training = *run.training;
   const std::vector<CallSite> sites = call_sites(training.stacks);
   const auto site = std::ranges::find(sites, Activity::evaluation, &CallSite::activity);
@@ -486,6 +409,8 @@ void explain_evaluation(const Run& run, Finding& finding) {
 void explain_network(const Run& run, Finding& finding) {
   constexpr double least_needless = 0.4;
   const double needless = conditions_of(run).needless_all_reduces;
+  if (conditions_of(run).uses_no_sync && run.training->setup.framework == "ddp")
+    finding.remedy = remedy_for("network despite no_sync", run);
   if (needless < least_needless) return;
   finding.cause = "missing_no_sync";
   finding.title = "all-reduce in accumulated passes";

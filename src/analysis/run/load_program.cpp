@@ -95,15 +95,19 @@ std::optional<double> mean_share(Ranks ranks, std::string_view key) {
   return count > 0 ? std::optional(share_of(sum_of(ranks, key), double(count))) : std::nullopt;
 }
 
+/// `loader` begins the keys of the facts.
+Conditions::Restarts restarts_of(Ranks ranks, const std::string& loader, const Cost& phase) {
+  return {.count = count_in(first_fact(ranks, loader + "_restarts")),
+          .share = share_of(sum_of(ranks, loader + "_restart_seconds"), phase.time.count())};
+}
+
 std::optional<Conditions::Loader> loader_of(Ranks ranks, const Training& training) {
   if (first_fact(ranks, "loader_workers").empty()) return {};
   return Conditions::Loader{
       .workers = count_in(first_fact(ranks, "loader_workers")),
       .is_persistent = first_fact(ranks, "loader_is_persistent") == "1",
       .batches = sum_of(ranks, "loader_batches") / double(ranks.size()),
-      .restarts = double(count_in(first_fact(ranks, "loader_restarts"))),
-      .restart_share = share_of(sum_of(ranks, "loader_restart_seconds"),
-                                training.whole[Activity::data_wait].time.count())};
+      .restarts = restarts_of(ranks, "loader", training.whole[Activity::data_wait])};
 }
 
 std::optional<Conditions::Recompilation> recompilation_of(Ranks ranks, const Training& training) {
@@ -155,10 +159,13 @@ Conditions conditions_of(Ranks ranks, const Training& training) {
       .cores = amount_in(first_fact(ranks, "cores"), 1e6).value_or(0),
       .passes_per_step = passes / double(ranks.size()) / double(training.steps),
       .loader = loader_of(ranks, training),
+      .evaluation_restarts =
+          restarts_of(ranks, "other_loader", training.whole[Activity::evaluation]),
       .recompilation = recompilation_of(ranks, training),
       .anomaly_share = share_of(sum_of(ranks, "anomaly_passes"), passes),
       .traceback_share = share_of(sum_of(ranks, "traceback_seconds"), loop),
       .needless_all_reduces = mean_share(ranks, "needless_all_reduces").value_or(0),
+      .uses_no_sync = !first_fact(ranks, "no_sync").empty(),
       .padding = mean_share(ranks, "padding"),
       .has_fixed_length = first_fact(ranks, "padded_length") == "fixed",
       .float32_flops = mean_share(ranks, "float32_flops"),

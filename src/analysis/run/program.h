@@ -58,11 +58,16 @@ struct MemorySeries {
 
 /// Shares are means over the ranks, and settings are those of the first rank that has them.
 struct Conditions {
+  /// A loader starts its workers for each epoch, unless they are persistent.
+  struct Restarts {
+    int count = 0;
+    double share = 0;  ///< of the phase in which the program waits for them
+  };
   struct Loader {
     int workers = 0;
     bool is_persistent = false;
-    double batches = 0, restarts = 0;
-    double restart_share = 0;  ///< of the data wait
+    double batches = 0;
+    Restarts restarts = {};
   };
   struct Recompilation {
     std::string function;
@@ -78,11 +83,13 @@ struct Conditions {
   double threads = 0, cores = 0;  ///< of a rank
   double passes_per_step = 0;
   std::optional<Loader> loader = {};
+  Restarts evaluation_restarts = {};
   std::optional<Recompilation> recompilation = {};
 
   double anomaly_share = 0;         ///< of the backward passes
   double traceback_share = 0;       ///< of the loop
   double needless_all_reduces = 0;  ///< the share of DDP's that no update follows
+  bool uses_no_sync = false;
   std::optional<double> padding = {};
   bool has_fixed_length = false;
   std::optional<double> float32_flops = {};  ///< the share that could have used tensor cores

@@ -146,6 +146,18 @@ TEST(ProgramLoader, TheRemedyFitsItsSettingsAndTheCores) {
       "give the DataLoader persistent_workers=True");
 }
 
+TEST(ProgramLoader, AnEvaluationIsBlamedOnItsWorkersIfTheirStartsAreMostOfIt) {
+  MadeUpProgram program{
+      .step = step_after("evaluation", 0.2),
+      .facts = {{"other_loader_restarts", "99"}, {"other_loader_restart_seconds", "15"}}};
+  const Finding finding = only_finding(program);
+  EXPECT_EQ(finding.title, "evaluation with restarting workers");
+  EXPECT_THAT(finding.remedy, HasSubstr("persistent_workers=True"));
+  EXPECT_NEAR(finding.saving->time.count(), 15, 1e-6);
+  program.facts["other_loader_restart_seconds"] = "5";
+  EXPECT_THAT(only_finding(program).remedy, HasSubstr("less often"));
+}
+
 TEST(ProgramLoader, OneWorkerHidesOnlyAsMuchAsThePassesTake) {
   const Finding finding =
       only_finding({.step = step_after("data_wait", 0.9),
@@ -181,6 +193,15 @@ TEST(ProgramFindings, MissingNoSyncSavesOnlyTheNeedlessAllReduces) {
   run.training->whole[Activity::wait_slow_rank].time = base::Seconds(8);
   EXPECT_NEAR(diagnose(run).at(0).saving->time.count(), 0.75 * 40 + 8.0 / 2, 1e-6)
       << "the mean of four passes scatters half as much as one";
+}
+
+TEST(ProgramFindings, AProgramThatUsesNoSyncIsNotToldTo) {
+  MadeUpProgram program{
+      .step = step_after("exposed_communication", 0.2), .facts = {{"library", "ddp"}}, .ranks = 2};
+  EXPECT_THAT(only_finding(program).remedy, HasSubstr("no_sync"));
+  program.facts["no_sync"] = "1";
+  EXPECT_EQ(only_finding(program).remedy,
+            "accumulate more passes in a step, or use a faster network");
 }
 
 TEST(ProgramFindings, PaddingCostsItsPartOfBothPasses) {

@@ -74,6 +74,10 @@ constexpr Remedy remedies[] = {
 
     {"restarting workers", "transformers", "set dataloader_persistent_workers=True"},
     {"restarting workers", "", "give the DataLoader persistent_workers=True"},
+    {"restarting workers of an evaluation", "transformers",
+     "set dataloader_persistent_workers=True"},
+    {"restarting workers of an evaluation", "",
+     "make the evaluation's DataLoader once, with persistent_workers=True"},
     {"too few workers", "transformers",
      "set dataloader_num_workers={} and dataloader_persistent_workers=True"},
     {"too few workers", "", "give the DataLoader num_workers={} and persistent_workers=True"},
@@ -92,6 +96,7 @@ constexpr Remedy remedies[] = {
     {"line", "", "make {} cheaper, or run it less often"},
     {"several lines", "", "do less at {}"},
     {"missing_no_sync", "", "run all but the last pass of a step within model.no_sync()"},
+    {"network despite no_sync", "", "accumulate more passes in a step, or use a faster network"},
     {"padding", "transformers",
      "set group_by_length (train_sampling_strategy in version 5), or pack"},
     {"padding", "", "group batches by length, or pack the sequences"},
