@@ -206,13 +206,14 @@ def gpu_seconds_per_sample(row: Row) -> float:
 
 
 def state_exceeds_memory(row: Row, machine: dict[str, Any] | None) -> bool:
-    """A parameter takes 2 bytes, its gradient's, and 12 for Adam. Activations are left out."""
+    """A parameter takes its own bytes, and unless it is frozen its gradient's and 12 for Adam. Activations are left out."""
     hidden, zero, shards = int(row["hidden"]), int(row["zero"]), int(row["shard"])
     attention = 2 * hidden * (1 + int(row["kv_heads"]) / int(row["heads"]))
     parameters = hidden * (int(row["layers"]) * (attention + (2 + int(row["gated"])) * int(row["ffn"]))
                            + (2 - int(row["tied"])) * int(row["vocab"]))
+    trained = (12, int(row["gradient_bytes_kept"])) if row["lora_rank"] == "0" else (0, 0)
     size = sum(part / shards if zero >= stage else part
-               for stage, part in enumerate((12, int(row["gradient_bytes_kept"]), 2), 1))
+               for stage, part in enumerate((*trained, int(row["weight_bits"]) / 8), 1))
     assert machine
     return bool(parameters * size / int(row["tp"]) / int(row["pp"]) > machine["device"]["memory_bytes"])
 
@@ -347,7 +348,7 @@ def main() -> None:
     given = parser.parse_intermixed_args()
     rows = [row for path in given.tables for row in read(path)]
     if not rows and not (given.predict and read(given.predict[0])):
-        parser.error("give a table of runs")
+        parser.error("give a table of runs, whose header has the column layers")
     with tempfile.TemporaryDirectory() as folder:
         simulator = Simulator(given.build, folder)
         if given.predict:

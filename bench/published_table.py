@@ -8,6 +8,7 @@ from __future__ import annotations
 import csv
 import math
 import re
+import sys
 
 Row = dict[str, str]
 
@@ -27,6 +28,7 @@ LEAST_COUNTS = {
     **dict.fromkeys(["ffn", "zero", "head_dim", "window", "experts", "top_k", "expert_ffn", "shared_ffn", "dense_layers",
                      "q_latent", "kv_latent", "rope_dim", "mtp", "lora_rank"], 0)}
 NUMBER_COLUMNS = ["net_gbit_per_node", "logit_bytes", "optimizer_bytes", "gradient_bytes_kept", "gradient_bytes_sent"]
+MEASURED_COLUMNS = ["step_seconds", "memory_gib"]
 LIST_COLUMNS = ["offload", "lora_targets"]
 WORD_COLUMNS = ["gpu", "framework", "status", "precision", "attention", "recompute", "dispatcher", "cp_kind", "scaling",
                 "memory_kind"]
@@ -94,9 +96,33 @@ def clean_row(header: list[str], fields: list[str]) -> Row:
     return row | {"fault": "; ".join(faults or contradictions(row)), "basic": "" if "tp_overlap" in header else "1"}
 
 
+def clean_measurements(row: Row, place: str) -> Row:
+    """A run is still predicted if what was measured makes no sense."""
+    for column in MEASURED_COLUMNS:
+        number = clean_number(row[column])
+        if row[column] and number in ("", "0"):
+            print(f"{place}: {column} '{row[column]}' is no positive number, and is left out", file=sys.stderr)
+        row[column] = "" if number == "0" else number
+    return row
+
+
 def read(path: str) -> list[Row]:
     """A row's field `fault` says why it makes no sense. `basic` is set in tables of dense models in full training."""
-    with open(path, newline="", encoding="utf-8-sig") as file:
-        lines = (fields for fields in csv.reader(file, skipinitialspace=True) if fields not in ([], [""]))
-        header = [column.strip().lower() for column in next(lines, [])]
-        return [clean_row(header, fields) for fields in lines if "layers" in header]  # A table of power has no runs.
+    try:
+        with open(path, newline="", encoding="utf-8-sig") as file:
+            text = file.readlines()
+    except (OSError, UnicodeError) as error:
+        sys.exit(f"{path}: {error}")
+    # The header names the layers, and shows the separator. A table of power has no runs.
+    start = next((place for place, line in enumerate(text)
+                  if re.search(r'(^|[,;\t]) *"?layers"? *([,;\t\r]|$)', line, re.IGNORECASE)), None)
+    if start is None:
+        return []
+    separator = max(",;\t", key=text[start].count)
+    titles, *lines = (fields for fields in csv.reader(text[start:], delimiter=separator, skipinitialspace=True)
+                      if any(field.strip() for field in fields))
+    header = [column.strip().lower() for column in titles]
+    if separator == ";":  # Such tables have decimal commas.
+        lines = [[re.sub(r"^(\d+),(\d+)$", r"\1.\2", field) for field in fields] for fields in lines]
+    return [clean_measurements(clean_row(header, fields), f"{path}, row {number}")
+            for number, fields in enumerate(lines, 1)]

@@ -136,6 +136,18 @@ class Tables(unittest.TestCase):
         self.assertEqual(self.predicted({"lora_rank": 8, column: field} for column, _, field in cases), clean)
         self.assertEqual(self.remarks.getvalue(), "")
 
+    def test_a_table_is_read_as_spreadsheets_save_it(self):
+        file = pathlib.Path(self.table([{"step_seconds": 1.5}, {"memory_gib": 24.25}]))
+        text, clean = file.read_text(), published_table.read(file)
+        for saved in (text.replace(",", "\t"), "Our runs;;\n;;\n" + text.replace(",", ";").replace(".", ",") + ";;\n"):
+            file.write_text(saved)
+            self.assertEqual(published_table.read(file), clean)
+
+    def test_a_measurement_that_is_no_number_is_named_and_left_out(self):
+        rows = published_table.read(self.table({"step_seconds": text} for text in ("abc", 0, -1, "5,3")))
+        self.assertEqual([(row["step_seconds"], row["fault"]) for row in rows], [("", "")] * 4)
+        self.assertIn("row 4: step_seconds '5,3' is no positive number", self.remarks.getvalue())
+
     def test_a_row_that_is_cut_short_is_not_completed(self):
         file = pathlib.Path(self.table([{"lora_rank": 77}]))
         file.write_text(file.read_text().upper().partition(",77")[0])
