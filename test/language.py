@@ -261,6 +261,40 @@ class Planning(unittest.TestCase):
         self.assertIn("recommended layout is assumed", self.simulate(*words, "--json"))
         self.assertGreater(self.rows(*words, "--measured-with=recompute=none")[0]["seconds_per_step"], 1.8)
 
+    def test_a_step_may_be_written_as_a_progress_bar_shows_it(self):
+        self.assertEqual(self.rows("--measured=2.5s/it"), self.rows("--measured=2.5"))
+        self.assertEqual(self.rows("--measured=0.4it/s"), self.rows("--measured=2.5"))
+
+    def test_a_step_that_was_measured_on_more_cards_had_them_in_one_pc(self):
+        words = ["--lora=16", "--context=4k", "--ranks=1", "--set=global_batch_size=2", "--measured=2.6", "--measured-with=ranks=2"]
+        self.assertEqual(self.rows("--machine=1xRTX4090", *words), self.rows("--machine=RTX4090", *words))
+
+    def test_a_measured_step_scales_no_plan_beyond_the_peak(self):
+        self.assertIn("would exceed the peak", self.simulate(
+            "--machine=rtx4090-1gbit", "--lora=16", "--context=4k", "--ranks=1", "--measured=2", "--measured-with=ranks=2", status=2))
+
+    def test_a_pipeline_of_pytorch_keeps_whole_gradients(self):
+        words = ["--set=pipeline_parallel=4", "--set=global_batch_size=64"]
+        for more in ([], ["--best"]):
+            self.assertEqual(self.rows(*words, *more, "--set=zero=3"), self.rows(*words, *more, "--set=zero=1"))
+            self.assertIn("zero = 3 is planned as 1", self.simulate(*words, *more, "--set=zero=3", "--json"))
+        self.assertLessEqual({row["settings"]["zero"] for row in self.rows(*words, "--best")}, {0, 1})
+        self.assertEqual({row["settings"]["zero"] for row in self.rows("--best", "--set=zero=3")}, {3})
+        self.assertEqual(self.rows(*words, "--set=zero=3", "--set=software=megatron")[0]["settings"]["zero"], 3)
+
+    def test_a_remedy_keeps_the_global_batch(self):
+        words = [*FINE_TUNING, "--model=Qwen3-8B", "--set=microbatch_size=4"]
+        remedies = json.loads(self.simulate("--json", *words))["remedies"]
+        self.assertTrue(any("microbatch_size=1" in remedy["set"] for remedy in remedies))
+        for remedy in remedies:
+            row, = self.rows(*words, *(f"--set={each}" for each in remedy["set"]))
+            self.assertEqual((row["seconds_per_step"], row["fit"]), (remedy["seconds_per_step"], remedy["fit"]))
+
+    def test_a_way_without_offloading_may_need_sharded_weights(self):
+        words = ["--model=Llama-3.3-70B", "--lora=16", "--set=weight_bits=4", "--context=2k", "--machine=2x5090", "--ranks=2", "--best"]
+        remedy, *_ = json.loads(self.simulate("--json", *words))["remedies"]
+        self.assertEqual(self.rows(*words, *(f"--set={each}" for each in remedy["set"]))[0]["host_bytes"], 0)
+
     def test_two_cards_get_data_parallelism_with_room(self):
         for bits in (16, 4):
             first = self.rows("--model=Qwen3-8B", "--lora=16", "--context=2k", "--machine=2x4090", "--ranks=2", "--best",

@@ -80,6 +80,21 @@ void add_remarks_on_machine(std::vector<std::string>& all, const Question& quest
           : "is assumed to leave the GPUs' speed as it is"));
 }
 
+void add_remarks_on_first_row(std::vector<std::string>& all, const Answer& answer) {
+  const Question& question = answer.question;
+  if (const auto zero = question.given.find("zero");
+      zero != question.given.end() && zero->second != base::Value(answer.first().layout.zero))
+    all.push_back(fmt::format(
+        "zero = {} is planned as 1, because PyTorch's pipelines keep whole weights and gradients.",
+        base::written(zero->second)));
+  if (!question.measured) return;
+  all.push_back(remark_on(*question.measured));
+  if (!answer.remedies.empty())
+    all.emplace_back(
+        "If you add the flags from the table, give the measured run's own values of these keys in "
+        "--measured-with, or it is taken to have had them too.");
+}
+
 /// Says what the layout needs too much of.
 std::string shortage(const Prediction& row, const Cluster& cluster) {
   if (row.memory.host <= cluster.host_capacity()) return in(gibibytes, row.memory.total());
@@ -211,7 +226,7 @@ std::vector<std::string> remarks(const Answer& answer) {
         fmt::format("A batch has {} tokens, more than the whole run, so only the needed "
                     "microbatches are counted. global_batch_size counts sequences, not tokens.",
                     count_in_words(question.training.tokens_per_step())));
-  if (question.measured) all.push_back(remark_on(*question.measured));
+  add_remarks_on_first_row(all, answer);
   return all;
 }
 

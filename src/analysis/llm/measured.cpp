@@ -10,6 +10,7 @@
 #include "analysis/llm/passes.h"
 #include "analysis/llm/search.h"
 #include "analysis/run/run.h"
+#include "analysis/simulate/installed_files.h"
 #include "analysis/simulate/power_limit.h"
 #include "base/error.h"
 #include "base/text.h"
@@ -87,22 +88,45 @@ Measurement median_step(const std::filesystem::path& file, Given& given) {
   return measured;
 }
 
-/// Attention is left out of the bound, because kernels skip a part of its operations.
-void check_possible(const Measurement& measured, const Question& question) {
+/// Returns a step's time at the peak FLOP/s, or 0 if the machine has none. Attention is left out of
+/// the bound, because kernels skip a part of its operations.
+double least_seconds(const Training& training, const Question& question) {
   const auto peak = question.cluster.kernels().peak_flops_per_second;
-  if (!peak) return;
-  Training single = measured.training;
+  if (!peak) return 0;
+  Training single = training;
   single.context = 1;
-  const double least = flops_per_token(question.model, single) *
-                       measured.training.tokens_per_step() / double(single.ranks) /
-                       (*peak * question.cluster.peak_gain(single.product_bits));
-  if (measured.seconds < least)
+  return flops_per_token(question.model, single) * training.tokens_per_step() /
+         double(training.ranks) / (*peak * question.cluster.peak_gain(training.product_bits));
+}
+
+void check_possible(const Measurement& measured, const Question& question) {
+  const Training& training = measured.training;
+  if (const double least = least_seconds(training, question); measured.seconds < least)
     throw base::Error(
         base::Fault::usage,
         fmt::format("{} sequences of {} tokens on {} GPUs take {:.3g} s even at the peak FLOP/s, "
                     "not {:.3g} s; is that the time of one microbatch, or of a smaller run?",
-                    single.global_batch_size, measured.training.context, single.ranks, least,
+                    training.global_batch_size, training.context, training.ranks, least,
                     measured.seconds));
+}
+
+/// Reads a duration, also as progress bars show it: 1.5s/it, or 2it/s.
+std::optional<double> step_seconds_in(std::string_view text) {
+  const bool is_rate = text.ends_with("it/s");
+  if (is_rate || text.ends_with("/it")) text.remove_suffix(is_rate ? 4 : 3);
+  const auto duration = terminal::parse_duration(text, terminal::BareNumber::seconds);
+  if (!duration) return {};
+  return is_rate ? 1 / duration->count() : duration->count();
+}
+
+/// A count in the machine's name that is the planned ranks says nothing about the size of a node.
+/// So a larger run gets the machine that its own count would name.
+std::string machine_of_measured_run(const Request& request, const Question& question,
+                                    std::int64_t ranks) {
+  const auto gpus = simulate::gpus_named(request.machine);
+  if (!gpus || gpus->count != question.training.ranks || ranks <= question.training.ranks)
+    return request.machine;
+  return fmt::format("{}x{}", ranks, question.cluster.machine().name);
 }
 
 std::filesystem::path record_named(const std::string& text) {
@@ -156,13 +180,24 @@ void add_prediction(Measurement& measured, const Cluster& cluster, const Questio
 
 }  // namespace
 
+void check_scaled_step(const Prediction& row, const Question& question) {
+  if (!question.measured) return;
+  if (const double least = least_seconds(question.training, question); row.seconds.value < least)
+    throw base::Error(
+        base::Fault::usage,
+        fmt::format(
+            "--measured: the step was {:.3g} times as fast as predicted, so the planned one "
+            "would exceed the peak FLOP/s; does --measured-with describe the run?",
+            1 / question.measured->factor()));
+}
+
 Measurement measurement_of(const std::string& text, const Request& request,
                            const Question& question) {
   Given given = question.given;
   std::error_code error;
-  const auto duration = terminal::parse_duration(text, terminal::BareNumber::seconds);
-  Measurement measured = duration && !std::filesystem::is_regular_file(text, error)
-                             ? Measurement{.seconds = duration->count()}
+  const auto seconds = step_seconds_in(text);
+  Measurement measured = seconds && !std::filesystem::is_regular_file(text, error)
+                             ? Measurement{.seconds = *seconds}
                              : median_step(record_named(text), given);
   if (!(measured.seconds >= 1e-6 && measured.seconds <= 1e6))
     throw base::Error(
@@ -180,6 +215,7 @@ Measurement measurement_of(const std::string& text, const Request& request,
     measured.training = training_of(question.model, given);
     measured.layout = layout_of(question.model, measured.training, given);
     check_possible(measured, question);
+    as_measured.machine = machine_of_measured_run(request, question, measured.training.ranks);
     const Cluster cluster(machine_of(as_measured, measured.training.ranks), measured.training);
     if (request.searches && !has_key_of_layout(given_in(assignments)))
       assume_fitting_layout(measured, {.model = question.model,

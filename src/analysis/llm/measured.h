@@ -10,4 +10,7 @@ namespace parajoule::llm {
 Measurement measurement_of(const std::string& text, const Request& request,
                            const Question& question);
 
+/// Throws Error{usage} if the measurement has scaled the row to a speed that the GPUs cannot reach.
+void check_scaled_step(const Prediction& row, const Question& question);
+
 }  // namespace parajoule::llm

@@ -117,7 +117,6 @@ std::string_view why_no_tensor_parallelism(const Setup& setup) {
 
 std::string_view why_no_pipeline(const Setup& setup) {
   const Layout& layout = setup.layout;
-  if (layout.zero >= 2) return "a pipeline with sharded gradients";
   if (!has_known_modules(setup.model)) return "a pipeline of this architecture";
   if (setup.training.lora_rank > 0 || setup.training.frozen_layers > 0)
     return "a pipeline with frozen weights";

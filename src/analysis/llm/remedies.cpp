@@ -54,29 +54,61 @@ std::optional<Remedy> tried(Question question, const Given& given, unsigned chos
   return remedy.prediction.fit == Fit::no ? std::nullopt : std::optional(remedy);
 }
 
+/// Returns the layouts to which changes are made, in the order in which they are tried. A search
+/// that had to offload would take the leanest layout without that, and shard the weights if needed.
+std::vector<Layout> layouts_to_change(const Question& question, const Prediction& row) {
+  const Given& given = question.given;
+  Layout layout = row.layout;
+  if (!layout.offload.any() || given.contains("offload"))
+    return row.fit == Fit::no ? std::vector{layout} : std::vector<Layout>();
+  layout.offload = {};
+  if (!given.contains("microbatch_size") && !question.training.optimizer_in_backward)
+    layout.microbatch_size = 1;
+  if (!given.contains("recompute")) layout.recompute = Recompute::blocks;
+  std::vector layouts{layout};
+  if (!given.contains("zero") && !given.contains("shard_ranks") && layout.weight_ranks() > 1) {
+    layout.zero = 3;
+    layout.shard_ranks = layout.weight_ranks();
+    if (layout != layouts.front()) layouts.push_back(layout);
+  }
+  return layouts;
+}
+
+/// Returns the changes with the first layout that leaves room, or else the first that is tight.
+std::optional<Remedy> best_tried(const Question& question, const std::vector<Layout>& layouts,
+                                 unsigned chosen) {
+  std::optional<Remedy> best;
+  for (const Layout& layout : layouts) {
+    Given keys = settings_of(layout);
+    keys.insert(question.given.begin(), question.given.end());
+    keys["global_batch_size"] = question.training.global_batch_size;
+    const std::optional<Remedy> remedy = tried(question, keys, chosen);
+    if (remedy && (!best || remedy->prediction.fit < best->prediction.fit)) best = remedy;
+  }
+  return best;
+}
+
+/// The default global batch follows the microbatches, but a remedy must leave it as it is.
+void keep_global_batch(Remedy& remedy, const Question& question) {
+  const std::int64_t batch = question.training.global_batch_size;
+  const Given followed = given_in(remedy.assignments, question.given);
+  if (training_of(question.model, followed).global_batch_size == batch) return;
+  remedy.changes.emplace_back("the same batch");
+  remedy.assignments.push_back("global_batch_size=" + std::to_string(batch));
+}
+
 }  // namespace
 
 std::vector<Remedy> remedies_for(const Question& question, const Prediction& row) {
   constexpr std::size_t most_remedies = 5;
-  const Given& given = question.given;
-  Layout layout = row.layout;
-  if (layout.offload.any() && !given.contains("offload")) {
-    layout.offload = {};
-    if (!given.contains("microbatch_size") && !question.training.optimizer_in_backward)
-      layout.microbatch_size = 1;
-    if (!given.contains("recompute")) layout.recompute = Recompute::blocks;
-  } else if (row.fit != Fit::no) {
-    return {};
-  }
-  Given keys = settings_of(layout);
-  keys.insert(given.begin(), given.end());
-  keys["global_batch_size"] = question.training.global_batch_size;
+  const std::vector<Layout> layouts = layouts_to_change(question, row);
+  if (layouts.empty()) return {};
   std::vector<Remedy> remedies;
   std::vector<unsigned> roomy, tight;
   for (unsigned chosen = 1; chosen < 1U << memory_changes.size(); ++chosen) {
     const auto is_part = [&](unsigned other) { return (chosen & other) == other; };
     if (std::ranges::any_of(roomy, is_part)) continue;
-    const std::optional<Remedy> remedy = tried(question, keys, chosen);
+    const std::optional<Remedy> remedy = best_tried(question, layouts, chosen);
     if (!remedy || (row.fit != Fit::no && remedy->prediction.layout.offload.any())) continue;
     // A further change is worth naming only if it ends the tightness.
     const bool is_tight = remedy->prediction.fit == Fit::tight;
@@ -88,6 +120,7 @@ std::vector<Remedy> remedies_for(const Question& question, const Prediction& row
     return std::tuple(remedy.changes.size(), remedy.prediction.fit);
   });
   if (remedies.size() > most_remedies) remedies.resize(most_remedies);
+  for (Remedy& remedy : remedies) keep_global_batch(remedy, question);
   return remedies;
 }
 

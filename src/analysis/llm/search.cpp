@@ -209,11 +209,15 @@ class Search {
         return shards > 1 && shards < ranks &&
                shards * layout.tensor_parallel != question_.cluster.machine().devices;
       });
+    const std::int64_t highest = highest_zero(training_, layout);
+    Values stages = choose("zero", {0, 1, 2, 3}, highest);
+    if (!given_.contains("pipeline_parallel"))
+      std::erase_if(stages, [&](std::int64_t zero) { return zero > highest; });
     std::vector<std::pair<std::int64_t, std::int64_t>> all;
-    for (const std::int64_t zero : choose("zero", {0, 1, 2, 3}))
+    for (const std::int64_t zero : stages)
       for (const std::int64_t shards : counts)
         if (zero == 0 ? shards == 1 : shards > 1 || (ranks == 1 && given_.contains("zero")))
-          all.emplace_back(zero, shards);
+          all.emplace_back(std::min(zero, highest), shards);
     return all;
   }
 

@@ -337,6 +337,10 @@ bool splits_context(const Model& model, const Training& training, const Layout& 
   return model.heads / layout.tensor_parallel % ranks == 0;
 }
 
+std::int64_t highest_zero(const Training& training, const Layout& layout) {
+  return layout.pipeline_parallel > 1 && training.software != Software::megatron ? 1 : 3;
+}
+
 Training training_of(const Model& model, const Given& given) {
   const base::Settings s("", keys(), with_software(given));
   if (!given.contains("context"))
@@ -411,6 +415,7 @@ Layout layout_of(const Model& model, const Training& training, const Given& give
                : "");
   layout.data_parallel = training.ranks / copy;
   if (!given.contains("zero") && layout.pipeline_parallel > 1) layout.zero = 1;
+  layout.zero = std::min(layout.zero, highest_zero(training, layout));
   if (!given.contains("zero") && training.ranks == 1) layout.zero = 0;
   layout.shard_ranks = given.contains("shard_ranks") ? s.whole("shard_ranks")
                        : layout.zero > 0             ? layout.weight_ranks()

@@ -129,6 +129,10 @@ Offload offload_in(std::string_view list);
 /// Whether the context and the kernel of attention allow the layout's context parallelism.
 bool splits_context(const Model& model, const Training& training, const Layout& layout);
 
+/// A stage of PyTorch's pipelines keeps whole weights and gradients until its last microbatch, also
+/// under FSDP (`backward_maybe_with_nosync` in torch.distributed.pipelining). That is ZeRO-1.
+std::int64_t highest_zero(const Training& training, const Layout& layout);
+
 // These two throw Error{usage} that names the keys that do not agree.
 Training training_of(const Model& model, const Given& given);
 Layout layout_of(const Model& model, const Training& training, const Given& given);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "analysis/llm/answer.h"
+#include "analysis/llm/measured.h"
 #include "analysis/llm/program.h"
 #include "analysis/plan/tariff.h"
 #include "analysis/simulate/installed_files.h"
@@ -200,6 +201,7 @@ bool simulate_model(ModelArguments arguments, const ModelOutput& output) {
         .rows = {predict(question, layout_of(question.model, question.training, question.given))},
         .layouts = 1};
   }
+  check_scaled_step(answer.first(), question);
   answer.remedies = remedies_for(question, answer.first());
   if (written_row) return write_program(answer, *written_row, notice);
   if (output.json)
