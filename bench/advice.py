@@ -54,7 +54,7 @@ CHANGES: list[tuple[str, dict[str, Any]]] = [
     (r"persistent_workers=True", {"persistent_workers": True}),
     (r"save less often", {"save_every": 100}),
     (r"call log_histograms less often", {"log_every": 100}),
-    (r"within model\.no_sync\(\)", {"no_sync": True}),
+    (r"in model\.no_sync\(\)", {"no_sync": True}),
     (r"only to its longest sequence", {"padded_to": 0}),
     (r"dynamic=True", {"dynamic": True}),
     (r"remove set_detect_anomaly", {"anomaly": False}),

@@ -23,6 +23,7 @@ from course_test import BACKWARD, FORWARD, UPDATE, Loop
 from parajoule.phases import compilation, course, marks, stacks
 from parajoule.phases.course import Course
 from parajoule.phases.graphs import Graph
+from parajoule.phases.guard import Guard
 from parajoule.phases.purposes import ROLLOUT
 from parajoule.phases.stacks import Sample
 from parajoule.phases.steps import Input, Pass
@@ -316,6 +317,39 @@ class Names(unittest.TestCase):
         self.assertGreaterEqual(told_of("targets").times["forward"], 13 * NAP)
         self.assertEqual(told_of("training").samples, [4] * 16)
 
+    def test_an_encoder_with_a_head_validates_a_whole_graph_too(self):
+        def program():
+            both, features = nn.ModuleList([Slow(4, 4), nn.Linear(4, 1)]), torch.ones(4, 4)
+            optimizer = torch.optim.SGD(both.parameters(), 0.1)
+            for _ in range(8):
+                both.train()[1](both[0](features)).sum().backward()
+                optimizer.step()
+                both.eval()[1](both[0](features))
+
+        told = recorded(program)
+        self.assertGreaterEqual(told.times["evaluation"], 7 * NAP)
+        self.assertEqual(told.samples, [4] * 8)
+
+    def test_an_evaluation_without_no_grad_may_end_the_program(self):
+        def program():
+            model = Slow(4, 1)
+            train([torch.ones(4, 4)] * 3, model)
+            model.eval()
+            for _ in range(5):
+                model(torch.ones(9, 4))
+
+        self.assertGreaterEqual(recorded(program).times["evaluation"], 5 * NAP)
+
+    def test_our_own_work_is_no_function_that_a_line_has_called(self):
+        def innermost(stack):
+            return stack[-1].rpartition(":")[2]
+
+        def look():
+            return stacks.Sampler({}).sample(threading.get_ident()).stack
+
+        self.assertEqual(innermost(look()), "look")
+        self.assertEqual(innermost(Guard().call(look)), self._testMethodName)
+
     def test_a_reentrant_checkpoint_is_a_forward_pass(self):
         def loss(model, x):
             return torch.utils.checkpoint.checkpoint(model, x.requires_grad_(),
@@ -456,6 +490,10 @@ class Forks(unittest.TestCase):
         self.assertFalse(told.result)
 
 
+def with_a_worker(samples, **options):
+    return DataLoader(samples, 4, num_workers=1, multiprocessing_context="fork", **options)
+
+
 class Facts(unittest.TestCase):
     def test_settings(self):
         def program():
@@ -480,25 +518,51 @@ class Facts(unittest.TestCase):
         self.assertEqual([facts[f"loader_{key}"] for key in ("workers", "restarts", "batches")],
                          ["1", "2", "6"])
         self.assertGreaterEqual(float(facts["loader_restart_seconds"]), 2 * NAP)
-        self.assertEqual(facts["other_loader_restarts"], "0")
+        self.assertNotIn("evaluation_restarts", facts)
         self.assertEqual(recorded(lambda: program(True)).facts["loader_restarts"], "0")
 
-    def test_workers_that_start_again_for_each_evaluation(self):
-        def program(is_persistent):
-            held_out = DataLoader(torch.ones(8, 4), 4, num_workers=1, multiprocessing_context="fork",
-                                  worker_init_fn=lambda _: time.sleep(NAP),
-                                  persistent_workers=is_persistent)
+    def test_a_persistent_loader_that_is_made_for_each_epoch_starts_again(self):
+        facts = recorded(lambda: train(batch for _ in range(3) for batch in with_a_worker(
+            torch.ones(8, 4), persistent_workers=True))).facts
+        self.assertEqual((facts["loader_restarts"], facts["loader_is_persistent"]), ("2", "1"))
+
+    def test_loading_the_first_batch_is_no_part_of_a_restart(self):
+        def program():
+            batches = with_a_worker(torch.ones(4, 4),
+                                    collate_fn=lambda rows: time.sleep(5 * NAP) or torch.stack(rows))
+            train(batch for _ in range(3) for batch in batches)
+
+        told = recorded(program)
+        self.assertLessEqual(float(told.facts["loader_restart_seconds"]),
+                             told.times["data_wait"] - 3 * 4 * NAP)
+
+    def test_only_the_evaluations_of_one_data_set_start_their_workers_again(self):
+        def program(before, during):
             model = nn.Linear(4, 1)
-            for _ in range(3):
+            for batches in before:
+                list(batches)
+            for batches in during:
                 train(loader(8), model)
                 with torch.no_grad():
-                    for batch in held_out:
+                    for batch in batches:
                         model(batch)
 
-        facts = recorded(lambda: program(False)).facts
-        self.assertEqual((facts["other_loader_restarts"], facts["loader_restarts"]), ("2", "0"))
-        self.assertGreaterEqual(float(facts["other_loader_restart_seconds"]), 2 * NAP)
-        self.assertEqual(recorded(lambda: program(True)).facts["other_loader_restarts"], "0")
+        one, other = (with_a_worker(torch.ones(8, 4), worker_init_fn=lambda _: time.sleep(NAP))
+                      for _ in range(2))
+        facts = recorded(lambda: program([], [one] * 3)).facts
+        self.assertEqual((facts["evaluation_restarts"], facts["loader_restarts"]), ("2", "0"))
+        self.assertGreaterEqual(float(facts["evaluation_restart_seconds"]), NAP)
+        self.assertNotIn("evaluation_restarts", recorded(lambda: program([one] * 3, [one, other])).facts)
+        kept = with_a_worker(torch.ones(8, 4), persistent_workers=True)
+        self.assertNotIn("evaluation_restarts", recorded(lambda: program([], [kept] * 3)).facts)
+
+    def test_of_two_loaders_the_settings_are_those_of_the_slow_one(self):
+        def program():
+            slow = DataLoader(torch.ones(40, 4), 4,
+                              collate_fn=lambda rows: time.sleep(5 * NAP) or torch.stack(rows))
+            train(one + other for one, other in zip(slow, with_a_worker(torch.ones(40, 4))))
+
+        self.assertEqual(recorded(program).facts["loader_workers"], "0")
 
     def test_all_reduces_that_no_update_follows(self):
         def program(uses_no_sync):

@@ -332,6 +332,29 @@ class Loops(Case):
 
         self.check(program, [6] * 2)
 
+    def test_a_closure_may_accumulate_several_passes(self):
+        def program(batches):
+            model = nn.Linear(4, 1)
+            optimizer = torch.optim.LBFGS(model.parameters(), 0.01, max_iter=3)
+
+            def closure():
+                optimizer.zero_grad()
+                for batch in batches:
+                    loss = model(batch).square().sum()
+                    loss.backward()
+                return loss
+
+            for _ in range(3):
+                optimizer.step(closure)
+
+        self.check(lambda: program(loader(18)), [18] * 3)
+        self.check(lambda: program(torch.ones(18, 4).split(4)), [18] * 3)
+
+    def test_a_batch_that_is_emptied_has_no_samples(self):
+        sizes = iter([4, 0, 4, 0, 4])
+        self.check(lambda: train(DataLoader(torch.ones(20, 4), 4, collate_fn=lambda rows: torch.stack(
+            rows)[:next(sizes)])), [4, 0, 4, 0, 4])
+
     def test_gradients_by_autograd_grad(self):
         def program():
             model = nn.Linear(4, 1, bias=False)

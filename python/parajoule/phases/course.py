@@ -73,7 +73,7 @@ class Course:
         self._microbatches: list[Input] = []  # all calls of the first model in this step
         self._model = 0  # the last one that led to gradients
         self._differentiated = False  # by autograd.grad, in this step
-        self._searches = False  # in this step
+        self._searched: int | None = None  # samples of the first closure, once that has returned
         self._waited = 0.0  # for other ranks, since the last step
 
     # ---- marks ----
@@ -312,8 +312,9 @@ class Course:
         self._open.append(phase)
 
     def search(self, at: float, _: Any) -> None:
-        """The optimizer evaluates the same samples several times in this step."""
-        self._searches = True
+        """The optimizer's closure has returned. Its further calls get the same samples again."""
+        if self._searched is None and self._updating and self.trained:
+            self._searched = self._used()
 
     def exchange(self, at: float, method: int) -> None:
         """What makes the optimizer's step when the ranks have exchanged what they need for it."""
@@ -325,7 +326,7 @@ class Course:
         del self._open[self._updating.pop(optimizer, len(self._open)):]
         if self._updating or not self.trained:
             return
-        step = self._ended(at, 0)
+        searched, step = self._searched, self._ended(at, 0)
         self._updates.include_alone(step)
         by_hand = self.in_microbatches and self.steps.stage is None
         if by_hand and 0 < len(self._microbatches) <= len(step.passes):
@@ -333,7 +334,8 @@ class Course:
         self._microbatches.clear()
         if self._updates.add(step, optimizer):
             self._since_mode += 1
-            step.loaded += self._used()
+            used = self._used()
+            step.loaded += used if searched is None else searched
             step.batches, self._used_batches = self._used_batches, 0
         self._after = "update"
         if at - self._written >= TOGETHER:
@@ -345,8 +347,7 @@ class Course:
         if phase == "checkpoint" and not self._open:
             if self._has_lone_pass():
                 self._add_alone(self._ended(at, self._used()))
-            self._settle(evaluated=bool(self._undecided or self._inferred)
-                         or self._evaluates and self.trained)
+            self._settle(self._was_evaluating())
             self._evaluates = False
         self._open.append(phase)
 
@@ -393,7 +394,7 @@ class Course:
         """The process ends. The loop has ended with its last mark."""
         if self._updates.alone is not None and self._inputs:
             self._updates.add_alone(self._ended(self._last, self._used()))
-        self._settle(evaluated=bool(self._undecided or self._inferred))
+        self._settle(self._was_evaluating())
         self._updates.finish()
         self._flush(at)
 
@@ -454,14 +455,14 @@ class Course:
                 way.backward += 1
         if self._calls:
             self._model = self._calls[0].model
-        if not (self._searches and self._inputs):
+        if self._searched is None:
             self._inputs.append(self._calls)
         self._calls = []
 
     def _ended(self, at: float, loaded: int) -> Step:
         step = Step(at, self._waited, loaded, self._inputs)
         self._waited, self._inputs = 0.0, []
-        self._differentiated = self._searches = False
+        self._differentiated, self._searched = False, None
         return step
 
     def _used(self) -> int:
@@ -472,6 +473,10 @@ class Course:
             samples += way.used()
             self._used_batches += waiting - len(way.batches)
         return samples
+
+    def _was_evaluating(self) -> bool:
+        """Whether what is held was an evaluation, now that no backward pass will follow it."""
+        return bool(self._undecided or self._inferred) or self._evaluates and self.trained
 
     def _has_lone_pass(self) -> bool:
         """Whether a backward pass has just ended, in a program that has shown no optimizer yet."""
@@ -552,6 +557,8 @@ class Course:
     def _settle(self, evaluated: bool) -> None:
         held, self._held = self._held, None
         by_mode = not (self._undecided or self._is_named)
+        for way in self._undecided if evaluated and self.trained else ():
+            self.loading.add_evaluation(way)
         self._undecided, self._inferred, self._is_named = [], 0, False
         if held is None:
             return

@@ -2,22 +2,59 @@
 
 from __future__ import annotations
 
+import mmap
+import struct
+from collections import defaultdict
+from time import monotonic
 from typing import Any
 
 from .steps import Pass
 
 HANDOVER = 0.005  # seconds that a batch may take from one thread to another: Python's time slice
+MOST_DATASETS = 4096  # of evaluations, that are remembered
+_MOMENT = struct.Struct("d")
+_inherited: list[mmap.mmap] = []  # `Pass.ready` of the last way that has started workers
+
+
+def watch_workers(way: Pass) -> None:
+    """Workers are about to start. Persistent ones would have to load the first batch too, so a
+    forked worker tells when it begins to. Other workers start so slowly that this matters less."""
+    way.ready = mmap.mmap(-1, _MOMENT.size)
+    _inherited[:] = [way.ready]
+
+
+def tell_ready() -> None:
+    """The first worker calls this before it loads anything."""
+    if _inherited and not _MOMENT.unpack(_inherited[0])[0]:
+        _MOMENT.pack_into(_inherited[0], 0, monotonic())
+
+
+def note_first_batch(way: Pass) -> None:
+    (ready,), way.ready = _MOMENT.unpack(way.ready), None
+    way.first_load = monotonic() - ready if ready else 0.0
+
+
+class _Restarts:
+    def __init__(self) -> None:
+        self.count, self.seconds = 0, 0.0
+
+    def add(self, way: Pass) -> None:
+        self.count += 1
+        self.seconds += way.start
+
+    def facts(self, loader: str) -> dict[str, Any]:
+        return {f"{loader}_restarts": self.count, f"{loader}_restart_seconds": f"{self.seconds:.3f}"}
 
 
 class Loading:
     def __init__(self) -> None:
         self.asked = 0.0  # when another thread asked a loader for a batch
         self.last_batch = (0.0, 0.0)  # the same of the last batch that came, and when it did
-        self._way: Pass | None = None  # the last one that began to train
-        self._restarts = self._batches = 0
-        self._restart_seconds = 0.0
-        self._other_starts = 0  # of workers whose batches have led to no backward pass
-        self._other_seconds = 0.0
+        # The seconds that the training has waited, by a loader's workers and whether they persist.
+        self._waits: defaultdict[tuple[int, bool], float] = defaultdict(float)
+        self._batches = self._samples = 0
+        self._restarts, self._evaluation_restarts = _Restarts(), _Restarts()
+        self._evaluated: set[int] = set()  # data sets
 
     def waits(self, since: float, until: float) -> list[tuple[float, float]]:
         """The loop has waited for another thread's batch if it went on as soon as that came."""
@@ -28,40 +65,44 @@ class Loading:
     def add_wait(self, way: Pass, seconds: float, samples: int | None) -> None:
         """A batch has come, or without `samples` the end, at which the workers are joined."""
         if way.trains and samples is not None:
-            self._batches += 1
+            self._add_batches(way, seconds, 1, samples)
         elif way.trains:
-            self._restart_seconds += seconds if _starts_workers(way) else 0.0
-        elif not way.batches:
+            self._restarts.seconds += seconds if way.starts_workers else 0.0
+        elif samples is None:
             way.start += seconds
-            if _starts_workers(way):
-                self._other_starts += 1
-                self._other_seconds += way.start
-        elif samples is None and _starts_workers(way):
-            self._other_seconds += seconds
+        elif not way.batches:
+            way.start = max(0.0, way.start + seconds - way.first_load)
 
     def add_way(self, way: Pass, is_first: bool) -> None:
         """A way through a loader has led to a backward pass."""
         if way.trains:
             return
-        self._batches += len(way.batches)
-        self._way = way
-        if _starts_workers(way) and way.batches:
-            self._other_starts -= 1
-            self._other_seconds -= way.start
-        if _starts_workers(way) and not is_first:
-            self._restarts += 1
-            self._restart_seconds += way.start
+        self._add_batches(way, way.start + way.first_load, len(way.batches), sum(way.batches))
+        if way.starts_workers and not is_first:
+            self._restarts.add(way)
+
+    def add_evaluation(self, way: Pass) -> None:
+        """A way through a loader has turned out to be an evaluation."""
+        if not way.starts_workers:
+            return
+        way.starts_workers = False  # An evaluation that a checkpoint interrupts comes here twice.
+        if way.dataset in self._evaluated:
+            self._evaluation_restarts.add(way)
+        elif len(self._evaluated) < MOST_DATASETS:
+            self._evaluated.add(way.dataset)
 
     def facts(self) -> dict[str, Any]:
-        way, restarts = self._way, max(0, self._other_starts - 1)
-        seconds = max(0.0, self._other_seconds) * restarts / (restarts + 1)
-        facts = {"other_loader_restarts": restarts, "other_loader_restart_seconds": f"{seconds:.3f}"}
-        if way is not None and way.workers is not None:
-            facts.update(loader_workers=way.workers, loader_is_persistent=int(way.is_persistent),
-                         loader_batches=self._batches, loader_restarts=self._restarts,
-                         loader_restart_seconds=f"{self._restart_seconds:.3f}")
+        evaluations, waits = self._evaluation_restarts, self._waits.copy()
+        facts = evaluations.facts("evaluation") if evaluations.count else {}
+        if waits:
+            workers, is_persistent = max(waits, key=waits.__getitem__)
+            facts.update(self._restarts.facts("loader"), loader_workers=workers,
+                         loader_is_persistent=int(is_persistent), loader_batches=self._batches,
+                         loader_samples=self._samples)
         return facts
 
-
-def _starts_workers(way: Pass) -> bool:
-    return bool(way.workers) and not way.is_persistent
+    def _add_batches(self, way: Pass, seconds: float, batches: int, samples: int) -> None:
+        self._batches += batches
+        self._samples += samples
+        if way.workers is not None:
+            self._waits[way.workers, way.is_persistent] += seconds

@@ -16,9 +16,10 @@ from time import monotonic
 from types import ModuleType
 from typing import Any, Callable
 
-from . import SAVERS, calls, compilation
+from . import SAVERS, calls, compilation, loading
 from .communication import Communication
 from .course import Course
+from .guard import tolerated
 from .models import Models
 from .recorder import ANY_THREAD, Recorder
 from .spans import EVALUATION
@@ -68,6 +69,7 @@ def _attach_torch(torch: Any) -> None:
     _attach_backward(torch, _recorder)
     _attach_grad(torch, _recorder, _models)
     _attach_optimizers(torch, _recorder)
+    _attach_search(torch.optim.LBFGS, _recorder)
     _attach_scaler(getattr(torch.amp, "GradScaler", None) or torch.cuda.amp.GradScaler, _recorder)
     _attach_modes(torch.nn.Module, _recorder)
     compilation.attach_graphs(torch.cuda.CUDAGraph, _recorder, _models.inside)
@@ -113,6 +115,11 @@ def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
         own = vars(self)
         way = Pass(torch.is_grad_enabled(), own.get("num_workers"),
                    bool(own.get("persistent_workers")))
+        way.dataset = id(own.get("dataset"))
+        way.starts_workers = bool(way.workers) and own.get("_iterator") is None
+        if way.starts_workers:
+            with tolerated:  # The process may have no memory to map.
+                loading.watch_workers(way)
         add((monotonic(), get_ident(), take, way))
         try:
             # With workers that are kept, it is the iterator of the way before.
@@ -131,6 +138,8 @@ def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
         add((monotonic(), get_ident(), take, way))
         try:
             batch = inner(self)
+            if way.ready is not None:
+                recorder.safely(loading.note_first_batch, way)
             sizes = own.get("_parajoule_sizes")
             samples = sizes.popleft() if sizes else 0
             if not recorder.trains and samples and way.gradients:
@@ -145,6 +154,21 @@ def _attach_loader(torch: Any, recorder: Recorder, models: Models) -> None:
     dataloader.DataLoader.__iter__ = __iter__
     iterator.__next__ = __next__
     _attach_sizes(iterator, recorder)
+    _attach_workers(dataloader)
+
+
+def _attach_workers(dataloader: Any) -> None:
+    """A worker makes its fetcher when it has started, and has run `worker_init_fn`."""
+    inner = dataloader._DatasetKind.create_fetcher
+
+    @functools.wraps(inner)
+    def create_fetcher(*arguments: Any, **named: Any) -> Any:
+        with tolerated:
+            if getattr(dataloader.get_worker_info(), "id", None) == 0:
+                loading.tell_ready()
+        return inner(*arguments, **named)
+
+    dataloader._DatasetKind.create_fetcher = staticmethod(create_fetcher)
 
 
 def _attach_sizes(iterator: Any, recorder: Recorder) -> None:
@@ -244,8 +268,6 @@ def _attach_optimizers(torch: Any, recorder: Recorder) -> None:
 
     def before(optimizer: Any) -> None:
         add((monotonic(), get_ident(), begin, id(optimizer)))
-        if isinstance(optimizer, torch.optim.LBFGS):
-            add((monotonic(), get_ident(), Course.search, None))
 
     def after(optimizer: Any) -> None:
         if recorder.differentiated and not recorder.trains:
@@ -266,6 +288,17 @@ def _attach_optimizers(torch: Any, recorder: Recorder) -> None:
         patch(self)
 
     setattr(base, name, _outside_graphs(mark_and_patch, patch))
+
+
+def _attach_search(optimizer: Any, recorder: Recorder) -> None:
+    """L-BFGS gathers the gradients after each call of its closure."""
+    inner = optimizer._gather_flat_grad
+
+    def gather(self: Any) -> Any:
+        recorder.add((monotonic(), get_ident(), Course.search, None))
+        return inner(self)
+
+    optimizer._gather_flat_grad = _outside_graphs(gather, inner)
 
 
 def _between(before: Callable[..., None], step: Callable[..., Any],

@@ -191,7 +191,7 @@ class Models:
             batch.texts, batch.may_be_text = [], False
             return given, batch
         if len(shape) > 1:
-            given.rows = shape[0]
+            given.rows, given.is_empty = shape[0], shape[0] == 0
             given.packed = shape[0] == 1 and "position_ids" in named and batch.may_be_text
         else:  # A vector of numbers may be one sample as well as many.
             given.packed = holds_indices(tensor)

@@ -32,8 +32,8 @@ class NeedlessGradients:
     def __init__(self, purposes: Purposes) -> None:
         self._purposes = purposes
         self._training_places: set[_Place] = set()
-        # The last call, if it was in training mode: its model and input, the updates, and its place.
-        self._trained: tuple[tuple[int, int], int, _Place] | None = None
+        # Each model's last call, if it was in training mode: its input, the updates, and its place.
+        self._trained: dict[int, tuple[int, int, _Place]] = {}
         self._may_validate = False  # Until then, no step pays for finding places.
         # The last two calls that were taken for inference; None once the pass has another call.
         self._dismissed: list[tuple[_Place, Input]] | None = []
@@ -73,10 +73,13 @@ class NeedlessGradients:
     def _validating_place(self, model: Any, tensor: Any, updates: int) -> _Place | None:
         """A training on a whole graph validates on the input that it has just learned from. Such a
         call at the top of the loop makes the next step's targets instead."""
-        trained, self._trained, call = self._trained, None, (id(model), id(tensor))
+        if len(self._trained) > MOST_PLACES:
+            self._trained.clear()
+        trained = self._trained.pop(id(model), None)
         if getattr(model, "training", False):
-            self._trained = call, updates, _place_of_call() if self._may_validate else ()
-        elif trained and trained[0] == call and updates > trained[1]:
+            place = _place_of_call() if self._may_validate else ()
+            self._trained[id(model)] = id(tensor), updates, place
+        elif trained and trained[0] == id(tensor) and updates > trained[1]:
             self._may_validate, place = True, _place_of_call()
             if trained[2] and place > trained[2]:
                 return place

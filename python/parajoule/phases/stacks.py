@@ -74,6 +74,7 @@ class _Function:
         path = code.co_filename
         library = next((each for each in _LIBRARY_FOLDERS if each in path), None)
         self.is_hidden = path.startswith((_OWN_FOLDER, "<frozen "))
+        self.is_guard = path == os.path.join(_OWN_FOLDER, "guard.py")  # It only calls our own work.
         self.is_users = library is None and not self.is_hidden
         self.formats_stack = path.endswith("torch/fx/traceback.py") or (
             library == _STANDARD_FOLDER and code.co_name == "format_stack")
@@ -192,7 +193,9 @@ class Sampler:
         stack: list[str] = []
         for function, line in lines:
             trains = id(function.code) in self._training_codes
-            if function.is_users:
+            if function.is_guard:
+                stack.clear()
+            elif function.is_users:
                 stack.append(_frame(function, line))
                 if trains:
                     break

@@ -9,6 +9,7 @@ it in most steps. What neither can tell is written as unknown, with the reason.
 from __future__ import annotations
 
 from collections import deque
+from typing import Any
 
 NO_INPUT = "samples are unknown: in some step, neither a model's input nor a DataLoader shows them"
 SEVERAL_CALLS = "samples are unknown: the model is called several times for one backward pass"
@@ -26,14 +27,19 @@ INTEGERS = ("samples are unknown: the model gets a vector of integers (if these 
 class Pass:
     """One way through a data loader. Whether it trains shows with its first backward pass."""
 
-    __slots__ = ("ahead", "backward", "batches", "early", "gradients", "has_last_batch", "idle",
-                 "is_persistent", "is_read_ahead", "over", "start", "trains", "workers")
+    __slots__ = ("ahead", "backward", "batches", "dataset", "early", "first_load", "gradients",
+                 "has_last_batch", "idle", "is_persistent", "is_read_ahead", "over", "ready", "start",
+                 "starts_workers", "trains", "workers")
 
     def __init__(self, gradients: bool = True, workers: int | None = None,
                  is_persistent: bool = False) -> None:
         self.gradients = gradients  # were enabled where it began
         self.workers, self.is_persistent = workers, is_persistent  # the loader's settings
-        self.start = 0.0  # seconds that were waited until its first batch
+        self.dataset = 0  # its id
+        self.starts_workers = False
+        self.ready: Any = None  # memory in which such a worker notes when it begins to load
+        self.first_load = 0.0  # seconds from then until its batch was there
+        self.start = 0.0  # seconds that were waited for the workers to start and to end
         self.early = 0  # batches before the first backward pass, until the first step
         self.backward = 0  # passes of the first step
         self.trains = False
@@ -76,11 +82,12 @@ class Pass:
 class Input:
     """What a model was called with. A size is 0 if it is not known."""
 
-    __slots__ = ("model", "packed", "rows", "texts", "tokens")
+    __slots__ = ("is_empty", "model", "packed", "rows", "texts", "tokens")
 
     def __init__(self, model: int, rows: int, tokens: int, packed: bool = False) -> None:
         self.model, self.rows, self.tokens = model, rows, tokens
         self.packed = packed  # several samples may lie in one row
+        self.is_empty = False  # It is known to have no rows.
         self.texts = 1  # that a row stands for, such as a query and its passage
 
 
@@ -183,6 +190,8 @@ class Steps:
                 self._say(MAY_SKIP)
             return self._by_loader(step, SEVERAL_CALLS), tokens + surplus + before
         packed = passes[0][-1].packed
+        if not rows and all(calls[-1].is_empty for calls in passes):
+            return 0, 0
         if not rows:
             why = NO_INPUT if not packed else PACKED if tokens else INTEGERS
             return self._by_loader(step, why), tokens

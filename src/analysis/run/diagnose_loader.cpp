@@ -70,10 +70,10 @@ bool blame_restarts(const Training& training, const Conditions::Restarts& restar
   const Cost& own = training.whole[phases.first];
   const Cost cost = (own + training.whole[phases.second]) * restarts.share;
   if (restarts.count == 0 || 2 * cost.time <= finding.saving->time) return false;
-  finding.evidence =
-      fmt::format("the loader started its workers again {} time{}, which took {}", restarts.count,
-                  restarts.count == 1 ? "" : "s",
-                  terminal::spoken(own.time * restarts.share / double(training.ranks.size())));
+  const std::size_t ranks = finding.ranks.empty() ? training.ranks.size() : finding.ranks.size();
+  finding.evidence = fmt::format("the loader started its workers again {} time{}, which took {}",
+                                 restarts.count, restarts.count == 1 ? "" : "s",
+                                 terminal::spoken(own.time * restarts.share / double(ranks)));
   finding = costing(training, cost, finding);
   return true;
 }
@@ -86,7 +86,8 @@ void explain_data_wait(const Run& run, Finding& finding) {
   if (blame_restarts(*run.training, loader->restarts, {Activity::data_wait, Activity::wait_data},
                      finding)) {
     finding.title += " for restarting workers";
-    finding.remedy = remedy_for("restarting workers", run);
+    finding.remedy =
+        remedy_for(loader->is_persistent ? "restarting loader" : "restarting workers", run);
     return;
   }
   finding.evidence += fmt::format(", with num_workers={}", loader->workers);
@@ -97,7 +98,7 @@ bool explain_evaluation_by_restarts(const Run& run, Finding& finding) {
   if (!blame_restarts(*run.training, conditions_of(run).evaluation_restarts,
                       {Activity::evaluation, Activity::wait_evaluation}, finding))
     return false;
-  finding.title += " with restarting workers";
+  finding.title += ", restarting workers";
   finding.remedy = remedy_for("restarting workers of an evaluation", run);
   return true;
 }

@@ -262,14 +262,13 @@ std::optional<Finding> check_small_batches_on_cpus(const Run& run) {
       training.samples <= 0 || training.loop() < shortest_loop)
     return {};
   const Seconds pass = training.whole.sum(is_compute).time / passes;
-  // Several passes may train on one batch, as in a GAN.
-  const double batches = conditions.loader && conditions.loader->batches > 0
-                             ? conditions.loader->batches * double(training.ranks.size())
-                             : double(training.steps) * double(training.ranks.size());
-  const double samples = double(training.samples) / batches;
-  if (samples > most_samples || double(training.tokens) / batches > most_tokens ||
-      pass > longest_pass)
-    return {};
+  // Several passes may train on one batch, as in a GAN, and L-BFGS may load each several times.
+  const Conditions::Loader loader = conditions.loader.value_or(Conditions::Loader());
+  const double batches = loader.batches > 0 ? loader.batches : double(training.steps);
+  const double samples =
+      std::max(double(training.samples) / double(training.ranks.size()), loader.samples) / batches;
+  const double tokens = samples * double(training.tokens) / double(training.samples);
+  if (samples > most_samples || tokens > most_tokens || pass > longest_pass) return {};
   return Finding{
       .cause = "small_batches",
       .title = "small batches",

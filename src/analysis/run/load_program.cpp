@@ -97,7 +97,10 @@ std::optional<double> mean_share(Ranks ranks, std::string_view key) {
 
 /// `loader` begins the keys of the facts.
 Conditions::Restarts restarts_of(Ranks ranks, const std::string& loader, const Cost& phase) {
-  return {.count = count_in(first_fact(ranks, loader + "_restarts")),
+  int count = 0;
+  for (const TrainingRank& rank : ranks)
+    count = std::max(count, count_in(rank.fact(loader + "_restarts")));
+  return {.count = count,
           .share = share_of(sum_of(ranks, loader + "_restart_seconds"), phase.time.count())};
 }
 
@@ -107,6 +110,7 @@ std::optional<Conditions::Loader> loader_of(Ranks ranks, const Training& trainin
       .workers = count_in(first_fact(ranks, "loader_workers")),
       .is_persistent = first_fact(ranks, "loader_is_persistent") == "1",
       .batches = sum_of(ranks, "loader_batches") / double(ranks.size()),
+      .samples = sum_of(ranks, "loader_samples") / double(ranks.size()),
       .restarts = restarts_of(ranks, "loader", training.whole[Activity::data_wait])};
 }
 
@@ -159,8 +163,7 @@ Conditions conditions_of(Ranks ranks, const Training& training) {
       .cores = amount_in(first_fact(ranks, "cores"), 1e6).value_or(0),
       .passes_per_step = passes / double(ranks.size()) / double(training.steps),
       .loader = loader_of(ranks, training),
-      .evaluation_restarts =
-          restarts_of(ranks, "other_loader", training.whole[Activity::evaluation]),
+      .evaluation_restarts = restarts_of(ranks, "evaluation", training.whole[Activity::evaluation]),
       .recompilation = recompilation_of(ranks, training),
       .anomaly_share = share_of(sum_of(ranks, "anomaly_passes"), passes),
       .traceback_share = share_of(sum_of(ranks, "traceback_seconds"), loop),

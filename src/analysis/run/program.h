@@ -66,7 +66,7 @@ struct Conditions {
   struct Loader {
     int workers = 0;
     bool is_persistent = false;
-    double batches = 0;
+    double batches = 0, samples = 0;
     Restarts restarts = {};
   };
   struct Recompilation {

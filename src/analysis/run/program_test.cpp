@@ -144,17 +144,22 @@ TEST(ProgramLoader, TheRemedyFitsItsSettingsAndTheCores) {
   EXPECT_EQ(
       remedy({{"loader_workers", "2"}, {"loader_restarts", "9"}, {"loader_restart_seconds", "50"}}),
       "give the DataLoader persistent_workers=True");
+  EXPECT_THAT(remedy({{"loader_workers", "2"},
+                      {"loader_is_persistent", "1"},
+                      {"loader_restarts", "9"},
+                      {"loader_restart_seconds", "50"}}),
+              HasSubstr("make the DataLoader once"));
 }
 
 TEST(ProgramLoader, AnEvaluationIsBlamedOnItsWorkersIfTheirStartsAreMostOfIt) {
   MadeUpProgram program{
       .step = step_after("evaluation", 0.2),
-      .facts = {{"other_loader_restarts", "99"}, {"other_loader_restart_seconds", "15"}}};
+      .facts = {{"evaluation_restarts", "99"}, {"evaluation_restart_seconds", "15"}}};
   const Finding finding = only_finding(program);
-  EXPECT_EQ(finding.title, "evaluation with restarting workers");
+  EXPECT_EQ(finding.title, "evaluation, restarting workers");
   EXPECT_THAT(finding.remedy, HasSubstr("persistent_workers=True"));
   EXPECT_NEAR(finding.saving->time.count(), 15, 1e-6);
-  program.facts["other_loader_restart_seconds"] = "5";
+  program.facts["evaluation_restart_seconds"] = "5";
   EXPECT_THAT(only_finding(program).remedy, HasSubstr("less often"));
 }
 
@@ -262,6 +267,9 @@ TEST(ProgramFindings, ABatchOfOneIsSmallOnlyIfItsPassesAreShort) {
   EXPECT_EQ(only_finding({.step = quick, .samples = 1}).cause, "small_batches");
   EXPECT_THAT(causes_of({.step = quick}), IsEmpty());
   EXPECT_THAT(causes_of({.samples = 1}), IsEmpty());
+  const Facts reloading = {
+      {"loader_workers", "0"}, {"loader_batches", "2000"}, {"loader_samples", "64000"}};
+  EXPECT_THAT(causes_of({.step = quick, .facts = reloading}), IsEmpty()) << "as under L-BFGS";
 }
 
 TEST(ProgramMemory, OnlyGrowthThatGoesOnIsAFinding) {
