@@ -34,16 +34,19 @@ double amount_of(const run::Run& run, const run::Cost& cost) {
   return run.label() ? cost.energy(*run.label()).value : cost.time.count();
 }
 
-/// The roots are the phases, with the time that no sample names.
+/// The roots are the phases, with the time that no sample names. Of the forward pass, only the
+/// lines outside the model count. The closing parenthesis of a name shows that it is not clipped.
 FlameBox flames_of(const run::Run& run) {
   FlameBox all{"", run::Activity::start};
   for (const auto& [activity, frames, cost] : run.training->stacks) {
-    FlameBox* box = &all.callee(std::string(run::names_of(activity).title), activity);
-    box->amount = amount_of(run, run.training->whole[activity]);
+    const bool is_forward = activity == run::Activity::forward;
+    FlameBox* box = &all.callee(
+        is_forward ? "forward, outside the model" : std::string(run::names_of(activity).title),
+        activity);
+    box->amount = is_forward ? box->amount + amount_of(run, cost)
+                             : amount_of(run, run.training->whole[activity]);
     for (const run::Frame& frame : frames) {
-      box = &box->callee(frame.is_users() ? frame.place() + " " + frame.function
-                                          : fmt::format("{} ({})", frame.function, frame.place()),
-                         activity);
+      box = &box->callee(fmt::format("{} ({})", frame.function, frame.place()), activity);
       box->amount += amount_of(run, cost);
     }
   }

@@ -151,9 +151,18 @@ TEST(ProgramOutputs, NameALineAlikeAndKeepItsNamesText) {
   }
   EXPECT_THAT(after(said.details, "\n<b>"), HasSubstr("u.py:3"));
   EXPECT_THAT(said.page, HasSubstr("Time at &lt;b&gt;"));
-  EXPECT_THAT(said.drawings, HasSubstr(">&lt;b&gt;\uFFFD\uFFFD.py:88 &lt;module&gt;</text>"));
-  EXPECT_THAT(said.drawings, HasSubstr("u.py:3 plot_a&amp;b: "));
+  EXPECT_THAT(said.drawings, HasSubstr(">&lt;module&gt; (&lt;b&gt;\uFFFD\uFFFD.py:88)</text>"));
+  EXPECT_THAT(said.drawings, HasSubstr("plot_a&amp;b (u.py:3): "));
   EXPECT_NEAR(said.fields["training"]["stacks"][0]["cost"]["measured_joules"], 1900, 1);
+}
+
+TEST(ProgramOutputs, TheFlameGraphHasOfTheForwardPassOnlyItsLines) {
+  const store::TemporaryFolder folder;
+  const run::MadeUpProgram program{
+      .step = {{"forward", 0.6}, {"", 0.15}, {"backward", 0.25}},
+      .facts = {{"stack.0", "15 other t.py:9:main"}, {"stack.1", "5 forward t.py:4:main"}}};
+  EXPECT_THAT(Outputs(store::Reader(program.write(folder.path()))).drawings,
+              HasSubstr("width='25.00%' height='19' overflow='hidden'><title>forward, outside"));
 }
 
 TEST(ProgramOutputs, TheSummaryHasAtMostThreeFindings) {
