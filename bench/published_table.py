@@ -121,7 +121,7 @@ def read(path: str) -> list[Row]:
     separator = max(",;\t", key=text[start].count)
     titles, *lines = (fields for fields in csv.reader(text[start:], delimiter=separator, skipinitialspace=True)
                       if any(field.strip() for field in fields))
-    header = [column.strip().lower() for column in titles]
+    header = [re.sub(r"[- ]+", "_", column.strip().lower()) for column in titles]
     if separator == ";":  # Such tables have decimal commas.
         lines = [[re.sub(r"^(\d+),(\d+)$", r"\1.\2", field) for field in fields] for fields in lines]
     return [clean_measurements(clean_row(header, fields), f"{path}, row {number}")

@@ -139,7 +139,8 @@ class Tables(unittest.TestCase):
     def test_a_table_is_read_as_spreadsheets_save_it(self):
         file = pathlib.Path(self.table([{"step_seconds": 1.5}, {"memory_gib": 24.25}]))
         text, clean = file.read_text(), published_table.read(file)
-        for saved in (text.replace(",", "\t"), "Our runs;;\n;;\n" + text.replace(",", ";").replace(".", ",") + ";;\n"):
+        for saved in (text.replace(",", "\t"), text.replace("step_seconds", "Step seconds"),
+                      "Our runs;;\n;;\n" + text.replace(",", ";").replace(".", ",") + ";;\n"):
             file.write_text(saved)
             self.assertEqual(published_table.read(file), clean)
 
