@@ -331,14 +331,15 @@ class Names(unittest.TestCase):
         self.assertEqual(told.samples, [4] * 8)
 
     def test_an_evaluation_without_no_grad_may_end_the_program(self):
-        def program():
+        def program(calls):
             model = Slow(4, 1)
             train([torch.ones(4, 4)] * 3, model)
             model.eval()
-            for _ in range(5):
+            for _ in range(calls):
                 model(torch.ones(9, 4))
 
-        self.assertGreaterEqual(recorded(program).times["evaluation"], 5 * NAP)
+        self.assertGreaterEqual(recorded(lambda: program(5)).times["evaluation"], 5 * NAP)
+        self.assertNotIn("evaluation", recorded(lambda: program(0)).times)
 
     def test_our_own_work_is_no_function_that_a_line_has_called(self):
         def innermost(stack):

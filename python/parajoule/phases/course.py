@@ -571,7 +571,8 @@ class Course:
             compiled = held.begin + held.times.get(COMPILATION, 0.0)
             if compiled > held.begin:
                 self._phases.add(COMPILATION, held.begin, compiled)
-            self._phases.add(EVALUATION, compiled, self._last)
+            if self._last > compiled:
+                self._phases.add(EVALUATION, compiled, self._last)
             return
         if self.trained:
             self._waited += held.times.get(WAITING, 0.0)
