@@ -223,8 +223,11 @@ class Alone(Case):
             log.step(4, 40, unpadded)
             until(lambda log=log: "energy/measured_joules" in log.metrics())
             totals = log.finish()
-            self.assertEqual(totals.get("energy/measured_mean_joules_per_unpadded_token"),
-                             totals["energy/measured_joules"] / 10 if unpadded == 10 else None)
+            mean = totals.get("energy/measured_mean_joules_per_unpadded_token")
+            if unpadded == 10:
+                self.assertAlmostEqual(mean, totals["energy/measured_joules"] / 10)
+            else:
+                self.assertIsNone(mean)
             self.assertIn("energy/measured_mean_joules_per_token", totals)
 
 
