@@ -2,7 +2,7 @@ if(PARAJOULE_PROGRAM)  # the libraries for other programs read no such files
   set(toml toml.cpp toml_library.cpp toml_string.cpp toml_table.cpp)
 endif()
 # Compiled one by one, so that a library for other programs links only those that it calls.
-set(system archive_views.cpp descriptor.cpp host_list.cpp hub.cpp isolated.cpp json.cpp packaged.cpp
+set(system archive_views.cpp descriptor.cpp detach.cpp host_list.cpp hub.cpp isolated.cpp json.cpp packaged.cpp
   find_files.cpp process.cpp shared_library.cpp)
 set_source_files_properties(${system} toml_library.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 set_property(SOURCE packaged.cpp PROPERTY COMPILE_DEFINITIONS "PARAJOULE_CONDA=\"${PARAJOULE_CONDA}\"")

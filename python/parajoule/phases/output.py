@@ -1,7 +1,7 @@
 """The file that `parajoule measure` reads, and what waits in memory while that file is full.
 
 The file is usually in shared memory, which the job's loaders need too. Its lines are described in
-src/metering/measure/region_lines.h, and its limits equal those of regions/region_file.cpp.
+src/metering/lines/region_lines.h, and its limits equal those of regions/region_file.cpp.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@
 
 #include "base/shell.h"
 #include "base/text.h"
-#include "metering/measure/saving_record.h"
+#include "metering/saver/record.h"
 
 namespace parajoule::report {
 namespace {
@@ -121,7 +121,7 @@ Arguments arguments_of(const store::Reader& record) {
     arguments.emplace_back("nodes", fmt::format("{} nodes", nodes));
   if (const auto tasks = record.setting("tasks"); tasks && *tasks != "1")
     arguments.emplace_back("tasks", *tasks + " processes");
-  if (const auto percent = record.setting(measure::allowed_key))
+  if (const auto percent = record.setting(saver::allowed_key))
     arguments.emplace_back("save energy", fmt::format("--save-energy {}%", *percent));
   return arguments;
 }

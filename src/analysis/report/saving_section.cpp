@@ -63,7 +63,7 @@ std::optional<SavedRun> saved_run(const run::Run& run) {
                  run::slowdown_text(*proof),
                  run::modelled_saving_text(*proof),
                  run.saving_stopped.value_or("")};
-  for (const measure::WindowPoint& point : proof->points)
+  for (const saver::WindowPoint& point : proof->points)
     saved.windows.push_back({point.lowered,
                              point.end,
                              point.step_seconds,

@@ -4,8 +4,8 @@
 #include <cmath>
 #include <map>
 
-#include "metering/measure/settings.h"
 #include "metering/store/contents.h"
+#include "metering/store/settings.h"
 
 namespace parajoule::run {
 
@@ -22,7 +22,7 @@ void each_global_step(const store::Reader& record, const Run& run,
   using Ordered = store::ChunksInOrder<store::Step>;
   Ordered chunks(record.contents().chunks<store::Step>(Ordered::chunk_size),
                  [&](const store::Step& row) { return double(number_of(row)); });
-  const auto given = measure::number_in<double>(run.settings, "samples_per_step");
+  const auto given = store::number_in<double>(run.settings, "samples_per_step");
   std::map<std::int64_t, GlobalStep> open;
   std::optional<base::Seconds> latest;
   for (std::vector<store::Step> rows; !chunks.empty(); rows.clear()) {
@@ -51,9 +51,7 @@ void each_global_step(const store::Reader& record, const Run& run,
 }
 
 double tokens_per_sample(const Run& run) {
-  const auto number = [&](const char* key) {
-    return measure::number_in<double>(run.settings, key);
-  };
+  const auto number = [&](const char* key) { return store::number_in<double>(run.settings, key); };
   if (const auto known = number("tokens_per_sample")) return *known;
   const auto steps =
       double(run.training ? run.training->steps : run.whole.passes / std::max(1, run.whole.ranks));

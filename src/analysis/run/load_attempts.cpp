@@ -4,7 +4,7 @@
 #include <numeric>
 
 #include "analysis/run/loading.h"
-#include "metering/measure/settings.h"
+#include "metering/store/settings.h"
 
 namespace parajoule::run {
 
@@ -79,8 +79,8 @@ store::Standing last_standing(const Run& run) {
   const auto statuses = std::ranges::count_if(run.settings, [](const store::Setting& setting) {
     return setting.key.starts_with("task.") && setting.key.ends_with(".status");
   });
-  const bool lacks_status = measure::find(run.settings, "tasks_of_job") &&
-                            statuses < measure::number_in<int>(run.settings, "tasks");
+  const bool lacks_status = store::find(run.settings, "tasks_of_job") &&
+                            statuses < store::number_in<int>(run.settings, "tasks");
   return run.standing == store::Standing::done && lacks_status ? store::Standing::killed
                                                                : run.standing;
 }

@@ -8,8 +8,8 @@
 
 #include "analysis/run/loading.h"
 #include "base/parse.h"
-#include "metering/measure/saving_record.h"
-#include "metering/measure/settings.h"
+#include "metering/saver/record.h"
+#include "metering/store/settings.h"
 
 namespace parajoule::run {
 namespace {
@@ -147,9 +147,9 @@ void add_trainer_facts(const store::Reader& record, Run& run) {
 
 void add_command_facts(const store::Reader& record, Run& run) {
   Command& command = run.command;
-  run.expected_nodes = measure::number_in<int>(run.settings, "nodes").value_or(1);
-  command.status = measure::number_in<int>(run.settings, "status");
-  command.signal = measure::number_in<int>(run.settings, "signal");
+  run.expected_nodes = store::number_in<int>(run.settings, "nodes").value_or(1);
+  command.status = store::number_in<int>(run.settings, "status");
+  command.signal = store::number_in<int>(run.settings, "signal");
   command.expects_training = record.setting("torch").has_value();
   if (const auto watts = number_setting(record, "power_cap_watts"))
     command.power_cap = base::Watts{*watts};
@@ -210,7 +210,7 @@ void load_facts(const store::Reader& record, Run& run) {
   add_scores(record, run);
   run.conversions = {number_setting(record, pue_key), number_setting(record, carbon_key),
                      number_setting(record, price_key)};
-  run.saves_energy = record.setting(measure::allowed_key).has_value();
+  run.saves_energy = record.setting(saver::allowed_key).has_value();
   const auto profile = record.setting("meter_profile");
   const auto joules = number_setting(record, "theirs.joules");
   if (joules && profile && profile == record.setting("import.format"))

@@ -6,7 +6,7 @@
 
 #include "analysis/run/loading.h"
 #include "base/parse.h"
-#include "metering/measure/region_lines.h"
+#include "metering/lines/region_lines.h"
 
 namespace parajoule::run {
 namespace {
@@ -34,9 +34,9 @@ int count_in(std::string_view text) { return int(amount_in(text, 1e9).value_or(0
 std::optional<Frame> frame_in(std::string_view word) {
   const std::size_t first = word.find(':'), last = word.rfind(':');
   if (first == last) return {};
-  return Frame{measure::decoded(word.substr(0, first)),
+  return Frame{lines::decoded(word.substr(0, first)),
                count_in(word.substr(first + 1, last - first - 1)),
-               measure::decoded(word.substr(last + 1))};
+               lines::decoded(word.substr(last + 1))};
 }
 
 /// Reads `<seconds> <phase> <frame>...`.
@@ -119,14 +119,14 @@ std::optional<Conditions::Recompilation> recompilation_of(Ranks ranks, const Tra
       ranks, {}, [](const TrainingRank& each) { return number_of(each, "compilations"); });
   if (rank.fact("compilations").empty()) return {};
   Conditions::Recompilation found{
-      .function = measure::decoded(rank.fact("compiled_function")),
+      .function = lines::decoded(rank.fact("compiled_function")),
       .compilations = count_in(rank.fact("compilations")),
       .share = share_of(sum_of(ranks, "recompilation_seconds"),
                         training.whole[Activity::compilation].time.count())};
   if (const auto words = words_of(rank.fact("changing_argument")); words.size() == 3) {
     found.forms = count_in(words[0]);
     found.are_shapes = words[1] == "shapes";
-    found.argument = measure::decoded(words[2]);
+    found.argument = lines::decoded(words[2]);
   }
   return found;
 }

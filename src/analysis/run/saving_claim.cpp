@@ -19,7 +19,7 @@ std::string estimate_text(const saving::Estimate& share) {
 
 }  // namespace
 
-std::string saved_text(const measure::Proof& proof) {
+std::string saved_text(const saver::Proof& proof) {
   using saving::Cost;
   if (proof.rounds == 0) return "unknown: too few steps between pauses, or rank 0 is elsewhere";
   constexpr std::size_t searched = 20;  // rounds
@@ -38,17 +38,17 @@ std::string saved_text(const measure::Proof& proof) {
                              : fmt::format("{}; GPUs alone {:.1f} %", text, 100 * gpus);
 }
 
-std::string slowdown_text(const measure::Proof& proof) {
+std::string slowdown_text(const saver::Proof& proof) {
   if (!proof.slowdown) return {};
   return fmt::format("{}, of {:g} % allowed; {} reference windows", estimate_text(*proof.slowdown),
                      100 * proof.allowed, proof.references);
 }
 
-std::string power_limits_text(const measure::Proof& proof) {
-  const measure::WindowPoint *lowered = nullptr, *found = nullptr;
-  for (const measure::WindowPoint& point : proof.points) (point.lowered ? lowered : found) = &point;
+std::string power_limits_text(const saver::Proof& proof) {
+  const saver::WindowPoint *lowered = nullptr, *found = nullptr;
+  for (const saver::WindowPoint& point : proof.points) (point.lowered ? lowered : found) = &point;
   if (!lowered || !found) return {};
-  const auto watts = [](const measure::WindowPoint& point) {
+  const auto watts = [](const saver::WindowPoint& point) {
     const double least = point.lowest_limit, most = point.highest_limit;
     return least == most ? fmt::format("{:g} W", most) : fmt::format("{:g} to {:g} W", least, most);
   };
@@ -59,15 +59,15 @@ std::string power_limits_text(const measure::Proof& proof) {
   return fmt::format("{}; {} saved", text, terminal::energy_in_prose({joules / 3.6e6}));
 }
 
-std::string modelled_saving_text(const measure::Proof& proof) {
+std::string modelled_saving_text(const saver::Proof& proof) {
   if (!proof.saved.contains(saving::Cost::modelled)) return {};
   const double saved = proof.saved.at(saving::Cost::modelled).value;
   return fmt::format("{:.1f} % {} modelled energy, which is not in the saving",
                      100 * std::abs(saved), saved > 0 ? "less" : "more");
 }
 
-std::optional<measure::Proof> saving_proof(const Run& run) {
-  return measure::proof_in(run.settings, run.accounts());
+std::optional<saver::Proof> saving_proof(const Run& run) {
+  return saver::proof_in(run.settings, run.accounts());
 }
 
 }  // namespace parajoule::run

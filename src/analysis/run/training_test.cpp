@@ -10,8 +10,8 @@
 #include "analysis/run/loading.h"
 #include "analysis/run/wording.h"
 #include "base/error.h"
+#include "metering/lines/region_files.h"
 #include "metering/measure/merge.h"
-#include "metering/measure/region_files.h"
 #include "metering/measure/sharing.h"
 #include "metering/testing/made_up_record.h"
 
@@ -278,10 +278,10 @@ TEST(SlowRank, IsNotNamedByChance) {
 }
 
 TEST(Steps, LackSamplesAndTokensIfOneDoes) {
-  const auto told = [](std::string_view text) { return measure::regions_in(text, 0, Seconds(9)); };
+  const auto told = [](std::string_view text) { return lines::regions_in(text, 0, Seconds(9)); };
   EXPECT_EQ(told("S 1 4 0 40\nS 2 0 0 0\nS 3 4 0 40\n").tokens, 80);
   EXPECT_EQ(told("S 1 4 0 40\nS 2 4 0\n").tokens, 0);
-  const measure::ToldRegions unknown = told("S 1 4 0 40\nS 2 ? 0 40\n");
+  const lines::ToldRegions unknown = told("S 1 4 0 40\nS 2 ? 0 40\n");
   EXPECT_EQ(unknown.steps.size(), 2U);
   EXPECT_THAT(unknown.steps, testing::Each(Field(&store::Step::samples, 0)));
   EXPECT_EQ(unknown.tokens, 80);

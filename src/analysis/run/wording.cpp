@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "metering/measure/settings.h"
+#include "metering/store/settings.h"
 #include "runs/terminal/numbers.h"
 
 namespace parajoule::run {
@@ -236,8 +236,8 @@ std::vector<std::string> warnings_about(const Run& run) {
   if (run.is_command() && run.job.missing)
     doubts.push_back(fmt::format(
         "the job's total lacks the run {}, which cannot be read in this folder", *run.job.missing));
-  if (measure::number_in<int>(run.settings, "slurm.restart_count") > 0 &&
-      !measure::find(run.settings, "continues"))
+  if (store::number_in<int>(run.settings, "slurm.restart_count") > 0 &&
+      !store::find(run.settings, "continues"))
     doubts.emplace_back("the job was requeued, but this folder has no earlier run of the command");
   const auto shared = run.gpus([](const Gpu& gpu) { return gpu.counts() && gpu.shared; });
   if (!shared.empty())

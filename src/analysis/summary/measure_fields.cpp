@@ -143,8 +143,7 @@ json conversions_of(const run::Run& run) {
 json settings_of(const run::Run& run) {
   json settings = json::object();
   for (const store::Setting& setting : run.settings)
-    if (!setting.key.starts_with(measure::round_key) &&
-        !setting.key.starts_with(measure::later_key))
+    if (!setting.key.starts_with(saver::round_key) && !setting.key.starts_with(saver::later_key))
       settings[setting.key] = setting.value;
   return settings;
 }

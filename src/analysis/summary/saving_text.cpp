@@ -7,7 +7,7 @@
 
 namespace parajoule::summary {
 
-std::vector<NamedLine> saving_lines(const std::optional<measure::Proof>& proof) {
+std::vector<NamedLine> saving_lines(const std::optional<saver::Proof>& proof) {
   if (!proof) return {};
   std::vector<NamedLine> lines = {{"saved", run::saved_text(*proof)},
                                   {"slowdown", run::slowdown_text(*proof)},
@@ -17,7 +17,7 @@ std::vector<NamedLine> saving_lines(const std::optional<measure::Proof>& proof) 
   return lines;
 }
 
-nlohmann::json saving_json(const std::optional<measure::Proof>& proof) {
+nlohmann::json saving_json(const std::optional<saver::Proof>& proof) {
   using nlohmann::json;
   using saving::Cost;
   if (!proof) return nullptr;

@@ -13,9 +13,9 @@
 #include "base/error.h"
 #include "base/json.h"
 #include "metering/measure/joined_record.h"
-#include "metering/measure/saving_recompute.h"
-#include "metering/measure/settings.h"
+#include "metering/saver/recompute.h"
 #include "metering/store/amend.h"
+#include "metering/store/settings.h"
 #include "runs/terminal/energy_unit.h"
 
 namespace parajoule::summary {
@@ -121,11 +121,11 @@ bool same_claim(const nlohmann::json& told, const nlohmann::json& now) {
 }  // namespace
 
 RecomputedSaving recomputed_saving(const store::Reader& record) {
-  if (!record.setting(measure::allowed_key)) return {};
+  if (!record.setting(saver::allowed_key)) return {};
   const auto nodes = run::load_run(record).accounts();
-  const measure::RecomputedWindows windows = measure::with_recomputed_windows(record);
-  const auto proof = measure::proof_in(windows.settings, nodes);
-  const auto stored = measure::proof_in(record.rows<store::Setting>(), nodes);
+  const saver::RecomputedWindows windows = saver::with_recomputed_windows(record);
+  const auto proof = saver::proof_in(windows.settings, nodes);
+  const auto stored = saver::proof_in(record.rows<store::Setting>(), nodes);
   RecomputedSaving again{.text = "\n"};
   if (const auto told = record.setting(claim_key)) {
     again.differs = !same_claim(base::parse_json(*told), saving_json(proof)) ||
@@ -172,8 +172,7 @@ void keep_told(const std::filesystem::path& file, std::span<const energy::NodeAc
     add(energy_word, *accounts[i].energy);
     add(uncertainty, accounts[i].uncertainty.whole());
   }
-  if (const auto proof =
-          measure::proof_in(measure::open_record(file).rows<store::Setting>(), nodes))
+  if (const auto proof = saver::proof_in(measure::open_record(file).rows<store::Setting>(), nodes))
     told.settings.push_back({claim_key, base::json_text(saving_json(proof)), "told"});
   if (!told.settings.empty()) measure::add_settings(file, std::move(told.settings));
 }
@@ -202,9 +201,9 @@ std::vector<Recomputed> recomputed(const store::Reader& record) {
                    .now = accounts[i],
                    .readings = counts[source].readings,
                    .gaps = counts[source].gaps};
-    if (const auto told = measure::number_in<double>(settings, key_of(source, energy_word)))
+    if (const auto told = store::number_in<double>(settings, key_of(source, energy_word)))
       one.told = Joules{*told};
-    if (const auto told = measure::number_in<double>(settings, key_of(source, uncertainty)))
+    if (const auto told = store::number_in<double>(settings, key_of(source, uncertainty)))
       one.told_uncertainty = Joules{*told};
     one.is_long = record.is_long();
     all.push_back(std::move(one));

@@ -14,8 +14,8 @@
 #include <fmt/format.h>
 
 #include "base/seed.h"
+#include "metering/lines/region_files.h"
 #include "metering/measure/intake.h"
-#include "metering/measure/region_files.h"
 #include "metering/store/source_settings.h"
 
 namespace parajoule::run {
@@ -255,7 +255,7 @@ class MadeUpDays {
 
   Options options_;
   double now_ = 0;
-  measure::RegionFiles files_ = measure::RegionFiles::make();
+  lines::RegionFiles files_ = lines::RegionFiles::make();
   measure::Intake intake_{{.folder = files_.folder(), .expects_ranks = true}};
   store::Record record_;
   base::Stream chance_{1, 7};

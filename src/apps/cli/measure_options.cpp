@@ -15,7 +15,7 @@
 #include "metering/measure/job.h"
 #include "metering/measure/joined_record.h"
 #include "metering/measure/requeue.h"
-#include "metering/measure/saving_record.h"
+#include "metering/saver/record.h"
 #include "metering/store/folder.h"
 #include "runs/launch/surroundings.h"
 #include "runs/terminal/output_file.h"
@@ -120,7 +120,7 @@ void add_limits(const MeasureArguments& arguments, measure::Measurement& measure
                       "--save-energy chooses the limits; leave out --power-cap");
   if (measurement.meter.hertz < 5)
     throw refused("--rate", arguments.rate, "--save-energy needs at least 5hz");
-  add(measure::allowed_key, *measurement.slowdown_percent);
+  add(saver::allowed_key, *measurement.slowdown_percent);
   measurement.phases_of_torch = true;
 }
 
@@ -151,7 +151,7 @@ void add_earlier_run(const std::string& wanted, measure::NodeMeter::Options& met
 
 }  // namespace
 
-void add_saving_options(CLI::App& app, measure::SavingOptions& options) {
+void add_saving_options(CLI::App& app, saver::SavingOptions& options) {
   app.add_option_function<std::string>(
          "--save-energy", [&options](const std::string& text) { options.slowdown = text; },
          "lower NVIDIA GPUs' power limits within this slowdown of a training, such as 5%, and "

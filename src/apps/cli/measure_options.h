@@ -15,7 +15,7 @@
 #include "apps/cli/other_meters.h"
 #include "base/quantity.h"
 #include "metering/measure/measurement.h"
-#include "metering/measure/saving_options.h"
+#include "metering/saver/options.h"
 
 namespace parajoule::cli {
 
@@ -45,14 +45,14 @@ struct MeasureArguments {
   plan::TariffOptions tariffs;
   NotationArguments notation;  ///< of their tables
   OtherMeters meters = {};
-  measure::SavingOptions saving = {};
+  saver::SavingOptions saving = {};
 };
 
 /// `--meters`, `--redfish` and `--credentials`; those that keep a record have `--wall` too.
 enum class WallFiles { taken, none };
 void add_other_meters(CLI::App& app, OtherMeters& meters, WallFiles wall);
 
-void add_saving_options(CLI::App& app, measure::SavingOptions& options);
+void add_saving_options(CLI::App& app, saver::SavingOptions& options);
 
 void add_options(CLI::App& app, MeasureArguments& arguments);
 

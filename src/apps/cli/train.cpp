@@ -42,7 +42,7 @@ struct TrainArguments {
   bool keys = false;
   bool settings = false;
   OtherMeters meters;
-  measure::SavingOptions saving;
+  saver::SavingOptions saving;
 };
 
 /// What stands on the command line of parajoule-train, beside what it is to do.
@@ -53,7 +53,7 @@ std::vector<std::string> words(const TrainArguments& arguments) {
   if (arguments.machine) words.push_back("--set=simulation.machine=" + *arguments.machine);
   if (arguments.profile) words.push_back("--set=simulation.profile=" + *arguments.profile);
   add_words(arguments.meters, words);
-  const measure::SavingOptions& saving = arguments.saving;
+  const saver::SavingOptions& saving = arguments.saving;
   if (saving.percent()) words.push_back("--save-energy=" + *saving.slowdown);
   if (!saving.command().empty()) words.push_back("--set-limit-with=" + *saving.set_with);
   words.push_back("--");

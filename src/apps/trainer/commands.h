@@ -10,7 +10,7 @@
 
 #include "apps/cli/other_meters.h"
 #include "apps/cli/tracing.h"
-#include "metering/measure/saving_options.h"
+#include "metering/saver/options.h"
 #include "runs/experiment/read.h"
 #include "runs/launch/blas.h"
 #include "runs/launch/launch.h"
@@ -29,7 +29,7 @@ struct RankOptions {
   std::string command = {};  ///< the command line, for the record
   cli::OtherMeters meters = {};
   std::optional<std::string> join = {};  ///< HOST:PORT of a run that is under way
-  measure::SavingOptions saving = {};
+  saver::SavingOptions saving = {};
 };
 
 /// Trains; gives the exit status. Prints or notes the first cause of a failure, and throws nothing.

@@ -98,7 +98,7 @@ train::Neighbours neighbours_in(comm::Communicator& world) {
 /// This process as one rank: what it knows before and after it has met the others.
 class Rank {
  public:
-  Rank(const RankOptions& options, const measure::CapGuard* guard)
+  Rank(const RankOptions& options, const saver::CapGuard* guard)
       : options_(options),
         place_(options.join ? std::nullopt : launch::place_in(base::environment)),
         rank_(place_ ? place_->rank : 0) {
@@ -524,9 +524,9 @@ int run_rank(const RankOptions& options) {
   // A launcher repeats the wish to stop until we are gone: it must not kill us on our way out.
   std::signal(SIGUSR1, SIG_IGN);
   try {
-    std::optional<measure::CapGuard> guard;  // is forked before CUDA and MPI are in use
+    std::optional<saver::CapGuard> guard;  // is forked before CUDA and MPI are in use
     if (options.saving.slowdown || options.saving.set_with)
-      guard.emplace(measure::CapGuard::Wanted{.varies = true, .command = options.saving.command()},
+      guard.emplace(saver::CapGuard::Wanted{.varies = true, .command = options.saving.command()},
                     meter::Options());
     const int status = Rank(options, guard ? &*guard : nullptr).run();
     if (guard) std::ranges::for_each(guard->end(), say);

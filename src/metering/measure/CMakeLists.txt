@@ -15,14 +15,12 @@ file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/python/python_files.inc CONTENT
 
 part(measure
   FILES command.cpp gathering.cpp inherited.cpp job.cpp join.cpp keeper.cpp left.cpp
-        intake.cpp joined_record.cpp measurement.cpp merge.cpp node_meter.cpp region_lines.cpp requeue.cpp
-        region_files.cpp rows.cpp series.cpp signals.cpp slurm_energy.cpp spans.cpp together.cpp
-        sharing.cpp training.cpp witness.cpp cap_guard.cpp
-        mailbox.cpp saver.cpp saving_node.cpp saving_options.cpp saving_record.cpp
-        hidden_torch.cpp python_hook.cpp saving_files.cpp saving_recompute.cpp
-  USES base energy meter saving store tables
-  TESTS saving_test.cpp gathering_test.cpp inherited_test.cpp job_test.cpp left_test.cpp
+        intake.cpp joined_record.cpp measurement.cpp merge.cpp node_meter.cpp requeue.cpp
+        rows.cpp series.cpp signals.cpp slurm_energy.cpp spans.cpp together.cpp
+        sharing.cpp training.cpp witness.cpp hidden_torch.cpp python_hook.cpp
+  USES base energy lines meter saver store tables
+  TESTS gathering_test.cpp inherited_test.cpp job_test.cpp left_test.cpp
         region_files_test.cpp sharing_test.cpp
-  NO_THREADS saving_test.cpp inherited_test.cpp job_test.cpp left_test.cpp region_files_test.cpp sharing_test.cpp)
+  NO_THREADS inherited_test.cpp job_test.cpp left_test.cpp region_files_test.cpp sharing_test.cpp)
 target_include_directories(measure PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/python)
 fuzz(regions FILE ../testing/regions_fuzz.cpp USES measure)

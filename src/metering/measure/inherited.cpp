@@ -1,39 +1,15 @@
 #include "metering/measure/inherited.h"
 
 #include <algorithm>
-#include <cstdlib>
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/detach.h"
+
 namespace parajoule::measure {
 namespace {
-
-/// Without /proc: as many as are tried one by one.
-constexpr rlim_t most_tried = 4096;
-
-std::vector<int> files_tried() {
-  rlimit limit{};
-  getrlimit(RLIMIT_NOFILE, &limit);
-  std::vector<int> files;
-  for (int file = 0; file < int(std::min(limit.rlim_cur, most_tried)); ++file)
-    if (fcntl(file, F_GETFD) >= 0) files.push_back(file);
-  return files;
-}
-
-std::vector<int> open_files() {
-  DIR* const folder = opendir("/proc/self/fd");
-  if (!folder) return files_tried();
-  std::vector<int> files;
-  while (const dirent* entry = readdir(folder))
-    if (entry->d_name[0] != '.') files.push_back(std::atoi(entry->d_name));
-  std::erase(files, dirfd(folder));
-  closedir(folder);
-  std::ranges::sort(files);
-  return files;
-}
 
 bool passed_on(int file) {
   const int flags = fcntl(file, F_GETFD);
@@ -43,7 +19,7 @@ bool passed_on(int file) {
 }  // namespace
 
 Inherited inherited() {
-  Inherited found{.mask = {}, .files = open_files()};
+  Inherited found{.mask = {}, .files = base::open_files()};
   pthread_sigmask(SIG_SETMASK, nullptr, &found.mask);
   found.ignores_children = signal(SIGCHLD, SIG_DFL) == SIG_IGN;
   getrlimit(RLIMIT_NOFILE, &found.most_files);
@@ -67,18 +43,9 @@ void keep_room(const Inherited& inherited) {
 void give_room(const Inherited& inherited) { setrlimit(RLIMIT_NOFILE, &inherited.most_files); }
 
 void keep_other_files(const Inherited& inherited) {
-  for (const int file : open_files())
+  for (const int file : base::open_files())
     if (passed_on(file) && !std::ranges::binary_search(inherited.files, file))
       fcntl(file, F_SETFD, FD_CLOEXEC);
-}
-
-void detach(int kept) {
-  setsid();
-  const int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
-  for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
-    if (stream != kept) dup2(nothing, stream);
-  for (const int file : open_files())
-    if (file > STDERR_FILENO && file != kept) close(file);
 }
 
 void let_go(const Inherited& inherited, const std::vector<int>& kept) {

@@ -39,8 +39,4 @@ void keep_other_files(const Inherited& inherited);
 /// held open here would not end for whoever is at its other end. `kept` are written to later.
 void let_go(const Inherited& inherited, const std::vector<int>& kept);
 
-/// Away from the terminal, the group of processes and the files of whoever started us, but for
-/// `kept`: in a process that was forked from one without threads.
-void detach(int kept);
-
 }  // namespace parajoule::measure

@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "base/error.h"
+#include "metering/lines/region_files.h"
 #include "metering/measure/python_hook.h"
-#include "metering/measure/region_files.h"
 #include "metering/measure/sharing.h"
 #include "metering/store/file_name.h"
 
@@ -52,7 +52,7 @@ Intake::Intake(Options options)
 
 void Intake::offer_freeing() const {
   std::error_code failed;
-  if (!options_.folder.empty() && can_free_in(options_.folder))
+  if (!options_.folder.empty() && lines::can_free_in(options_.folder))
     std::filesystem::create_directory(options_.folder / "freed", failed);
 }
 
@@ -149,7 +149,7 @@ void Intake::read_file(const path& name, File& file, bool is_last) {
   const auto by_saver =
       options_.read_by_saver && !file.is_deleted ? options_.read_by_saver(name) : std::nullopt;
   const std::int64_t done = std::min(file.read, by_saver.value_or(file.read));
-  if (done / page > file.freed / page) free_beginning(opened, file.freed = done);
+  if (done / page > file.freed / page) lines::free_beginning(opened, file.freed = done);
   file.can_go = file.is_writer_gone && !file.has_more && done == file.read &&
                 (file.is_deleted || unlink(name.c_str()) == 0);
   constexpr std::size_t most_kept_open = 128;
@@ -162,7 +162,7 @@ void Intake::read_file(const path& name, File& file, bool is_last) {
 void Intake::number_processes() {
   const std::size_t before = processes_.size();
   for (auto& [name, file] : files_) {
-    const ToldRegions& told = file.lines.told;
+    const lines::ToldRegions& told = file.lines.told;
     if (!told.trains) continue;
     const int ranks = std::clamp(told.ranks, 1, first_process_without_rank);
     for (int number = *told.trains % first_process_without_rank; !file.process; number += ranks)
@@ -177,7 +177,7 @@ void Intake::number_processes() {
 }
 
 void Intake::describe_rank(File& file) {
-  ToldRegions& told = file.lines.told;
+  lines::ToldRegions& told = file.lines.told;
   TrainingRank& rank = ranks_.at(*file.process);
   rank = {.process = *file.process,
           .rank = *told.trains,
@@ -207,7 +207,7 @@ void Intake::describe_rank(File& file) {
 
 void Intake::take_rows(File& file) {
   constexpr std::size_t most_open_rows = 1000;  // They are written again twice a second.
-  ToldRegions& told = file.lines.told;
+  lines::ToldRegions& told = file.lines.told;
   for (const std::string& text : told.warnings) warn(text);
   if (!file.process) return;
   const auto add = [&](std::vector<store::Phase> phases, std::vector<store::Phase>& rows) {
@@ -259,7 +259,7 @@ void Intake::count_samples(bool is_final) {
 }
 
 void Intake::tell_end(const path& name, const File& file) {
-  const ToldRegions& told = file.lines.told;
+  const lines::ToldRegions& told = file.lines.told;
   const std::string process = name.filename().string();
   if (told.open > 0)
     warn(fmt::format("{} of process {} not ended, and counted until {}",

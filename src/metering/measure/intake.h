@@ -8,7 +8,8 @@
 #include <set>
 
 #include "base/descriptor.h"
-#include "metering/measure/region_lines.h"
+#include "metering/lines/region_lines.h"
+#include "metering/measure/training.h"
 #include "metering/store/record.h"
 
 namespace parajoule::measure {
@@ -32,7 +33,7 @@ class Intake {
 
  private:
   struct File {
-    RegionLines lines = {};
+    lines::RegionLines lines = {};
     std::int64_t read = 0, freed = 0;
     std::int64_t last_size = INT64_MAX;  ///< A process that outlives the command may go on.
     std::optional<int> process = {};

@@ -10,15 +10,15 @@
 #include "base/error.h"
 #include "metering/energy/condense.h"
 #include "metering/energy/gpu_use.h"
-#include "metering/measure/saving_record.h"
 #include "metering/measure/series.h"
-#include "metering/measure/settings.h"
 #include "metering/measure/sharing.h"
 #include "metering/measure/spans.h"
+#include "metering/saver/record.h"
 #include "metering/store/amend.h"
 #include "metering/store/contents.h"
 #include "metering/store/file_name.h"
 #include "metering/store/folder.h"
+#include "metering/store/settings.h"
 #include "metering/store/source_settings.h"
 
 namespace parajoule::measure {
@@ -177,8 +177,8 @@ struct Part {
 };
 
 Seconds shift_between(const Part& part, const Part& first) {
-  const auto own_clock = number_in<double>(part.settings, "clock");
-  const auto first_clock = number_in<double>(first.settings, "clock");
+  const auto own_clock = store::number_in<double>(part.settings, "clock");
+  const auto first_clock = store::number_in<double>(first.settings, "clock");
   const bool one_clock = part.node.boot_id == first.node.boot_id && own_clock && first_clock;
   return Seconds(one_clock ? *own_clock - *first_clock
                            : store::seconds_of_utc(part.record.run().started_utc) -
@@ -189,7 +189,7 @@ Seconds shift_between(const Part& part, const Part& first) {
 std::set<int> processes_of(const Part& part, std::vector<TrainingRank>& ranks) {
   std::set<int> numbers;
   for (const TrainingRank& rank : ranks) numbers.insert(rank.process);
-  if (const auto list = find(part.settings, processes_key)) {
+  if (const auto list = store::find(part.settings, processes_key)) {
     numbers.merge(numbers_in_ranges(*list));
     return numbers;
   }
@@ -332,10 +332,12 @@ class JoinedRecord : public store::RecordContents {
   /// Slurm tells each part the energy of the job so far, so the largest is that of the last part.
   void add_settings_of(const Part& part) {
     constexpr std::string_view so_far = "slurm.consumed_energy_joules";
-    if (find(part.settings, allowed_key)) set(shift_key + part.node.boot_id, part.shift.count());
+    if (store::find(part.settings, saver::allowed_key))
+      set(saver::shift_key + part.node.boot_id, part.shift.count());
     for (const store::Setting& setting : part.settings) {
-      const bool is_more = setting.key == so_far && number_in<double>(part.settings, so_far) >
-                                                        number_in<double>(settings_, so_far);
+      const bool is_more =
+          setting.key == so_far && store::number_in<double>(part.settings, so_far) >
+                                       store::number_in<double>(settings_, so_far);
       if (setting.key.starts_with(whole_prefix))
         set({setting.key.substr(whole_prefix.size()), setting.value, setting.origin});
       else if (is_more || !(of_part(setting) || setting.key == processes_key ||
@@ -411,8 +413,8 @@ class JoinedRecord : public store::RecordContents {
             span_in(part->settings, name, part->node.node, own.readings.value_or(Span()).end));
       };
       const auto cpu_of = [&](const char* owner) {
-        return number_in<double>(part->settings,
-                                 fmt::format("{}.{}.cpu_seconds", owner, part->node.node));
+        return store::number_in<double>(part->settings,
+                                        fmt::format("{}.{}.cpu_seconds", owner, part->node.node));
       };
       widen(metered, part->shifted(own.readings));
       widen(command, span(command_span));
@@ -487,11 +489,11 @@ class JoinedRecord : public store::RecordContents {
     int nodes = int(nodes_.size());
     bool ended = true;
     for (const Part& part : parts_) {
-      tasks += number_in<int>(part.settings, "tasks").value_or(1);
+      tasks += store::number_in<int>(part.settings, "tasks").value_or(1);
       tasks_of_job =
-          std::max(tasks_of_job, number_in<int>(part.settings, "tasks_of_job").value_or(0));
-      nodes = std::max(nodes, number_in<int>(part.settings, "nodes").value_or(1));
-      const auto own = number_in<int>(part.settings, "status");
+          std::max(tasks_of_job, store::number_in<int>(part.settings, "tasks_of_job").value_or(0));
+      nodes = std::max(nodes, store::number_in<int>(part.settings, "nodes").value_or(1));
+      const auto own = store::number_in<int>(part.settings, "status");
       ended = ended && own;
       status = std::max(status, own.value_or(0));
     }

@@ -14,10 +14,10 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "base/detach.h"
 #include "base/error.h"
 #include "base/json.h"
-#include "metering/measure/inherited.h"
-#include "metering/measure/region_files.h"
+#include "metering/lines/region_files.h"
 #include "metering/measure/spans.h"
 #include "metering/meter/job_processes.h"
 #include "metering/store/notes.h"
@@ -88,13 +88,14 @@ class Keeping {
     NodeMeter::Options options = wanted_.meter;
     add_what_tasks_use(gathering_.pages(), options.sources);
     const meter::Options metered = options.sources;
-    RegionFiles regions = RegionFiles::in(gathering_.regions());
-    std::optional<CapGuard> guard;  // is forked before the meter has threads
+    lines::RegionFiles regions = lines::RegionFiles::in(gathering_.regions());
+    std::optional<saver::CapGuard> guard;  // is forked before the meter has threads
     std::vector<meter::LimitRange> gpus;
     if (wanted_.slowdown_percent)
-      gpus =
-          guard.emplace(CapGuard::Wanted{.varies = true, .command = wanted_.limit_command}, metered)
-              .claim(*metered.gpu_variables, 0);
+      gpus = guard
+                 .emplace(saver::CapGuard::Wanted{.varies = true, .command = wanted_.limit_command},
+                          metered)
+                 .claim(*metered.gpu_variables, 0);
     const auto job = std::make_shared<meter::JobProcesses>();
     job->add_variable("PARAJOULE_REGIONS", gathering_.regions().string());
     options.sources.job = job;
@@ -207,7 +208,7 @@ pid_t start_keeper(const Measurement& measurement, const Task& task, const Gathe
                    Lock lock) {
   gathering.clear();
   if (const pid_t keeper = fork(); keeper != 0) return keeper;
-  detach(lock.file());
+  base::detach(lock.file());
   leave_word(keep(measurement, task, gathering), gathering);
   _exit(0);  // and with it goes the lock
 }

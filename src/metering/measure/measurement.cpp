@@ -18,15 +18,15 @@
 #include "base/environment.h"
 #include "base/error.h"
 #include "base/plain_file.h"
-#include "metering/measure/cap_guard.h"
+#include "metering/lines/region_files.h"
 #include "metering/measure/gathering.h"
 #include "metering/measure/job.h"
 #include "metering/measure/python_hook.h"
-#include "metering/measure/region_files.h"
 #include "metering/measure/rows.h"
 #include "metering/measure/spans.h"
 #include "metering/measure/together.h"
 #include "metering/meter/job_processes.h"
+#include "metering/saver/cap_guard.h"
 #include "metering/store/notes.h"
 
 namespace parajoule::measure {
@@ -61,7 +61,7 @@ using base::Seconds;
 
 class Run {
  public:
-  Run(const Measurement& measurement, const CapGuard& guard)
+  Run(const Measurement& measurement, const saver::CapGuard& guard)
       : wanted_(measurement), guard_(guard), inherited_(inherited()) {}
 
   Outcome to_the_end() {
@@ -69,7 +69,7 @@ class Run {
     if (wanted_.slowdown_percent) gpus = guard_.claim({meter::own_gpu_variables()}, 0);
     start_meter();
     if (const int status = wait_idle()) return interrupted(status);
-    regions_ = RegionFiles::make();
+    regions_ = lines::RegionFiles::make();
     for (const auto& [name, value] : regions_.environment()) job_->add_variable(name, value);
     if (meter_ && wanted_.slowdown_percent)
       meter_->save_energy({*wanted_.slowdown_percent, guard_, std::move(gpus), regions_.folder(),
@@ -168,17 +168,17 @@ class Run {
   }
 
   const Measurement& wanted_;
-  const CapGuard& guard_;
+  const saver::CapGuard& guard_;
   const Inherited inherited_;  // before anything is held back or opened
   Signals signals_;
   Witness witness_;  // a process should be made before threads are
   std::shared_ptr<meter::JobProcesses> job_ = std::make_shared<meter::JobProcesses>();
   std::unique_ptr<NodeMeter> meter_;
-  RegionFiles regions_;
+  lines::RegionFiles regions_;
   Outcome outcome_;
 };
 
-Outcome run_alone_or_together(const Measurement& measurement, const CapGuard& guard) {
+Outcome run_alone_or_together(const Measurement& measurement, const saver::CapGuard& guard) {
   const auto task = task_in(environment);
   if (!task) return Run(measurement, guard).to_the_end();
   std::string why;
@@ -216,7 +216,7 @@ std::map<std::string, std::string> environment_for(const Measurement& measuremen
 }
 
 Outcome run(const Measurement& measurement) {
-  CapGuard guard(
+  saver::CapGuard guard(
       {measurement.power_cap, measurement.slowdown_percent.has_value(), measurement.limit_command},
       measurement.meter.sources);
   Outcome outcome = run_alone_or_together(measurement, guard);

@@ -8,13 +8,13 @@
 
 #include "base/error.h"
 #include "metering/measure/joined_record.h"
-#include "metering/measure/settings.h"
 #include "metering/store/contents.h"
 #include "metering/store/database.h"
 #include "metering/store/file_name.h"
 #include "metering/store/folder.h"
 #include "metering/store/insert.h"
 #include "metering/store/schema.h"
+#include "metering/store/settings.h"
 
 namespace parajoule::measure {
 
@@ -101,7 +101,7 @@ int tasks_in(std::span<const path> parts) {
   for (const path& file : parts) try {
       const store::Reader record(file);
       if (record.run().state != store::State::running)
-        tasks += number_in<int>(record.rows<store::Setting>(), "tasks").value_or(0);
+        tasks += store::number_in<int>(record.rows<store::Setting>(), "tasks").value_or(0);
     } catch (const base::Error&) {
       // Another node is making it at this moment, so its tasks have not finished.
     }

@@ -12,9 +12,9 @@
 #include "metering/measure/join.h"
 #include "metering/measure/requeue.h"
 #include "metering/measure/rows.h"
-#include "metering/measure/settings.h"
 #include "metering/measure/slurm_energy.h"
 #include "metering/store/notes.h"
+#include "metering/store/settings.h"
 #include "metering/store/spare_folder.h"
 
 namespace parajoule::measure {
@@ -31,7 +31,7 @@ constexpr int own_node = 0;  // a record of several nodes is merged of those of 
 NodeMeter::NodeMeter(Options options)
     : wall_(std::move(options.wall)),
       intake_{.given = per_step_in(options.settings),
-              .expects_ranks = find(options.settings, "torch").has_value()} {
+              .expects_ranks = store::find(options.settings, "torch").has_value()} {
   // A counter that stands still is waited for, and a disk too: both at once.
   auto opening =
       std::async(std::launch::async, [&options] { return meter::open_sources(options.sources); });
@@ -41,7 +41,7 @@ NodeMeter::NodeMeter(Options options)
   std::erase_if(options.settings, [&](const store::Setting& setting) {
     return setting.key == continues_key && setting.value == id();
   });
-  if (!find(options.settings, continues_key))
+  if (!store::find(options.settings, continues_key))
     if (const auto id = run_before_requeue(options.record, record_->id(), environment))
       add({std::string(continues_key), *id, "SLURM_RESTART_COUNT"});
   for (store::Setting& setting : options.settings) add(std::move(setting));
@@ -119,7 +119,7 @@ void NodeMeter::add(store::Setting setting) {
   attempt([&] { record_->add(std::move(setting)); });
 }
 
-void NodeMeter::follow(const RegionFiles& regions) {
+void NodeMeter::follow(const lines::RegionFiles& regions) {
   if (regions.folder().empty())
     return note(store::Severity::warning,
                 "regions are not recorded, because there is no folder for them");
@@ -140,7 +140,7 @@ void NodeMeter::add(store::Note note) {
   attempt([&] { record_->add(store::stamped(std::move(note), now())); });
 }
 
-void NodeMeter::save_energy(Saver::Job job) {
+void NodeMeter::save_energy(saver::Saver::Job job) {
   const auto keep = [this](store::Setting setting) {
     try {
       record_->add(std::move(setting));

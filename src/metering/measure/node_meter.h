@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "base/quantity.h"
+#include "metering/lines/region_files.h"
 #include "metering/measure/intake.h"
-#include "metering/measure/region_files.h"
-#include "metering/measure/saver.h"
 #include "metering/measure/spans.h"
 #include "metering/meter/cpu_load.h"
 #include "metering/meter/open.h"
 #include "metering/meter/sampler.h"
+#include "metering/saver/saver.h"
 #include "metering/store/record.h"
 
 namespace parajoule::measure {
@@ -49,12 +49,12 @@ class NodeMeter {
   void add(std::string_view name, energy::Span span);
   void add(store::Setting setting);
   /// Records what programs write there, from now until `finish`.
-  void follow(const RegionFiles& regions);
+  void follow(const lines::RegionFiles& regions);
   void note(store::Severity severity, std::string text);
   void add(store::Note note);
 
   /// Lowers the job's power limits until `stop`.
-  void save_energy(Saver::Job job);
+  void save_energy(saver::Saver::Job job);
 
   /// Reads all sources once more and keeps it. Under Slurm, asks it for its own count.
   void stop();
@@ -86,7 +86,7 @@ class NodeMeter {
 
   std::unique_ptr<store::Record> record_;
   std::vector<std::string> troubles_;
-  Saver saver_;
+  saver::Saver saver_;
   std::unique_ptr<meter::Sampler> sampler_;  ///< last, so it stops first
 };
 

@@ -1,4 +1,4 @@
-#include "metering/measure/region_files.h"
+#include "metering/lines/region_files.h"
 
 #include <cstdlib>
 #include <fstream>
@@ -29,7 +29,7 @@ store::Phase region(std::string name, double begin, double end) {
 }
 
 /// Returns all that the files hold at the end of a command.
-store::Record::Collected last_rows(const RegionFiles& files, double origin = 0) {
+store::Record::Collected last_rows(const lines::RegionFiles& files, double origin = 0) {
   return Intake({.folder = files.folder(), .origin = Seconds(origin)}).collect(Seconds(5), true);
 }
 
@@ -38,7 +38,7 @@ auto note_with(const char* text) {
 }
 
 TEST(Regions, NestAndOverlap) {
-  const ToldRegions told = regions_in(
+  const lines::ToldRegions told = lines::regions_in(
       "B 1 10.5 outer\nB 2 11.25 inner\nE 2 12.000000001\nB 7 12 inner\nE 1 13\nE 7 14\n", 3,
       Seconds(99));
   EXPECT_THAT(told.phases,
@@ -49,26 +49,28 @@ TEST(Regions, NestAndOverlap) {
 }
 
 TEST(Regions, NamesHoldAnyBytes) {
-  const ToldRegions told = regions_in("B 1 1 a b%0A%25%2c%FF%zz%4\nE 1 2\n", 3, Seconds(9));
+  const lines::ToldRegions told =
+      lines::regions_in("B 1 1 a b%0A%25%2c%FF%zz%4\nE 1 2\n", 3, Seconds(9));
   EXPECT_THAT(told.phases, ElementsAre(region("a b\n%,\xff%zz%4", 1, 2)));
 }
 
 TEST(Regions, OfAProcessThatDiedEndWithTheCommand) {
-  const ToldRegions told = regions_in("B 1 1 a\nB 2 2 b\nE 2 3\nE 1 4", 3, Seconds(9));
+  const lines::ToldRegions told =
+      lines::regions_in("B 1 1 a\nB 2 2 b\nE 2 3\nE 1 4", 3, Seconds(9));
   EXPECT_THAT(told.phases, ElementsAre(region("a", 1, 9), region("b", 2, 3)));
   EXPECT_EQ(told.open, 1) << "the last line is torn";
   EXPECT_EQ(told.misread, 0);
 }
 
 TEST(Regions, NonsenseIsCounted) {
-  const ToldRegions told = regions_in(
+  const lines::ToldRegions told = lines::regions_in(
       "\nB\nB 1\nB 1 x name\nE 5 1\nX 1 2\nB 1 nan n\nB 1 1e5 n\nB 1 2 n\nE 1 1\n", 3, Seconds(9));
   EXPECT_THAT(told.phases, ElementsAre(region("n", 2, 9))) << "none ends before it begins";
   EXPECT_EQ(told.misread, 9);
 }
 
 TEST(Regions, ATrainingHasLinesOfItsOwn) {
-  const ToldRegions told = regions_in(
+  const lines::ToldRegions told = lines::regions_in(
       "R 5 GPU-aa\nP 1 2.5 forward\nP 2.5 3 update\nS 3 64 0.25\nS 4 0 0\n"
       "P 2 1 backward\nP 2 3\nS 5 -1 0\nS 5 1\nR x -\n",
       3, Seconds(99));
@@ -84,7 +86,7 @@ TEST(Regions, ATrainingHasLinesOfItsOwn) {
 }
 
 TEST(RegionFiles, ThoseOfRanksComeFirstAndInTheirOrder) {
-  RegionFiles files = RegionFiles::make();
+  lines::RegionFiles files = lines::RegionFiles::make();
   const std::filesystem::path folder = files.environment().at("PARAJOULE_REGIONS");
   std::ofstream(folder / "1") << "B 1 1 a\nE 1 2\n";
   std::ofstream(folder / "2") << "R 1 aa 4\nP 1 2 forward\nS 2 8 0\n";
@@ -111,7 +113,7 @@ TEST(RegionFiles, ThoseOfRanksComeFirstAndInTheirOrder) {
 TEST(RegionFiles, AreReadByProcessAndGoWithTheirOwner) {
   std::filesystem::path folder;
   {
-    RegionFiles files = RegionFiles::make();
+    lines::RegionFiles files = lines::RegionFiles::make();
     folder = files.environment().at("PARAJOULE_REGIONS");
     const auto start = std::chrono::steady_clock::now() - std::chrono::seconds(5);
     const double origin = Seconds(start.time_since_epoch()).count();
@@ -131,7 +133,7 @@ TEST(RegionFiles, AreReadByProcessAndGoWithTheirOwner) {
 }
 
 TEST(RegionFiles, OfAnotherKindAreToldAndNotWaitedFor) {
-  RegionFiles files = RegionFiles::make();
+  lines::RegionFiles files = lines::RegionFiles::make();
   const std::filesystem::path folder = files.environment().at("PARAJOULE_REGIONS");
   ASSERT_EQ(mkfifo((folder / "1").c_str(), 0600), 0);
   std::filesystem::create_symlink("/dev/zero", folder / "2");
@@ -144,21 +146,21 @@ TEST(RegionFiles, OfAnotherKindAreToldAndNotWaitedFor) {
 
 TEST(RegionFiles, OfAnOwnerThatWasKilledGoWithTheNext) {
   const store::TemporaryFolder memory;
-  const RegionFiles living = RegionFiles::make(memory.path());
+  const lines::RegionFiles living = lines::RegionFiles::make(memory.path());
   const pid_t owner = fork();
   if (owner == 0) {
-    const RegionFiles files = RegionFiles::make(memory.path());
+    const lines::RegionFiles files = lines::RegionFiles::make(memory.path());
     kill(getpid(), SIGKILL);
   }
   waitpid(owner, nullptr, 0);
   EXPECT_THAT(memory.names(), SizeIs(2));
-  const RegionFiles next = RegionFiles::make(memory.path());
+  const lines::RegionFiles next = lines::RegionFiles::make(memory.path());
   EXPECT_THAT(memory.names(), SizeIs(2));
   EXPECT_TRUE(std::filesystem::exists(living.environment().at("PARAJOULE_REGIONS")));
 }
 
 TEST(Intake, FreesWhatItHasReadAndTheFileOfAnEndedProcess) {
-  const RegionFiles files = RegionFiles::make();
+  const lines::RegionFiles files = lines::RegionFiles::make();
   Intake intake({.folder = files.folder()});
   const auto name = files.folder() / "rank";
   base::Descriptor file(open(name.c_str(), O_CREAT | O_WRONLY | O_APPEND, 0600));
@@ -181,7 +183,7 @@ TEST(Intake, FreesWhatItHasReadAndTheFileOfAnEndedProcess) {
 }
 
 TEST(Intake, SumsBecomeStepsABoundedNumberAtATime) {
-  const RegionFiles files = RegionFiles::make();
+  const lines::RegionFiles files = lines::RegionFiles::make();
   std::ofstream(files.folder() / "rank") << "R 0 -\nM 0 70 70000 560003 7 5000000000\n";
   Intake intake({.folder = files.folder()});
   const auto first = intake.collect(Seconds(99), true), second = intake.collect(Seconds(99), true);
@@ -198,7 +200,7 @@ TEST(Intake, SumsBecomeStepsABoundedNumberAtATime) {
 }
 
 TEST(RegionFiles, WithoutAFolderThereAreNone) {
-  RegionFiles files;
+  lines::RegionFiles files;
   EXPECT_THAT(files.environment(), IsEmpty());
   EXPECT_THAT(last_rows(files).phases, IsEmpty());
 }

@@ -8,7 +8,7 @@
 
 #include "base/error.h"
 #include "metering/measure/rows.h"
-#include "metering/measure/settings.h"
+#include "metering/store/settings.h"
 #include "metering/store/source_settings.h"
 #include "metering/store/tables.h"
 

@@ -11,9 +11,9 @@ using testing::IsEmpty;
 
 /// Ranks with one step of 4 samples and 40 tokens each, after `count_once`.
 struct Counted {
-  explicit Counted(const std::vector<Facts>& facts, const PerStep& given = {}) {
+  explicit Counted(const std::vector<lines::Facts>& facts, const PerStep& given = {}) {
     std::vector<store::Step> steps(facts.size());
-    for (const Facts& own : facts) {
+    for (const lines::Facts& own : facts) {
       const int rank = steps[ranks.size()].rank = int(ranks.size());
       steps[ranks.size()].samples = 4;
       ranks.push_back({.process = rank, .rank = rank, .node = 0, .tokens = 40, .facts = own});
@@ -72,7 +72,7 @@ TEST(Sharing, NumbersTheStagesOfAPipeline) {
 }
 
 TEST(Sharing, LeavesWhatTheUserHasGiven) {
-  const std::vector<Facts> open(2, Facts{{"sums", "g"}});
+  const std::vector<lines::Facts> open(2, lines::Facts{{"sums", "g"}});
   const Counted found(open, {.samples = 8});
   EXPECT_THAT(found.samples, ElementsAre(4, 4));
   EXPECT_THAT(found.warnings, ElementsAre(HasSubstr("--tokens-per-step")));

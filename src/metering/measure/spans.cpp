@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "metering/measure/settings.h"
+#include "metering/store/settings.h"
 
 namespace parajoule::measure {
 namespace {
@@ -16,7 +16,7 @@ std::string key_of(std::string_view name, int node, std::string_view end) {
 
 std::optional<base::Seconds> moment_in(const std::vector<store::Setting>& settings,
                                        const std::string& key) {
-  const auto seconds = number_in<double>(settings, key);
+  const auto seconds = store::number_in<double>(settings, key);
   return seconds ? std::optional(base::Seconds(*seconds)) : std::nullopt;
 }
 

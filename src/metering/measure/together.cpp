@@ -207,7 +207,7 @@ class Together {
   }
 
   const Measurement wanted_;
-  const CapGuard& guard_;
+  const saver::CapGuard& guard_;
   const Task& task_;
   const Gathering gathering_;
   const Inherited inherited_;

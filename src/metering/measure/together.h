@@ -5,17 +5,17 @@
 #include <optional>
 #include <string>
 
-#include "metering/measure/cap_guard.h"
 #include "metering/measure/gathering.h"
 #include "metering/measure/job.h"
 #include "metering/measure/measurement.h"
+#include "metering/saver/cap_guard.h"
 
 namespace parajoule::measure {
 
 /// What a task is to measure, and what holds its power cap.
 struct Guarded {
   const Measurement& measurement;
-  const CapGuard& guard;
+  const saver::CapGuard& guard;
 };
 
 /// Like `run`, of a process that is one of several. The first to come starts a process that meters

@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include "metering/measure/settings.h"
+#include "metering/store/settings.h"
 
 namespace parajoule::measure {
 namespace {
@@ -24,8 +24,8 @@ base::Seconds moment_of(const std::string& text) {
 }  // namespace
 
 PerStep per_step_in(const std::vector<store::Setting>& settings) {
-  return {.samples = number_in<std::int64_t>(settings, "samples_per_step"),
-          .tokens = number_in<std::int64_t>(settings, "tokens_per_step")};
+  return {.samples = store::number_in<std::int64_t>(settings, "samples_per_step"),
+          .tokens = store::number_in<std::int64_t>(settings, "tokens_per_step")};
 }
 
 std::string ranges_text(const std::set<int>& numbers) {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "metering/energy/account.h"
+#include "metering/lines/region_lines.h"
 #include "metering/store/rows.h"
 
 namespace parajoule::measure {
@@ -28,9 +29,6 @@ inline constexpr std::string_view processes_key = "processes";
 std::string ranges_text(const std::set<int>& numbers);
 std::set<int> numbers_in_ranges(std::string_view text);
 
-/// What a rank has seen of its model and its communication; docs/record.md lists the keys.
-using Facts = std::map<std::string, std::string, std::less<>>;
-
 struct TrainingRank {
   int process;                    ///< its number in the record
   int rank;                       ///< in the program
@@ -39,7 +37,7 @@ struct TrainingRank {
   std::string gpu = {};           ///< the UUIDs of its GPUs, between commas
   std::int64_t tokens = 0;        ///< 0: not known
   std::optional<int> stage = {};  ///< of a pipeline; only stage 0 counts samples and tokens
-  Facts facts = {};
+  lines::Facts facts = {};
   bool counts_samples = true;  ///< false: another rank has the same ones, and counts them
   bool counts_tokens = true;
   bool lacks_samples = false;  ///< Those of some step are unknown, so none count.

@@ -1,7 +1,7 @@
 #pragma once
 
 // The file in which this process reports its regions to `parajoule measure`, in the folder that
-// PARAJOULE_REGIONS names. metering/measure/region_lines.h describes its lines.
+// PARAJOULE_REGIONS names. metering/lines/region_lines.h describes its lines.
 
 #include <cstdint>
 #include <filesystem>

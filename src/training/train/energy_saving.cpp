@@ -11,9 +11,9 @@
 namespace parajoule::train {
 
 void EnergySaving::start(comm::Communicator& group, const Place& place, const Work& work,
-                         std::pair<measure::Saver::Job, measure::Saver::Meter> saver) {
+                         std::pair<saver::Saver::Job, saver::Saver::Meter> saver) {
   auto& [job, meter] = saver;
-  if (place.owner) folder_ = measure::RegionFiles::make();
+  if (place.owner) folder_ = lines::RegionFiles::make();
   // Nodes are numbered in the order of their owners.
   std::vector<std::string> folders =
       gathered(group, place.owner ? folder_.folder().string() + '/' : "");

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/descriptor.h"
-#include "metering/measure/region_files.h"
-#include "metering/measure/saver.h"
+#include "metering/lines/region_files.h"
+#include "metering/saver/saver.h"
 #include "parallel/comm/communicator.h"
 #include "training/train/place.h"
 
@@ -27,18 +27,18 @@ class EnergySaving {
   /// Collective. The job needs no GPUs and no folder for steps, and a name only on rank 0. All
   /// ranks throw Error{environment} if any node may not set its limits.
   void start(comm::Communicator& group, const Place& place, const Work& work,
-             std::pair<measure::Saver::Job, measure::Saver::Meter> saver);
+             std::pair<saver::Saver::Job, saver::Saver::Meter> saver);
 
   /// `end` is a moment of CLOCK_MONOTONIC. Returns false once if there is no room for the step. The
   /// rank is silent from then on, so the saver lifts the limits as in a pause.
   bool step(base::Seconds end, base::Seconds waited);
 
-  measure::Saver& saver() { return saver_; }
+  saver::Saver& saver() { return saver_; }
 
  private:
-  measure::RegionFiles folder_;
+  lines::RegionFiles folder_;
   base::Descriptor file_;
-  measure::Saver saver_;
+  saver::Saver saver_;
 };
 
 }  // namespace parajoule::train

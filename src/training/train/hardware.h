@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "metering/measure/cap_guard.h"
 #include "metering/meter/open.h"
+#include "metering/saver/cap_guard.h"
 #include "training/train/memory_limits.h"
 #include "training/train/place.h"
 
@@ -27,7 +27,7 @@ struct Hardware {
   std::vector<MemoryLimit> memory = {};         ///< They bound the workspace of convolutions.
   int cores = 1;                                ///< this rank's share
   std::optional<double> slowdown_percent = {};  ///< of `--save-energy`, which needs the guard
-  const measure::CapGuard* guard = nullptr;
+  const saver::CapGuard* guard = nullptr;
   SimulatedCluster* simulated = nullptr;  ///< It takes the place of the clock and the meters.
 };
 

@@ -19,7 +19,7 @@
 #include "metering/measure/job.h"
 #include "metering/measure/join.h"
 #include "metering/measure/rows.h"
-#include "metering/measure/saving_record.h"
+#include "metering/saver/record.h"
 #include "metering/store/file_name.h"
 #include "metering/store/notes.h"
 #include "metering/store/spare_folder.h"
@@ -275,7 +275,7 @@ void Recorder::save_energy(const experiment::Experiment& experiment, const Hardw
                            const EnergySaving::Work& work) {
   const double percent = hardware.slowdown_percent.value();
   const auto keep = [this](store::Setting setting) { put(std::move(setting)); };
-  if (record_) keep({std::string(measure::allowed_key), fmt::to_string(percent), "command line"});
+  if (record_) keep({std::string(saver::allowed_key), fmt::to_string(percent), "command line"});
   saving_.start(group_, place_, work,
                 {{percent, *hardware.guard, {}, {}, experiment.records, path_},
                  {hardware.machine.boot_id, origin_, descriptions_, keep}});

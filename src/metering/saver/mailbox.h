@@ -10,7 +10,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
 /// The whole lines that a regular file has gained beyond `offset`, which moves on.
 std::string new_lines(const std::filesystem::path& file, std::size_t& offset);
@@ -38,4 +38,4 @@ class Mailbox {
   std::size_t bytes_ = 0;                ///< in `out_`
 };
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

@@ -14,7 +14,7 @@
 #include "metering/meter/open.h"
 #include "metering/meter/power_cap.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
 /// The guard is outside of our group of processes and ignores all signals that it can. It also
 /// keeps NVML out of this process, which may still have to fork.
@@ -63,4 +63,4 @@ class CapGuard {
   std::vector<std::string> troubles_;
 };
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

@@ -12,18 +12,18 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "metering/energy/account.h"
-#include "metering/measure/saver.h"
-#include "metering/measure/saving_files.h"
+#include "metering/saver/files.h"
+#include "metering/saver/saver.h"
 #include "metering/saving/step_log.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
 /// Functions that wait throw `Over` after `end`, and another exception if the node has to let go.
-class SavingNode {
+class Node {
  public:
   struct Over : std::exception {};
 
-  SavingNode(Saver::Job of, Saver::Meter by);
+  Node(Saver::Job of, Saver::Meter by);
 
   /// Any thread may call these three.
   void add(std::span<const energy::Row> rows);
@@ -43,7 +43,7 @@ class SavingNode {
 
   Saver::Job job;
   const Saver::Meter meter;
-  SavingFiles files{job.steps};
+  StepFiles files{job.steps};
   const double began = now();
   int all_ranks = 0;  ///< of all nodes, if the ranks tell it
 
@@ -67,4 +67,4 @@ class SavingNode {
   std::vector<energy::Series> series_;  ///< under mutex_
 };
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

@@ -16,7 +16,7 @@
 #include "metering/saving/ledger.h"
 #include "metering/store/reader.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
 /// The setting with the allowed slowdown, and the beginning of those with rounds.
 inline constexpr std::string_view allowed_key = "save_energy_percent", round_key = "saving.round.";
@@ -87,4 +87,4 @@ struct Proof {
 std::optional<Proof> proof_in(const std::vector<store::Setting>& settings,
                               std::span<const energy::NodeAccount> nodes);
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

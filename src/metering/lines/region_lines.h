@@ -30,9 +30,12 @@
 #include <string_view>
 #include <vector>
 
-#include "metering/measure/training.h"
+#include "metering/store/rows.h"
 
-namespace parajoule::measure {
+namespace parajoule::lines {
+
+/// What a rank has seen of its model and its communication; docs/record.md lists the keys.
+using Facts = std::map<std::string, std::string, std::less<>>;
 
 /// Regions of one file, in the order of their beginnings, with moments of CLOCK_MONOTONIC. `rank`
 /// is the number of the process. One that was not ended ends at `last`.
@@ -89,4 +92,4 @@ std::string decoded(std::string_view text);
 /// Reads a whole text, up to a million steps.
 ToldRegions regions_in(std::string_view text, int rank, base::Seconds last);
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::lines

@@ -8,7 +8,7 @@
 
 #include "metering/store/reader.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
 struct RecomputedWindows {
   std::vector<store::Setting> settings;  ///< all of the record, with the new energies
@@ -22,4 +22,4 @@ struct RecomputedWindows {
 RecomputedWindows with_recomputed_windows(const store::Reader& record,
                                           std::size_t most_rows = 500'000);
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

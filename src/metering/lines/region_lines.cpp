@@ -1,4 +1,4 @@
-#include "metering/measure/region_lines.h"
+#include "metering/lines/region_lines.h"
 
 #include <algorithm>
 #include <charconv>
@@ -6,7 +6,7 @@
 #include <limits>
 #include <utility>
 
-namespace parajoule::measure {
+namespace parajoule::lines {
 
 namespace {
 
@@ -181,4 +181,4 @@ ToldRegions regions_in(std::string_view text, int rank, Seconds last) {
   return std::move(told);
 }
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::lines

@@ -15,12 +15,12 @@
 #include <vector>
 
 #include "metering/energy/reading.h"
-#include "metering/measure/cap_guard.h"
+#include "metering/saver/cap_guard.h"
 #include "metering/store/rows.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
-class SavingNode;
+class Node;
 
 class Saver {
  public:
@@ -58,12 +58,12 @@ class Saver {
   std::optional<store::Note> stop();
 
  private:
-  void run(SavingNode& node);
+  void run(Node& node);
 
   mutable std::mutex mutex_;
-  std::unique_ptr<SavingNode> node_;  ///< under mutex_
+  std::unique_ptr<Node> node_;  ///< under mutex_
   std::optional<store::Note> warning_;
   std::thread thread_;
 };
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

@@ -1,15 +1,15 @@
-#include "metering/measure/saving_recompute.h"
+#include "metering/saver/recompute.h"
 
 #include <algorithm>
 #include <map>
 #include <utility>
 
-#include "metering/measure/rows.h"
-#include "metering/measure/saving_record.h"
-#include "metering/measure/settings.h"
+#include "metering/saver/record.h"
+#include "metering/store/overview.h"
+#include "metering/store/settings.h"
 #include "metering/store/source_settings.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 namespace {
 
 /// Gives one node's windows their energy as the readings pass by.
@@ -85,7 +85,7 @@ void pass_readings(const store::Reader& record, const std::vector<store::Setting
   while (std::ranges::count_if(nodes, begins) > 0) {
     record.each<store::Reading>([&](const store::Reading& reading) {
       if (const auto place = places.find(reading.source); place != places.end())
-        place->second.first->take(meter_row(reading, place->second.second));
+        place->second.first->take(store::meter_row(reading, place->second.second));
     });
     for (auto& [number, node] : nodes) node.end();
   }
@@ -99,10 +99,10 @@ RecomputedWindows with_recomputed_windows(const store::Reader& record, std::size
   std::map<std::string, WindowPass*> by_boot_id;
   for (const store::Node& node : record.rows<store::Node>()) {
     by_boot_id[node.boot_id] = &nodes[node.node];
-    nodes[node.node].shift =
-        base::Seconds(number_in<double>(again.settings, shift_key + node.boot_id).value_or(0));
+    nodes[node.node].shift = base::Seconds(
+        store::number_in<double>(again.settings, shift_key + node.boot_id).value_or(0));
   }
-  const auto thinned = number_in<double>(again.settings, "thinned_from_seconds");
+  const auto thinned = store::number_in<double>(again.settings, "thinned_from_seconds");
   const auto assign = [&](saving::NodeWindow& part) {
     const auto node = by_boot_id.find(part.node);
     if (node == by_boot_id.end())
@@ -123,4 +123,4 @@ RecomputedWindows with_recomputed_windows(const store::Reader& record, std::size
   return again;
 }
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

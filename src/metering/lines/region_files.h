@@ -8,9 +8,9 @@
 #include <string>
 
 #include "base/descriptor.h"
-#include "metering/measure/region_lines.h"
+#include "metering/lines/region_lines.h"
 
-namespace parajoule::measure {
+namespace parajoule::lines {
 
 /// The folder, which is gone with its owner; one whose owner was killed goes with the next one.
 class RegionFiles {
@@ -43,4 +43,4 @@ bool free_beginning(int file, std::int64_t bytes);
 /// Whether the file system of a folder can do that.
 bool can_free_in(const std::filesystem::path& folder);
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::lines

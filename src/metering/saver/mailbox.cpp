@@ -1,4 +1,4 @@
-#include "metering/measure/mailbox.h"
+#include "metering/saver/mailbox.h"
 
 #include <fstream>
 #include <random>
@@ -12,7 +12,7 @@
 #include "base/json.h"
 #include "base/parse.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
 std::string new_lines(const std::filesystem::path& file, std::size_t& offset) {
   const base::Descriptor in(open(file.c_str(), O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC));
@@ -79,4 +79,4 @@ void Mailbox::close() const {
   std::filesystem::remove(in_.parent_path().parent_path(), in_use);
 }
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

@@ -1,13 +1,13 @@
-#include "metering/measure/saving_files.h"
+#include "metering/saver/files.h"
 
 #include <fcntl.h>
 
 #include "base/descriptor.h"
-#include "metering/measure/mailbox.h"
+#include "metering/saver/mailbox.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
-void SavingFiles::list() {
+void StepFiles::list() {
   const std::lock_guard lock(mutex_);
   std::error_code failed;
   for (auto entry = std::filesystem::directory_iterator(folder_, failed);
@@ -20,7 +20,7 @@ void SavingFiles::list() {
   });
 }
 
-void SavingFiles::read(const Visit& visit) {
+void StepFiles::read(const Visit& visit) {
   list();
   for (auto& [name, file] : files_) {
     std::size_t offset = file.read;
@@ -32,13 +32,13 @@ void SavingFiles::read(const Visit& visit) {
   }
 }
 
-std::int64_t SavingFiles::bytes_read(const std::filesystem::path& file) const {
+std::int64_t StepFiles::bytes_read(const std::filesystem::path& file) const {
   const std::lock_guard lock(mutex_);
   const auto found = files_.find(file.filename());
   return found == files_.end() ? 0 : std::int64_t(found->second.read);
 }
 
-void SavingFiles::free_read() {
+void StepFiles::free_read() {
   constexpr std::size_t worthwhile = 16 << 10;
   for (auto& [name, file] : files_) {
     if (file.read < file.freed + worthwhile) continue;
@@ -50,9 +50,9 @@ void SavingFiles::free_read() {
   }
 }
 
-void SavingFiles::remove() const {
+void StepFiles::remove() const {
   std::error_code gone;
   for (const auto& [name, file] : files_) std::filesystem::remove(folder_ / name, gone);
 }
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

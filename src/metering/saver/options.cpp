@@ -1,4 +1,4 @@
-#include "metering/measure/saving_options.h"
+#include "metering/saver/options.h"
 
 #include <fmt/format.h>
 
@@ -8,7 +8,7 @@
 #include "base/shell.h"
 #include "metering/saving/step_log.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
 std::optional<double> SavingOptions::percent() const {
   if (!slowdown) return {};
@@ -38,4 +38,4 @@ double window_seconds() {
   throw base::Error(base::Fault::usage, "PARAJOULE_SAVING_WINDOW must be seconds from 0.1 to 600");
 }
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

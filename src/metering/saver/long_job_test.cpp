@@ -8,14 +8,14 @@
 
 #include "base/error.h"
 #include "base/json.h"
-#include "metering/measure/mailbox.h"
-#include "metering/measure/saver.h"
-#include "metering/measure/saving_files.h"
-#include "metering/measure/saving_recompute.h"
-#include "metering/measure/saving_record.h"
+#include "metering/saver/files.h"
+#include "metering/saver/mailbox.h"
+#include "metering/saver/recompute.h"
+#include "metering/saver/record.h"
+#include "metering/saver/saver.h"
 #include "metering/testing/test_record.h"
 
-namespace parajoule::measure::saving_test {
+namespace parajoule::saver::long_job_test {
 
 using base::Seconds;
 using saving::Cost;
@@ -138,7 +138,7 @@ TEST(LongSaving, FreesWhatWasReadAndForgetsFilesThatAreGone) {
   const std::filesystem::path file = folder.path() / "0";
   std::filesystem::create_directory(folder.path() / "python");
   std::ofstream(file) << std::string(500'000, '\n') << "to";
-  SavingFiles files(folder.path());
+  StepFiles files(folder.path());
   std::string seen;
   const auto visit = [&](std::string_view lines, std::optional<int>&) { seen = lines; };
   EXPECT_EQ(files.bytes_read(file), 0);
@@ -157,4 +157,4 @@ TEST(LongSaving, FreesWhatWasReadAndForgetsFilesThatAreGone) {
   EXPECT_FALSE(Saver().bytes_read(file));
 }
 
-}  // namespace parajoule::measure::saving_test
+}  // namespace parajoule::saver::long_job_test

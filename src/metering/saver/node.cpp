@@ -1,4 +1,4 @@
-#include "metering/measure/saving_node.h"
+#include "metering/saver/node.h"
 
 #include <algorithm>
 #include <cmath>
@@ -10,29 +10,30 @@
 #include "base/json.h"
 #include "base/parse.h"
 #include "base/tables/lines.h"
-#include "metering/measure/gathering.h"
-#include "metering/measure/region_files.h"
-#include "metering/measure/saving_options.h"
-#include "metering/measure/saving_record.h"
+#include "metering/lines/region_files.h"
+#include "metering/saver/options.h"
+#include "metering/saver/record.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
-SavingNode::SavingNode(Saver::Job of, Saver::Meter by)
+Node::Node(Saver::Job of, Saver::Meter by)
     : job(std::move(of)), meter(std::move(by)), log_(window_seconds()) {
   for (const energy::Description& source : meter.sources) series_.push_back({source, {}});
   for (const meter::LimitRange& gpu : job.gpus) limits_.push_back(gpu.found);
 }
 
-double SavingNode::now() const { return (monotonic_now() - meter.origin).count(); }
+double Node::now() const {
+  return base::Seconds(std::chrono::steady_clock::now().time_since_epoch() - meter.origin).count();
+}
 
-void SavingNode::add(std::span<const energy::Row> rows) {
+void Node::add(std::span<const energy::Row> rows) {
   if (ended_) return;
   const std::lock_guard lock(mutex_);
   for (const energy::Row& row : rows) series_.at(row.source).rows.push_back(row);
 }
 
-void SavingNode::take_lines(std::string_view lines, std::optional<int>& rank) {
-  ToldRegions told = regions_in(lines, 0, {});
+void Node::take_lines(std::string_view lines, std::optional<int>& rank) {
+  lines::ToldRegions told = lines::regions_in(lines, 0, {});
   if (told.trains) {
     // A restart with the same ranks on the same GPUs is a pause like any other.
     if (!rank && !ranks_of_gpu_.empty() && told.ranks != all_ranks)
@@ -55,17 +56,17 @@ void SavingNode::take_lines(std::string_view lines, std::optional<int>& rank) {
       throw std::runtime_error(fmt::format("two processes train as rank {}", *rank));
 }
 
-void SavingNode::set_limits() {
+void Node::set_limits() {
   job.guard.set(paused_ ? std::vector<double>() : limits_);
   set_at_ = now();
 }
 
-void SavingNode::tick() {
+void Node::tick() {
   std::this_thread::sleep_for(std::chrono::milliseconds(50));
   if (ended_) throw Over();
-  if (was_emptied(job.steps))
+  if (lines::was_emptied(job.steps))
     throw std::runtime_error(fmt::format("the steps in '{}' were deleted", job.steps.string()));
-  files.read(std::bind_front(&SavingNode::take_lines, this));
+  files.read(std::bind_front(&Node::take_lines, this));
   if (job.owns_steps) files.free_read();
   const bool was_paused = std::exchange(paused_, measures_ && log_.pauses(now()));
   // Setting the same limits again shows whether somebody else has changed one.
@@ -79,7 +80,7 @@ void SavingNode::tick() {
                std::ranges::lower_bound(rows, needed - readings_before, {}, &energy::Row::at));
 }
 
-bool SavingNode::await(const std::function<bool()>& arrived) {
+bool Node::await(const std::function<bool()>& arrived) {
   const double patience = 12 + 12 * window_seconds() + 3 * longest_window_;
   for (double since = now(); !arrived(); tick()) {
     if (paused_ || (!measures_ && log_.is_overdue(now()))) since = now();
@@ -88,7 +89,7 @@ bool SavingNode::await(const std::function<bool()>& arrived) {
   return true;
 }
 
-nlohmann::json SavingNode::introduction() {
+nlohmann::json Node::introduction() {
   while (!log_.has_begun(gpu_of_rank_.size())) tick();
   std::size_t place = 0;
   for (const auto& [rank, list] : gpu_of_rank_) {
@@ -114,7 +115,7 @@ nlohmann::json SavingNode::introduction() {
   return {{"ranks", gpu_of_rank_.size()}, {"deepest", deepest}, {"pipeline", pipeline_}};
 }
 
-nlohmann::json SavingNode::answer(const nlohmann::json& order) {
+nlohmann::json Node::answer(const nlohmann::json& order) {
   if (!order.contains("depths")) {
     if (order.at("switched").get<bool>()) log_.switched(now());
     measures_ = true;
@@ -130,7 +131,7 @@ nlohmann::json SavingNode::answer(const nlohmann::json& order) {
   return nlohmann::json::object();
 }
 
-bool SavingNode::has_readings(base::Seconds until) {
+bool Node::has_readings(base::Seconds until) {
   const std::lock_guard lock(mutex_);
   return std::ranges::all_of(series_, [&](const energy::Series& series) {
     return !is_read_for_windows(series.description) ||
@@ -138,7 +139,7 @@ bool SavingNode::has_readings(base::Seconds until) {
   });
 }
 
-saving::NodeWindow SavingNode::window() {
+saving::NodeWindow Node::window() {
   constexpr int attempts = 3;
   for (int attempt = 0; attempt < attempts; ++attempt) {
     std::optional<saving::NodeWindow> window;
@@ -162,4 +163,4 @@ saving::NodeWindow SavingNode::window() {
   throw std::runtime_error("a meter gives no readings");
 }
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

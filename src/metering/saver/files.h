@@ -10,14 +10,14 @@
 #include <optional>
 #include <string_view>
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
-class SavingFiles {
+class StepFiles {
  public:
   /// The rank belongs to the file, and keeps what the visitor assigns.
   using Visit = std::function<void(std::string_view lines, std::optional<int>& rank)>;
 
-  explicit SavingFiles(std::filesystem::path folder) : folder_(std::move(folder)) {}
+  explicit StepFiles(std::filesystem::path folder) : folder_(std::move(folder)) {}
 
   /// Visits the new lines of each file, and forgets files that are gone. Subfolders are not read.
   void read(const Visit& visit);
@@ -41,4 +41,4 @@ class SavingFiles {
   std::map<std::filesystem::path, File> files_;  ///< Names and `read` change under mutex_.
 };
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

@@ -1,4 +1,4 @@
-#include "metering/measure/cap_guard.h"
+#include "metering/saver/cap_guard.h"
 
 #include <algorithm>
 #include <array>
@@ -13,16 +13,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/detach.h"
 #include "base/error.h"
 #include "base/json.h"
-#include "metering/measure/inherited.h"
 #include "metering/meter/power_cap.h"
 
 namespace parajoule::meter {
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(LimitRange, uuid, lowest, found)
 }  // namespace parajoule::meter
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 namespace {
 
 /// One message of a socket that keeps them apart; empty if its other end is closed.
@@ -143,7 +143,7 @@ void CapGuard::start() {
   process_ = fork();
   if (process_ == 0) {
     close(ends[0]);
-    detach(ends[1]);
+    base::detach(ends[1]);
     signal(SIGCHLD, SIG_DFL);  // If it were ignored, a command's status would be lost.
     try {
       Holder(wanted_, options_).serve(ends[1], parent);
@@ -211,4 +211,4 @@ std::vector<std::string> CapGuard::end() {
   return troubles_;
 }
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

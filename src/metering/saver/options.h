@@ -5,7 +5,7 @@
 
 #include "metering/meter/limit_command.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
 /// `--save-energy` and `--set-limit-with` as they were typed. The functions throw Error{usage}.
 struct SavingOptions {
@@ -19,4 +19,4 @@ struct SavingOptions {
 /// The seconds of a window: PARAJOULE_SAVING_WINDOW, or the usual ones. Throws Error{usage}.
 double window_seconds();
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

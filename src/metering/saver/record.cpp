@@ -1,4 +1,4 @@
-#include "metering/measure/saving_record.h"
+#include "metering/saver/record.h"
 
 #include <algorithm>
 
@@ -6,7 +6,7 @@
 
 #include "base/error.h"
 #include "base/json.h"
-#include "metering/measure/settings.h"
+#include "metering/store/settings.h"
 
 namespace parajoule::saving {
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Energy, measured, gpus, modelled)
@@ -20,7 +20,7 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger, terms, recent)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Sums, time, measured, gpus, modelled, rounds, seconds, nodes)
 }  // namespace parajoule::saving
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(WindowPoint, lowered, end, step_seconds, measured_watts,
                                    lowest_limit, highest_limit)
@@ -75,11 +75,12 @@ store::Setting sums_setting(const saving::Sums& sums, const std::vector<WindowPo
 
 void add_later_rounds(const std::vector<store::Setting>& settings, saving::Sums& sums,
                       Proof& proof) {
-  const auto text = find(settings, later_sums_key);
+  const auto text = store::find(settings, later_sums_key);
   if (!text) return;
   const char* key = later_points_key;
   try {
-    if (const auto points = find(settings, key)) base::parse_json(*points).get_to(proof.points);
+    if (const auto points = store::find(settings, key))
+      base::parse_json(*points).get_to(proof.points);
     key = later_sums_key;
     const nlohmann::json object = base::parse_json(*text);
     const auto later = object.get<saving::Sums>();
@@ -196,7 +197,7 @@ bool add_energy(std::span<const energy::Series> series, saving::NodeWindow& wind
 std::optional<Proof> proof_in(const std::vector<store::Setting>& settings,
                               std::span<const energy::NodeAccount> nodes) {
   using saving::Cost;
-  const auto percent = number_in<double>(settings, allowed_key);
+  const auto percent = store::number_in<double>(settings, allowed_key);
   if (!percent) return {};
   Proof proof{.allowed = *percent / 100};
   std::vector<saving::Round> rounds;
@@ -220,4 +221,4 @@ std::optional<Proof> proof_in(const std::vector<store::Setting>& settings,
   return proof;
 }
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

@@ -1,4 +1,4 @@
-#include "metering/measure/saver.h"
+#include "metering/saver/saver.h"
 
 #include <random>
 #include <stdexcept>
@@ -11,25 +11,25 @@
 #include "base/fnv.h"
 #include "base/json.h"
 #include "base/no_signals.h"
-#include "metering/measure/mailbox.h"
-#include "metering/measure/saving_node.h"
-#include "metering/measure/saving_record.h"
+#include "metering/saver/mailbox.h"
+#include "metering/saver/node.h"
+#include "metering/saver/record.h"
 #include "metering/saving/controller.h"
 #include "metering/store/notes.h"
 
-namespace parajoule::measure {
+namespace parajoule::saver {
 namespace {
 
 using nlohmann::json;
 
-std::filesystem::path meeting_folder(const SavingNode& node) {
+std::filesystem::path meeting_folder(const Node& node) {
   if (node.job.name.empty())
     throw std::runtime_error(
         "the job has ranks on other nodes; start it with srun, mpirun or torchrun");
   return node.job.records / fmt::format(".saving-{:x}", base::fnv1a(node.job.name));
 }
 
-std::runtime_error not_met(const SavingNode& node) {
+std::runtime_error not_met(const Node& node) {
   return std::runtime_error(
       fmt::format("the job's nodes did not find each other; all need the option, and must share "
                   "the folder '{}'",
@@ -37,7 +37,7 @@ std::runtime_error not_met(const SavingNode& node) {
 }
 
 /// A node that leaves closes its mailboxes, and then all others let go too.
-json next_message(SavingNode& node, Mailbox& box) {
+json next_message(Node& node, Mailbox& box) {
   std::optional<json> message;
   const bool came = node.await([&] { return (message = box.receive()) || !box.is_open(); });
   if (message) return *std::move(message);
@@ -47,7 +47,7 @@ json next_message(SavingNode& node, Mailbox& box) {
   throw std::runtime_error(came ? "another node has let go" : "another node does not answer");
 }
 
-void follow(SavingNode& node, const json& introduction, std::vector<Mailbox>& boxes) {
+void follow(Node& node, const json& introduction, std::vector<Mailbox>& boxes) {
   std::optional<json> order;
   const bool met = node.await([&] {
     // The leader begins by removing all mailboxes, since some may be those of a killed job.
@@ -63,7 +63,7 @@ void follow(SavingNode& node, const json& introduction, std::vector<Mailbox>& bo
 }
 
 /// Returns the introductions of all nodes.
-std::vector<json> meet(SavingNode& node, const json& own, std::vector<Mailbox>& boxes) {
+std::vector<json> meet(Node& node, const json& own, std::vector<Mailbox>& boxes) {
   std::vector<json> all(1, own);
   if (own["ranks"].get<int>() >= node.all_ranks) return all;
   std::error_code in_use;
@@ -81,7 +81,7 @@ std::vector<json> meet(SavingNode& node, const json& own, std::vector<Mailbox>& 
   return all;
 }
 
-std::vector<json> ask_all(SavingNode& node, std::vector<Mailbox>& boxes,
+std::vector<json> ask_all(Node& node, std::vector<Mailbox>& boxes,
                           const std::vector<json>& orders) {
   for (std::size_t i = 0; i < boxes.size(); ++i) boxes[i].send(orders[i + 1]);
   std::vector<json> answers(1, node.answer(orders[0]));
@@ -98,7 +98,7 @@ std::vector<json> orders_for(const std::vector<json>& nodes, const std::vector<d
   return orders;
 }
 
-void lead(SavingNode& node, const json& introduction, std::vector<Mailbox>& boxes) {
+void lead(Node& node, const json& introduction, std::vector<Mailbox>& boxes) {
   const std::vector<json> nodes = meet(node, introduction, boxes);
   saving::Controller::Options options{node.job.percent / 100, {}};
   options.seed = std::random_device()();
@@ -129,17 +129,17 @@ Saver::~Saver() { stop(); }
 
 void Saver::start(Job job, Meter meter) {
   const std::lock_guard lock(mutex_);
-  node_ = std::make_unique<SavingNode>(std::move(job), std::move(meter));
+  node_ = std::make_unique<Node>(std::move(job), std::move(meter));
   const base::NoSignals no_signals;
   thread_ = std::thread(&Saver::run, this, std::ref(*node_));
 }
 
-void Saver::run(SavingNode& node) {
+void Saver::run(Node& node) {
   std::vector<Mailbox> boxes;
   try {
     const json introduction = node.introduction();
     (node.leads() ? lead : follow)(node, introduction, boxes);
-  } catch (const SavingNode::Over&) {
+  } catch (const Node::Over&) {
     warning_.reset();
   } catch (const std::exception& error) {
     warning_ = store::saving_stopped_note(error.what());
@@ -170,4 +170,4 @@ std::optional<store::Note> Saver::stop() {
   return warning_;
 }
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::saver

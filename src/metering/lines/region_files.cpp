@@ -1,4 +1,4 @@
-#include "metering/measure/region_files.h"
+#include "metering/lines/region_files.h"
 
 #include <cstdlib>
 #include <utility>
@@ -9,7 +9,7 @@
 #include "metering/store/file_name.h"
 #include "metering/store/file_system.h"
 
-namespace parajoule::measure {
+namespace parajoule::lines {
 
 using std::filesystem::path;
 
@@ -74,4 +74,4 @@ std::map<std::string, std::string> RegionFiles::environment() const {
   return {{"PARAJOULE_REGIONS", folder_.string()}};
 }
 
-}  // namespace parajoule::measure
+}  // namespace parajoule::lines
