@@ -7,6 +7,7 @@ import json
 import os
 import sqlite3
 import subprocess
+import time
 from pathlib import Path
 
 import trainer
@@ -41,6 +42,25 @@ class Saving(trainer.Case):
             self.assertEqual(sum(part["settled"] < end - 1e-5 < part["end"] for end in ends) % 7, 0)
         again = subprocess.check_output(["parajoule", "runs", "recompute", "last"], text=True)
         self.assertIn("readings give the saving", again)
+
+    def test_saving_lets_go_at_sigterm_within_a_step(self) -> None:
+        for gpu in "0123":
+            Path(gpu).write_text("400000 0 0")
+        with subprocess.Popen(
+            ["parajoule", "train", "small.toml", "--save-energy", "30%",
+             *(f"--set={each}" for each in ("records=records", "model=mlp", "data=idx", "epochs=1000"))],
+            env=os.environ | {"NVML_STUB_GPUS": os.getcwd(), "STANDIN": os.getcwd(),
+                              "PARAJOULE_RUNTIME_DIR": "caps", "PARAJOULE_SAVING_WINDOW": "0.1",
+                              "PARAJOULE_FAULT": "kind=lag_forward seconds=0.5"},
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as run:
+            while run.poll() is None and not (list(Path("caps").glob("*")) and
+                                              int(Path("0").read_text().split()[0]) < 399_000):
+                time.sleep(0.01)
+            run.terminate()
+            said = run.communicate(timeout=300)[0]
+        self.assertEqual(run.returncode, 75, said)
+        self.assertIn("has stopped: the job was told to end", said)
+        self.assertEqual(Path("0").read_text().split()[0], "400000")
 
     def test_saving_needs_the_right(self) -> None:
         self.assertIn("--set-limit-with", self.train(status=3, NVML_STUB_NO_ROOT="1"))

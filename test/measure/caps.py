@@ -4,6 +4,7 @@ import os
 import pathlib
 import signal
 import sys
+import time
 
 from together import ended, started
 
@@ -102,6 +103,20 @@ def killed_with_cap(bench):
     wait_for("the earlier limit", lambda: gpu.limit() == FULL and not list(gpu.caps.iterdir()))
 
 
+def cap_told_to_end(bench):
+    """SIGTERM lifts the cap while the command goes on, because a kill of the guard may follow."""
+    gpu = Gpu(bench)
+    process = bench.start([*WAITS[:2], "trap '' TERM; " + WAITS[2], "0"], CAP, environment=gpu.environment)
+    wait_for("the command", (bench.folder / "began.0").exists)
+    assert gpu.limit() == CAPPED
+    process.terminate()
+    wait_for("the earlier limit", lambda: gpu.limit() == FULL and not list(gpu.caps.iterdir()))
+    time.sleep(2.1)
+    (bench.folder / "end.0").touch()
+    statuses, errors = ended([process])
+    assert statuses == [0] and b"lifted when the job was told to end" in b" ".join(errors.split()), errors
+
+
 def killed_guard(bench):
     """As when Slurm kills all processes of a job: the next measurement lifts the cap first."""
     gpu = Gpu(bench)
@@ -138,4 +153,4 @@ def tasks_with_cap(bench):
 
 CASES = {case.__name__: case
          for case in (power_cap, lost_cap, refused_cap, killed_with_cap, killed_guard,
-                      tasks_with_cap)}
+                      tasks_with_cap, cap_told_to_end)}

@@ -25,6 +25,7 @@ import gpus
 import long_jobs
 import narrow
 import saving
+import saving_changes
 import terminal
 import together
 from bench import Bench, Record, default_signals, own_group, sent, wait_for
@@ -632,6 +633,7 @@ CASES = {
     **long_jobs.CASES,
     **narrow.CASES,
     **saving.CASES,
+    **saving_changes.CASES,
     **terminal.CASES,
     **together.CASES,
 }

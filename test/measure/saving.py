@@ -27,9 +27,12 @@ FOUND = [400, 400]
 SCRIPT = f"""#!{sys.executable} -S
 import os, sys, time
 open("arguments", "w").write(repr(sys.argv[1:-2]))
-if os.path.exists("hang"):
+time.sleep(float(os.environ.get("SCRIPT_SECONDS", "0")))
+try:
     os.remove("hang")
     time.sleep(100)
+except FileNotFoundError:
+    pass
 if os.path.exists("fail"):
     sys.exit("not today")
 file = os.path.join(os.environ["NVML_STUB_GPUS"], str(int(sys.argv[-2][-1]) - 1))
@@ -135,20 +138,8 @@ def saves(bench):
             record.execute(change)
         status, said = command(bench, "runs", "recompute", "last")
         assert status == wanted and words in said, said
-
-
-def saving_on_several_gpus(bench):
-    """All GPUs that a rank names are lowered, and saving goes on when it adds another."""
-    node = Node(bench, gpus=3)
-    node.environment["GPUS"] = f"{saving_job.uuid(1)},{saving_job.uuid(0)}"
-    process = node.start()
-    wait_for("two lower limits", lambda: max(node.limits()[:2]) < 399)
-    (bench.folder / "third_gpu").touch()
-    before = len(rounds(bench))
-    wait_for("another round", lambda: len(rounds(bench)) > before)
-    assert node.limits()[2] == 400
-    assert "moved" not in finish(bench, process)
-    assert node.is_restored()
+    status, said = command(bench, "runs", "show")
+    assert status == 0 and "of 5 % allowed" in said and "is damaged, and not in the claim" in said, said
 
 
 def saving_refused(bench):
@@ -158,7 +149,7 @@ def saving_refused(bench):
     for options, wanted, words in [
             (["--save-energy", "0.05"], 2, b"percent sign"), (["--save-energy", ""], 2, b"percent"),
             (["--save-energy", "nan%"], 2, b"from 0.5%"), ([*SAVE, "--rate", "1"], 2, b"5hz"),
-            ([*SAVE, "--power-cap", "200"], 2, b"leave out"), (SAVE, 3, b"--gpu-freq"),
+            ([*SAVE, "--power-cap", "200"], 2, b"leave out"), (SAVE, 3, b"--set-limit-with"),
             (["--samples-per-step", "8"], 2, b"--samples-per-step requires --torch"),
             ([*SAVE, "--set-limit-with", " "], 2, b"needs a command"),
             ([*SAVE, "--set-limit-with", "./none"], 3, b"cannot start `./none`"),
@@ -218,7 +209,7 @@ def failing_script(bench):
     assert b"failed: not today" in process.stderr.readline()
     assert node.limits() == FOUND or b"-pl 400" in process.stderr.readline(), "while the job runs"
     said = finish(bench, process)
-    assert (node.limits() != FOUND) == ("-pl 400" in said), said
+    assert (node.limits() != FOUND) == ("-pl 400" in said) and "has stopped" not in said, said
     assert (bench.folder / "arguments").read_text() == repr(["$HOME; *", ">x"])
     (bench.folder / "fail").unlink()
     assert node.run(["true"])[0] == 0 and node.is_restored()
@@ -231,6 +222,7 @@ def admin_script(bench):
     (bench.folder / "nvidia-smi").write_text('#!/bin/sh\n[ $3 = -pl ] && echo "$@" || echo 300.00\n')
     (bench.folder / "nvidia-smi").chmod(0o755)
     words = ["sh", "-c", script.replace("PATH=", f"PATH='{bench.folder}':"), "sh"]
+    assert "parajoule-set-limit !requiretty" in line["lines"][-1]["line"]
     gpu = saving_job.uuid(0)
     assert bench.run([], words=[*words, gpu, "99.5"])[1].decode() == f"-i {gpu} -pl 99.5\n"
     for wrong in ([gpu, "1000"], [gpu, "-1"], [gpu, ""], [gpu, "200 W"], ["0", "200"], [gpu],
@@ -240,6 +232,9 @@ def admin_script(bench):
 
 def two_nodes(bench, folders):
     nodes = [Node(bench, f"node{n}") for n in range(2)]
+    for node in nodes:
+        (node.folder / "users").mkdir()
+        node.environment["NVML_STUB_USERS"] = str(node.folder / "users")
     return nodes, [started(bench, n, 2, JOB, [*SAVE, "--records", folders[n]], nodes=2, node=n,
                            layout="1(x2)", words=on_node(bench, n),
                            environment={**nodes[n].environment, "RANKS": "4"}) for n in range(2)]
@@ -307,8 +302,11 @@ def hanging_script(bench):
     node.wait_until_lowered()
     (bench.folder / "hang").touch()
     assert b"did not end within 10 s" in process.stderr.readline()
-    wait_for("the limits that were found", node.is_restored)
-    finish(bench, process)
+    before = len(rounds(bench))
+    wait_for("more rounds", lambda: len(rounds(bench)) > before + 1)
+    node.wait_until_lowered()
+    said = finish(bench, process)
+    assert "paused once" in said and "has stopped" not in said and node.is_restored(), said
 
 
 def saving_suspended(bench):
@@ -328,7 +326,8 @@ def saving_suspended(bench):
 def saving_apart(bench):
     """Nodes without a common folder leave their limits alone."""
     nodes, tasks = two_nodes(bench, ["a", "b"])
-    wait_for("the job", (bench.folder / "job").exists)
+    wait_for("held GPUs", lambda: (bench.folder / "job").exists()
+             and not any(node.is_restored() for node in nodes))
     wait_for("the refusal", lambda: all(node.is_restored() for node in nodes))
     assert finish(bench, *tasks).count("must share the folder") == 2
 
@@ -338,7 +337,7 @@ def saving_loses_node(bench):
     nodes[1].wait_until_lowered()
     tasks[0].kill()
     wait_for("the limits that were found", lambda: all(node.is_restored() for node in nodes))
-    finish(bench, tasks[1])
+    assert "another node has let go" in finish(bench, tasks[1])
 
 
 def is_dead(process):
@@ -473,5 +472,4 @@ def ending_its_job(case):
 CASES = {case.__name__: ending_its_job(case) for case in (
     saves, saving_refused, saving_lets_go, failing_script, admin_script, saving_on_nodes,
     saving_hint, plan_with_clocks, hanging_script, saving_suspended, saving_apart,
-    saving_on_several_gpus, saving_loses_steps,
-    saving_loses_node, saving_killed, saving_agrees, saving_agrees_on_hosts, saving_benchmark)}
+    saving_loses_steps, saving_loses_node, saving_killed, saving_agrees, saving_agrees_on_hosts, saving_benchmark)}

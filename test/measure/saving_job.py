@@ -7,8 +7,10 @@
 import hashlib
 import os
 import pathlib
+import signal
 import sys
 import time
+from typing import TextIO
 
 
 def uuid(gpu: int) -> str:
@@ -20,22 +22,33 @@ def slowness(gpu: int) -> float:
     return 1 + (1 - int(milliwatts) / 400_000) ** 2
 
 
-def lines(work: list[float]) -> None:
-    """The steps keep to a timetable, however busy the machine is. The file `pause` halts them."""
-    first = len(work) * int(os.environ.get("SLURM_PROCID", "0"))
-    ranks = os.environ.get("RANKS", len(work))
+def announce(name: str, count: int, ranks: int) -> list[TextIO]:
+    """Returns the new files of this node's ranks."""
+    first = count * int(os.environ.get("SLURM_PROCID", "0"))
     folder = pathlib.Path(os.environ["PARAJOULE_REGIONS"])
-    files = [(folder / str(first + gpu)).open("w", buffering=1)
-             for gpu in range(len(work))]
+    files = [(folder / f"{name}{first + gpu}").open("w", buffering=1) for gpu in range(count)]
     for gpu, file in enumerate(files):
         file.write(f"R {first + gpu} {os.environ.get('GPUS', uuid(gpu))} {ranks}\n")
+    return files
+
+
+def lines(work: list[float]) -> None:
+    """The steps keep to a timetable, however busy the machine is. The file `pause` halts them, and
+    `restart` leaves one rank, on the last GPU. SIGTERM is ignored, as until a checkpoint."""
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
+    ranks = int(os.environ.get("RANKS", len(work)))
+    files = announce("", len(work), ranks)
     pathlib.Path("job").write_text(str(os.getpid()))
     end = time.monotonic()
     while not os.path.exists("end") and os.path.exists("job"):
         if os.path.exists("third_gpu"):
-            files[0].write(f"R {first} {os.environ['GPUS']},{uuid(2)} {ranks}\n")
+            files[0].write(f"R 0 {os.environ['GPUS']},{uuid(2)} {ranks}\n")
             os.remove("third_gpu")
-        busy = [0.02 * share * slowness(gpu) for gpu, share in enumerate(work)]
+        if len(files) > 1 and os.path.exists("restart"):
+            os.environ["GPUS"] = uuid(len(files) - 1)
+            files = announce("again", 1, ranks // len(files))
+        step = float(os.environ.get("STEP", "0.02"))
+        busy = [step * share * slowness(gpu) for gpu, share in enumerate(work)]
         end += max(busy)
         time.sleep(max(0, end - time.monotonic()))
         for file, own in zip([] if os.path.exists("pause") else files, busy):

@@ -63,6 +63,8 @@ std::optional<SavedRun> saved_run(const run::Run& run) {
                  run::slowdown_text(*proof),
                  run::modelled_saving_text(*proof),
                  run.saving_stopped.value_or("")};
+  if (proof->damaged > 0)
+    saved.stopped += (saved.stopped.empty() ? "" : ". ") + run::damaged_rounds_text(*proof);
   for (const saver::WindowPoint& point : proof->points)
     saved.windows.push_back({point.lowered,
                              point.end,

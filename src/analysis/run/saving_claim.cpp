@@ -66,6 +66,12 @@ std::string modelled_saving_text(const saver::Proof& proof) {
                      100 * std::abs(saved), saved > 0 ? "less" : "more");
 }
 
+std::string damaged_rounds_text(const saver::Proof& proof) {
+  if (proof.damaged == 0) return {};
+  return fmt::format("{} of the record's settings with rounds {} damaged, and not in the claim",
+                     proof.damaged, proof.damaged == 1 ? "is" : "are");
+}
+
 std::optional<saver::Proof> saving_proof(const Run& run) {
   return saver::proof_in(run.settings, run.accounts());
 }

@@ -15,7 +15,10 @@ std::string power_limits_text(const saver::Proof& proof);
 std::string slowdown_text(const saver::Proof& proof);
 std::string modelled_saving_text(const saver::Proof& proof);
 
-/// None for a run without the option. Throws Error{input} for a damaged round.
+/// Empty unless rounds are damaged.
+std::string damaged_rounds_text(const saver::Proof& proof);
+
+/// None for a run without the option.
 std::optional<saver::Proof> saving_proof(const Run& run);
 
 }  // namespace parajoule::run

@@ -143,7 +143,8 @@ json conversions_of(const run::Run& run) {
 json settings_of(const run::Run& run) {
   json settings = json::object();
   for (const store::Setting& setting : run.settings)
-    if (!setting.key.starts_with(saver::round_key) && !setting.key.starts_with(saver::later_key))
+    if (!setting.key.starts_with(saver::round_key) && !setting.key.starts_with(saver::later_key) &&
+        !setting.key.starts_with(saver::gpus_key))
       settings[setting.key] = setting.value;
   return settings;
 }

@@ -12,7 +12,8 @@ std::vector<NamedLine> saving_lines(const std::optional<saver::Proof>& proof) {
   std::vector<NamedLine> lines = {{"saved", run::saved_text(*proof)},
                                   {"slowdown", run::slowdown_text(*proof)},
                                   {"limits", run::power_limits_text(*proof)},
-                                  {"host", run::modelled_saving_text(*proof)}};
+                                  {"host", run::modelled_saving_text(*proof)},
+                                  {"left out", run::damaged_rounds_text(*proof)}};
   std::erase_if(lines, [](const NamedLine& line) { return line.text.empty(); });
   return lines;
 }
@@ -29,6 +30,7 @@ nlohmann::json saving_json(const std::optional<saver::Proof>& proof) {
   };
   return {{"allowed_slowdown", proof->allowed},
           {"reference_windows", proof->references},
+          {"damaged_rounds", proof->damaged},
           {"proven", proof->saved.contains(Cost::measured) &&
                          saving::is_proven(proof->saved.at(Cost::measured))},
           {"slowdown", proof->slowdown ? estimate(*proof->slowdown) : json()},

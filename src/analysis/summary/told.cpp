@@ -126,7 +126,7 @@ RecomputedSaving recomputed_saving(const store::Reader& record) {
   const saver::RecomputedWindows windows = saver::with_recomputed_windows(record);
   const auto proof = saver::proof_in(windows.settings, nodes);
   const auto stored = saver::proof_in(record.rows<store::Setting>(), nodes);
-  RecomputedSaving again{.text = "\n"};
+  RecomputedSaving again{.text = "\n", .is_damaged = stored && stored->damaged > 0};
   if (const auto told = record.setting(claim_key)) {
     again.differs = !same_claim(base::parse_json(*told), saving_json(proof)) ||
                     !same_claim(base::parse_json(*told), saving_json(stored));

@@ -54,6 +54,7 @@ std::string recomputed_text(const store::Reader& record, std::span<const Recompu
 struct RecomputedSaving {
   std::string text = {};
   bool differs = false;
+  bool is_damaged = false;
 };
 RecomputedSaving recomputed_saving(const store::Reader& record);
 

@@ -14,6 +14,7 @@
 #include "analysis/summary/energy_text.h"
 #include "apps/cli/commands.h"
 #include "base/text.h"
+#include "metering/saver/options.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/json_output.h"
 #include "runs/terminal/live.h"
@@ -45,6 +46,7 @@ struct DoctorArguments {
   std::string experiment;
   std::optional<int> ranks;
   std::vector<std::string> set;
+  saver::SavingOptions saving;
   bool admin = false;
   bool json = false;
 };
@@ -61,6 +63,7 @@ void say_what_is_waited_for(const launch::Command& command, base::Seconds limit)
 int examine(const DoctorArguments& arguments) {
   constexpr std::size_t fewest_columns = 40;
   Patient patient = this_machine(say_what_is_waited_for);
+  patient.limit_command = arguments.saving.command();
   std::vector<std::string>& words = patient.experiment;
   if (arguments.ranks) words.push_back(fmt::format("--ranks={}", *arguments.ranks));
   for (const std::string& setting : arguments.set) words.push_back("--set=" + setting);
@@ -158,6 +161,8 @@ void add_doctor(CLI::App& app, Chosen& chosen) {
   add_typed(*command, "--set", arguments->set, "KEY=VALUE", "as in `parajoule train`")
       ->allow_extra_args(false)
       ->needs(file);
+  add_typed(*command, "--set-limit-with", arguments->saving.set_with, "COMMAND",
+            "try this command as `measure` would, with the GPUs' present limits");
   command->add_flag(
       "--admin", arguments->admin,
       "print the commands with which an administrator opens the energy meters to users");

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/quantity.h"
+#include "metering/meter/limit_command.h"
 #include "metering/meter/open.h"
 #include "runs/launch/blas.h"
 #include "runs/launch/process.h"
@@ -63,6 +64,7 @@ struct Patient {
   std::function<std::optional<std::uint64_t>(const std::filesystem::path&)> size_of;
   /// The arguments of `parajoule train` that name an experiment to check, if any.
   std::vector<std::string> experiment = {};
+  meter::LimitCommand limit_command = {};  ///< of `--set-limit-with`
 };
 
 /// This machine.

@@ -4,12 +4,14 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include "apps/cli/doctor.h"
 #include "base/descriptor.h"
 #include "metering/energy/gpu_use.h"
 #include "metering/meter/amd.h"
+#include "metering/meter/capabilities.h"
 #include "metering/meter/dcmi.h"
 #include "metering/meter/kernel_file.h"
 #include "metering/meter/nvml.h"
@@ -17,6 +19,7 @@
 #include "metering/meter/power_cap.h"
 #include "metering/meter/rapl_perf.h"
 #include "metering/meter/rapl_zones.h"
+#include "metering/meter/varying_limits.h"
 #include "runs/launch/process.h"
 
 namespace parajoule::cli {
@@ -25,10 +28,6 @@ namespace fs = std::filesystem;
 using State = Finding::State;
 
 namespace {
-
-// Numbers of capabilities, of <linux/capability.h>; the younger ones are not in every header.
-constexpr int dac_read_search = 2;
-constexpr int perfmon = 38;
 
 enum class Access { absent = 1, open, closed };
 
@@ -49,17 +48,6 @@ Access powercap(const Patient& patient) {
   }
   return found;
 }
-
-/// A set of capabilities of this process, `CapEff` or `CapBnd`.
-std::uint64_t capabilities(const Patient& patient, std::string_view set) {
-  const auto read = meter::KernelFile(patient.proc / "self/status").text();
-  const auto* text = std::get_if<std::string>(&read);
-  const std::size_t at = text ? text->find(fmt::format("\n{}:", set)) : std::string::npos;
-  if (at == std::string::npos) return 0;
-  return std::strtoull(text->c_str() + at + set.size() + 2, nullptr, 16);
-}
-
-bool has(std::uint64_t set, int capability) { return (set >> capability & 1) != 0; }
 
 meter::Options meter_options(const Patient& patient) {
   return {.sys = patient.sys,
@@ -115,13 +103,14 @@ void look_at_rapl(const Patient& patient, Findings& findings) {
 
 /// In a container the bounding set often holds more than the process may use.
 void look_at_capabilities(const Patient& patient, Findings& findings) {
-  const std::uint64_t effective = capabilities(patient, "CapEff");
-  const std::uint64_t bounding = capabilities(patient, "CapBnd");
+  using enum meter::Capability;
   const bool counters_closed = powercap(patient) == Access::closed;
   const bool perf_closed = perf_is_closed(patient);
   std::string names;
-  const auto idle = [&](bool closed, int capability, std::string_view name) {
-    if (!closed || has(effective, capability) || !has(bounding, capability)) return;
+  const auto idle = [&](bool closed, meter::Capability capability, std::string_view name) {
+    if (!closed || meter::has_capability(patient.proc, "CapEff", capability) ||
+        !meter::has_capability(patient.proc, "CapBnd", capability))
+      return;
     names += fmt::format("{}{}", names.empty() ? "" : ",", name);
   };
   idle(counters_closed, dac_read_search, "cap_dac_read_search");
@@ -218,7 +207,44 @@ void look_at_gpus(const Patient& patient, Findings& findings) {
   look_at_gpu_sources(meter::open_amd(all_gpus), findings);
 }
 
-/// Installs the script for `--set-limit-with`, and its line for sudo.
+/// Of several GPUs with one remedy, the first stands for all.
+void add_prospects(const std::vector<meter::LimitProspect>& prospects, Findings& findings) {
+  std::vector<std::string> usable;
+  std::set<std::string> remedies;
+  for (const auto& [gpu, obstacle, module_limit] : prospects) {
+    if (!obstacle)
+      usable.push_back(gpu);
+    else if (obstacle->remedy.empty() || remedies.insert(obstacle->remedy).second)
+      findings.push_back({State::worth_knowing, "--save-energy", obstacle->what, obstacle->remedy});
+    if (module_limit)
+      findings.push_back({State::ok, gpu,
+                          fmt::format("it shares a limit of {:g} W with its module's processor",
+                                      module_limit->value)});
+  }
+  if (!usable.empty())
+    findings.push_back({State::ok, "--save-energy",
+                        fmt::format("it can set the limit of {}", fmt::join(usable, ", "))});
+}
+
+void look_at_saving(const Patient& patient, Findings& findings) {
+  if (std::holds_alternative<meter::NvmlFailure>(meter::NvmlLibrary::open(patient.nvml)))
+    return findings.push_back({State::worth_knowing, "--save-energy",
+                               "it needs an NVIDIA GPU and its driver, and finds none here"});
+  meter::Options options = meter_options(patient);
+  options.gpu_variables =
+      std::vector{meter::GpuVariables{.cuda = patient.environment("CUDA_VISIBLE_DEVICES")}};
+  options.device_order = patient.environment("CUDA_DEVICE_ORDER");
+  try {
+    add_prospects(
+        meter::limit_prospects(options, meter::power_caps_folder(), patient.limit_command),
+        findings);
+  } catch (const base::Error& error) {
+    findings.push_back({State::worth_knowing, "--save-energy", error.what()});
+  }
+}
+
+/// Installs the script for `--set-limit-with`, and its lines for sudo. The guard that runs it has
+/// no terminal.
 constexpr const char* limit_script =
     R"sh(sudo tee /usr/local/sbin/parajoule-set-limit >/dev/null <<'END'
 #!/bin/sh
@@ -234,7 +260,8 @@ awk -v w="$2" -v most="$most" 'BEGIN { exit !(w + 0 <= most + 0) }' ||
 exec timeout 5 nvidia-smi -i "$1" -pl "$2"
 END
 sudo chmod 755 /usr/local/sbin/parajoule-set-limit && sudo groupadd -f gpupower
-echo '%gpupower ALL=(root) NOPASSWD: /usr/local/sbin/parajoule-set-limit' |
+printf '%s\n' 'Defaults!/usr/local/sbin/parajoule-set-limit !requiretty' \
+  '%gpupower ALL=(root) NOPASSWD: /usr/local/sbin/parajoule-set-limit' |
   sudo tee /etc/sudoers.d/parajoule
 sudo chmod 440 /etc/sudoers.d/parajoule
 # For each user: sudo usermod -aG gpupower NAME)sh";
@@ -243,8 +270,8 @@ sudo chmod 440 /etc/sudoers.d/parajoule
 
 Findings meter_findings(const Patient& patient) {
   Findings findings;
-  for (const auto look :
-       {look_at_rapl, look_at_capabilities, look_at_ipmi, look_at_nvidia, look_at_gpus})
+  for (const auto look : {look_at_rapl, look_at_capabilities, look_at_ipmi, look_at_nvidia,
+                          look_at_gpus, look_at_saving})
     look(patient, findings);
   return findings;
 }

@@ -123,7 +123,7 @@ struct Healthy {
 TEST(Doctor, OfAHealthyMachineNothingIsWrong) {
   const Healthy healthy;
   for (const Finding& finding : examined(healthy.patient())) {
-    if (finding.about == "RAPL") continue;  // it has none
+    if (finding.about == "RAPL" || finding.about == "--save-energy") continue;  // it has no meter
     EXPECT_EQ(finding.state, State::ok) << finding.about << ": " << finding.what;
   }
   EXPECT_THAT(healthy.only("processor").what, HasSubstr("Made up: 4 logical processors online"));
@@ -421,6 +421,41 @@ TEST(Doctor, NamesHeatAndALimitBelowTheDefault) {
   EXPECT_THAT(healthy.about("GPU 0"), IsEmpty());
   EXPECT_EQ(healthy.only("GPU 1").what, "its power limit is 240 W, below the default of 400 W");
   EXPECT_EQ(healthy.only("GPU 2").what, "it is throttled by heat");
+  ::dlclose(stub);
+}
+
+TEST(Doctor, SaysWhetherEnergyCanBeSavedWithoutTouchingTheGpusOfOthers) {
+  Healthy healthy;
+  EXPECT_THAT(healthy.only("--save-energy").what, HasSubstr("needs an NVIDIA GPU"));
+  void* const stub = ::dlopen(NVML_STUB, RTLD_NOW);
+  ASSERT_NE(stub, nullptr);
+  auto* const nvml = static_cast<meter::NvmlStub*>(::dlsym(stub, "nvml_stub"));
+  *nvml = meter::NvmlStub();
+  healthy.nvml = NVML_STUB;
+  nvml->count = 6;
+  nvml->gpus[1].set_limit_result = meter::NvmlStub::no_permission;
+  nvml->gpus[2].set_limit_result = meter::NvmlStub::not_supported;
+  nvml->gpus[3].parts = 2;
+  nvml->gpus[4].limit_milliwatts = 100'000;
+  nvml->gpus[5].others_result = 0;
+  nvml->gpus[5].processes = 1;
+  std::vector<std::string> said;
+  for (const Finding& finding : healthy.about("--save-energy"))
+    said.push_back(finding.what + finding.remedy);
+  EXPECT_THAT(said, testing::ElementsAre(HasSubstr("--cap-add SYS_ADMIN"), HasSubstr("laptops"),
+                                         HasSubstr("MIG"), HasSubstr("lowest limit"),
+                                         HasSubstr("another program computes on GPU 5"),
+                                         "it can set the limit of GPU 0"));
+  EXPECT_EQ(nvml->gpus[0].limit_milliwatts, 400'000);
+  EXPECT_EQ(nvml->gpus[3].limits_set + nvml->gpus[5].limits_set, 0);
+  healthy.variables["CUDA_VISIBLE_DEVICES"] = "1";
+  healthy.tree.write("proc/self/status", "Name:\tx\nCapEff:\t0\nCapBnd:\t1ffffffffff\n");
+  EXPECT_THAT(healthy.only("--save-energy").remedy, HasSubstr("doctor --admin"));
+  nvml->gpus[0].name = "NVIDIA GH200 120GB";
+  nvml->gpus[0].module_limit_milliwatts = 680'000;
+  healthy.variables["CUDA_VISIBLE_DEVICES"] = "0";
+  healthy.variables["CUDA_DEVICE_ORDER"] = "PCI_BUS_ID";
+  EXPECT_THAT(healthy.only("GPU 0").what, HasSubstr("680 W"));
   ::dlclose(stub);
 }
 

@@ -422,6 +422,8 @@ int recompute(const Arguments& arguments) {
   std::cout << summary::recomputed_text(record, sources, terminal::look_of(STDOUT_FILENO));
   const summary::RecomputedSaving saving = summary::recomputed_saving(record);
   std::cout << saving.text;
+  if (saving.is_damaged)
+    throw base::Error(base::Fault::input, "a setting `saving.*` of the record is damaged");
   if (saving.differs) return launch::worse;
   switch (summary::recount_of(sources)) {
     case summary::Recount::differs:

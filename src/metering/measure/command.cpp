@@ -65,9 +65,11 @@ void Command::take_our_place(const std::vector<std::string>& given, const Inheri
   throw NotStarted(given[0], base::exec_program(given));
 }
 
-Ended Command::wait() {
+Ended Command::wait(const std::function<void()>& on_term) {
   while (true) {
+    const bool was_told = told_to_end_;
     while (const auto signal = signals_.next()) take(*signal);
+    if (told_to_end_ && !was_told) on_term();
     if (status_) break;
     pollfd file{signals_.file(), POLLIN, 0};
     if (poll(&file, 1, looking_milliseconds_) == 0) look_for_torch();

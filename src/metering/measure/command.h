@@ -51,7 +51,8 @@ class Command {
           const std::map<std::string, std::string>& environment, const Inherited& inherited,
           Signals& signals, Witness& witness, std::vector<pid_t> own = {});
 
-  Ended wait();
+  /// `on_term` is called at the first SIGTERM, once the command has it too.
+  Ended wait(const std::function<void()>& on_term);
 
   /// Where there is no room for another process: becomes the command, in this one. Signals that
   /// were held back come to it. Throws NotStarted.

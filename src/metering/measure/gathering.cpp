@@ -172,7 +172,8 @@ void Gathering::clear() const {
   std::error_code nothing;
   for (const path& file : files())
     if (!held(file)) std::filesystem::remove(file, nothing);
-  for (const path& file : {ready(), result(), told()}) std::filesystem::remove(file, nothing);
+  for (const path& file : {ready(), result(), told(), ending()})
+    std::filesystem::remove(file, nothing);
   std::filesystem::remove_all(regions(), nothing);
 }
 

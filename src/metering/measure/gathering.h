@@ -73,6 +73,8 @@ class Gathering {
   std::filesystem::path ready() const { return folder_ / "ready"; }
   std::filesystem::path result() const { return reachable(folder_ / "result"); }
   std::filesystem::path told() const { return folder_ / "told"; }
+  /// A task makes this file when it is told to end.
+  std::filesystem::path ending() const { return folder_ / "ending"; }
   std::filesystem::path regions() const { return folder_ / "regions"; }
 
   /// Puts the page there, locked from its first moment on.

@@ -90,7 +90,7 @@ class Keeping {
     const meter::Options metered = options.sources;
     lines::RegionFiles regions = lines::RegionFiles::in(gathering_.regions());
     std::optional<saver::CapGuard> guard;  // is forked before the meter has threads
-    std::vector<meter::LimitRange> gpus;
+    std::vector<meter::VisibleGpu> gpus;
     if (wanted_.slowdown_percent)
       gpus = guard
                  .emplace(saver::CapGuard::Wanted{.varies = true, .command = wanted_.limit_command},
@@ -106,8 +106,15 @@ class Keeping {
       meter.add(idle_span, {begin, meter.now()});
     }
     if (guard)
-      meter.save_energy({*wanted_.slowdown_percent, *guard, std::move(gpus), regions.folder(),
-                         wanted_.meter.record.folder, task_.job});
+      meter.save_energy({.percent = *wanted_.slowdown_percent,
+                         .guard = *guard,
+                         .gpus = std::move(gpus),
+                         .steps = regions.folder(),
+                         .records = wanted_.meter.record.folder,
+                         .name = task_.job,
+                         .is_told_to_end = [file = gathering_.ending()] {
+                           return access(file.c_str(), F_OK) == 0;
+                         }});
     meter.follow(regions);
     meter.begin(command_span, meter.now());
     leave_word({.record = meter.path().string(), .troubles = {std::string(was_killed)}},

@@ -1,5 +1,6 @@
 #include "metering/measure/measurement.h"
 
+#include <atomic>
 #include <cstdio>
 #include <cstring>
 #include <exception>
@@ -65,15 +66,19 @@ class Run {
       : wanted_(measurement), guard_(guard), inherited_(inherited()) {}
 
   Outcome to_the_end() {
-    std::vector<meter::LimitRange> gpus;
+    std::vector<meter::VisibleGpu> gpus;
     if (wanted_.slowdown_percent) gpus = guard_.claim({meter::own_gpu_variables()}, 0);
     start_meter();
     if (const int status = wait_idle()) return interrupted(status);
     regions_ = lines::RegionFiles::make();
     for (const auto& [name, value] : regions_.environment()) job_->add_variable(name, value);
     if (meter_ && wanted_.slowdown_percent)
-      meter_->save_energy({*wanted_.slowdown_percent, guard_, std::move(gpus), regions_.folder(),
-                           wanted_.meter.record.folder});
+      meter_->save_energy({.percent = *wanted_.slowdown_percent,
+                           .guard = guard_,
+                           .gpus = std::move(gpus),
+                           .steps = regions_.folder(),
+                           .records = wanted_.meter.record.folder,
+                           .is_told_to_end = [this] { return told_to_end_.load(); }});
     if (meter_) meter_->follow(regions_);
     try {
       return with_command();
@@ -91,7 +96,10 @@ class Run {
     Command command(wanted_.command, environment_for(wanted_, regions_.environment(), outcome_),
                     inherited_, signals_, witness_, {guard_.process()});
     let_go(inherited_, wanted_.kept_files);
-    const Ended ended = command.wait();
+    const Ended ended = command.wait([this] {
+      told_to_end_ = true;
+      guard_.lift_cap();
+    });
     return finished({begin, now()}, ended);
   }
 
@@ -173,6 +181,7 @@ class Run {
   Signals signals_;
   Witness witness_;  // a process should be made before threads are
   std::shared_ptr<meter::JobProcesses> job_ = std::make_shared<meter::JobProcesses>();
+  std::atomic<bool> told_to_end_ = false;  ///< The saver's thread reads it.
   std::unique_ptr<NodeMeter> meter_;
   lines::RegionFiles regions_;
   Outcome outcome_;

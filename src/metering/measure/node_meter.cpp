@@ -158,9 +158,11 @@ void NodeMeter::stop() {
     add({fmt::format("load.{}.cpu_seconds", own_node),
          fmt::to_string(std::max(0.0, (*all - metering).count())), "found"});
   }
-  if (const auto warning = saver_.stop()) {
-    add(*warning);
-    add_trouble(warning->text);  // A node of several may print no summary.
+  const auto [paused, stopped] = saver_.stop();
+  for (const store::Note& warning : paused) add(warning);
+  if (stopped) {
+    add(*stopped);
+    add_trouble(stopped->text);  // A node of several may print no summary.
   }
   attempt([&] { sampler_->stop(); });
   add(cost_note(sampler_->cost(), ""));

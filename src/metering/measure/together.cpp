@@ -1,6 +1,7 @@
 #include "metering/measure/together.h"
 
 #include <cstdint>
+#include <fstream>
 #include <functional>
 #include <optional>
 #include <utility>
@@ -123,7 +124,10 @@ class Together {
                           outcome_),
           inherited_, signals_, witness_, {keeper_, guard_.process()});
       let_go(inherited_, wanted_.kept_files);
-      tell(command.wait());
+      tell(command.wait([this] {
+        std::ofstream(gathering_.ending()).flush();
+        guard_.lift_cap();
+      }));
     } catch (const NotStarted& error) {
       page_.remarks.emplace_back(error.what());
       page_.status = error.status;

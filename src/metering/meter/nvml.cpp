@@ -227,7 +227,8 @@ void add_other(const Gpu& gpu, energy::Quantity quantity, std::string_view unit,
   if (unit == energy::clock_reasons_unit)
     description.formula =
         "sum of 1 idle, 2 clocks set by application, 4 power cap, 8 hardware slowdown, 16 sync "
-        "boost, 32 thermal slowdown by software, 64 by hardware, 128 power brake, 256 display";
+        "boost, 32 thermal slowdown by software, 64 by hardware, 128 power brake, 256 display, "
+        "512 board limit, 1024 reliability";
   add(std::move(description), gpu, asking(std::move(question)), opened);
 }
 

@@ -29,8 +29,9 @@ static_assert(sizeof(NvmlField) == 40);
 
 /// Fields of power, in milliwatts.
 enum class NvmlPower : unsigned {
-  average = 185,  ///< NVML_FI_DEV_POWER_AVERAGE: of the last second
-  instant = 186,  ///< NVML_FI_DEV_POWER_INSTANT
+  average = 185,        ///< NVML_FI_DEV_POWER_AVERAGE: of the last second
+  instant = 186,        ///< NVML_FI_DEV_POWER_INSTANT
+  current_limit = 190,  ///< NVML_FI_DEV_POWER_CURRENT_LIMIT: the one that is enforced
 };
 
 /// Of what a power is asked (NVML_POWER_SCOPE_*).

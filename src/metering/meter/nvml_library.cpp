@@ -1,5 +1,6 @@
 #include "metering/meter/nvml_library.h"
 
+#include <algorithm>
 #include <array>
 #include <cmath>
 #include <utility>
@@ -14,7 +15,10 @@ using base::Watts;
 namespace {
 
 constexpr int success = 0;
+constexpr int not_found = 6;  // NVML_ERROR_NOT_FOUND
 constexpr int too_small = 7;  // NVML_ERROR_INSUFFICIENT_SIZE: there are as many as it says
+
+constexpr unsigned spare_processes = 16;  // More may have started since they were counted.
 
 struct NvmlMemory {  // nvmlMemory_t
   unsigned long long total;
@@ -251,7 +255,7 @@ NvmlAnswer<std::vector<NvmlProcess>> NvmlLibrary::process_list(NvmlDevice device
   std::vector<Entry> entries;
   unsigned count = 0;
   const auto fetch = [&] {
-    count += 16;  // More may have started since they were counted.
+    count += spare_processes;
     // Early drivers 535 write longer entries in _v3, so _v2 comes first, and there is spare room.
     entries.resize(2 * std::size_t(count));
     void* const room = entries.data();
@@ -270,6 +274,34 @@ NvmlAnswer<std::vector<NvmlProcess>> NvmlLibrary::process_list(NvmlDevice device
     list.push_back({int(entry.id), is_blank(bytes) ? std::nullopt : std::optional(bytes)});
   }
   return list;
+}
+
+NvmlAnswer<std::map<int, double>> NvmlLibrary::process_shares(
+    NvmlDevice device, std::chrono::system_clock::time_point since) const {
+  struct Sample {  // nvmlProcessUtilizationSample_t
+    unsigned id;
+    unsigned long long microseconds;
+    unsigned percent;
+    unsigned other_percents[3];
+  };
+  const auto microseconds =
+      static_cast<unsigned long long>(since.time_since_epoch() / std::chrono::microseconds(1));
+  const char* const name = "nvmlDeviceGetProcessUtilization";
+  unsigned count = 0;
+  std::vector<Sample> samples;
+  auto failed = call(name, device, static_cast<void*>(nullptr), &count, microseconds);
+  if (failed && failed->code == too_small) {
+    samples.resize(count += spare_processes);
+    failed = call(name, device, static_cast<void*>(samples.data()), &count, microseconds);
+  }
+  std::map<int, double> shares;
+  if (failed && failed->code == not_found) return shares;
+  if (failed) return *failed;
+  samples.resize(std::min<std::size_t>(count, samples.size()));
+  for (const Sample& sample : samples)
+    if (sample.percent <= 100)
+      shares[int(sample.id)] = std::max(shares[int(sample.id)], sample.percent / 100.0);
+  return shares;
 }
 
 std::optional<double> NvmlLibrary::memory_size(NvmlDevice device) const {

@@ -4,8 +4,10 @@
 // names.
 
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -91,6 +93,10 @@ class NvmlLibrary {
   NvmlAnswer<double> throttling(NvmlDevice device) const;    ///< reasons, a bit each
   NvmlAnswer<double> processes(NvmlDevice device) const;     ///< that compute on it
   NvmlAnswer<std::vector<NvmlProcess>> process_list(NvmlDevice device, NvmlProcesses kind) const;
+  /// The highest share of time in which each process had a kernel running, in the samples since
+  /// then.
+  NvmlAnswer<std::map<int, double>> process_shares(
+      NvmlDevice device, std::chrono::system_clock::time_point since) const;
   std::optional<double> memory_size(NvmlDevice device) const;  ///< in bytes
 
  private:

@@ -92,7 +92,7 @@ TEST_F(Caps, StayWithinWhatAGpuAllows) {
 
 TEST_F(Caps, AreSetOnAllGpusOrNone) {
   stub->gpus[2].set_limit_result = NvmlStub::no_permission;
-  EXPECT_THAT(refusal(200, options({})), HasSubstr("only root"));
+  EXPECT_THAT(refusal(200, options({})), HasSubstr("--set-limit-with"));
   stub->gpus[2].handle_result = NvmlStub::gpu_is_lost;
   EXPECT_THAT(refusal(200, options({})), HasSubstr("GPU 2 does not report"));
   EXPECT_FALSE(any_power_cap(folder));
@@ -187,32 +187,6 @@ TEST_F(Caps, ThatCannotBeLiftedAreToldAndTriedAgain) {
   EXPECT_THAT(restore_power_limits(options({}), folder),
               ElementsAre(AllOf(HasSubstr("GPU is lost"), HasSubstr("nvidia-smi -i 0 -pl 400"))));
   EXPECT_TRUE(any_power_cap(folder));
-}
-
-TEST_F(Caps, VaryBetweenTheLowestLimitAndTheOneFound) {
-  gpu().outside_limit_milliwatts = 300'000;
-  {
-    PowerCap cap(PowerCap::Varying{}, options({"0,1"}), folder);
-    EXPECT_EQ(cap.ranges().at(0).found, 300);
-    cap.vary({20, 390});
-    EXPECT_THAT(limits(), ElementsAre(100'000, 350'500, 400'000));
-    EXPECT_THAT(refusal(100, options({"0"})), HasSubstr("another run"));
-    cap.vary({300, 200});
-    EXPECT_THAT(limits(), ElementsAre(400'000, 200'000, 400'000));
-    gpu().limit_milliwatts = 100'000;
-    EXPECT_THROW(cap.vary({250, 250}), base::Error);
-  }
-  EXPECT_THAT(limits(), ElementsAre(100'000, 350'500, 400'000));
-}
-
-TEST_F(Caps, DoNotVaryOnAGpuThatOthersUse) {
-  gpu().others_result = 0;
-  gpu().processes = 1;
-  stub->gpus[1].parts = 2;
-  EXPECT_THROW(PowerCap(PowerCap::Varying{0}, options({"0"}), folder), base::Error);
-  EXPECT_NO_THROW(PowerCap(PowerCap::Varying{1}, options({"0"}), folder));
-  EXPECT_THROW(PowerCap(PowerCap::Varying{1}, options({}), folder), base::Error);
-  EXPECT_FALSE(any_power_cap(folder));
 }
 
 TEST_F(Caps, OfARunThatWasKilledWithinAChangeAreLifted) {

@@ -1,5 +1,6 @@
 part(saver
-  FILES cap_guard.cpp files.cpp mailbox.cpp node.cpp options.cpp recompute.cpp record.cpp saver.cpp
+  FILES cap_guard.cpp files.cpp group.cpp mailbox.cpp messages.cpp node.cpp options.cpp ranks.cpp
+        recompute.cpp record.cpp saver.cpp steering.cpp suspensions.cpp
   USES base energy lines meter saving store tables
-  TESTS long_job_test.cpp
-  NO_THREADS long_job_test.cpp)
+  TESTS changes_test.cpp long_job_test.cpp
+  NO_THREADS changes_test.cpp long_job_test.cpp)

@@ -3,16 +3,16 @@
 // `--power-cap` and `--save-energy`: a process of its own sets the limits, so that they are
 // restored even if we are killed.
 
+#include <filesystem>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include <sys/types.h>
 
 #include "base/quantity.h"
 #include "metering/meter/open.h"
-#include "metering/meter/power_cap.h"
+#include "metering/meter/varying_limits.h"
 
 namespace parajoule::saver {
 
@@ -40,13 +40,18 @@ class CapGuard {
   /// Returns why the cap may not have held, unless the GPUs still have it or were to have none.
   std::optional<std::string> doubt() const;
 
-  /// These three are the constructor of a `meter::PowerCap` that varies, its `vary`, and its
-  /// destructor. `ranks` say which GPUs are taken. Limits are lifted unless `set` is repeated
-  /// within 30 s, and after `release` it does nothing.
-  std::vector<meter::LimitRange> claim(const std::vector<meter::GpuVariables>& ranks,
+  /// Lifts the cap of a job that was told to end. Whoever told it may soon kill the guard too.
+  void lift_cap() const;
+
+  /// These three are the constructor, `use` and `vary` of `meter::VaryingLimits`. `ranks` say which
+  /// GPUs are visible, and `steps` is the job's PARAJOULE_REGIONS. Limits are lifted unless `vary`
+  /// is repeated within 30 s.
+  std::vector<meter::VisibleGpu> claim(const std::vector<meter::GpuVariables>& ranks,
                                        int own_processes) const;
-  void set(const std::vector<double>& limits) const;
-  /// Returns a line for each limit that the first attempt has left.
+  void use(const std::vector<std::size_t>& places, const std::filesystem::path& steps) const;
+  meter::LimitState vary(const std::vector<double>& limits) const;
+
+  /// Restores all limits for good. Returns a line for each that the first attempt has left.
   std::vector<std::string> release() const;
 
   /// Returns when the cap is lifted. Gives what a person must be told, a line each.

@@ -26,7 +26,7 @@ void StepFiles::read(const Visit& visit) {
     std::size_t offset = file.read;
     const std::string lines = new_lines(folder_ / name, offset);
     if (lines.empty()) continue;
-    visit(lines, file.rank);
+    visit(lines, file.writer);
     const std::lock_guard lock(mutex_);
     file.read = offset;
   }

@@ -10,12 +10,14 @@
 #include <optional>
 #include <string_view>
 
+#include "metering/saver/ranks.h"
+
 namespace parajoule::saver {
 
 class StepFiles {
  public:
-  /// The rank belongs to the file, and keeps what the visitor assigns.
-  using Visit = std::function<void(std::string_view lines, std::optional<int>& rank)>;
+  /// The writer belongs to the file, and keeps what the visitor assigns.
+  using Visit = std::function<void(std::string_view lines, std::optional<Trainer>& writer)>;
 
   explicit StepFiles(std::filesystem::path folder) : folder_(std::move(folder)) {}
 
@@ -32,7 +34,7 @@ class StepFiles {
  private:
   struct File {
     std::size_t read = 0, freed = 0;
-    std::optional<int> rank = {};
+    std::optional<Trainer> writer = {};
   };
   void list();
 

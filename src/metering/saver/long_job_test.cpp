@@ -6,8 +6,6 @@
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
-#include "base/error.h"
-#include "base/json.h"
 #include "metering/saver/files.h"
 #include "metering/saver/mailbox.h"
 #include "metering/saver/recompute.h"
@@ -84,7 +82,27 @@ TEST(LongSaving, SumsGiveTheSameProofAsWholeRounds) {
   EXPECT_EQ(summed.points.front().end, 5);
   EXPECT_EQ(summed.points.back().lowest_limit, whole.points.back().lowest_limit);
   std::ranges::find(settings, "saving.later.sums", &store::Setting::key)->value = "{}";
-  EXPECT_THROW(proof_in(settings, nodes), base::Error);
+  std::ranges::find(settings, "saving.round.3", &store::Setting::key)->value = "[{}]";
+  const Proof damaged = proof_in(settings, nodes).value_or(Proof{});
+  EXPECT_EQ(damaged.damaged, 2);
+  EXPECT_EQ(damaged.rounds, summed.rounds - summed.summed_rounds - 1);
+  EXPECT_TRUE(damaged.slowdown);
+}
+
+TEST(LongSaving, TheWholeRunHasOnlyTheJobsGpusIfTheRecordNamesThem) {
+  std::vector<energy::NodeAccount> nodes(1);
+  nodes[0].span = {Seconds(0), Seconds(200)};
+  for (const char* uuid : {"GPU-a", "GPU-b"}) {
+    energy::Description gpu = store::Example().package;
+    gpu.device = uuid;
+    gpu.device_kind = "gpu";
+    gpu.gpu = {.uuid = uuid};
+    nodes[0].sources.push_back({.description = gpu, .energy = base::Joules{4e4}, .counts = true});
+  }
+  auto settings = settings_after(20, 1 << 30);
+  EXPECT_NEAR(proof_in(settings, nodes).value_or(Proof{}).measured_joules, 8e4, 1e-6);
+  settings.push_back({"saving.gpus.all", "GPU-b", "found"});
+  EXPECT_NEAR(proof_in(settings, nodes).value_or(Proof{}).measured_joules, 4e4, 1e-6);
 }
 
 /// Two counters, which both show the square of the seconds, take turns after `stretch` readings.
@@ -113,7 +131,7 @@ TEST(LongSaving, RecomputesWindowsInLittleMemoryUntilReadingsAreThinned) {
     EXPECT_EQ(again.thinned_from, Seconds(152));
     for (const store::Setting& setting : again.settings) {
       if (!setting.key.starts_with(round_key)) continue;
-      const saving::NodeWindow part = round_in(setting)[0].nodes[0];
+      const saving::NodeWindow part = round_in(setting).value_or(saving::Round()).at(0).nodes[0];
       const double stored = round_at(int(part.begin) / 10)[0].spent(Cost::measured);
       EXPECT_NEAR(part.energy.measured, part.end < 150 ? 10 * (part.begin + part.end) : stored,
                   1e-6);
@@ -127,7 +145,7 @@ TEST(LongSaving, MailboxesStaySmall) {
   for (std::size_t turn = 0; turn < 200; ++turn) {
     const std::string message(500 + turn / 2, 'x');
     follower.send(message);
-    ASSERT_TRUE(leader.receive().value_or("").get<std::string>() == message);
+    ASSERT_TRUE(leader.receive() == message);
     ASSERT_FALSE(leader.receive().has_value());
   }
   EXPECT_LT(std::filesystem::file_size(folder.path() / folder.names()[0] / "answers"), 20'000);
@@ -140,7 +158,7 @@ TEST(LongSaving, FreesWhatWasReadAndForgetsFilesThatAreGone) {
   std::ofstream(file) << std::string(500'000, '\n') << "to";
   StepFiles files(folder.path());
   std::string seen;
-  const auto visit = [&](std::string_view lines, std::optional<int>&) { seen = lines; };
+  const auto visit = [&](std::string_view lines, std::optional<Trainer>&) { seen = lines; };
   EXPECT_EQ(files.bytes_read(file), 0);
   files.read(visit);
   EXPECT_EQ(files.bytes_read(file), 500'000);

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/descriptor.h"
-#include "base/json.h"
 #include "base/parse.h"
 
 namespace parajoule::saver {
@@ -49,26 +48,26 @@ std::vector<Mailbox> Mailbox::all_in(const std::filesystem::path& folder) {
   return all;
 }
 
-void Mailbox::send(const nlohmann::json& message) {
+void Mailbox::send(std::string_view message) {
   constexpr std::size_t most_bytes = 16 << 10;
   const bool is_full = bytes_ > most_bytes;
-  const std::string line = fmt::format("{} {}\n", ++sent_, base::json_text(message));
+  const std::string line = fmt::format("{} {}\n", ++sent_, message);
   const base::Descriptor out(
       open(out_.c_str(), O_WRONLY | O_CLOEXEC | (is_full ? O_TRUNC : O_APPEND)));
   base::write_all(out, line);
   bytes_ = (is_full ? 0 : bytes_) + line.size();
 }
 
-std::optional<nlohmann::json> Mailbox::receive() {
+std::optional<std::string> Mailbox::receive() {
   std::size_t from_start = 0;
   std::string text = new_lines(in_, from_start);
   if (text.empty()) return {};
   text.pop_back();
   std::string_view line = std::string_view(text).substr(text.rfind('\n') + 1);
   const std::size_t number = base::take_number<std::size_t>(line).value_or(0);
-  if (number <= received_) return {};
+  if (number <= received_ || line.empty()) return {};
   received_ = number;
-  return std::make_optional(base::parse_json(line));
+  return std::string(line.substr(1));
 }
 
 bool Mailbox::is_open() const { return std::ifstream(in_) && std::ifstream(out_); }

@@ -6,18 +6,17 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
-
-#include <nlohmann/json_fwd.hpp>
 
 namespace parajoule::saver {
 
 /// The whole lines that a regular file has gained beyond `offset`, which moves on.
 std::string new_lines(const std::filesystem::path& file, std::size_t& offset);
 
-/// One end of a conversation, in which the ends take turns. Messages are numbered lines, and a full
-/// file begins anew. Files are opened for each access, because that is when NFS makes them
-/// consistent.
+/// One end of a conversation, in which only the latest message counts. Messages are numbered lines,
+/// and a full file begins anew. Files are opened for each access, because that is when NFS makes
+/// them consistent.
 class Mailbox {
  public:
   /// Makes a follower's mailbox, which is not open if that fails.
@@ -25,9 +24,10 @@ class Mailbox {
   /// The leader's ends of all that are there.
   static std::vector<Mailbox> all_in(const std::filesystem::path& folder);
 
-  void send(const nlohmann::json& message);
+  /// The message must be one line.
+  void send(std::string_view message);
   /// The latest message, if it is new.
-  std::optional<nlohmann::json> receive();
+  std::optional<std::string> receive();
 
   bool is_open() const;
   void close() const;

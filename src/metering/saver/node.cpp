@@ -6,20 +6,39 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <unistd.h>
 
-#include "base/json.h"
-#include "base/parse.h"
-#include "base/tables/lines.h"
+#include "base/descriptor.h"
 #include "metering/lines/region_files.h"
 #include "metering/saver/options.h"
 #include "metering/saver/record.h"
 
 namespace parajoule::saver {
+namespace {
+
+constexpr std::chrono::milliseconds tick_period{50};
+/// So many seconds lie between the guard's looks for disturbances, and between signs of life.
+constexpr double check_period = 1;
+/// The first wait after a disturbance, in the shortest windows. It outlasts the next look.
+constexpr double first_wait_windows = 1.25;
+/// Another node may be late by the time that a site's command may take, by so many of the shortest
+/// windows, and by so many of the longest one.
+constexpr double late_seconds = 12, late_short_windows = 12, late_long_windows = 3;
+
+/// A rank may not know the UUID, and PyTorch leaves out "GPU-".
+bool is_named(const meter::VisibleGpu& gpu, const std::string& uuid) {
+  return uuid == "-" ? gpu.is_free : gpu.uuid.ends_with(uuid);
+}
+
+}  // namespace
 
 Node::Node(Saver::Job of, Saver::Meter by)
-    : job(std::move(of)), meter(std::move(by)), log_(window_seconds()) {
+    : job(std::move(of)),
+      meter(std::move(by)),
+      ranks_(window_seconds(), meter.origin),
+      suspensions_(std::max(first_wait_windows * window_seconds(), 2 * check_period)) {
+  ranks_.job = job.name;
   for (const energy::Description& source : meter.sources) series_.push_back({source, {}});
-  for (const meter::LimitRange& gpu : job.gpus) limits_.push_back(gpu.found);
 }
 
 double Node::now() const {
@@ -32,48 +51,46 @@ void Node::add(std::span<const energy::Row> rows) {
   for (const energy::Row& row : rows) series_.at(row.source).rows.push_back(row);
 }
 
-void Node::take_lines(std::string_view lines, std::optional<int>& rank) {
-  lines::ToldRegions told = lines::regions_in(lines, 0, {});
-  if (told.trains) {
-    // A restart with the same ranks on the same GPUs is a pause like any other.
-    if (!rank && !ranks_of_gpu_.empty() && told.ranks != all_ranks)
-      throw std::runtime_error("the job has restarted with another number of ranks");
-    rank = told.trains;
-    all_ranks = told.ranks;
-    if (gpu_of_rank_.emplace(*told.trains, told.gpu).second && !ranks_of_gpu_.empty())
-      throw std::runtime_error(fmt::format("rank {} began later than the others", *told.trains));
-    // A GPU that a rank adds later, as for an evaluation, keeps its limit.
-    const std::string before = std::exchange(gpu_of_rank_[*told.trains], told.gpu);
-    if (!(told.gpu + ',').starts_with(before + ',') && !ranks_of_gpu_.empty())
-      throw std::runtime_error(fmt::format("rank {} has moved to another GPU", *told.trains));
-  }
-  pipeline_ = pipeline_ || told.stage || told.facts.contains("follows");
-  if (job.name.empty()) job.name = told.facts["job"];
-  if (const auto period = base::parse_number<unsigned>(told.facts["period"]); period > 0U)
-    log_.set_period(*period);
-  for (const store::Step& step : told.steps)
-    if (rank && !log_.add(*rank, (step.seconds - meter.origin).count(), step.waited.count()))
-      throw std::runtime_error(fmt::format("two processes train as rank {}", *rank));
+void Node::note(const meter::Disturbance& disturbance) {
+  disturbed_ = true;
+  limits_.clear();
+  if (suspensions_.add(disturbance, now()))
+    base::write_all(STDERR_FILENO,
+                    fmt::format("parajoule: --save-energy pauses: {}\n", disturbance.text));
+}
+
+void Node::suspend(const meter::Disturbance& disturbance) {
+  note(disturbance);
+  set_limits();
 }
 
 void Node::set_limits() {
-  job.guard.set(paused_ ? std::vector<double>() : limits_);
-  set_at_ = now();
+  const meter::LimitState state = job.guard.vary(paused_ ? std::vector<double>() : limits_);
+  const double before = std::exchange(set_at_, now());
+  if (std::exchange(lowered_, state.lowered)) lowered_seconds_ += set_at_ - before;
+  for (const meter::Disturbance& disturbance : state.disturbances) note(disturbance);
+  if (std::exchange(ranges_, state.ranges) != state.ranges && introduced_) throw Regroup();
 }
 
 void Node::tick() {
-  std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  std::this_thread::sleep_for(tick_period);
   if (ended_) throw Over();
+  if (job.is_told_to_end()) throw std::runtime_error("the job was told to end");
   if (lines::was_emptied(job.steps))
     throw std::runtime_error(fmt::format("the steps in '{}' were deleted", job.steps.string()));
-  files.read(std::bind_front(&Node::take_lines, this));
+  files.read([&](std::string_view lines, auto& writer) { ranks_.take(lines, writer, now()); });
   if (job.owns_steps) files.free_read();
-  const bool was_paused = std::exchange(paused_, measures_ && log_.pauses(now()));
-  // Setting the same limits again shows whether somebody else has changed one.
-  if (paused_ != was_paused || now() > set_at_ + 1) set_limits();
-  if (paused_ && !was_paused) log_.lifted(now());
-  if (was_paused && !paused_) log_.switched(now());
-  const base::Seconds needed(needed_from_.value_or(measures_ ? log_.begin() : now()));
+  if (introduced_ && !ranks_.is_group()) throw Regroup();
+  saving::StepLog& log = ranks_.log;
+  const bool was_paused = std::exchange(paused_, measures_ && log.pauses(now()));
+  if (paused_ != was_paused || now() > set_at_ + check_period) set_limits();
+  if (paused_ && !was_paused) log.lifted(now());
+  if (was_paused && !paused_) log.switched(now());
+  if (while_waiting && now() > called_at_ + check_period) {
+    called_at_ = now();
+    while_waiting();
+  }
+  const base::Seconds needed(needed_from_.value_or(measures_ ? log.begin() : now()));
   const std::lock_guard lock(mutex_);
   for (auto& [description, rows, condensed] : series_)
     rows.erase(rows.begin(),
@@ -81,54 +98,70 @@ void Node::tick() {
 }
 
 bool Node::await(const std::function<bool()>& arrived) {
-  const double patience = 12 + 12 * window_seconds() + 3 * longest_window_;
+  const double patience =
+      late_seconds + late_short_windows * window_seconds() + late_long_windows * longest_window_;
   for (double since = now(); !arrived(); tick()) {
-    if (paused_ || (!measures_ && log_.is_overdue(now()))) since = now();
+    if (paused_ || (!measures_ && ranks_.log.is_overdue(now()))) since = now();
     if (now() > since + patience) return false;
   }
   return true;
 }
 
-nlohmann::json Node::introduction() {
-  while (!log_.has_begun(gpu_of_rank_.size())) tick();
-  std::size_t place = 0;
-  for (const auto& [rank, list] : gpu_of_rank_) {
-    std::vector<std::string_view> uuids;
-    tables::split(list, ',', uuids);
-    for (const std::string_view uuid : uuids) {
-      // A rank may not know the UUID, and PyTorch leaves out "GPU-".
-      bool found = false;
-      for (std::size_t gpu = 0; gpu < job.gpus.size(); ++gpu)
-        if (uuid == "-" || job.gpus[gpu].uuid.ends_with(uuid)) {
-          ranks_of_gpu_[gpu].push_back(place);
-          found = true;
-        }
-      if (!found)
+void Node::choose_gpus() {
+  std::map<std::size_t, std::vector<std::size_t>> ranks_of_gpu;
+  for (std::size_t place = 0; const auto& [rank, trainer] : ranks_.members()) {
+    for (const std::string& uuid : trainer.gpus) {
+      if (std::ranges::none_of(job.gpus, [&](const auto& gpu) { return is_named(gpu, uuid); }))
         throw std::runtime_error(
             fmt::format("rank {} trains on {}, which is not among the metered GPUs", rank, uuid));
+      for (std::size_t gpu = 0; gpu < job.gpus.size(); ++gpu)
+        if (is_named(job.gpus[gpu], uuid)) ranks_of_gpu[gpu].push_back(place);
     }
     ++place;
   }
-  std::vector<double> deepest;
-  for (const auto& [gpu, ranks] : ranks_of_gpu_)
-    deepest.push_back(1 - job.gpus[gpu].lowest / job.gpus[gpu].found);
-  return {{"ranks", gpu_of_rank_.size()}, {"deepest", deepest}, {"pipeline", pipeline_}};
+  gpus_.clear();
+  std::vector<std::size_t> places;
+  for (auto& [gpu, ranks] : ranks_of_gpu) {
+    gpus_.push_back({gpu, std::move(ranks)});
+    places.push_back(gpu);
+  }
+  job.guard.use(places, job.steps);
 }
 
-nlohmann::json Node::answer(const nlohmann::json& order) {
-  if (!order.contains("depths")) {
-    if (order.at("switched").get<bool>()) log_.switched(now());
+Introduction Node::introduce() {
+  introduced_ = measures_ = paused_ = false;
+  needed_from_.reset();
+  limits_.clear();
+  set_limits();
+  if (ranks_.is_group()) ranks_.dissolve(now());
+  while (ranks_.members().empty()) tick();
+  const double first_sign = now();
+  while (!ranks_.form_group()) tick();
+  longest_window_ = now() - first_sign;  // Other nodes may need as long to begin.
+  choose_gpus();
+  set_limits();
+  introduced_ = true;
+  Introduction introduction{int(ranks_.members().size()), ranks_.pipeline};
+  for (const UsedGpu& gpu : gpus_) introduction.gpus.push_back(job.gpus[gpu.place].uuid);
+  for (const meter::LimitRange& range : ranges_)
+    introduction.deepest.push_back(range.found > 0 ? 1 - range.lowest / range.found : 0);
+  return introduction;
+}
+
+Measured Node::carry_out(const Order& order) {
+  if (order.task == Order::Task::measure) {
+    if (order.switched) ranks_.log.switched(now());
     measures_ = true;
-    return window_json(window());
+    return measure();
   }
-  std::size_t place = 0;
-  for (const auto& [gpu, ranks] : ranks_of_gpu_) {
-    const meter::LimitRange& range = job.gpus[gpu];
-    const double watts = std::ceil((1 - order["depths"].at(place++).get<double>()) * range.found);
-    limits_[gpu] = std::clamp(watts, range.lowest, range.found);
+  limits_.clear();
+  disturbed_ |= suspensions_.holds(now());
+  for (std::size_t gpu = 0; gpu < ranges_.size() && !disturbed_; ++gpu) {
+    const auto [lowest, found] = ranges_[gpu];
+    limits_.push_back(std::clamp(std::ceil((1 - order.depths.at(gpu)) * found), lowest, found));
   }
   set_limits();
-  return nlohmann::json::object();
+  return {};
 }
 
 bool Node::has_readings(base::Seconds until) {
@@ -139,28 +172,29 @@ bool Node::has_readings(base::Seconds until) {
   });
 }
 
-saving::NodeWindow Node::window() {
-  constexpr int attempts = 3;
-  for (int attempt = 0; attempt < attempts; ++attempt) {
-    std::optional<saving::NodeWindow> window;
-    while (!(window = log_.cut())) tick();
-    needed_from_ = window->begin;
-    while (!has_readings(base::Seconds(window->end)) && now() < window->end + latest_reading)
-      tick();
-    needed_from_.reset();
-    longest_window_ = std::max(longest_window_, window->end - window->begin);
-    window->node = meter.boot_id;
-    const std::vector<double> waits = std::exchange(window->waits, {});
-    for (const auto& [gpu, ranks] : ranks_of_gpu_) {
-      const auto busiest = std::ranges::min(ranks, {}, [&](auto rank) { return waits.at(rank); });
-      window->waits.push_back(waits.at(busiest));
-      window->limits.push_back(limits_[gpu]);
-    }
-    const std::lock_guard lock(mutex_);
-    if (add_energy(series_, *window)) return *window;
-    log_.discard(*window);
+Measured Node::measure() {
+  std::optional<saving::NodeWindow> window;
+  while (!(window = ranks_.log.cut())) tick();
+  needed_from_ = window->begin;
+  while (!has_readings(base::Seconds(window->end)) && now() < window->end + latest_reading) tick();
+  needed_from_.reset();
+  longest_window_ = std::max(longest_window_, window->end - window->begin);
+  window->node = meter.boot_id;
+  const std::vector<double> waits = std::exchange(window->waits, {});
+  GpuSet uuids;
+  for (std::size_t i = 0; i < gpus_.size(); ++i) {
+    const auto& [place, ranks] = gpus_[i];
+    const auto busiest = std::ranges::min(ranks, {}, [&](auto rank) { return waits.at(rank); });
+    window->waits.push_back(waits.at(busiest));
+    window->limits.push_back(limits_.empty() ? ranges_.at(i).found : limits_[i]);
+    uuids.insert(job.gpus[place].uuid);
   }
-  throw std::runtime_error("a meter gives no readings");
+  std::unique_lock lock(mutex_);
+  const bool has_energy = add_energy(series_, uuids, *window);
+  lock.unlock();
+  if (!has_energy) note({meter::Disturbance::Cause::meter, "a meter gave no readings"});
+  set_limits();  // A disturbance may have begun since the last look.
+  return {*std::move(window), std::exchange(disturbed_, false), take_lowered_seconds()};
 }
 
 }  // namespace parajoule::saver

@@ -1,27 +1,29 @@
 #pragma once
 
 // One node's part in `--save-energy`: it follows its ranks' steps and its meters, sets the limits
-// that it is told, and measures windows.
+// that it is told unless something disturbs, and measures windows.
 
 #include <atomic>
 #include <exception>
-#include <map>
+#include <functional>
 #include <mutex>
 #include <vector>
 
-#include <nlohmann/json_fwd.hpp>
-
 #include "metering/energy/account.h"
 #include "metering/saver/files.h"
+#include "metering/saver/messages.h"
+#include "metering/saver/ranks.h"
 #include "metering/saver/saver.h"
-#include "metering/saving/step_log.h"
+#include "metering/saver/suspensions.h"
 
 namespace parajoule::saver {
 
-/// Functions that wait throw `Over` after `end`, and another exception if the node has to let go.
+/// Functions that wait throw `Over` after `end`, `Regroup` if the introduction no longer holds, and
+/// another exception if the node has to let go.
 class Node {
  public:
   struct Over : std::exception {};
+  struct Regroup : std::exception {};
 
   Node(Saver::Job of, Saver::Meter by);
 
@@ -30,37 +32,51 @@ class Node {
   void end() { ended_ = true; }
   bool has_ended() const { return ended_; }
 
-  /// Waits until the ranks train. Says how many `ranks` it has, and the `deepest` of their GPUs.
-  nlohmann::json introduction();
+  /// Lifts the limits, forgets any earlier introduction, and waits until the ranks train.
+  Introduction introduce();
 
-  /// Sets the order's `depths`, or else measures a window, before which limits may have `switched`.
-  nlohmann::json answer(const nlohmann::json& order);
+  Measured carry_out(const Order& order);
 
   /// Waits for another node. Returns false if the training went on too long without it.
   bool await(const std::function<bool()>& arrived);
 
-  bool leads() const { return gpu_of_rank_.contains(0); }
+  /// Lifts the limits until a later order, and marks the window as disturbed.
+  void suspend(const meter::Disturbance& disturbance);
 
-  Saver::Job job;
+  /// The time under lowered limits since the last window, or since the last call.
+  double take_lowered_seconds() { return std::exchange(lowered_seconds_, 0); }
+
+  double now() const;
+  const Ranks& ranks() const { return ranks_; }
+  const Suspensions& suspensions() const { return suspensions_; }
+
+  const Saver::Job job;
   const Saver::Meter meter;
   StepFiles files{job.steps};
   const double began = now();
-  int all_ranks = 0;  ///< of all nodes, if the ranks tell it
+  std::function<void()> while_waiting;  ///< is called once a second, and may throw
 
  private:
-  double now() const;
+  struct UsedGpu {
+    std::size_t place;               ///< among the visible ones
+    std::vector<std::size_t> ranks;  ///< by their places on the node
+  };
+
   void tick();
-  void take_lines(std::string_view lines, std::optional<int>& rank);
+  void choose_gpus();
+  void note(const meter::Disturbance& disturbance);
   void set_limits();
   bool has_readings(base::Seconds until);
-  saving::NodeWindow window();
+  Measured measure();
 
-  saving::StepLog log_;
-  std::map<int, std::string> gpu_of_rank_;
-  std::map<std::size_t, std::vector<std::size_t>> ranks_of_gpu_;  ///< by places on the node
-  std::vector<double> limits_;                                    ///< of all claimed GPUs
-  bool pipeline_ = false, measures_ = false, paused_ = false;
-  double set_at_ = 0, longest_window_ = 0;
+  Ranks ranks_;
+  Suspensions suspensions_;
+  bool introduced_ = false, measures_ = false, paused_ = false, disturbed_ = false;
+  std::vector<UsedGpu> gpus_;
+  std::vector<meter::LimitRange> ranges_;
+  std::vector<double> limits_;  ///< as ordered; none: those that were found
+  bool lowered_ = false;
+  double set_at_ = 0, lowered_seconds_ = 0, called_at_ = 0, longest_window_ = 0;
   std::optional<double> needed_from_;  ///< A window from then on waits for its readings.
   std::atomic<bool> ended_ = false;
   std::mutex mutex_;

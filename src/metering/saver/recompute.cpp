@@ -1,6 +1,7 @@
 #include "metering/saver/recompute.h"
 
 #include <algorithm>
+#include <limits>
 #include <map>
 #include <utility>
 
@@ -17,11 +18,16 @@ class WindowPass {
  public:
   base::Seconds shift{0};
   std::vector<energy::Series> series;
-  std::vector<saving::NodeWindow*> windows;
+  struct Entry {
+    saving::NodeWindow* window;
+    const GpuSet* gpus;
+  };
+  std::vector<Entry> windows;
 
   /// Returns false if no window is left.
   bool begin(std::size_t most_rows) {
-    if (next_ == 0) std::ranges::sort(windows, {}, &saving::NodeWindow::end);
+    if (next_ == 0)
+      std::ranges::sort(windows, {}, [](const Entry& one) { return one.window->end; });
     most_ = most_rows;
     stop_ = windows.size();
     return next_ < stop_;
@@ -36,21 +42,27 @@ class WindowPass {
   }
 
   void end() {
-    while (next_ < stop_) add_energy(series, *windows[next_++]);
+    while (next_ < stop_) compute_next();
     for (energy::Series& source : series) source.rows = std::vector<energy::Row>();
     held_ = 0;
   }
 
  private:
-  base::Seconds from() const { return base::Seconds(windows[next_]->begin) - readings_before; }
-  base::Seconds until() const { return base::Seconds(windows[stop_ - 1]->end); }
+  void compute_next() {
+    const auto [window, gpus] = windows[next_++];
+    add_energy(series, *gpus, *window);
+  }
+
+  base::Seconds from() const {
+    return base::Seconds(windows[next_].window->begin) - readings_before;
+  }
+  base::Seconds until() const { return base::Seconds(windows[stop_ - 1].window->end); }
 
   void make_room() {
     const auto covers_next = [&](const energy::Series& source) {
-      return !source.rows.empty() && source.rows.back().at.count() >= windows[next_]->end;
+      return !source.rows.empty() && source.rows.back().at.count() >= windows[next_].window->end;
     };
-    while (next_ + 1 < stop_ && std::ranges::all_of(series, covers_next))
-      add_energy(series, *windows[next_++]);
+    while (next_ + 1 < stop_ && std::ranges::all_of(series, covers_next)) compute_next();
     // A source that lags far behind the others leaves the later windows to another pass.
     for (trim(); held_ > most_ / 2 && next_ + 1 < stop_; trim()) stop_ = (next_ + stop_) / 2;
     most_ = std::max(most_, 2 * held_);
@@ -91,6 +103,19 @@ void pass_readings(const store::Reader& record, const std::vector<store::Setting
   }
 }
 
+int number_after(std::string_view prefix, const store::Setting& setting) {
+  return base::parse_number<int>(std::string_view(setting.key).substr(prefix.size())).value_or(-1);
+}
+
+/// The job's GPUs by the first round that has them.
+std::map<int, GpuSet> gpus_by_round(const std::vector<store::Setting>& settings) {
+  std::map<int, GpuSet> gpus{{std::numeric_limits<int>::min(), {}}};
+  for (const store::Setting& setting : settings)
+    if (setting.key.starts_with(gpus_key))
+      gpus[number_after(gpus_key, setting)] = gpus_in(setting.value);
+  return gpus;
+}
+
 }  // namespace
 
 RecomputedWindows with_recomputed_windows(const store::Reader& record, std::size_t most_rows) {
@@ -103,7 +128,7 @@ RecomputedWindows with_recomputed_windows(const store::Reader& record, std::size
         store::number_in<double>(again.settings, shift_key + node.boot_id).value_or(0));
   }
   const auto thinned = store::number_in<double>(again.settings, "thinned_from_seconds");
-  const auto assign = [&](saving::NodeWindow& part) {
+  const auto assign = [&](saving::NodeWindow& part, const GpuSet& gpus) {
     const auto node = by_boot_id.find(part.node);
     if (node == by_boot_id.end())
       again.lacks_nodes = true;
@@ -111,13 +136,18 @@ RecomputedWindows with_recomputed_windows(const store::Reader& record, std::size
              part.end + std::max(0.0, node->second->shift.count()) + latest_reading > *thinned)
       again.thinned_from = base::Seconds(*thinned);
     else
-      node->second->windows.push_back(&part);
+      node->second->windows.push_back({&part, &gpus});
   };
   std::vector<std::pair<store::Setting*, saving::Round>> rounds;
   for (store::Setting& setting : again.settings)
-    if (setting.key.starts_with(round_key)) rounds.emplace_back(&setting, round_in(setting));
-  for (auto& [setting, round] : rounds)
-    for (saving::Window& window : round) std::ranges::for_each(window.nodes, assign);
+    if (auto round = setting.key.starts_with(round_key) ? round_in(setting) : std::nullopt)
+      rounds.emplace_back(&setting, *std::move(round));
+  const std::map<int, GpuSet> gpus = gpus_by_round(again.settings);
+  for (auto& [setting, round] : rounds) {
+    const GpuSet& of_round = std::prev(gpus.upper_bound(number_after(round_key, *setting)))->second;
+    for (saving::Window& window : round)
+      for (saving::NodeWindow& part : window.nodes) assign(part, of_round);
+  }
   pass_readings(record, again.settings, nodes, most_rows);
   for (const auto& [setting, round] : rounds) setting->value = round_setting(0, round).value;
   return again;

@@ -18,7 +18,7 @@ struct RecomputedWindows {
 };
 
 /// Holds about `most_rows` readings at a time. One pass is enough if the sources of each node take
-/// turns in the table. Throws Error{input} for a damaged round.
+/// turns in the table. A damaged round stays as it is.
 RecomputedWindows with_recomputed_windows(const store::Reader& record,
                                           std::size_t most_rows = 500'000);
 

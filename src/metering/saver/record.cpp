@@ -3,16 +3,14 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
-#include "base/error.h"
-#include "base/json.h"
+#include "base/tables/lines.h"
+#include "metering/energy/gpu_use.h"
+#include "metering/saver/window_json.h"
 #include "metering/store/settings.h"
 
 namespace parajoule::saving {
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Energy, measured, gpus, modelled)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(NodeWindow, node, begin, settled, end, steps, settled_steps,
-                                   energy, settled_energy, cut_off, interrupted, waits, limits)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Window, lowered, nodes)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger::Terms, added, interrupted, delays, variance,
                                    squared_weights, fourth_weights)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger::Recent, change, variance, references)
@@ -48,10 +46,6 @@ bool is_sound(const saving::Window& window) {
   });
 }
 
-base::Error damaged_setting(std::string_view key) {
-  return {base::Fault::input, fmt::format("the setting {} of the record is damaged", key)};
-}
-
 WindowPoint point_of(const saving::Window& window) {
   const double step = window.per_step(saving::Cost::seconds);
   const auto [lowest, highest] = std::ranges::minmax(window.limits());
@@ -75,23 +69,47 @@ store::Setting sums_setting(const saving::Sums& sums, const std::vector<WindowPo
 
 void add_later_rounds(const std::vector<store::Setting>& settings, saving::Sums& sums,
                       Proof& proof) {
-  const auto text = store::find(settings, later_sums_key);
-  if (!text) return;
-  const char* key = later_points_key;
-  try {
-    if (const auto points = store::find(settings, key))
-      base::parse_json(*points).get_to(proof.points);
-    key = later_sums_key;
-    const nlohmann::json object = base::parse_json(*text);
+  const auto read = [&](const char* key, const auto& take) {
+    try {
+      if (const auto text = store::find(settings, key)) take(base::parse_json(*text));
+    } catch (const nlohmann::json::exception&) {
+      ++proof.damaged;
+    }
+  };
+  if (!store::find(settings, later_sums_key)) return;
+  read(later_points_key,
+       [&](const nlohmann::json& list) { proof.points = list.get<std::vector<WindowPoint>>(); });
+  read(later_sums_key, [&](const nlohmann::json& object) {
     const auto later = object.get<saving::Sums>();
+    const auto latest = object.at("latest").get<std::vector<WindowPoint>>();
     sums.append(later);
     proof.summed_rounds = later.rounds;
-    for (const nlohmann::json& point : object.at("latest"))
-      proof.points.push_back(point.get<WindowPoint>());
-  } catch (const nlohmann::json::exception&) {
-    throw damaged_setting(key);
-  }
+    proof.points.insert(proof.points.end(), latest.begin(), latest.end());
+  });
   std::ranges::sort(proof.points, {}, &WindowPoint::end);
+}
+
+/// A sensor that also meters one of the job's GPUs stays.
+energy::NodeAccount without_other_gpus(energy::NodeAccount node, const GpuSet& gpus) {
+  if (gpus.empty()) return node;
+  std::vector<energy::Description> sources;
+  for (const energy::SourceAccount& source : node.sources) sources.push_back(source.description);
+  std::set<std::size_t> of_job, of_others;
+  for (const energy::NodeGpu& gpu : energy::gpus_among(sources)) {
+    const bool counts = gpu.facts.uuid.empty() || gpus.contains(gpu.facts.uuid);
+    (counts ? of_job : of_others).insert(gpu.sources.begin(), gpu.sources.end());
+  }
+  std::vector<energy::SourceAccount> kept;
+  for (std::size_t place = 0; place < node.sources.size(); ++place)
+    if (of_job.contains(place) || !of_others.contains(place))
+      kept.push_back(std::move(node.sources[place]));
+  node = energy::added_up(std::move(kept), node.span);
+  energy::mark_silent_gpus(node);
+  return node;
+}
+
+store::Setting gpus_setting(std::string_view when, const GpuSet& gpus) {
+  return {fmt::format("{}{}", gpus_key, when), fmt::to_string(fmt::join(gpus, ",")), "found"};
 }
 
 /// The energy of the whole run. Nodes whose records are missing count as in the windows.
@@ -108,25 +126,36 @@ double whole_joules(const saving::Sums& sums, std::span<const energy::NodeAccoun
 
 }  // namespace
 
-nlohmann::json window_json(const saving::NodeWindow& window) { return window; }
-
-saving::NodeWindow node_window_in(const nlohmann::json& object) {
-  return object.get<saving::NodeWindow>();
+GpuSet gpus_in(std::string_view setting_value) {
+  std::vector<std::string_view> uuids;
+  if (!setting_value.empty()) tables::split(setting_value, ',', uuids);
+  GpuSet gpus;
+  for (const std::string_view uuid : uuids) gpus.emplace(uuid);
+  return gpus;
 }
 
 store::Setting round_setting(int number, const saving::Round& round) {
   return {fmt::format("{}{}", round_key, number), base::json_text(nlohmann::json(round)), "found"};
 }
 
-saving::Round round_in(const store::Setting& setting) {
+std::optional<saving::Round> round_in(const store::Setting& setting) {
   saving::Round round;
   try {
     base::parse_json(setting.value).get_to(round);
   } catch (const nlohmann::json::exception&) {
     round.clear();
   }
-  if (round.empty() || !std::ranges::all_of(round, is_sound)) throw damaged_setting(setting.key);
+  if (round.empty() || !std::ranges::all_of(round, is_sound)) return {};
   return round;
+}
+
+void RoundWriter::use_gpus(GpuSet gpus) {
+  if (gpus == gpus_) return;
+  gpus_ = std::move(gpus);
+  all_gpus_.insert(gpus_.begin(), gpus_.end());
+  keep_(gpus_setting("all", all_gpus_));
+  // Only whole rounds are computed again.
+  if (room_ > 0) keep_(gpus_setting(std::to_string(rounds_), gpus_));
 }
 
 void RoundWriter::add(const saving::Round& round) {
@@ -170,7 +199,8 @@ bool is_read_for_windows(const energy::Description& source) {
   return energy::energetic(source) && !energy::is_whole(source.device_kind);
 }
 
-bool add_energy(std::span<const energy::Series> series, saving::NodeWindow& window) {
+bool add_energy(std::span<const energy::Series> series, const GpuSet& gpus,
+                saving::NodeWindow& window) {
   const base::Seconds begin(window.begin), end(window.end);
   std::vector<energy::Series> close;
   for (const auto& [description, rows, condensed] : series) {
@@ -180,9 +210,10 @@ bool add_energy(std::span<const energy::Series> series, saving::NodeWindow& wind
     const auto last = std::ranges::lower_bound(rows, end, {}, &energy::Row::at);
     close.push_back({description, {first, last == rows.end() ? last : last + 1}});
   }
-  const energy::NodeAccount all = energy::account(close, {begin, end});
+  const energy::NodeAccount all = without_other_gpus(energy::account(close, {begin, end}), gpus);
   window.energy = joules_in(all);
-  window.settled_energy = joules_in(energy::account(close, {base::Seconds(window.settled), end}));
+  window.settled_energy = joules_in(
+      without_other_gpus(energy::account(close, {base::Seconds(window.settled), end}), gpus));
   // A GPU that fails would otherwise look like a saving.
   const auto has_energy = [&](const energy::SourceAccount& gpu) {
     return gpu.description.device_kind != "gpu" ||
@@ -201,8 +232,13 @@ std::optional<Proof> proof_in(const std::vector<store::Setting>& settings,
   if (!percent) return {};
   Proof proof{.allowed = *percent / 100};
   std::vector<saving::Round> rounds;
-  for (const store::Setting& setting : settings)
-    if (setting.key.starts_with(round_key)) rounds.push_back(round_in(setting));
+  for (const store::Setting& setting : settings) {
+    if (!setting.key.starts_with(round_key)) continue;
+    if (auto round = round_in(setting))
+      rounds.push_back(*std::move(round));
+    else
+      ++proof.damaged;
+  }
   std::ranges::sort(rounds, {}, [](const auto& round) { return round[0].nodes[0].end; });
   for (const saving::Round& round : rounds)
     for (const saving::Window& window : round) proof.points.push_back(point_of(window));
@@ -214,9 +250,12 @@ std::optional<Proof> proof_in(const std::vector<store::Setting>& settings,
   base::Seconds wall{0};
   for (const energy::NodeAccount& node : nodes) wall = std::max(wall, node.span.length());
   proof.slowdown = sums.slowdown(wall.count());
-  proof.measured_joules = whole_joules(sums, nodes, Cost::measured);
+  const GpuSet gpus = gpus_in(store::find(settings, fmt::format("{}all", gpus_key)).value_or(""));
+  std::vector<energy::NodeAccount> of_job;
+  for (const energy::NodeAccount& node : nodes) of_job.push_back(without_other_gpus(node, gpus));
+  proof.measured_joules = whole_joules(sums, of_job, Cost::measured);
   for (const Cost cost : {Cost::measured, Cost::gpus, Cost::modelled})
-    if (const double joules = whole_joules(sums, nodes, cost); joules > 0)
+    if (const double joules = whole_joules(sums, of_job, cost); joules > 0)
       proof.saved[cost] = sums.saving(cost, joules);
   return proof;
 }

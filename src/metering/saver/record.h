@@ -5,12 +5,11 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
-
-#include <nlohmann/json_fwd.hpp>
 
 #include "metering/energy/account.h"
 #include "metering/saving/ledger.h"
@@ -26,11 +25,17 @@ inline constexpr std::string_view later_key = "saving.later.";
 /// windows.
 inline constexpr const char* shift_key = "saving.shift.";
 
-nlohmann::json window_json(const saving::NodeWindow& window);
-saving::NodeWindow node_window_in(const nlohmann::json& object);
+/// Before a round's number: the job's GPUs from that round on. Before `all`: those of the whole
+/// run.
+inline constexpr std::string_view gpus_key = "saving.gpus.";
+
+/// UUIDs. An empty set stands for all metered GPUs, as in records without these settings.
+using GpuSet = std::set<std::string>;
+GpuSet gpus_in(std::string_view setting_value);
+
 store::Setting round_setting(int number, const saving::Round& round);
-/// Throws Error{input} if the setting is damaged.
-saving::Round round_in(const store::Setting& setting);
+/// None if the setting is damaged.
+std::optional<saving::Round> round_in(const store::Setting& setting);
 
 /// What charts and summaries show of a window.
 struct WindowPoint {
@@ -46,6 +51,8 @@ class RoundWriter {
                        std::size_t detail_bytes = 1'000'000)
       : keep_(std::move(keep)), room_(detail_bytes) {}
 
+  /// Says which GPUs count in the following rounds. No round may be unfinished.
+  void use_gpus(GpuSet gpus);
   void add(const saving::Round& round);
   /// The next call of either function replaces this round, which must have a window.
   void add_unfinished(const saving::Round& round);
@@ -56,6 +63,7 @@ class RoundWriter {
   std::function<void(store::Setting)> keep_;
   std::size_t room_;  ///< bytes left for whole rounds
   int rounds_ = 0, stride_ = 1;
+  GpuSet gpus_, all_gpus_;
   saving::Sums sums_;                                ///< They begin anew when the room is used up.
   std::vector<WindowPoint> latest_;                  ///< one of each kind
   std::map<int, std::vector<WindowPoint>> samples_;  ///< by round
@@ -68,8 +76,10 @@ inline constexpr double latest_reading = 5;
 
 bool is_read_for_windows(const energy::Description& source);
 
-/// Gives a window its energies. Returns false if the readings do not cover it.
-bool add_energy(std::span<const energy::Series> series, saving::NodeWindow& window);
+/// Gives a window its energies, without those of other GPUs than `gpus`. Returns false if the
+/// readings do not cover it.
+bool add_energy(std::span<const energy::Series> series, const GpuSet& gpus,
+                saving::NodeWindow& window);
 
 /// The estimates are shares of what the whole run would have taken without the option.
 struct Proof {
@@ -81,9 +91,10 @@ struct Proof {
   std::optional<saving::Estimate> slowdown = {};        ///< none with too few references
   std::map<saving::Cost, saving::Estimate> saved = {};  ///< of the energies that the run has
   double measured_joules = 0;                           ///< of the whole run
+  int damaged = 0;  ///< So many settings with rounds are left out.
 };
 
-/// None for a run without the option. Throws Error{input} for a damaged round.
+/// None for a run without the option.
 std::optional<Proof> proof_in(const std::vector<store::Setting>& settings,
                               std::span<const energy::NodeAccount> nodes);
 

@@ -27,12 +27,15 @@ class Saver {
   struct Job {
     double percent;  ///< of allowed slowdown
     const CapGuard& guard;
-    std::vector<meter::LimitRange> gpus;  ///< that the guard has claimed
+    std::vector<meter::VisibleGpu> gpus;  ///< that the guard has claimed
     std::filesystem::path steps;          ///< where the node's ranks write, as in region_lines.h
     std::filesystem::path records;        ///< where nodes find each other
     std::string name = {};                ///< the same on all nodes; empty: the ranks may tell one
     /// Nobody else reads the steps, so the saver frees them, and removes their files when it ends.
     bool owns_steps = false;
+    /// The saver's thread asks this often, and lets go for good when it is true. Whoever tells a
+    /// job to end may soon kill all its processes, the guard too.
+    std::function<bool()> is_told_to_end = [] { return false; };
   };
   struct Meter {
     std::string boot_id;
@@ -53,16 +56,19 @@ class Saver {
   /// running. Any thread may ask.
   std::optional<std::int64_t> bytes_read(const std::filesystem::path& file) const;
 
-  /// Returns when the limits are those that were found. Gives a warning if it had let go of them
-  /// earlier, which it has then also printed; else nothing.
-  std::optional<store::Note> stop();
+  struct Warnings {
+    std::vector<store::Note> paused = {};     ///< one for each cause of disturbances
+    std::optional<store::Note> stopped = {};  ///< It let go early, and has printed this then.
+  };
+  /// Returns when the limits are those that were found.
+  Warnings stop();
 
  private:
   void run(Node& node);
 
   mutable std::mutex mutex_;
   std::unique_ptr<Node> node_;  ///< under mutex_
-  std::optional<store::Note> warning_;
+  Warnings warnings_;
   std::thread thread_;
 };
 

@@ -118,6 +118,8 @@ std::pair<int, unsigned> power(const Gpu& gpu, const FieldValue& field) {
   if (field.field == 185 && field.scope == 2) return {gpu.memory_result, gpu.memory_milliwatts};
   if (field.field == 186 && field.scope == 0) return {gpu.instant_result, gpu.instant_milliwatts};
   if (field.field == 186 && field.scope == 1) return {gpu.module_result, gpu.module_milliwatts};
+  if (field.field == 190 && field.scope == 1 && gpu.module_limit_milliwatts != 0)
+    return {0, gpu.module_limit_milliwatts};
   return {3, 0};
 }
 
@@ -217,6 +219,7 @@ int nvmlDeviceGetPowerManagementLimitConstraints(void*, unsigned* lowest, unsign
 
 int nvmlDeviceSetPowerManagementLimit(void* device, unsigned milliwatts) {
   Gpu& gpu = gpu_of(device);
+  ++gpu.limits_set;
   if (gpu.set_limit_result != 0) return gpu.set_limit_result;
   if (milliwatts < lowest_limit || milliwatts > highest_limit) return 2;
   if (std::getenv("NVML_STUB_NO_ROOT")) return nvml_stub.no_permission;
@@ -295,10 +298,23 @@ int nvmlDeviceGetCurrentClocksThrottleReasons(void* device, unsigned long long* 
 
 int nvmlDeviceGetComputeRunningProcesses_v3(void* device, unsigned* count, void* list) {
   ++nvml_stub.process_lists;
+  follow_the_users(unsigned(number(device) - 1));
   const Gpu& gpu = gpu_of(device);
   if (gpu.others_result != 0) return gpu.others_result;
   if (std::exchange(*count, gpu.processes) < gpu.processes) return 7;
   std::copy_n(gpu.process_list, gpu.processes, static_cast<Process*>(list));
+  return 0;
+}
+
+int nvmlDeviceGetProcessUtilization(void* device, void* samples, unsigned* count,
+                                    unsigned long long) {
+  using Sample = parajoule::meter::NvmlStub::Sample;
+  const Gpu& gpu = gpu_of(device);
+  if (gpu.samples_result != 0) return gpu.samples_result;
+  const auto found = unsigned(std::ranges::count_if(gpu.samples, &Sample::id));
+  if (found == 0) return 6;
+  if (std::exchange(*count, found) < found) return 7;
+  std::ranges::copy_if(gpu.samples, static_cast<Sample*>(samples), &Sample::id);
   return 0;
 }
 

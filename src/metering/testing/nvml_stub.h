@@ -7,8 +7,8 @@
 // NVML_STUB_GPUS names a folder with the files 0, 1, ..., which begin as "400000 0 0". These GPUs
 // draw their limits, in all processes, unless the file `curve` has lines of ascending limits and
 // the power under each, in watts. NVML_STUB_NO_ROOT forbids setting a limit.
-// Beside NVML_STUB_WATTS, NVML_STUB_USERS names a folder whose files 0, 1, ... list the ids of the
-// processes that keep each GPU busy.
+// Beside either, NVML_STUB_USERS names a folder whose files 0, 1, ... list the ids of the processes
+// that keep each GPU busy.
 
 namespace parajoule::meter {
 
@@ -22,6 +22,12 @@ struct NvmlStub {
     unsigned id = 0;
     unsigned long long bytes = ~0ULL;
     unsigned instances[2] = {};
+  };
+
+  struct Sample {  // nvmlProcessUtilizationSample_t
+    unsigned id = 0;
+    unsigned long long microseconds = 0;
+    unsigned percents[4] = {};
   };
 
   struct Gpu {
@@ -45,7 +51,9 @@ struct NvmlStub {
     int memory_result = not_supported;
     int handle_result = 0;
     int set_limit_result = 0;
-    unsigned parts = 0;  ///< MIG instances
+    int limits_set = 0;                    ///< calls that ask to set its limit
+    unsigned module_limit_milliwatts = 0;  ///< 0: not supported
+    unsigned parts = 0;                    ///< MIG instances
 
     int others_result = not_supported;  ///< of all that follows
     unsigned celsius = 45;
@@ -57,6 +65,9 @@ struct NvmlStub {
     unsigned processes = 0;
     Process process_list[32] = {};
     unsigned mps_client = 0;  ///< its id; 0: none
+
+    int samples_result = not_supported;
+    Sample samples[4] = {};  ///< of the processes that have worked lately; the others have no id
   };
 
   int init_result = 0;

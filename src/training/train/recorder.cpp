@@ -25,6 +25,7 @@
 #include "metering/store/spare_folder.h"
 #include "training/train/memory_limits.h"
 #include "training/train/simulated_cluster.h"
+#include "training/train/stop.h"
 
 namespace parajoule::train {
 namespace {
@@ -277,7 +278,13 @@ void Recorder::save_energy(const experiment::Experiment& experiment, const Hardw
   const auto keep = [this](store::Setting setting) { put(std::move(setting)); };
   if (record_) keep({std::string(saver::allowed_key), fmt::to_string(percent), "command line"});
   saving_.start(group_, place_, work,
-                {{percent, *hardware.guard, {}, {}, experiment.records, path_},
+                {{.percent = percent,
+                  .guard = *hardware.guard,
+                  .gpus = {},
+                  .steps = {},
+                  .records = experiment.records,
+                  .name = path_,
+                  .is_told_to_end = Stop::is_requested},
                  {hardware.machine.boot_id, origin_, descriptions_, keep}});
 }
 
@@ -442,7 +449,9 @@ void Recorder::write() {
 }
 
 void Recorder::finish(store::State state, std::string_view why) {
-  if (const auto warning = saving_.saver().stop()) add_note(*warning);
+  const auto [paused, stopped] = saving_.saver().stop();
+  for (const store::Note& warning : paused) add_note(warning);
+  if (stopped) add_note(*stopped);
   if (sampler_) {
     sampler_->stop();
     say_cost();

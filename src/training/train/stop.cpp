@@ -79,6 +79,8 @@ void Stop::announce(const char* line) {
   if (requested()) write_announcement();
 }
 
+bool Stop::is_requested() { return listening && first_signal != 0; }
+
 std::optional<int> Stop::signal() const {
   const int number = first_signal;
   if (number == 0) return std::nullopt;

@@ -27,6 +27,9 @@ class Stop {
 
   bool requested() const { return signal().has_value(); }
 
+  /// The same of the one that listens in this process. Any thread may ask.
+  static bool is_requested();
+
   /// The first signal that came, e.g. SIGUSR1.
   std::optional<int> signal() const;
 };
