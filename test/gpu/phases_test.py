@@ -116,6 +116,22 @@ for step in range(4):
 print("contexts", bin(ctypes.CDLL(None).standin_count(4)))
 """
 
+# Trains until all four GPUs have lower limits.
+FOUR_GPUS = """
+import pathlib, time, torch
+model = torch.nn.Sequential(*(torch.nn.Linear(4, 4).to(f"cuda:{gpu}") for gpu in range(4)))
+for layer in model:
+    layer.register_forward_pre_hook(lambda layer, given: given[0].to(layer.weight.device))
+optimizer = torch.optim.SGD(model.parameters(), 0.1)
+for step in range(3000):
+    model(torch.ones(2, 4, device="cuda:0")).sum().backward()
+    optimizer.step()
+    time.sleep(0.02)
+    if all(int(pathlib.Path(gpu).read_text().split()[0]) < 399_000 for gpu in "0123"):
+        print("lowered")
+        break
+"""
+
 
 class Phases(unittest.TestCase):
     def measured(self, text: str, *words: str, **variables: str) -> tuple[str, dict[str, Any]]:
@@ -154,6 +170,18 @@ class Phases(unittest.TestCase):
                                   for key in ("rank", "ranks", "stage")], ["0", "1", None])
                 self.assertEqual((training["samples"], training["tokens"]), (28, 140))
                 self.assertEqual(training["flops_per_token"], 6 * (2 * 64 + 72))
+
+    def test_saving_lowers_all_gpus_of_a_model(self) -> None:
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        for gpu in "0123":
+            pathlib.Path(folder, gpu).write_text("400000 0 0")
+        done = subprocess.run(
+            ["parajoule", "measure", "--save-energy", "30%", "--", sys.executable, "-c", FOUR_GPUS],
+            env={**os.environ, "STANDIN": folder, "NVML_STUB_GPUS": folder,
+                 "LD_LIBRARY_PATH": os.environ["PARAJOULE_BUILD"] + "/test/standin/nvml",
+                 "PARAJOULE_RUNTIME_DIR": "caps", "PARAJOULE_SAVING_WINDOW": "0.3"},
+            cwd=folder, capture_output=True, text=True, check=False)
+        self.assertEqual((done.returncode, done.stdout), (0, "lowered\n"), done.stderr)
 
     def test_a_plain_all_reduce_is_communication(self) -> None:
         """The stand-in sleeps in each, so they cannot have taken less."""

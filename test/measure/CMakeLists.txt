@@ -15,10 +15,11 @@ set(cases
   saving_told_to_end cap_told_to_end plan_with_clocks watched continued emptied_memory)
 set(long_cases hanging_script saving_suspended saving_apart saving_loses_node saving_killed
   saving_agrees saving_agrees_on_hosts saving_benchmark saving_on_several_gpus saving_loses_steps
-  saving_ends_in_time saving_with_neighbours saving_restarts doctor_tries_script)
+  saving_ends_in_time saving_with_neighbours saving_restarts saving_loses_meter
+  saving_waits_for_node doctor_tries_script)
 # These need a mount namespace, which containers and Ubuntu's AppArmor may refuse.
 set(mounting_cases without_proc unreadable_meter grace full_disks doctor_without_proc full_memory nodes
-  mpiexec apart saving_on_nodes saving_restarts)
+  mpiexec apart saving_on_nodes saving_restarts saving_waits_for_node)
 list(APPEND cases ${long_cases})
 if(PARAJOULE_TRAIN)
   list(APPEND cases mpirun aborted)

@@ -110,7 +110,7 @@ def saving_with_neighbours(bench):
 def saving_on_several_gpus(bench):
     """All GPUs that a rank names are lowered, also one that it adds later."""
     node = Node(bench, gpus=4)
-    node.environment["GPUS"] = f"{uuid(1)},{uuid(0)}"
+    node.environment["GPUS"] = f"{uuid(1)},{uuid(0)}".replace("GPU-", "")  # as PyTorch prints them
     process = node.start()
     wait_for("two lower limits", lambda: max(node.limits()[:2]) < 399)
     assert node.limits()[2:] == FOUND
@@ -144,6 +144,38 @@ def saving_restarts(bench):
     assert recomputes(bench) and command(bench, "report", "records", "-o", "page")[0] == 0
 
 
+def saving_loses_meter(bench):
+    """Saving goes on when a meter gives readings again."""
+    node = Node(bench, window=0.5)
+    node.environment["NVML_STUB_LOST"] = str(bench.folder / "lost")
+    process = node.start()
+    node.wait_until_lowered()
+    (bench.folder / "lost").touch()
+    assert b"a meter gave no readings" in process.stderr.readline()
+    wait_for("lifted limits", lambda: node.limits() == FOUND)
+    (bench.folder / "lost").unlink()
+    node.wait_until_lowered()
+    said = finish(bench, process)
+    assert "a meter gave no readings" in said and "has stopped" not in said, said
+
+
+def saving_waits_for_node(bench):
+    """The leader keeps the original limits while another node hangs, and goes on with it."""
+    nodes, tasks = two_nodes(bench, ["records", "records"])
+    wait_for("seven rounds", lambda: len(rounds(bench)) > 6)
+    keeper, = (child for child in children_of(tasks[1].pid) if children_of(child))
+    os.kill(keeper, signal.SIGSTOP)
+    try:
+        time.sleep(20)
+        assert nodes[0].limits() == FOUND
+    finally:
+        os.kill(keeper, signal.SIGCONT)
+    before = len(rounds(bench))
+    wait_for("more rounds", lambda: len(rounds(bench)) > before + 1)
+    said = finish(bench, *tasks)
+    assert "another node did not finish its window" in said and "has stopped" not in said, said
+
+
 def doctor_tries_script(bench):
     node = Node(bench).without_root()
     for options, words in [([], "--set-limit-with"), (node.options, "can set the limit of GPU 0, GPU 1"),
@@ -157,4 +189,4 @@ def doctor_tries_script(bench):
 
 CASES = {case.__name__: ending_its_job(case) for case in (
     saving_told_to_end, saving_ends_in_time, saving_with_neighbours, saving_on_several_gpus,
-    saving_restarts, doctor_tries_script)}
+    saving_restarts, saving_loses_meter, saving_waits_for_node, doctor_tries_script)}

@@ -46,6 +46,12 @@ unsigned power_under(unsigned limit, const std::string& folder) {
   return limit;
 }
 
+void follow_the_loss(Gpu& gpu) {
+  const char* file = std::getenv("NVML_STUB_LOST");
+  const int result = file && std::ifstream(file) ? nvml_stub.gpu_is_lost : 0;
+  gpu.energy_result = gpu.power_result = gpu.instant_result = result;
+}
+
 /// A GPU of NVML_STUB_GPUS. Its file has the limit in milliwatts, and the counter at a moment.
 /// `limit` is a new one, or 0.
 bool follow_the_file(unsigned index, unsigned limit = 0) {
@@ -59,6 +65,7 @@ bool follow_the_file(unsigned index, unsigned limit = 0) {
   if (!(std::ifstream(file) >> before >> counter >> then)) return false;
   const std::chrono::duration<double> now = std::chrono::steady_clock::now().time_since_epoch();
   Gpu& gpu = nvml_stub.gpus[index];
+  follow_the_loss(gpu);
   gpu.limit_milliwatts = before;
   gpu.milliwatts = gpu.instant_milliwatts = power_under(before, folder);
   gpu.millijoules =
@@ -86,8 +93,6 @@ void follow_the_clock() {
   const char* watts = std::getenv("NVML_STUB_WATTS");
   if (!watts) return;
   const std::chrono::duration<double> now = std::chrono::steady_clock::now().time_since_epoch();
-  const char* failing = std::getenv("NVML_STUB_LOST");
-  const int result = failing && std::ifstream(failing) ? nvml_stub.gpu_is_lost : 0;
   std::istringstream numbers(watts);
   unsigned count = 0;
   for (unsigned power = 0; count < nvml_stub.most_gpus && numbers >> power; ++count) {
@@ -95,7 +100,7 @@ void follow_the_clock() {
     std::snprintf(gpu.uuid, sizeof gpu.uuid, "GPU-%08x-0000-0000-0000-000000000000", count + 1);
     gpu.milliwatts = gpu.instant_milliwatts = 1000 * power;
     gpu.millijoules = static_cast<unsigned long long>(now.count() * gpu.milliwatts);
-    gpu.energy_result = gpu.power_result = gpu.instant_result = result;
+    follow_the_loss(gpu);
     follow_the_users(count);
   }
   nvml_stub.count = count;

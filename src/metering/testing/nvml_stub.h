@@ -3,11 +3,12 @@
 // For tests: a library that answers like NVIDIA's, as told. Both the library and the test include
 // this; the test finds `nvml_stub` in the library it loads. If NVML_STUB_LIMIT names a file, the
 // power limit is kept there, in milliwatts, for all processes. NVML_STUB_WATTS="250 300" gives
-// two GPUs that draw this power, until the file that NVML_STUB_LOST names exists.
+// two GPUs that draw this power.
 // NVML_STUB_GPUS names a folder with the files 0, 1, ..., which begin as "400000 0 0". These GPUs
 // draw their limits, in all processes, unless the file `curve` has lines of ascending limits and
 // the power under each, in watts. NVML_STUB_NO_ROOT forbids setting a limit.
-// Beside either, NVML_STUB_USERS names a folder whose files 0, 1, ... list the ids of the processes
+// Beside either, there are no readings while the file that NVML_STUB_LOST names exists, and
+// NVML_STUB_USERS names a folder whose files 0, 1, ... list the ids of the processes
 // that keep each GPU busy.
 
 namespace parajoule::meter {
