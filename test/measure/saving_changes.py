@@ -6,8 +6,18 @@ import pathlib
 import signal
 import time
 
-from saving import (FOUND, JOB, SAVE, Node, children_of, command, ending_its_job, finish, rounds,
-                    two_nodes)
+from saving import (
+    FOUND,
+    JOB,
+    SAVE,
+    Node,
+    children_of,
+    command,
+    ending_its_job,
+    finish,
+    rounds,
+    two_nodes,
+)
 from saving_job import uuid
 from together import started
 
@@ -36,46 +46,44 @@ def saving_told_to_end(bench):
 
 # The rest is for the stage stress.
 
-def terminate_all(process):
-    """As Slurm does with all processes of a control group."""
-    for child in children_of(process):
-        terminate_all(child)
-    try:
-        os.kill(process, signal.SIGTERM)
-    except ProcessLookupError:
-        pass
+def family(process):
+    return [*(each for child in children_of(process) for each in family(child)), process]
+
+
+def terminate_once(bench, way):
+    node = Node(bench, way.replace(" ", "_"), gpus=8 if way == "script" else 2)
+    if way == "long steps":
+        node.environment["STEP"] = "3"
+    if way == "script":
+        node.without_root().environment.update(SCRIPT_SECONDS="0.25", GPUS="-")
+    (bench.folder / "end").unlink(missing_ok=True)
+    processes = [node.start()] if "task" not in way else [
+        started(bench, rank, 2, JOB, SAVE, environment={**node.environment, "RANKS": "4"})
+        for rank in range(2)]
+    if way == "group":
+        before = len(rounds(bench))
+        wait_for("seven rounds", lambda: len(rounds(bench)) > before + 6)
+    wait_for("lower limits", lambda: (max if way == "script" else min)(node.limits()) < 399)
+    last = processes[-1].pid
+    # Slurm tells all processes of the job's control group.
+    told = ([each for process in processes for each in family(process.pid)] if "all" in way
+            else [-last] if way == "group" else [last])
+    sent = time.monotonic()
+    for each in told:
+        os.kill(each, signal.SIGTERM)
+    wait_for("the original limits", node.is_restored)
+    seconds = time.monotonic() - sent
+    print(f"{way}: {seconds:.2f} s")
+    assert seconds < 1 and all(time.sleep(0.02) or node.is_restored() for _ in range(50)), way
+    said = finish(bench, *processes)
+    assert "the job was told to end" in said, said
+    assert way != "group" or "of 5 % allowed" in said, said
 
 
 def saving_ends_in_time(bench):
     """Limits are back within a second of SIGTERM, however it comes, and the claim stands."""
     for way in ("long steps", "group", "all", "one task", "all tasks", "script"):
-        node = Node(bench, way.replace(" ", "_"), gpus=8 if way == "script" else 2)
-        if way == "long steps":
-            node.environment["STEP"] = "3"
-        if way == "script":
-            node.without_root().environment.update(SCRIPT_SECONDS="0.25", GPUS="-")
-        (bench.folder / "end").unlink(missing_ok=True)
-        processes = [node.start()] if "task" not in way else [
-            started(bench, rank, 2, JOB, SAVE, environment={**node.environment, "RANKS": "4"})
-            for rank in range(2)]
-        if way == "group":
-            before = len(rounds(bench))
-            wait_for("seven rounds", lambda: len(rounds(bench)) > before + 6)
-        wait_for("lower limits", lambda: (max if way == "script" else min)(node.limits()) < 399)
-        sent = time.monotonic()
-        if way == "group":
-            os.killpg(processes[0].pid, signal.SIGTERM)
-        for process in processes if way.startswith("all") else []:
-            terminate_all(process.pid)
-        if way in ("long steps", "one task", "script"):
-            processes[-1].terminate()
-        wait_for("the original limits", node.is_restored)
-        seconds = time.monotonic() - sent
-        print(f"{way}: {seconds:.2f} s")
-        assert seconds < 1 and all(time.sleep(0.02) or node.is_restored() for _ in range(50)), way
-        said = finish(bench, *processes)
-        assert "the job was told to end" in said, said
-        assert way != "group" or "of 5 % allowed" in said, said
+        terminate_once(bench, way)
 
 
 def saving_with_neighbours(bench):

@@ -151,7 +151,7 @@ void VaryingLimits::check(Watched& one, Seconds now, LimitState& state) {
   const Watts ceiling = ceiling_of(limits_.library, gpu, *limit);
   if (same_limit(ceiling, std::min(*limit, Watts{one.range.found}))) return one.deviation.reset();
   disturb(enforced_limit,
-          fmt::format("the node enforced a limit of {:g} W on {}", ceiling.value, gpu.title()));
+          fmt::format("the node enforced {:g} W on {}", ceiling.value, gpu.title()));
   if (!one.deviation || !same_limit(one.deviation->first, ceiling)) one.deviation = {ceiling, now};
   if (now >= one.deviation->second + lasting_deviation)
     one.range = range_of(limits_.library, gpu, change.earlier);
