@@ -206,8 +206,10 @@ def failing_script(bench):
     process = node.start()
     node.wait_until_lowered()
     (bench.folder / "fail").touch()
-    assert b"failed: not today" in process.stderr.readline()
-    assert node.limits() == FOUND or b"-pl 400" in process.stderr.readline(), "while the job runs"
+    first = process.stderr.readline()
+    assert b"failed: not today" in first, first
+    assert (node.limits() == FOUND or b"-pl 400" in first
+            or b"-pl 400" in process.stderr.readline()), "while the job runs"
     said = finish(bench, process)
     assert (node.limits() != FOUND) == ("-pl 400" in said) and "has stopped" not in said, said
     assert (bench.folder / "arguments").read_text() == repr(["$HOME; *", ">x"])

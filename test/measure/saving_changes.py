@@ -55,7 +55,7 @@ def terminate_once(bench, way):
     if way == "long steps":
         node.environment["STEP"] = "3"
     if way == "script":
-        node.without_root().environment.update(SCRIPT_SECONDS="0.25", GPUS="-")
+        node.without_root().environment.update(SCRIPT_SECONDS="0.15", GPUS="-")
     (bench.folder / "end").unlink(missing_ok=True)
     processes = [node.start()] if "task" not in way else [
         started(bench, rank, 2, JOB, SAVE, environment={**node.environment, "RANKS": "4"})
