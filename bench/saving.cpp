@@ -1,9 +1,12 @@
-// `--save-energy` in virtual time on published curves, beside an oracle and the rule of Zeus.
+// `--save-energy 5%` in virtual time, on jobs that are drawn at random and GPUs that follow
+// published curves, beside an oracle and the rule of Zeus.
 //
-//   bench_saving TABLE.csv tuning|held-out [MINUTES]
+//   bench_saving tuning|held-out TABLE.csv... [--jobs 550] [--minutes 120] [--percent 5]
 //
-// The table has the columns of published/zeus_batch_cap.csv. The curves for tuning are those of
-// each workload's largest batch, and every fourth of the others. Choose constants only with them.
+// The tables have the columns of published/zeus_batch_cap.csv or published/perseus_caps.csv. The
+// curves for tuning are those of each of Zeus's workloads at its largest batch, and every fourth of
+// the others. Choose constants only with them; the held-out jobs also have other seeds. The status
+// is 1 if a target of docs/results.md is missed.
 
 #include <cstdio>
 #include <fstream>
@@ -13,16 +16,42 @@
 #include <string>
 #include <tuple>
 
+#include "metering/saving/verdict.h"
+#include "metering/testing/random_jobs.h"
 #include "metering/testing/replayed_job.h"
 
 namespace parajoule::saving::replay {
 namespace {
 
-struct Published {
-  std::string device, data;
-  double watts;  ///< the highest limit
-  Curve curve;
+struct Request {
+  bool tunes = false;
+  std::vector<std::string> tables = {};
+  std::map<std::string, double> options = {{"--jobs", 550}, {"--minutes", 120}, {"--percent", 5}};
 };
+
+struct Device {
+  double watts = 0;  ///< the highest limit
+  std::vector<Curve> curves;
+};
+
+using Row = std::map<std::string, std::string>;
+
+std::vector<Row> rows_in(const std::string& table) {
+  std::ifstream file(table);
+  if (!file) throw std::runtime_error("cannot read " + table);
+  std::vector<std::string> names;
+  std::vector<Row> rows;
+  for (std::string line, cell; std::getline(file, line);) {
+    std::istringstream cells(line);
+    if (names.empty()) {
+      while (std::getline(cells, cell, ',')) names.push_back(cell);
+      continue;
+    }
+    rows.emplace_back();
+    for (const std::string& name : names) std::getline(cells, rows.back()[name], ',');
+  }
+  return rows;
+}
 
 /// Isotonic regression, without which the oracle would pick errors of measurement.
 void make_monotone(std::vector<double>& values, double sign) {
@@ -38,42 +67,43 @@ void make_monotone(std::vector<double>& values, double sign) {
   for (const auto& pool : pools) values.insert(values.end(), std::size_t(pool.second), mean(pool));
 }
 
-std::vector<Published> curves_in(const std::string& table, const std::string& set) {
-  using Points = std::map<double, std::pair<double, double>, std::greater<>>;
+/// Seconds and watts, by the limit.
+using Points = std::map<double, std::pair<double, double>, std::greater<>>;
+
+Curve curve_through(const Points& points) {
+  const double top = points.begin()->first;
+  Curve curve;
+  for (const auto& [limit, point] : points) {
+    curve.depths.push_back(1 - limit / top);
+    curve.times.push_back(point.first);
+    curve.powers.push_back(point.second / top);
+  }
+  make_monotone(curve.times, 1);
+  make_monotone(curve.powers, -1);
+  for (const double first = curve.times[0]; double& time : curve.times) time /= first;
+  return curve;
+}
+
+void add_curves(const std::string& table, bool tunes, std::map<std::string, Device>& devices) {
   std::map<std::tuple<std::string, std::string, int, std::string>, Points> found;
   std::map<std::string, int> largest;
-  std::ifstream file(table);
-  std::string line;
-  std::getline(file, line);
-  while (std::getline(file, line)) {
-    std::istringstream row(line);
-    std::array<std::string, 8> cells;
-    for (std::string& cell : cells) std::getline(row, cell, ',');
-    const int batch = std::stoi(cells[4]);
-    found[{cells[0], cells[1], batch, cells[3]}][std::stod(cells[5])] = {std::stod(cells[6]),
-                                                                         std::stod(cells[7])};
-    largest[cells[0] + cells[1]] = std::max(largest[cells[0] + cells[1]], batch);
+  for (Row& row : rows_in(table)) {
+    const bool has_epochs = row.contains("epoch_seconds");
+    const int batch = has_epochs ? std::stoi(row["local_batch_size"]) : 0;
+    const std::string work = row[has_epochs ? "dataset" : "network"];
+    found[{row["device"], work, batch, row["optimizer"]}][std::stod(row["power_cap_watts"])] = {
+        std::stod(row[has_epochs ? "epoch_seconds" : "step_seconds"]),
+        std::stod(row["device_watts"])};
+    largest[row["device"] + work] = std::max(largest[row["device"] + work], batch);
   }
-  std::vector<Published> all;
   int others = 0;
   for (const auto& [key, points] : found) {
-    const auto& [device, data, batch, optimizer] = key;
-    const bool tunes = batch == largest[device + data] || others++ % 4 == 0;
-    if (points.size() < 5 || set != (tunes ? "tuning" : "held-out")) continue;
-    const double top = points.begin()->first;
-    Curve curve;
-    for (const auto& [limit, point] : points) {
-      curve.depths.push_back(1 - limit / top);
-      curve.times.push_back(point.first);
-      curve.powers.push_back(point.second / top);
-    }
-    make_monotone(curve.times, 1);
-    make_monotone(curve.powers, -1);
-    for (const double first = curve.times[0]; double& time : curve.times) time /= first;
-    all.push_back({device, data, top, curve});
+    const auto& [device, work, batch, optimizer] = key;
+    const bool is_for_tuning = (batch > 0 && batch == largest[device + work]) || others++ % 4 == 0;
+    if (points.size() < 5 || is_for_tuning != tunes) continue;
+    devices[device].watts = points.begin()->first;
+    devices[device].curves.push_back(curve_through(points));
   }
-  if (all.empty()) throw std::runtime_error(table + " has no curves of the set " + set);
-  return all;
 }
 
 /// The depths at which every GPU is busy for `goal` times as long as the slowest was.
@@ -87,51 +117,36 @@ Depths balanced(const World& world, const Curve& curve, double goal) {
   return depths;
 }
 
-/// The best fixed depths for one part of the run, by a sample of its steps.
-Depths best_depths(const World& world, std::size_t part, double allowed) {
-  const auto sampled = [&](const Depths& depths) {
-    Job job(world);
-    job.set(depths);
-    for (std::size_t k = 0; k < world.steps.size(); k += 13)
-      if (world.part(k) == part) job.take(k);
-    return job;
+/// The joules under the best fixed limits: one for all GPUs, or one for each that balances them.
+double oracle_joules(const World& world, const Job& plain, double allowed) {
+  double least = plain.joules();
+  const auto search = [&](double low, double high, const auto& depths_at) {
+    const auto fits = [&](double at) {
+      Job job(world);
+      job.set(depths_at(at));
+      if (job.finish().seconds > (1 + allowed) * plain.seconds) return false;
+      least = std::min(least, job.joules());
+      return true;
+    };
+    const double first = low;
+    for (int i = 0; i < 8; ++i) {
+      const double middle = (low + high) / 2;
+      (fits(middle) ? low : high) = middle;
+    }
+    for (int i = 0; i < 6; ++i) fits(std::lerp(first, low, i / 6.0));
   };
-  Depths best(gpus);
-  const Job plain = sampled(best);
-  double least = plain.joules, low = 0.8, high = 1 + 1.5 * allowed;
-  const auto fits = [&](double goal) {
-    const Depths depths = balanced(world, world.curves[part], goal);
-    const Job job = sampled(depths);
-    if (job.seconds > (1 + allowed) * plain.seconds) return false;
-    if (job.joules < least) std::tie(least, best) = std::pair(job.joules, depths);
-    return true;
-  };
-  for (int i = 0; i < 10; ++i) {
-    const double middle = (low + high) / 2;
-    (fits(middle) ? low : high) = middle;
-  }
-  for (int i = 0; i < 8; ++i) fits(std::lerp(std::min(1.0, low), low, i / 8.0));
-  return best;
-}
-
-Job oracle(const World& world, double allowed) {
-  Job job(world);
-  for (std::size_t k = 0; k < world.steps.size(); ++k) {
-    if (k == 0 || world.part(k) != world.part(k - 1))
-      job.set(best_depths(world, world.part(k), allowed));
-    job.take(k);
-  }
-  return job;
+  search(0, world.deepest, [](double depth) { return Depths(gpus, depth); });
+  search(1, 1 + 2 * allowed, [&](double goal) { return balanced(world, world.curves[0], goal); });
+  return least;
 }
 
 /// Zeus tries every 25 W once, with 10 steps to warm up and 40 to measure. It then keeps the lowest
 /// limit that was within the slowdown.
 Job zeus(const World& world, double allowed, double watts) {
   Job job(world);
-  std::size_t k = 0;
-  const auto take = [&](std::size_t steps) {
+  const auto take = [&](int steps) {
     const double before = job.seconds;
-    for (; steps > 0 && k < world.steps.size(); --steps) job.take(k++);
+    while (steps-- > 0) job.run();
     return job.seconds - before;
   };
   double first = 0, chosen = 0;
@@ -143,59 +158,108 @@ Job zeus(const World& world, double allowed, double watts) {
     if (time <= (1 + allowed) * first) chosen = less / watts;
   }
   job.set(Depths(gpus, chosen));
-  take(world.steps.size());
-  return job;
+  return job.finish();
 }
 
+/// Sums over jobs.
 struct Tally {
-  double runs = 0, best = 0, ours = 0, theirs = 0, worst = 0, loss = 0;
-  int over = 0, theirs_over = 0, saving_held = 0, slowdown_held = 0, futile = 0, claimed = 0;
-
-  void add(const World& world, const Job& plain, double allowed, double watts) {
-    const auto saved = [&](const Job& job) { return 1 - job.joules / plain.joules; };
-    const auto slowed = [&](const Job& job) { return job.seconds / plain.seconds - 1; };
-    const auto holds = [](const Estimate& told, double x) {
-      return int(told.low <= x && x <= told.high);
-    };
-    const Controlled run(world, allowed);
-    const Job other = zeus(world, allowed, watts);
-    const double possible = saved(oracle(world, allowed));
-    const Estimate saving = saving_of(run.rounds, Cost::measured, run.job.joules);
-    ++runs;
-    best += possible;
-    ours += saved(run.job);
-    theirs += saved(other);
-    over += int(slowed(run.job) > allowed);
-    theirs_over += int(slowed(other) > allowed);
-    worst = std::max(worst, slowed(run.job));
-    loss = std::max(loss, -saved(run.job));
-    saving_held += holds(saving, saved(run.job));
-    slowdown_held += holds(slowdown_of(run.rounds, run.job.seconds), slowed(run.job));
-    futile += int(possible < 0.001);
-    claimed += int(possible < 0.001 && is_proven(saving));
-  }
+  double jobs = 0, best = 0, ours = 0, theirs = 0, over = 0, theirs_over = 0;
+  double saving_held = 0, slowdown_held = 0, undecided = 0;
+  double rich = 0, rich_given_up = 0, futile = 0, futile_claimed = 0;
+  double worst_slowdown = 0, worst_loss = 0;
 };
 
-void compare(const std::vector<Published>& all, const std::string& name, Scenario scenario) {
-  std::map<double, Tally> tallies;
-  for (const Published& one : all) {
-    scenario.curves = {one.curve};
-    std::mt19937 random(++scenario.seed);
-    std::vector<Curve> others;
-    for (const Published& other : all)
-      if (other.device == one.device && other.data != one.data) others.push_back(other.curve);
-    if (name == "change" && others.empty()) continue;
-    if (name == "change") scenario.curves.push_back(others[random() % others.size()]);
-    const World world(scenario);
-    const Job plain = untouched(world);
-    for (const double allowed : {0.02, 0.05, 0.10})
-      tallies[allowed].add(world, plain, allowed, one.watts);
+void replay_job(const World& world, double allowed, double watts, std::array<Tally*, 2> tallies) {
+  const Job plain = untouched(world), other = zeus(world, allowed, watts);
+  const auto saved = [&](const Job& job) { return 1 - job.joules() / plain.joules(); };
+  const auto slowed = [&](const Job& job) { return job.seconds / plain.seconds - 1; };
+  const Controlled run(world, allowed);
+  const double possible = 1 - oracle_joules(world, plain, allowed) / plain.joules();
+  const Sums sums = sums_of(run.rounds);
+  std::optional<Estimate> saving, slowdown;
+  if (sums.time.references() >= least_references) {
+    saving = sums.saving(Cost::measured, run.job.joules());
+    slowdown = sums.slowdown(run.job.seconds);
   }
-  for (const auto& [allowed, t] : tallies)
-    std::printf("%-9s %7.0f %6.1f %5.0f %5.0f %5d %5d %8.2f %6.2f %6.0f %5.0f %5d of %d\n",
-                name.c_str(), 100 * allowed, 100 * t.best / t.runs, 100 * t.ours / t.best,
-                100 * t.theirs / t.best, t.over, t.theirs_over, 100 * t.worst, 100 * t.loss,
-                100 * t.saving_held / t.runs, 100 * t.slowdown_held / t.runs, t.claimed, t.futile);
+  const auto holds = [](const std::optional<Estimate>& told, double truth) {
+    constexpr double printed = 0.0005;  // Intervals are rounded outwards to 0.1 %.
+    return !told || (told->low - printed <= truth && truth <= told->high + printed);
+  };
+  const Verdict verdict = verdict_of(sums, saving);
+  for (Tally* tally : tallies) {
+    ++tally->jobs;
+    tally->best += possible;
+    tally->ours += saved(run.job);
+    tally->theirs += saved(other);
+    tally->over += slowed(run.job) > allowed;
+    tally->theirs_over += slowed(other) > allowed;
+    tally->worst_slowdown = std::max(tally->worst_slowdown, slowed(run.job));
+    tally->worst_loss = std::max(tally->worst_loss, -saved(run.job));
+    tally->saving_held += holds(saving, saved(run.job));
+    tally->slowdown_held += holds(slowdown, slowed(run.job));
+    tally->undecided += verdict == Verdict::undecided;
+    tally->rich += possible > 0.03;
+    tally->rich_given_up += possible > 0.03 && verdict == Verdict::does_not_pay;
+    tally->futile += possible < 0.001;
+    tally->futile_claimed += possible < 0.001 && verdict == Verdict::saved;
+  }
+}
+
+void print_row(std::string_view name, const Tally& t) {
+  std::printf("%-20s %4.0f %6.1f %5.0f %5.0f %5.0f %5.0f %8.2f %5.2f %6.0f %5.0f %9.0f\n",
+              std::string(name).c_str(), t.jobs, 100 * t.best / t.jobs, 100 * t.ours / t.best,
+              100 * t.theirs / t.best, t.over, t.theirs_over, 100 * t.worst_slowdown,
+              100 * t.worst_loss, 100 * t.saving_held / t.jobs, 100 * t.slowdown_held / t.jobs,
+              100 * t.undecided / t.jobs);
+}
+
+/// Returns whether all targets are met. Each job draws a device, and then two of its curves.
+bool compare(const Request& request, const std::vector<Device>& devices) {
+  const double allowed = request.options.at("--percent") / 100;
+  std::array<Tally, kind_names.size()> kinds{};
+  Tally all;
+  for (std::uint32_t job = 0; job < request.options.at("--jobs"); ++job) {
+    const std::uint32_t seed = job + (request.tunes ? 0 : 1'000'000);
+    std::mt19937 random(~seed);
+    const Device& device = devices[job / kinds.size() % devices.size()];
+    const Curve& curve = device.curves[random() % device.curves.size()];
+    const Curve& other = device.curves[random() % device.curves.size()];
+    const std::size_t kind = job % kinds.size();
+    Scenario scenario = RandomJob(Kind(kind), curve, other, seed).scenario;
+    scenario.seconds = 60 * request.options.at("--minutes");
+    replay_job(World(scenario), allowed, device.watts, {&kinds[kind], &all});
+  }
+  std::printf(
+      "Simulated; all but the counts of jobs are percent.\n"
+      "                          oracle  share of it  jobs over     our worst    intervals\n"
+      "                     jobs  saves  ours  Zeus  ours  Zeus slowdown  loss saving  time "
+      "undecided\n");
+  for (std::size_t kind = 0; kind < kinds.size(); ++kind) print_row(kind_names[kind], kinds[kind]);
+  print_row("all", all);
+  std::printf("\"did not pay\": %.0f of %.0f jobs that offer over 3 %%\n", all.rich_given_up,
+              all.rich);
+  std::printf("a saving claimed: %.0f of %.0f that offer under 0.1 %%\n", all.futile_claimed,
+              all.futile);
+  const auto is_good = [](const Tally& t) {
+    return t.ours >= 0.6 * t.best && std::min(t.saving_held, t.slowdown_held) >= 0.9 * t.jobs;
+  };
+  return std::ranges::all_of(kinds, is_good) && all.over <= 0.02 * all.jobs &&
+         all.worst_slowdown <= 1.2 * allowed && all.rich_given_up <= 0.02 * all.rich;
+}
+
+Request request_in(const std::vector<std::string>& words) {
+  Request request{.tunes = !words.empty() && words[0] == "tuning"};
+  for (std::size_t i = 1; i < words.size(); ++i)
+    if (request.options.contains(words[i]) && i + 1 < words.size()) {
+      request.options[words[i]] = std::stod(words[i + 1]);
+      ++i;
+    } else {
+      request.tables.push_back(words[i]);
+    }
+  if (request.tables.empty() || (!request.tunes && words[0] != "held-out"))
+    throw std::runtime_error(
+        "usage: tuning|held-out TABLE.csv... [--jobs N] [--minutes M] [--percent P]");
+  return request;
 }
 
 }  // namespace
@@ -203,19 +267,16 @@ void compare(const std::vector<Published>& all, const std::string& name, Scenari
 
 int main(int count, char** words) try {
   namespace replay = parajoule::saving::replay;
-  if (count < 3) throw std::runtime_error("usage: TABLE.csv tuning|held-out [MINUTES]");
-  const auto all = replay::curves_in(words[1], words[2]);
-  const double seconds = count > 3 ? 60 * std::stod(words[3]) : 7200;
-  std::printf(
-      "%zu curves, simulated; all but the counts of runs are percent\n"
-      "                  oracle  share of it  runs over  our worst       intervals    claims with\n"
-      "          allowed  saves  ours  Zeus  ours  Zeus slowdown   loss saving  time  no saving\n",
-      all.size());
-  replay::compare(all, "quiet", {.curves = {}, .seconds = seconds});
-  replay::compare(all, "noisy", {.curves = {}, .noisy = true, .seconds = seconds, .seed = 1000});
-  replay::compare(all, "slow rank",
-                  {.curves = {}, .slow_rank = 1.2, .seconds = seconds, .seed = 2000});
-  replay::compare(all, "change", {.curves = {}, .seconds = seconds, .seed = 3000});
+  const replay::Request request = replay::request_in({words + 1, words + count});
+  std::map<std::string, replay::Device> named;
+  for (const std::string& table : request.tables) replay::add_curves(table, request.tunes, named);
+  std::vector<replay::Device> devices;
+  for (const auto& [name, device] : named) {
+    std::printf("%s: %zu curves\n", name.c_str(), device.curves.size());
+    devices.push_back(device);
+  }
+  if (devices.empty()) throw std::runtime_error("the tables have no curves");
+  return replay::compare(request, devices) ? 0 : 1;
 } catch (const std::exception& error) {
   std::fprintf(stderr, "bench_saving: %s\n", error.what());
   return 2;

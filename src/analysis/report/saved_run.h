@@ -19,6 +19,7 @@ struct SavedRun {
   std::string saved, slowdown, host;  ///< as in its summary
   std::string stopped = {};           ///< why the limits were restored early
   std::vector<Window> windows = {};
+  bool is_undecided = false;
 };
 
 /// There is none unless the run had `--save-energy`.

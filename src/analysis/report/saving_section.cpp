@@ -63,6 +63,7 @@ std::optional<SavedRun> saved_run(const run::Run& run) {
                  run::slowdown_text(*proof),
                  run::modelled_saving_text(*proof),
                  run.saving_stopped.value_or("")};
+  saved.is_undecided = proof->verdict == saving::Verdict::undecided;
   if (proof->damaged > 0)
     saved.stopped += (saved.stopped.empty() ? "" : ". ") + run::damaged_rounds_text(*proof);
   for (const saver::WindowPoint& point : proof->points)
@@ -84,13 +85,15 @@ void add_saving(const Request& request, Page& page) {
     if (!run.host.empty()) text += fmt::format(" Host: {}.", run.host);
     if (!run.stopped.empty()) text += fmt::format(" {}.", run.stopped);
     if (request.saved.size() == 1 && !run.slowdown.empty())
-      page.answer.push_back(fmt::format("In {}, lower power limits saved {}. The slowdown was {}.",
-                                        run.name, run.saved, run.slowdown));
+      page.answer.push_back(fmt::format(
+          "In {}, {} {}. The slowdown was {}.", run.name,
+          run.is_undecided ? "the comparison of power limits" : "lower power limits saved",
+          run.saved, run.slowdown));
     section.say(std::move(text));
     if (!run.slowdown.empty() && left_to_draw-- > 0) add_window_figures(run, section);
   }
   section.say(
-      "Now and then, the GPUs get their old limits back for a few seconds. These reference windows "
+      "Now and then, the GPUs get their old limits back for a short time. These reference windows "
       "show what the run would have taken. They are the marks in the figures; the lines join only "
       "the windows with lowered limits. Of a long run, only a sample is drawn.");
   page.sections.push_back(std::move(section));

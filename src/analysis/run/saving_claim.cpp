@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "runs/terminal/energy_unit.h"
+#include "runs/terminal/numbers.h"
 
 namespace parajoule::run {
 namespace {
@@ -17,21 +18,27 @@ std::string estimate_text(const saving::Estimate& share) {
                      std::ceil(1000 * share.high) / 10 + 0.0);
 }
 
+std::string undecided_text(const saver::Proof& proof) {
+  const std::string time =
+      terminal::approximate_time(base::Seconds(proof.seconds_needed.value_or(0)));
+  const auto saved = proof.saved.find(saving::Cost::measured);
+  if (saved == proof.saved.end())
+    return fmt::format("could not tell yet; that needs about {} of training", time);
+  return fmt::format("could not tell yet: {}; needs about {}", estimate_text(saved->second), time);
+}
+
 }  // namespace
 
 std::string saved_text(const saver::Proof& proof) {
-  using saving::Cost;
+  using saving::Cost, saving::Verdict;
   if (proof.rounds == 0) return "unknown: too few steps between pauses, or rank 0 is elsewhere";
-  constexpr std::size_t searched = 20;  // rounds
-  if (proof.references < saving::least_references && proof.rounds >= searched)
-    return "nothing: lower limits did not pay, and were tried only briefly";
-  if (!proof.saved.contains(Cost::measured))
-    return fmt::format("unknown: {} of {} reference windows; train longer, or pause less",
-                       proof.references, saving::least_references);
+  if (proof.verdict == Verdict::undecided) return undecided_text(proof);
+  if (!proof.saved.contains(Cost::measured)) return "nothing: lower limits did not pay";
   const saving::Estimate saved = proof.saved.at(Cost::measured);
+  if (proof.verdict == Verdict::does_not_pay)
+    return "nothing: lower limits did not pay; " + estimate_text(saved);
   std::string text = estimate_text(saved) + " of the measured energy";
-  if (saved.high < 0) return "nothing: " + text;
-  if (!saving::is_proven(saved)) return text + "; may be chance";
+  if (proof.verdict == Verdict::lost) return "nothing: " + text;
   if (!proof.saved.contains(Cost::gpus)) return text;
   const double gpus = proof.saved.at(Cost::gpus).value;
   return gpus == saved.value ? text + " (GPUs only)"

@@ -31,8 +31,9 @@ nlohmann::json saving_json(const std::optional<saver::Proof>& proof) {
   return {{"allowed_slowdown", proof->allowed},
           {"reference_windows", proof->references},
           {"damaged_rounds", proof->damaged},
-          {"proven", proof->saved.contains(Cost::measured) &&
-                         saving::is_proven(proof->saved.at(Cost::measured))},
+          {"proven", proof->verdict == saving::Verdict::saved},
+          {"verdict", name_of(proof->verdict)},
+          {"seconds_needed", proof->seconds_needed ? json(*proof->seconds_needed) : json()},
           {"slowdown", proof->slowdown ? estimate(*proof->slowdown) : json()},
           {"measured", saved(Cost::measured)},
           {"gpus", saved(Cost::gpus)},

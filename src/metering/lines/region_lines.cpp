@@ -88,6 +88,7 @@ bool RegionLines::read_steps(Sums sums, std::string_view counts) {
   lacks_tokens_ |= (count != "0" && tokens == 0) || tokens < 0 || tokens > most - told.tokens;
   told.tokens = lacks_tokens_ ? 0 : told.tokens + tokens;
   sums.samples = *samples;
+  sums.tokens = std::max<std::int64_t>(0, tokens);
   sums.waited = *waited;
   sums_ = sums;
   return true;
@@ -135,7 +136,8 @@ std::size_t RegionLines::read(std::string_view text, std::size_t most_steps) {
   std::size_t used = 0;
   while (told.steps.size() < most_steps) {
     if (sums_.done < sums_.steps) {
-      const auto [begin, end, waited, steps, samples, done] = sums_;
+      const auto [begin, end, waited, steps, samples, tokens, done] = sums_;
+      if (keeps_step_tokens) told.step_tokens.push_back(tokens / steps);
       told.steps.push_back(
           {.rank = 0,
            .step = steps_++,
@@ -169,6 +171,7 @@ void RegionLines::end(Seconds now) {
 
 ToldRegions regions_in(std::string_view text, int rank, Seconds last) {
   RegionLines lines;
+  lines.keeps_step_tokens = true;
   lines.read(text, 1'000'000);
   lines.end(last);
   ToldRegions& told = lines.told;

@@ -52,7 +52,8 @@ struct ToldRegions {
   std::vector<std::string> doubts = {};  ///< about the samples
   std::vector<std::string> warnings = {};
   Facts facts = {};
-  bool lacks_samples = false;  ///< of some step
+  bool lacks_samples = false;                  ///< of some step
+  std::vector<std::int64_t> step_tokens = {};  ///< of each step; only `regions_in` gives them
 };
 /// Reads the lines of one file as they come.
 class RegionLines {
@@ -68,12 +69,13 @@ class RegionLines {
 
   /// The caller may take its phases and steps. Regions come when they have ended.
   ToldRegions told = {.phases = {}};
+  bool keeps_step_tokens = false;
   base::Seconds run_time{60};  ///< No line of sums has more steps than fit into it.
 
  private:
   struct Sums {
     double begin = 0, end = 0, waited = 0;
-    std::int64_t steps = 0, samples = 0, done = 0;
+    std::int64_t steps = 0, samples = 0, tokens = 0, done = 0;
   };
 
   bool read_line(std::string_view line);

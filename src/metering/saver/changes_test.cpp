@@ -77,6 +77,25 @@ TEST_F(Restarts, WaitForARankThatCameTooLate) {
   EXPECT_THAT(ranks.members(), ElementsAre(Key(0), Key(1)));
 }
 
+TEST_F(Restarts, PassOnTokensAndPhases) {
+  const auto step = [&](int tokens, const char* phase) {
+    const double begin = std::exchange(now, now + tokens / 100.0 + (phase ? 1.2 : 0));
+    for (const int file : {0, 1}) {
+      if (phase) tell(file, fmt::format("P {} {} {}", begin, begin + 1.2, phase));
+      tell(file, fmt::format("S {} 8 0 {}", now, tokens));
+    }
+    ranks.log.pauses(now);
+  };
+  for (int number = 0; number < 200; ++number) step(50 + number * 37 % 101, nullptr);
+  ranks.log.plan({.begins_round = true}, now);
+  step(140, nullptr);
+  step(140, nullptr);
+  step(60, "checkpoint");
+  const saving::NodeWindow window = ranks.log.cut().value_or(saving::NodeWindow{});
+  EXPECT_EQ(window.settled_steps, 2);
+  EXPECT_NEAR(window.interrupted, 1.2, 0.05);
+}
+
 TEST(Suspensions, BackOffAndSayEachCauseOnceInThirtyDays) {
   Suspensions suspensions(5);
   std::vector<int> moments;

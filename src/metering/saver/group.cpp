@@ -1,5 +1,6 @@
 #include "metering/saver/group.h"
 
+#include <algorithm>
 #include <random>
 #include <stdexcept>
 #include <utility>
@@ -187,7 +188,10 @@ class Member {
       // No node measures before all have set their limits.
       const bool switches = std::exchange(depths, steering_.depths()) != steering_.depths();
       if (switches) ask({.task = Order::Task::set_limits, .depths = depths});
-      if (!steering_.add(ask({.task = Order::Task::measure, .switched = switches}))) depths.clear();
+      const saving::WindowPlan window{.depth = depths.empty() ? 0 : std::ranges::max(depths),
+                                      .follows_switch = switches,
+                                      .begins_round = steering_.begins_round()};
+      if (!steering_.add(ask({.task = Order::Task::measure, .window = window}))) depths.clear();
     }
   }
 

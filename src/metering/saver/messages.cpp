@@ -12,7 +12,7 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(LimitState, ranges, disturbances, lowered)
 namespace parajoule::saver {
 
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Introduction, ranks, pipeline, gpus, deepest)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Order, number, task, depths, switched)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Order, number, task, depths, window)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Measured, window, disturbed, lowered_seconds)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Report, node, done, measured)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(GuardRequest, task, visible, own_processes, places, steps,

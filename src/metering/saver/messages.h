@@ -28,7 +28,7 @@ struct Order {
   std::int64_t number = 0;  ///< counts from 1
   Task task = Task::set_limits;
   std::vector<double> depths = {};  ///< to set
-  bool switched = false;            ///< Limits were set just before this window.
+  saving::WindowPlan window = {};   ///< to measure
 };
 
 struct Measured {

@@ -84,8 +84,7 @@ void Node::tick() {
   saving::StepLog& log = ranks_.log;
   const bool was_paused = std::exchange(paused_, measures_ && log.pauses(now()));
   if (paused_ != was_paused || now() > set_at_ + check_period) set_limits();
-  if (paused_ && !was_paused) log.lifted(now());
-  if (was_paused && !paused_) log.switched(now());
+  if (paused_ != was_paused) log.followed(now());
   if (while_waiting && now() > called_at_ + check_period) {
     called_at_ = now();
     while_waiting();
@@ -101,7 +100,7 @@ bool Node::await(const std::function<bool()>& arrived) {
   const double patience =
       late_seconds + late_short_windows * window_seconds() + late_long_windows * longest_window_;
   for (double since = now(); !arrived(); tick()) {
-    if (paused_ || (!measures_ && ranks_.log.is_overdue(now()))) since = now();
+    if (paused_ || (!measures_ && ranks_.log.pauses(now()))) since = now();
     if (now() > since + patience) return false;
   }
   return true;
@@ -150,7 +149,7 @@ Introduction Node::introduce() {
 
 Measured Node::carry_out(const Order& order) {
   if (order.task == Order::Task::measure) {
-    if (order.switched) ranks_.log.switched(now());
+    ranks_.log.plan(order.window, now());
     measures_ = true;
     return measure();
   }

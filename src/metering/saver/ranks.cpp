@@ -20,6 +20,13 @@ Trainer trainer_in(const lines::ToldRegions& told) {
   return trainer;
 }
 
+std::optional<saving::Phase> kind_of(const store::Phase& phase) {
+  if (phase.name == "data_wait") return saving::Phase::data_wait;
+  if (phase.name == "evaluation" || phase.name == "checkpoint" || phase.name == "compilation")
+    return saving::Phase::interlude;
+  return {};
+}
+
 std::runtime_error two_processes(int rank) {
   return std::runtime_error(fmt::format("two processes train as rank {}", rank));
 }
@@ -53,9 +60,16 @@ void Ranks::take(std::string_view lines, std::optional<Trainer>& writer, double 
   if (job.empty()) job = told.facts["job"];
   if (const auto period = base::parse_number<unsigned>(told.facts["period"]); period > 0U)
     log.set_period(period_ = *period);
-  for (const store::Step& step : told.steps) {
+  if (!writer) return;
+  for (const store::Phase& phase : told.phases)
+    if (const auto kind = kind_of(phase))
+      log.add_phase(writer->rank, *kind, (phase.begin - origin_).count(),
+                    (phase.end - origin_).count());
+  for (std::size_t i = 0; i < told.steps.size(); ++i) {
+    const store::Step& step = told.steps[i];
     const double end = (step.seconds - origin_).count();
-    if (writer && admit(*writer, end) && !log.add(writer->rank, end, step.waited.count()))
+    const auto size = double(told.step_tokens[i] > 0 ? told.step_tokens[i] : step.samples);
+    if (admit(*writer, end) && !log.add(writer->rank, {end, step.waited.count(), size}))
       throw two_processes(writer->rank);
   }
 }

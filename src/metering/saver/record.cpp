@@ -11,11 +11,13 @@
 #include "metering/store/settings.h"
 
 namespace parajoule::saving {
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger::Terms, added, interrupted, delays, variance,
-                                   squared_weights, fourth_weights)
+// Records of earlier releases lack `loader_error`, and the members from `resting_seconds` on.
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Ledger::Terms, added, interrupted, delays, variance,
+                                                squared_weights, fourth_weights, loader_error)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger::Recent, change, variance, references)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger, terms, recent)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Sums, time, measured, gpus, modelled, rounds, seconds, nodes)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Sums, time, measured, gpus, modelled, rounds,
+                                                seconds, nodes, resting_seconds, rests)
 }  // namespace parajoule::saving
 
 namespace parajoule::saver {
@@ -42,7 +44,8 @@ saving::Energy joules_in(const energy::NodeAccount& node) {
 bool is_sound(const saving::Window& window) {
   return !window.nodes.empty() && std::ranges::all_of(window.nodes, [](const auto& node) {
     return node.begin <= node.settled && node.settled < node.end && node.settled_steps > 1e-6 &&
-           node.steps >= node.settled_steps && node.steps < 1e12 && !node.limits.empty();
+           node.steps >= node.settled_steps && node.steps < 1e12 && !node.limits.empty() &&
+           (node.work == 0 || (node.work > 0 && node.settled_work > 0));
   });
 }
 
@@ -122,6 +125,21 @@ double whole_joules(const saving::Sums& sums, std::span<const energy::NodeAccoun
   windows.nodes.resize(std::min(windows.nodes.size(), nodes.size()));
   const double recorded = windows.spent(cost);
   return recorded > 0 ? whole.spent(cost) * all / recorded : 0;
+}
+
+void add_estimates(const std::vector<store::Setting>& settings, const saving::Sums& sums,
+                   std::span<const energy::NodeAccount> nodes, Proof& proof) {
+  using saving::Cost;
+  base::Seconds wall{0};
+  for (const energy::NodeAccount& node : nodes) wall = std::max(wall, node.span.length());
+  proof.slowdown = sums.slowdown(wall.count());
+  const GpuSet gpus = gpus_in(store::find(settings, fmt::format("{}all", gpus_key)).value_or(""));
+  std::vector<energy::NodeAccount> of_job;
+  for (const energy::NodeAccount& node : nodes) of_job.push_back(without_other_gpus(node, gpus));
+  proof.measured_joules = whole_joules(sums, of_job, Cost::measured);
+  for (const Cost cost : {Cost::measured, Cost::gpus, Cost::modelled})
+    if (const double joules = whole_joules(sums, of_job, cost); joules > 0)
+      proof.saved[cost] = sums.saving(cost, joules);
 }
 
 }  // namespace
@@ -246,17 +264,12 @@ std::optional<Proof> proof_in(const std::vector<store::Setting>& settings,
   add_later_rounds(settings, sums, proof);
   proof.rounds = sums.rounds;
   proof.references = sums.time.references();
-  if (proof.references < saving::least_references) return proof;
-  base::Seconds wall{0};
-  for (const energy::NodeAccount& node : nodes) wall = std::max(wall, node.span.length());
-  proof.slowdown = sums.slowdown(wall.count());
-  const GpuSet gpus = gpus_in(store::find(settings, fmt::format("{}all", gpus_key)).value_or(""));
-  std::vector<energy::NodeAccount> of_job;
-  for (const energy::NodeAccount& node : nodes) of_job.push_back(without_other_gpus(node, gpus));
-  proof.measured_joules = whole_joules(sums, of_job, Cost::measured);
-  for (const Cost cost : {Cost::measured, Cost::gpus, Cost::modelled})
-    if (const double joules = whole_joules(sums, of_job, cost); joules > 0)
-      proof.saved[cost] = sums.saving(cost, joules);
+  if (proof.references >= saving::least_references) add_estimates(settings, sums, nodes, proof);
+  const auto found = proof.saved.find(Cost::measured);
+  const auto saved = found == proof.saved.end() ? std::nullopt : std::optional(found->second);
+  proof.verdict = saving::verdict_of(sums, saved);
+  if (proof.verdict == saving::Verdict::undecided)
+    proof.seconds_needed = saving::seconds_to_decide(sums, saved);
   return proof;
 }
 

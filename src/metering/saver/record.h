@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "metering/energy/account.h"
-#include "metering/saving/ledger.h"
+#include "metering/saving/verdict.h"
 #include "metering/store/reader.h"
 
 namespace parajoule::saver {
@@ -91,7 +91,9 @@ struct Proof {
   std::optional<saving::Estimate> slowdown = {};        ///< none with too few references
   std::map<saving::Cost, saving::Estimate> saved = {};  ///< of the energies that the run has
   double measured_joules = 0;                           ///< of the whole run
-  int damaged = 0;  ///< So many settings with rounds are left out.
+  saving::Verdict verdict = saving::Verdict::undecided;
+  std::optional<double> seconds_needed = {};  ///< of training, for another verdict than that
+  int damaged = 0;                            ///< So many settings with rounds are left out.
 };
 
 /// None for a run without the option.

@@ -34,7 +34,7 @@ bool Steering::add(std::vector<Measured> nodes) {
     dropped_seconds_ += std::ranges::max(nodes, {}, &Measured::lowered_seconds).lowered_seconds;
     return !disturbed;
   }
-  // The ledger takes such seconds to have changed as much as the window's steps, or not at all.
+  // The ledger bounds what such seconds have cost, as it does for the first moments of a pause.
   const double dropped = std::ranges::max(depths()) > 0 ? std::exchange(dropped_seconds_, 0) : 0;
   std::vector<saving::NodeWindow> window;
   window.reserve(nodes.size());

@@ -27,6 +27,7 @@ class Steering {
 
   /// The depths of all nodes' GPUs for the next window.
   std::vector<double> depths() const;
+  bool begins_round() const { return !controller_ || controller_->unfinished().empty(); }
 
   /// Takes that window. Returns false if a node has disregarded the depths.
   bool add(std::vector<Measured> nodes);

@@ -2,175 +2,274 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <numeric>
 #include <utility>
 
 namespace parajoule::saving {
 namespace {
 
-// The constants were chosen with `bench_saving TABLE tuning`.
-constexpr double most_deeper = 0.05, most_back = 0.10;  // of a depth, in one round
-constexpr double first_gain = 2, least_gain = 0.4;      // depth for each unit of slowdown
-constexpr std::size_t usual_length = 4, most_length = 20;
-constexpr int short_rounds = 6;
-constexpr double free_slack = 0.04;
-constexpr double bin_width = 0.04;
-constexpr std::size_t remembered = 16;  // rounds
+// The constants were chosen with `bench_saving tuning`.
 
-double mean_of(const std::vector<double>& values) {
-  return std::accumulate(values.begin(), values.end(), 0.0) / double(values.size());
+/// A search begins with rounds of two windows, for at most so many rounds and seconds.
+constexpr int short_rounds = 6;
+constexpr double short_rounds_seconds = 120;
+/// Rounds have at least the usual number of windows, and grow once the slowdown is known to this
+/// share of the allowed one. A reference window of a starved job must also drain its loader.
+constexpr std::size_t usual_length = 4, starved_length = 10, most_length = 20;
+constexpr double known_share = 0.3;
+constexpr double enough_filled = 0.7;
+
+/// Shares of the allowed slowdown: the aim for the whole run, what a round as long as the run so
+/// far takes off that, and the most for a lowered window.
+constexpr double aimed_share = 0.98, long_round_margin = 0.15, highest_share = 1.3;
+constexpr double credit_speed = 4;  // A credit or debt is used up in a quarter of the time so far.
+
+/// A depth grows by at most so much in a round, and falls by twice that. Long windows leave few
+/// rounds, so they take long moves up to a depth beyond which the published curves become steep.
+constexpr double usual_move = 0.05, long_move = 0.15, long_window = 15, steep_depth = 0.4;
+constexpr double most_gain = 2;  // depth for each unit of slowdown
+constexpr double damping_fall = 0.5, least_damping = 0.1;
+/// The damping wears off fast while a GPU stays too slow, because the bound is at stake.
+constexpr double damping_rise = 1.03, damping_rise_back = 1.4;
+constexpr double far_too_slow = 0.15;  // beyond twice the allowed slowdown
+
+/// Shares of a step.
+constexpr double free_slack = 0.04, balanced_slack = 0.02, least_data_wait = 0.005;
+constexpr double slack_per_noise = 0.5, slack_per_data_wait = 0.5;
+
+/// The work has changed if a window's cost jumps by more than the limits and the noise explain.
+constexpr double least_jump = 0.08, jump_sigmas = 7, jump_per_depth = 3;
+
+constexpr double meter_lag = 0.04;          // seconds; it scatters the energy of a window
+constexpr double ledger_noise_share = 0.5;  // The rest of a ledger's noise is from moves.
+constexpr double furthest_share = 0.8;      // of the allowed slowdown
+constexpr double rest_factor = 4;           // A rest lasts until the run is so many times as old.
+
+double seconds_of(const Round& round) {
+  double sum = 0;
+  for (const Window& window : round) sum += window.spent(Cost::seconds);
+  return sum;
+}
+
+/// The last window with the limits that the round has tried.
+const Window& last_tried(const Round& round) {
+  const auto found = std::find_if(round.rbegin(), round.rend(), std::mem_fn(&Window::lowered));
+  return found == round.rend() ? round.back() : *found;
 }
 
 /// The share of a step that each GPU waits longer than the one that waits least.
 std::vector<double> slack_in(const Round& round, std::size_t gpus) {
-  const bool lowered = std::ranges::any_of(round, &Window::lowered);
-  const auto count = double(std::ranges::count(round, lowered, &Window::lowered));
+  const bool lowered = last_tried(round).lowered;
   std::vector<double> slack(gpus);
+  double seconds = 0;
   for (const Window& window : round) {
     if (window.lowered != lowered) continue;
+    const double weight = window.nodes.front().end - window.nodes.front().settled;
     std::size_t gpu = 0;
     for (const NodeWindow& node : window.nodes)
-      for (const double wait : node.waits) slack.at(gpu++) += wait / count;
+      for (const double wait : node.waits) slack.at(gpu++) += weight * wait;
+    seconds += weight;
   }
   const double least = std::ranges::min(slack);
-  for (double& each : slack) each -= least;
+  for (double& each : slack) each = (each - least) / seconds;
   return slack;
+}
+
+/// The relative change of a cost under the round's lowered limits.
+double change_in(const Round& round, Cost cost) {
+  const auto [lowered, reference] = comparison_in(round, cost);
+  return lowered > 0 && reference > 0 ? lowered / reference - 1 : 0;
+}
+
+bool are_cut_alike(const Window& one, const Window& other) {
+  return std::ranges::equal(one.nodes, other.nodes, [](const auto& node, const auto& same_node) {
+    return node.cycle == same_node.cycle && (node.burst > 0) == (same_node.burst > 0);
+  });
 }
 
 }  // namespace
 
 Controller::Controller(Options options)
-    : options_(std::move(options)), random_(options_.seed), depths_(options_.deepest.size()) {
-  restart();
-}
+    : options_(std::move(options)), random_(options_.seed), depths_(options_.deepest.size()) {}
 
-void Controller::restart() {
-  search_ = {.gains = std::vector(depths_.size(), first_gain),
-             .misses = std::vector(depths_.size(), 0.0)};
+void Controller::restart(double now) {
+  search_ = {.began = now, .gpus = std::vector<Gpu>(depths_.size())};
+  filter_.forget();
 }
 
 std::vector<double> Controller::depths() const {
-  return round_.size() == reference_ ? std::vector(depths_.size(), 0.0) : depths_;
+  return place_ == reference_ ? std::vector(depths_.size(), 0.0) : depths_;
+}
+
+std::size_t Controller::shallowest() const {
+  return std::size_t(std::ranges::min_element(depths_) - depths_.begin());
 }
 
 std::optional<Round> Controller::add(std::vector<NodeWindow> nodes) {
-  Window window{.lowered = std::ranges::max(depths()) > 0, .nodes = std::move(nodes)};
-  if (surprises(window)) {
+  const double depth = std::ranges::max(depths());
+  Window window{.lowered = depth > 0,
+                .nodes = std::move(nodes),
+                .depth = depth,
+                .rests = search_.rests_until.has_value()};
+  std::optional<Round> ended;
+  if (search_.latest.empty() || has_other_work(window)) {
     // Windows of different work must not be compared, so this one begins a round.
-    time_.book(round_);
-    energy_.book(round_);
-    restart();
+    book();
+    restart(window.nodes.front().begin);
+    if (!round_.empty()) ended = std::exchange(round_, {});
     reference_ = window.lowered ? 1 : 0;
-    Round ended = std::exchange(round_, {window});
-    return ended.empty() ? std::nullopt : std::optional(std::move(ended));
+    place_ = 0;
+    filled_ = 0;
   }
   search_.latest[window.lowered] = window;
+  filled_ += window.nodes.front().filled;
   round_.push_back(std::move(window));
-  if (round_.size() < search_.length) return {};
-  steer(round_);
+  if (filled_ < enough_filled) return ended;
+  filled_ = 0;
+  if (++place_ < search_.length) return ended;
+  book();
+  steer();
+  place_ = 0;
   reference_ = random_() % search_.length;
   return std::exchange(round_, {});
 }
 
-bool Controller::surprises(const Window& window) const {
+bool Controller::has_other_work(const Window& window) const {
+  if (!are_cut_alike(window, search_.latest.begin()->second)) return true;
   if (search_.rounds < short_rounds || !search_.latest.contains(window.lowered)) return false;
+  const Window& latest = search_.latest.at(window.lowered);
+  const double noise = std::hypot(window.nodes.front().noise, latest.nodes.front().noise);
   const auto differs = [&](Cost cost, const Ledger& ledger) {
-    const double ratio = window.per_step(cost) / search_.latest.at(window.lowered).per_step(cost);
-    return std::abs(std::log(ratio)) > std::max(0.08, 7 * ledger.noise());
+    return std::abs(std::log(window.per_work(cost) / latest.per_work(cost))) >
+           std::max(least_jump, jump_sigmas * std::max(noise, ledger.noise())) +
+               jump_per_depth * std::abs(window.depth - latest.depth);
   };
   return differs(Cost::seconds, time_) || differs(Cost::steering, energy_);
 }
 
-void Controller::steer(const Round& round) {
-  const double slowdown = time_.book(round), energy_change = energy_.book(round);
-  const double now = round.back().nodes.front().end - options_.began;
+void Controller::book() {
+  time_.book(round_);
+  energy_.book(round_);
+  filter_.add(round_, depths_);
+}
+
+void Controller::steer() {
+  const double now = round_.back().nodes.front().end;
   ++search_.rounds;
   if (search_.rests_until) {
-    if (now > *search_.rests_until) restart();
+    if (now > *search_.rests_until) restart(now);
     return;
   }
-  double target = affordable_slowdown(now);
-  std::vector<double> misses = slack_in(round, depths_.size());
+  const double window_seconds = seconds_of(round_) / double(search_.length);
+  choose_length(now);
+  const double target = affordable_slowdown(now, window_seconds);
+  const std::vector<double> misses = this->misses(target);
+  add_trial(window_seconds);
+  move(misses, std::min(most_gain, filter_.depth_per_slowdown(target)),
+       window_seconds > long_window ? long_move : usual_move);
+  // Limits that suited other work may be far too low, and small moves would take too long.
+  const double least_slowdown = change_in(round_, Cost::seconds) - 2 * noise_of(round_);
+  if (least_slowdown > far_too_slow + 2 * options_.allowed && filter_.slowdown() > options_.allowed)
+    for (double& depth : depths_) depth /= 2;
+  if (!search_.energy.saves_nothing()) return;
+  std::ranges::fill(depths_, 0);
+  search_.rests_until = options_.began + rest_factor * (now - options_.began);
+}
+
+void Controller::choose_length(double now) {
+  if (search_.rounds < short_rounds && now < search_.began + short_rounds_seconds) return;
+  const Estimate added = time_.added();
+  const double untouched = now - options_.began - added.value;
+  const bool is_known = added.value - added.low < known_share * options_.allowed * untouched;
+  const std::size_t least = round_.back().nodes.front().burst > 0 ? starved_length : usual_length;
+  std::size_t& length = search_.length;
+  length =
+      is_known || length < least ? std::min(most_length, length + 1) : std::max(least, length - 1);
+}
+
+/// The ledger rests on nothing but the comparisons. While these are few and noisy, the filter knows
+/// more, but it is never believed below what they show.
+Estimate Controller::added_seconds() const {
+  const Estimate measured = time_.added();
+  Estimate believed = filter_.added();
+  believed.high += std::abs(time_.terms.interrupted) + time_.terms.delays;
+  const bool has_interval = time_.references() >= least_references;
+  if (has_interval && measured.high - measured.value < believed.high - believed.value)
+    return measured;
+  believed.high = std::max(believed.high, std::midpoint(measured.low, measured.high));
+  if (has_interval) believed.high = std::min(believed.high, measured.high);
+  return believed;
+}
+
+/// The slowdown that the lowered windows of the next round may have.
+double Controller::affordable_slowdown(double now, double window_seconds) const {
+  const Estimate added = added_seconds();
+  const double allowed = options_.allowed, untouched = now - options_.began - added.value;
+  const auto length = double(search_.length);
+  const double round_share = length * window_seconds / untouched;
+  const double goal = (aimed_share - long_round_margin * std::min(1.0, round_share)) * allowed -
+                      (added.high - added.value) / untouched;
+  const double credit = goal - added.value / untouched;
+  const double whole_round = goal + std::min(credit_speed, 1 / round_share) * credit;
+  return std::clamp(whole_round * length / (length - 1), -allowed, highest_share * allowed);
+}
+
+/// How much slower each GPU should become, as shares of a step.
+std::vector<double> Controller::misses(double target) {
+  std::vector<double> slack = slack_in(round_, depths_.size());
+  const double slowdown = filter_.slowdown(), noise = slack_per_noise * noise_of(round_);
   bool uneven = false;
-  for (std::size_t gpu = 0; gpu < misses.size(); ++gpu)
-    uneven |= depths_[gpu] < options_.deepest[gpu] && misses[gpu] > free_slack + search_.reserve;
+  for (std::size_t gpu = 0; gpu < slack.size(); ++gpu)
+    uneven |=
+        depths_[gpu] < options_.deepest[gpu] && slack[gpu] > free_slack + search_.reserve + noise;
   search_.uneven &= uneven;
-  if (search_.uneven) {
-    target = std::min(target, slowdown);
-    search_.bins.clear();
-  }
+  if (search_.uneven) target = std::min(target, slowdown);
   // A stage that waits still delays the filling and draining of its pipeline.
   if (options_.pipeline && (std::ranges::min(depths_) == 0 || slowdown < target))
     search_.reserve = std::max(0.0, search_.reserve + slowdown - target);
-  for (double& miss : misses) miss = std::max(0.0, miss - search_.reserve) + target - slowdown;
-  move(std::move(misses), useful_depth(energy_change));
-  // Limits that suited other work may be far too low, and small moves would take too long.
-  if (slowdown > 0.15 + 2 * options_.allowed)
-    for (double& depth : depths_) depth /= 2;
-  if (!saves_nothing()) return;
-  std::ranges::fill(depths_, 0);
-  search_.rests_until = 4 * now;
+  double common = target - (search_.uneven ? slowdown : filter_.cautious_slowdown());
+  // The wait for workers that prefetch is free. GPUs that are slower than those fill the queue,
+  // which every reference window would then have to drain.
+  const Window& tried = last_tried(round_);
+  const NodeWindow& node = tried.nodes.front();
+  if (node.burst > 0 && tried.lowered && node.data_wait < least_data_wait)
+    common = std::min(common, -slowdown);
+  if (node.burst > 1 && target > 0) common += slack_per_data_wait * node.data_wait;
+  for (double& each : slack) each = std::max(0.0, each - search_.reserve - noise) + common;
+  return slack;
 }
 
-/// The slowdown that the lowered windows of the next round may have. Also chooses its length.
-double Controller::affordable_slowdown(double now) {
-  const Estimate added = time_.added();
-  const double allowed = options_.allowed, untouched = now - added.value;
-  const double margin = (added.high - added.value) / untouched;
-  const bool sure = (added.value - added.low) / untouched < 0.2 * allowed;
-  std::size_t& length = search_.length;
-  if (search_.rounds >= short_rounds)
-    length = sure || length < usual_length ? std::min(most_length, length + 1)
-                                           : std::max(usual_length, length - 1);
-  // The credit or debt is used up within a quarter of the time so far.
-  const double goal = 0.97 * allowed - margin, credit = goal - added.value / untouched;
-  return std::clamp((goal + 4 * credit) * double(length) / double(length - 1), -allowed,
-                    1.3 * allowed);
+void Controller::add_trial(double window_seconds) {
+  if (search_.uneven) search_.energy = {};
+  const std::size_t gpu = shallowest();
+  const double noise = noise_of(round_);
+  search_.energy.add(
+      {.depth = depths_[gpu],
+       .change = std::log1p(change_in(round_, Cost::steering)),
+       .noise = std::max({meter_lag / window_seconds, noise, ledger_noise_share * energy_.noise()}),
+       .is_balanced = slack_in(round_, depths_.size())[gpu] < balanced_slack + noise,
+       .is_furthest = depths_[gpu] >= options_.deepest[gpu] ||
+                      filter_.cautious_slowdown() > furthest_share * options_.allowed});
 }
 
-/// A bound for the least depth. Beyond it, the longer run costs the host more than the GPUs save.
-double Controller::useful_depth(double energy_change) {
-  const double least = std::ranges::min(depths_), noise = energy_.noise();
-  Search::Bin& own = search_.bins[int(std::lround(least / bin_width))];
-  own = {own.sum + energy_change, own.count + 1};
-  std::vector<double>& recent = search_.recent;
-  if (recent.size() == remembered) recent.erase(recent.begin());
-  recent.push_back(energy_change);
-  if (recent.size() >= 4 && mean_of(recent) > 2 * noise / std::sqrt(recent.size())) {
-    search_.retreat = least / 2;
-    recent.clear();
-  }
-  const auto best = std::ranges::min_element(search_.bins, {}, [&](const auto& bin) {
-    return bin.second.sum / bin.second.count + 2 * noise / std::sqrt(bin.second.count);
-  });
-  const auto worse = std::find_if(best, search_.bins.end(), [&](const auto& bin) {
-    const Search::Bin &one = bin.second, &other = best->second;
-    return one.sum / one.count - other.sum / other.count >
-           2 * noise * std::sqrt(1 / one.count + 1 / other.count);
-  });
-  return std::min(search_.retreat,
-                  worse == search_.bins.end() ? 1 : (worse->first - 1) * bin_width);
-}
-
-bool Controller::saves_nothing() const {
-  constexpr double worthwhile = 0.002;
-  constexpr int searched = 28;  // rounds; a dozen reach the lowest limit
-  return search_.rounds >= searched && search_.recent.size() == remembered &&
-         mean_of(search_.recent) > -worthwhile;
-}
-
-/// `misses` say how much slower each GPU should become, as shares of a step.
-void Controller::move(std::vector<double> misses, double ceiling) {
-  std::vector<double>& gains = search_.gains;
-  for (std::size_t gpu = 0; gpu < misses.size(); ++gpu)
-    if (misses[gpu] * search_.misses[gpu] < 0) gains[gpu] = std::max(least_gain, 0.8 * gains[gpu]);
-  const auto least = std::size_t(std::ranges::min_element(depths_) - depths_.begin());
-  const double excess = std::max(0.0, misses[least] - (ceiling - depths_[least]) / gains[least]);
+/// A GPU whose miss changes its sign has a steeper curve than was thought, and moves less.
+void Controller::move(const std::vector<double>& misses, double gain, double longest_move) {
   for (std::size_t gpu = 0; gpu < misses.size(); ++gpu) {
-    const double change = std::clamp(gains[gpu] * (misses[gpu] - excess), -most_back, most_deeper);
+    Gpu& own = search_.gpus[gpu];
+    const bool turns = misses[gpu] * std::exchange(own.miss, misses[gpu]) < 0;
+    own.damping *= turns ? damping_fall : own.miss < 0 ? damping_rise_back : damping_rise;
+    own.damping = std::clamp(own.damping, least_damping, 1.0);
+  }
+  const std::size_t least = shallowest();
+  const double room = search_.energy.useful_depth() - depths_[least];
+  const double excess = std::max(0.0, misses[least] - room / (gain * search_.gpus[least].damping));
+  for (std::size_t gpu = 0; gpu < misses.size(); ++gpu) {
+    const double wanted = gain * search_.gpus[gpu].damping * (misses[gpu] - excess);
+    const double most = std::clamp(steep_depth - depths_[gpu], usual_move, longest_move);
+    const double change = std::clamp(wanted, -2 * longest_move, most);
     depths_[gpu] = std::clamp(depths_[gpu] + change, 0.0, options_.deepest[gpu]);
   }
-  search_.misses = std::move(misses);
 }
 
 }  // namespace parajoule::saving

@@ -10,7 +10,9 @@
 #include <random>
 #include <vector>
 
+#include "metering/saving/energy_search.h"
 #include "metering/saving/ledger.h"
+#include "metering/saving/slowdown_filter.h"
 #include "metering/saving/window.h"
 
 namespace parajoule::saving {
@@ -36,38 +38,46 @@ class Controller {
   const Round& unfinished() const { return round_; }
 
  private:
+  struct Gpu {
+    double miss = 0;  ///< in the last round
+    double damping = 1;
+  };
   /// What is known about the present workload.
   struct Search {
-    std::vector<double> gains, misses;  ///< of each GPU
+    double began = 0;
+    std::vector<Gpu> gpus = {};
     int rounds = 0;
     std::size_t length = 2;  ///< windows in a round
-    struct Bin {
-      double sum = 0, count = 0;
-    };
-    std::map<int, Bin> bins = {};     ///< the energy's changes, by the least depth
-    std::vector<double> recent = {};  ///< the latest of them
-    double retreat = 1;               ///< A greater least depth has cost energy.
-    double reserve = 0;               ///< the part of a pipeline's slack that is not free
-    bool uneven = true;               ///< Some GPU can still be slowed for free.
+    EnergySearch energy = {};
+    double reserve = 0;  ///< the part of a pipeline's slack that is not free
+    bool uneven = true;  ///< Some GPU can still be slowed for free.
     std::optional<double> rests_until = {};
     std::map<bool, Window> latest = {};  ///< by `lowered`
   };
 
-  void restart();
-  bool surprises(const Window& window) const;
-  void steer(const Round& round);
-  double affordable_slowdown(double now);
-  double useful_depth(double energy_change);
-  bool saves_nothing() const;
-  void move(std::vector<double> misses, double ceiling);
+  /// These work on `round_`.
+  void book();
+  void steer();
+  void choose_length(double now);
+  std::vector<double> misses(double target);
+  void add_trial(double window_seconds);
+
+  void restart(double now);
+  bool has_other_work(const Window& window) const;
+  Estimate added_seconds() const;
+  double affordable_slowdown(double now, double window_seconds) const;
+  void move(const std::vector<double>& misses, double gain, double longest_move);
+  std::size_t shallowest() const;
 
   Options options_;
   std::mt19937 random_;
   Ledger time_{Cost::seconds}, energy_{Cost::steering};
+  SlowdownFilter filter_;
   std::vector<double> depths_;
   Search search_;
   Round round_;
-  std::size_t reference_ = 0;  ///< its place in the round
+  std::size_t place_ = 0, reference_ = 0;  ///< in the round: of the next window, and its reference
+  double filled_ = 0;                      ///< of that place, by the pieces between pauses
 };
 
 }  // namespace parajoule::saving

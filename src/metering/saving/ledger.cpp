@@ -7,6 +7,10 @@
 namespace parajoule::saving {
 namespace {
 
+/// Under lower limits, only a starved loader's slowest worker is waited for. A reference window
+/// that begins at such a wait seems too fast, by up to this share of its noise.
+constexpr double loader_bias = 0.5;
+
 Estimate relative(const Estimate& added, double total) {
   const double untouched = total - added.value;
   if (untouched <= 0) return {};
@@ -23,6 +27,13 @@ double spread_of(const Window& window) {
   return highest > 0 ? 1 - lowest / highest : 0;
 }
 
+/// The share by which a pause's first moments may have changed more than the steps, whose cost has
+/// changed by `change`. A GPU that waits in steps may have work in a pause.
+double unmeasured_share(const Window& window, Cost cost, double change) {
+  if (cost != Cost::seconds) return worst_loss(window.depth);
+  return std::max(spread_of(window), worst_loss(window.depth) - std::max(0.0, change));
+}
+
 constexpr std::array ledgers{&Sums::time, &Sums::measured, &Sums::gpus, &Sums::modelled};
 
 void add_at(std::vector<Energy>& nodes, std::size_t place, const Energy& more) {
@@ -35,29 +46,30 @@ void add_at(std::vector<Energy>& nodes, std::size_t place, const Energy& more) {
 }  // namespace
 
 double Ledger::book(const Round& round) {
-  const auto count = double(std::ranges::count(round, true, &Window::lowered));
-  double spent = 0, steps = 0, lowered = 0, cut_off_steps = 0, interrupted_steps = 0;
-  for (const Window& window : round) {
-    spent += window.spent(cost);
-    steps += window.steps();
-    if (!window.lowered) continue;
-    lowered += window.per_step(cost) / count;
-    cut_off_steps += window.nodes.front().cut_off / window.per_step(Cost::seconds);
-    interrupted_steps += window.nodes.front().interrupted / window.per_step(Cost::seconds);
-    // A GPU that waits in steps may have work in a pause, and delay it until its limit is lifted.
-    if (cost == Cost::seconds) terms.delays += window.nodes.front().interrupted * spread_of(window);
-  }
-  const auto found = std::ranges::find(round, false, &Window::lowered);
-  const double reference =
-      found == round.end() ? lowered / (1 + recent.change) : found->per_step(cost);
+  auto [lowered, reference] = comparison_in(round, cost);
+  const bool has_reference = reference > 0;
+  if (!has_reference) reference = lowered / (1 + recent.change);
   if (lowered <= 0 || reference <= 0) return 0;
   const double change = lowered / reference - 1;
-  const double weight = std::pow((steps + cut_off_steps) * reference, 2);
-  terms.added += spent - steps * reference + cut_off_steps * (lowered - reference);
-  terms.interrupted += interrupted_steps * (lowered - reference);
+  double spent = 0, work = 0, cut_off_work = 0;
+  for (const Window& window : round) {
+    spent += window.spent(cost);
+    work += window.work();
+    if (!window.lowered) continue;
+    const NodeWindow& first = window.nodes.front();
+    const double speed = 1 / window.per_work(Cost::seconds);
+    cut_off_work += first.cut_off * speed;
+    terms.interrupted += first.interrupted * speed * (lowered - reference);
+    terms.delays += first.interrupted * speed * (cost == Cost::seconds ? lowered : reference) *
+                    unmeasured_share(window, cost, change);
+  }
+  const double weight = std::pow((work + cut_off_work) * reference, 2);
+  terms.added += spent - work * reference + cut_off_work * (lowered - reference);
+  if (round.front().nodes.front().burst > 0)
+    terms.loader_error += loader_bias * noise_of(round) * std::sqrt(weight);
   terms.squared_weights += weight;
   terms.fourth_weights += weight * weight;
-  if (found == round.end()) {
+  if (!has_reference) {
     terms.variance += 3 * recent.variance * weight;  // It repeats the error of the round before.
     return change;
   }
@@ -76,7 +88,9 @@ Estimate Ledger::added() const {
   const double factor = 1.96 + 2.37 / freedom + 2.82 / (freedom * freedom);
   const double half = factor * std::sqrt(terms.variance) + std::abs(terms.interrupted) / 2;
   const double value = terms.added + terms.interrupted / 2;
-  return {value, value - half, value + half + terms.delays};
+  // Lower limits make no work faster, but its energy may go either way.
+  return {value, value - half - terms.loader_error - (cost == Cost::seconds ? 0 : terms.delays),
+          value + half + terms.delays};
 }
 
 double Ledger::noise() const { return std::sqrt(recent.variance); }
@@ -106,6 +120,8 @@ void Sums::book(const Round& round) {
   for (const auto ledger : ledgers) (this->*ledger).book(round);
   for (const Window& window : round) {
     seconds += window.spent(Cost::seconds);
+    rests = window.rests;
+    if (rests) resting_seconds += window.spent(Cost::seconds);
     for (std::size_t i = 0; i < window.nodes.size(); ++i) add_at(nodes, i, window.nodes[i].energy);
   }
 }
@@ -120,12 +136,14 @@ void Sums::append(const Sums& later) {
   using Terms = Ledger::Terms;
   for (const auto ledger : ledgers) {
     for (const auto term : {&Terms::added, &Terms::interrupted, &Terms::delays, &Terms::variance,
-                            &Terms::squared_weights, &Terms::fourth_weights})
+                            &Terms::squared_weights, &Terms::fourth_weights, &Terms::loader_error})
       (this->*ledger).terms.*term += (later.*ledger).terms.*term;
     (this->*ledger).recent = (later.*ledger).recent;
   }
   rounds += later.rounds;
   seconds += later.seconds;
+  resting_seconds += later.resting_seconds;
+  if (later.rounds > 0) rests = later.rests;
   for (std::size_t i = 0; i < later.nodes.size(); ++i) add_at(nodes, i, later.nodes[i]);
 }
 

@@ -2,7 +2,7 @@
 
 // How much more a run has cost than it would have under the limits that were found.
 //
-// Round j has n_j steps, which cost a_j each in its reference window and b_j in the others:
+// Round j has n_j units of work, which cost a_j each in its reference window and b_j in the others:
 //
 //   added = sum (spent_j - n_j a_j)        y_j = b_j / a_j - 1
 //   variance = sum (n_j a_j)^2 (y_j - y_{j-1})^2 / 2
@@ -28,6 +28,7 @@ struct Ledger {
   struct Terms {
     double added = 0, interrupted = 0, delays = 0, variance = 0;
     double squared_weights = 0, fourth_weights = 0;
+    double loader_error = 0;
   } terms = {};
   /// The next round's terms depend on these.
   struct Recent {
@@ -38,8 +39,8 @@ struct Ledger {
   /// Returns the round's y. A round without a reference is taken to have that of the one before.
   double book(const Round& round);
 
-  /// Seconds or joules. Steps that were cut off count like those of their round. The work in a
-  /// pause may have changed as much, or not at all.
+  /// Seconds or joules. Steps that were cut off count like those of their round. The first moments
+  /// of a pause count half as much, and the interval reaches from nothing to their `worst_loss`.
   Estimate added() const;
 
   double noise() const;  ///< the standard deviation of a recent y
@@ -52,6 +53,8 @@ struct Sums {
   std::size_t rounds = 0;
   double seconds = 0;              ///< of all windows
   std::vector<Energy> nodes = {};  ///< The energy in all windows, by the node's place in them.
+  double resting_seconds = 0;      ///< of the windows that `rest`
+  bool rests = false;              ///< The last window does.
 
   void book(const Round& round);
 
@@ -62,6 +65,9 @@ struct Sums {
   /// These are `slowdown_of` and `saving_of`. The cost is one of the three energies above.
   Estimate slowdown(double run_seconds) const;
   Estimate saving(Cost cost, double joules) const;
+
+  /// Whether the search has shown that lower limits do not pay, at the end or for most of the time.
+  bool has_given_up() const { return rests || resting_seconds > seconds / 2; }
 };
 
 Sums sums_of(std::span<const Round> rounds);

@@ -5,147 +5,210 @@
 #include <utility>
 
 namespace parajoule::saving {
+namespace {
 
-bool StepLog::add(int rank, double end, double waited) {
-  Steps& steps = ranks_[rank];
-  if (!steps.empty() && end < steps.back().end) return false;
-  steps.push_back({end, waited + (steps.empty() ? 0 : steps.back().waited)});
-  forget_old(steps);
-  return true;
-}
+/// A step holds a pause if it is longer than the longest ordinary one by this factor and margin.
+constexpr double pause_factor = 1.25, pause_margin = 0.5;
+/// So does one with a rare wait for data of this share and margin, as at the start of an epoch.
+constexpr double rare_wait_share = 0.05, rare_wait_margin = 0.25;
+constexpr double telling_jitter = 0.5;   // seconds by which the delay of a step's line varies
+constexpr double settling_share = 0.25;  // of the shortest window
 
-/// Steps pile up while no window is cut, as when another rank is silent.
-void StepLog::forget_old(Steps& steps) {
-  constexpr std::size_t spare = 1 << 14;
-  if (steps.size() < spare + 4 * remembered()) return;
-  const auto middle = steps.begin() + std::ssize(steps) / 2;
-  if (steps.back().end - middle->end < 4 * window_) return;
-  if (length_ > 0 && begin_ < middle->end) skip_pause(middle->end, middle->end);
-  steps.erase(steps.begin(), middle);
-}
+/// Windows grow until their time has this relative error, but not beyond so many seconds and a
+/// share of the training so far, so that the search and the proof get enough of them.
+constexpr double wanted_noise = 0.03, longest_window = 120, longest_share = 1.0 / 40;
+constexpr double burst_noise = 0.2;  // the scatter of a wait's end, as a share of the wait
+constexpr double most_overrun = 3;   // of a window's planned seconds, if steps become far longer
+/// After so many windows' time under limits without any window, they stay lifted until one would
+/// fit.
+constexpr double most_unmeasured_windows = 6;
 
-std::size_t StepLog::size() const {
-  std::size_t sum = 0;
-  for (const auto& [rank, steps] : ranks_) sum += steps.size();
-  return sum;
-}
-
-bool StepLog::has_begun(std::size_t ranks) const {
-  return ranks > 0 && ranks_.size() == ranks && std::ranges::all_of(ranks_, [&](const auto& rank) {
-           const Steps& steps = rank.second;
-           return steps.size() > 2 + period_ && steps.back().end - steps[1].end >= window_;
-         });
-}
-
-std::size_t StepLog::nearest(const Steps& steps, double moment) {
-  auto step = std::ranges::lower_bound(steps, moment, {}, &Step::end);
-  if (step == steps.end() || (step != steps.begin() && moment - step[-1].end < step->end - moment))
-    --step;
-  return std::size_t(step - steps.begin());
-}
-
-/// A long step that has come twice lately is a part of the work, like the last step of a period.
-bool StepLog::is_overdue(const Steps& steps, double now) const {
-  constexpr double told_within = 1;  // seconds; a rank may also hold back its last step
-  const double silent = now - steps.back().end - told_within;
-  if (silent <= 0) return false;
-  int as_long = 0;
-  for (std::size_t i = steps.size() - std::min(steps.size() - 1, remembered()); i < steps.size();
-       ++i)
-    as_long += int(4 * (steps[i].end - steps[i - 1].end) > silent);
-  return as_long < 2;
-}
-
-/// A pause that is too short to be overdue shows afterwards, as a step far longer than any recent
-/// one.
-bool StepLog::holds_pause(const Steps& steps, std::size_t step) const {
-  const double usual_below = (steps[step].end - steps[step - 1].end - 0.5) / 1.25;
-  for (std::size_t i = step - 1; i > 0 && i + remembered() >= step; --i)
-    if (steps[i].end - steps[i - 1].end > usual_below) return false;
-  return true;
-}
-
-bool StepLog::is_overdue(double now) const {
-  return std::ranges::any_of(ranks_,
-                             [&](const auto& rank) { return is_overdue(rank.second, now); });
-}
-
-void StepLog::skip_pause(double last_step, double end) {
-  const double pause = std::max(begin_, last_step);
-  cut_off_ += pause - std::exchange(begin_, end);
-  interrupted_ += end - pause;
-}
-
-void StepLog::discard(const NodeWindow& window) {
-  cut_off_ += window.cut_off + window.end - window.begin;
-  interrupted_ += window.interrupted;
-}
+}  // namespace
 
 bool StepLog::pauses(double now) {
-  const bool overdue = is_overdue(now);
-  if (overdue && !paused_) skip_pause(ranks_.begin()->second.back().end, now);
-  if (overdue || paused_) begin_ = now;
-  return paused_ = overdue;
+  while (std::optional<NodeStep> step = ranks_.next(period_ == 1)) take(*std::move(step), now);
+  steps_.forget_before(is_planned_ ? begin_ : now, period_);
+  if (!is_planned_ && steps_.has_aged()) adopt(steps_.refitted(period_));
+  drains_ &= loader_.holds_batches();
+  const bool is_overdue = now > heard_ + pause_from(steps_.model().longest_step()) + telling_jitter;
+  const bool pauses = steps_.size() < 2 || is_overdue || drains_ || now < resumes_at_;
+  if (is_planned_ && pauses && !paused_) interrupt(steps_.size() - 1, now, 0);
+  if (pauses || paused_) begin_ = now;
+  return paused_ = pauses;
 }
 
-void StepLog::lifted(double now) { interrupted_ += now - std::exchange(begin_, now); }
-
-void StepLog::switched(double now) {
-  switched_ = now;
-  if (length_ > 0) return;
-  begin_ = now;
-  choose_length();
+void StepLog::take(NodeStep step, double now) {
+  if (steps_.size() == 0) began_ = step.end;
+  heard_ = now;
+  step.switches = switches_;
+  if (loader_.empties_in(step)) settled_ = std::max(settled_, step.end);
+  step.can_end_window = !loader_.is_within_burst();
+  steps_.add(std::move(step));
+  if (is_planned_ && steps_.size() > 1 && last_step_holds_pause()) leave_out_last_step();
 }
 
-/// A window's length is fixed before it begins. Ending it by the clock would favour long steps.
-void StepLog::choose_length() {
-  const Steps& steps = ranks_.begin()->second;
-  const std::size_t first = std::min(nearest(steps, steps.back().end - window_), steps.size() - 2);
-  const double step = (steps.back().end - steps[first].end) / double(steps.size() - 1 - first);
-  const auto fitting = std::size_t(std::ceil(window_ / std::max(step, 1e-6)));
-  length_ = (std::max(fitting, length_ / 2) + period_ - 1) / period_ * period_;
+void StepLog::adopt(WorkModel model) {
+  seconds_per_work_ = model.seconds_per_work();
+  depths_.fitted = depths_.now;
+  steps_.adopt(std::move(model));
 }
 
-std::optional<NodeWindow> StepLog::cut() {
-  const Steps& first = ranks_.begin()->second;
-  const auto after = [&](double moment) {
-    return std::size_t(std::ranges::lower_bound(first, moment, {}, &Step::end) - first.begin());
-  };
-  const std::size_t begin = after(begin_);
-  std::size_t settled = switched_ ? std::max(begin, after(*switched_ + window_ / 4)) : begin;
-  // The wait at the end of a period depends on the limits in all of it.
-  if (switched_) settled = begin + (settled - begin + 2 * (period_ - 1)) / period_ * period_;
-  if (paused_ || settled + period_ >= first.size()) return {};
-  // Steps that have become far longer must not keep a window, and its limits, for minutes.
-  if (first.back().end - first[settled].end > 3 * window_)
-    length_ = std::min(length_, (first.size() - 1 - settled) / period_ * period_);
-  if (settled + length_ >= first.size()) return {};
-  for (std::size_t i = begin + 1; i <= settled + length_; ++i)
-    if (holds_pause(first, i)) {
-      skip_pause(first[i - 1].end, first[i].end);
-      return {};
-    }
-  NodeWindow window{.begin = first[begin].end,
-                    .settled = first[settled].end,
-                    .end = first[settled + length_].end};
-  const double seconds = window.end - window.settled, ranks = double(ranks_.size());
-  // Coupled ranks end a step at about the same time. Within a period they drift apart.
-  const double earlier = period_ > 1 ? 0 : seconds / double(2 * length_);
-  for (const auto& [rank, steps] : ranks_) {
-    if (steps.back().end < window.end - earlier) return {};
-    const std::size_t from = nearest(steps, window.settled), to = nearest(steps, window.end);
-    window.steps += double(to - nearest(steps, window.begin)) / ranks;
-    window.settled_steps += double(to - from) / ranks;
-    window.waits.push_back((steps[to].waited - steps[from].waited) / seconds);
+/// A cycle far below a window's length changes no comparison.
+std::size_t StepLog::long_cycle(const WorkModel& model) const {
+  return model.cycle_seconds() > settling_share * window_ ? model.cycle() : 1;
+}
+
+/// A step must never be left out because the limits have slowed it, or because it waits as usual.
+double StepLog::pause_from(double longest_step) const {
+  const double slowed = (1 - worst_loss(depths_.fitted)) / (1 - worst_loss(depths_.now));
+  const double longest = std::max(1.0, slowed) * longest_step + 2 * loader_.longest_wait();
+  return pause_factor * std::max(longest, ranks_.slowest_pace()) + pause_margin;
+}
+
+bool StepLog::last_step_holds_pause() const {
+  const NodeStep& step = steps_.last();
+  if (step.seconds > pause_from(steps_.model().longest_step(step.size))) return true;
+  if (loader_.burst().steps == 0 &&
+      step.data_wait > rare_wait_margin + rare_wait_share * step.seconds)
+    return true;
+  // An interlude that comes in every cycle is a part of the work.
+  const std::size_t place = steps_.size() - 1;
+  return step.seconds > pause_factor * (step.seconds - step.interlude) + pause_margin &&
+         steps_[place - std::min(steps_.model().cycle(), place)].interlude == 0;
+}
+
+void StepLog::leave_out_last_step() {
+  const NodeStep& step = steps_.last();
+  // The step's own work is like that of the others, and only the rest is unknown.
+  const double own = std::min(step.seconds, steps_.model().work(step) * seconds_per_work_);
+  if (step.end > begin_) interrupt(steps_.size() - 2, step.end, own);
+  loader_.may_be_full(step.end);
+  drains_ = true;
+  const double window = planned_seconds() + steps_.model().cycle_seconds();
+  const bool is_stuck =
+      unmeasured_.cut_off + unmeasured_.interrupted > most_unmeasured_windows * window;
+  if (is_stuck) resumes_at_ = step.end + window;
+  // Only a new cycle, or the lack of any window, is worth another model within a round.
+  WorkModel model = steps_.refitted(period_);
+  if (!is_stuck && long_cycle(model) == long_cycle(steps_.model())) return;
+  adopt(std::move(model));
+  depths_.fitted = 0;  // Its long steps were pauses, at the original limits.
+}
+
+/// The steps up to the last one become a short window, as far as they are whole cycles.
+void StepLog::interrupt(std::size_t last_step, double until, double ordinary_seconds) {
+  const std::size_t settled = first_settled(), cycle = steps_.model().cycle();
+  if (!piece_ && !loader_.holds_batches() && settled < last_step) {
+    std::size_t last = last_step - (last_step - settled) % cycle;
+    while (last > settled && !steps_[last].can_end_window) last -= cycle;
+    if (steps_[last].end > steps_[settled].end) piece_ = window_until(last);
   }
-  window.cut_off = std::exchange(cut_off_, 0);
-  window.interrupted = std::exchange(interrupted_, 0);
-  begin_ = window.end;
-  switched_.reset();
-  choose_length();
-  for (auto& [rank, steps] : ranks_)
-    if (const std::size_t used = nearest(steps, begin_); used > remembered())
-      steps.erase(steps.begin(), steps.begin() + std::ptrdiff_t(used - remembered()));
+  const double last_end = steps_[last_step].end;
+  const double pause = last_end < begin_ ? begin_ : last_end + ordinary_seconds;
+  add_unmeasured({.cut_off = pause - begin_, .interrupted = until - pause});
+  begin_ = until;
+}
+
+/// The piece before a pause had the same limits as its beginning; the next window may not.
+void StepLog::add_unmeasured(Unmeasured seconds) {
+  (piece_ ? piece_->cut_off : unmeasured_.cut_off) += seconds.cut_off;
+  (piece_ ? piece_->interrupted : unmeasured_.interrupted) += seconds.interrupted;
+}
+
+void StepLog::followed(double now) {
+  if (!is_planned_) return;
+  if (paused_)
+    add_unmeasured({.interrupted = now - std::exchange(begin_, now)});
+  else
+    switch_limits(now);
+}
+
+void StepLog::switch_limits(double now) {
+  has_switched_ = true;
+  ++switches_;
+  settled_ = now + settling_share * window_;
+}
+
+void StepLog::plan(const WindowPlan& plan, double now) {
+  pauses(now);
+  if (!std::exchange(is_planned_, true)) begin_ = now;
+  if (plan.begins_round && steps_.has_aged() && !piece_) adopt(steps_.refitted(period_));
+  const bool was_lowered = std::exchange(is_lowered_, plan.depth > 0);
+  if (is_lowered_) depths_.now = plan.depth;
+  if (!plan.follows_switch) return;
+  if (const auto piece = std::exchange(piece_, {}))  // It had other limits.
+    add_unmeasured({piece->cut_off + piece->end - piece->begin, piece->interrupted});
+  switch_limits(now);
+  if (was_lowered && !is_lowered_) loader_.may_be_full(now);
+}
+
+/// The place of the step at whose end the next window's settled part begins.
+std::size_t StepLog::first_settled() const {
+  const std::size_t begin = steps_.first_after(begin_);
+  std::size_t settled = std::max(begin, steps_.first_after(settled_));
+  // The wait at the end of a local method's period depends on the limits in all of it.
+  if (has_switched_) settled = begin + (settled - begin + 2 * (period_ - 1)) / period_ * period_;
+  while (settled < steps_.size() && !steps_[settled].can_end_window) ++settled;
+  return settled;
+}
+
+double StepLog::planned_seconds() const {
+  const WorkModel& model = steps_.model();
+  const double quiet = std::max(model.cycle_seconds() * std::pow(model.noise() / wanted_noise, 2),
+                                burst_noise * loader_.burst().wait / wanted_noise);
+  return std::max(window_, std::min({quiet, longest_window, longest_share * (begin_ - began_)}));
+}
+
+/// A window ends by its work. Ending it by the clock would favour long steps.
+std::optional<NodeWindow> StepLog::cut() {
+  if (piece_) return std::exchange(piece_, {});
+  const std::size_t settled = first_settled(), cycle = steps_.model().cycle();
+  if (paused_ || loader_.holds_batches() || settled + cycle >= steps_.size()) return {};
+  const double planned = planned_seconds();
+  const auto seconds = [&](std::size_t last) { return steps_[last].end - steps_[settled].end; };
+  const auto is_enough = [&](std::size_t last) {
+    return seconds(last) > most_overrun * planned ||
+           (seconds(last) > 0 && steps_.work(settled, last) * seconds_per_work_ >= planned);
+  };
+  if (!is_enough(steps_.size() - 1)) return {};
+  for (std::size_t last = settled + cycle; last < steps_.size(); last += cycle)
+    if (is_enough(last) &&
+        (steps_[last].can_end_window || seconds(last) > planned + longest_window)) {
+      NodeWindow window = window_until(last);
+      window.filled = 1;
+      return window;
+    }
+  return {};
+}
+
+NodeWindow StepLog::window_until(std::size_t last_step) {
+  const std::size_t first = steps_.first_after(begin_), first_counted = first_settled();
+  const NodeStep &begin = steps_[first], &settled = steps_[first_counted], &end = steps_[last_step];
+  const WorkModel& model = steps_.model();
+  const double count = double(last_step - first_counted), seconds = end.end - settled.end;
+  NodeWindow window{.begin = begin.end,
+                    .settled = settled.end,
+                    .end = end.end,
+                    .steps = end.steps - begin.steps,
+                    .settled_steps = end.steps - settled.steps,
+                    .cut_off = unmeasured_.cut_off + begin.end - begin_,
+                    .interrupted = unmeasured_.interrupted,
+                    .cycle = long_cycle(model),
+                    .burst = std::size_t(loader_.burst().steps),
+                    .noise = std::hypot(model.noise() * std::sqrt(double(model.cycle()) / count),
+                                        burst_noise * loader_.burst().wait / seconds),
+                    .filled = std::min(1.0, seconds / planned_seconds())};
+  // Ranks that are not coupled take other numbers of steps than the first one.
+  window.work = steps_.work(first, last_step) * window.steps / double(last_step - first);
+  window.settled_work = steps_.work(first_counted, last_step) * window.settled_steps / count;
+  for (std::size_t rank = 0; rank < settled.waited.size(); ++rank)
+    window.waits.push_back((end.waited[rank] - settled.waited[rank]) / seconds);
+  for (std::size_t i = first_counted + 1; i <= last_step; ++i)
+    window.data_wait += steps_[i].data_wait / seconds;
+  seconds_per_work_ = seconds / steps_.work(first_counted, last_step);
+  begin_ = end.end;
+  has_switched_ = false;
+  unmeasured_ = {};
   return window;
 }
 
