@@ -113,7 +113,10 @@ std::optional<Round> Controller::add(std::vector<NodeWindow> nodes) {
                 .depth = depth,
                 .rests = search_.rests_until.has_value()};
   std::optional<Round> ended;
-  if (search_.latest.empty() || has_other_work(window)) {
+  const bool is_new =
+      search_.latest.empty() || !are_cut_alike(window, search_.latest.begin()->second);
+  const bool jumps = !is_new && has_other_work(window);
+  if (is_new || jumps) {
     // Windows of different work must not be compared, so this one begins a round.
     book();
     restart(window.nodes.front().begin);
@@ -122,7 +125,8 @@ std::optional<Round> Controller::add(std::vector<NodeWindow> nodes) {
     place_ = 0;
     filled_ = 0;
   }
-  search_.latest[window.lowered] = window;
+  // A jump may lie within its window, or be over after it, so the next one begins a round again.
+  if (!jumps) search_.latest[window.lowered] = window;
   filled_ += window.nodes.front().filled;
   round_.push_back(std::move(window));
   if (filled_ < enough_filled) return ended;
@@ -136,7 +140,6 @@ std::optional<Round> Controller::add(std::vector<NodeWindow> nodes) {
 }
 
 bool Controller::has_other_work(const Window& window) const {
-  if (!are_cut_alike(window, search_.latest.begin()->second)) return true;
   if (search_.rounds < short_rounds || !search_.latest.contains(window.lowered)) return false;
   const Window& latest = search_.latest.at(window.lowered);
   const double noise = std::hypot(window.nodes.front().noise, latest.nodes.front().noise);
@@ -189,15 +192,20 @@ void Controller::choose_length(double now) {
 }
 
 /// The ledger rests on nothing but the comparisons. While these are few and noisy, the filter knows
-/// more, but it is never believed below what they show.
+/// more, but it is not believed below what they show, unless their error exceeds the whole
+/// allowance.
 Estimate Controller::added_seconds() const {
+  const double allowed_seconds =
+      options_.allowed * (round_.back().nodes.front().end - options_.began);
   const Estimate measured = time_.added();
   Estimate believed = filter_.added();
   believed.high += std::abs(time_.terms.interrupted) + time_.terms.delays;
   const bool has_interval = time_.references() >= least_references;
   if (has_interval && measured.high - measured.value < believed.high - believed.value)
     return measured;
-  believed.high = std::max(believed.high, std::midpoint(measured.low, measured.high));
+  const double shown =
+      std::min(std::midpoint(measured.low, measured.high), measured.low + allowed_seconds);
+  believed.high = std::max(believed.high, shown);
   if (has_interval) believed.high = std::min(believed.high, measured.high);
   return believed;
 }
@@ -243,14 +251,15 @@ std::vector<double> Controller::misses(double target) {
 void Controller::add_trial(double window_seconds) {
   if (search_.uneven) search_.energy = {};
   const std::size_t gpu = shallowest();
-  const double noise = noise_of(round_);
+  const double noise = std::hypot(noise_of(round_), filter_.extra_noise());
+  const double slowdown = std::min(filter_.cautious_slowdown(), change_in(round_, Cost::seconds));
   search_.energy.add(
       {.depth = depths_[gpu],
        .change = std::log1p(change_in(round_, Cost::steering)),
        .noise = std::max({meter_lag / window_seconds, noise, ledger_noise_share * energy_.noise()}),
        .is_balanced = slack_in(round_, depths_.size())[gpu] < balanced_slack + noise,
-       .is_furthest = depths_[gpu] >= options_.deepest[gpu] ||
-                      filter_.cautious_slowdown() > furthest_share * options_.allowed});
+       .is_furthest =
+           depths_[gpu] >= options_.deepest[gpu] || slowdown > furthest_share * options_.allowed});
 }
 
 /// A GPU whose miss changes its sign has a steeper curve than was thought, and moves less.
@@ -258,6 +267,7 @@ void Controller::move(const std::vector<double>& misses, double gain, double lon
   for (std::size_t gpu = 0; gpu < misses.size(); ++gpu) {
     Gpu& own = search_.gpus[gpu];
     const bool turns = misses[gpu] * std::exchange(own.miss, misses[gpu]) < 0;
+    if (turns && std::abs(own.miss) < noise_of(round_)) continue;
     own.damping *= turns ? damping_fall : own.miss < 0 ? damping_rise_back : damping_rise;
     own.damping = std::clamp(own.damping, least_damping, 1.0);
   }

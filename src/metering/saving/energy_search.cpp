@@ -58,7 +58,7 @@ void EnergySearch::add_to_bin(double depth, const Mean& round) {
 
 void EnergySearch::retreat(double depth) {
   const Mean recent = mean_of_last(rounds_since_retreat_);
-  if (recent.value() < recent.doubt()) retreat_ = std::min(1.0, retreat_ + retreat_recovery);
+  if (recent.value() <= 0) retreat_ = std::min(1.0, retreat_ + retreat_recovery);
   if (recent.value() <= std::max(recent.doubt(), least_loss)) return;
   retreat_ = depth / 2;
   rounds_since_retreat_ = 0;
@@ -68,7 +68,8 @@ double EnergySearch::useful_depth() const {
   const auto highest = [](const auto& bin) { return bin.second.value() + bin.second.doubt(); };
   const auto best = std::ranges::min_element(bins_, {}, highest);
   // Some workloads begin to save only far below their limit.
-  if (best == bins_.end() || (!was_furthest_ && highest(*best) > -surely_worthwhile)) return retreat_;
+  if (best == bins_.end() || (!was_furthest_ && highest(*best) > -surely_worthwhile))
+    return retreat_;
   const auto worse = std::find_if(best, bins_.end(), [&](const auto& bin) {
     return bin.second.value() - best->second.value() >
            std::hypot(bin.second.doubt(), best->second.doubt());

@@ -50,6 +50,14 @@ double Ledger::book(const Round& round) {
   const bool has_reference = reference > 0;
   if (!has_reference) reference = lowered / (1 + recent.change);
   if (lowered <= 0 || reference <= 0) return 0;
+  if (has_unequal_work(round)) {
+    for (const Window& window : round) {
+      const NodeWindow& first = window.nodes.front();
+      const double share = 1 + (first.cut_off + first.interrupted) / window.spent(Cost::seconds);
+      terms.delays += share * window.spent(cost) * worst_loss(window.depth);
+    }
+    return recent.change;
+  }
   const double change = lowered / reference - 1;
   double spent = 0, work = 0, cut_off_work = 0;
   for (const Window& window : round) {

@@ -37,6 +37,7 @@ struct Ledger {
   } recent = {};
 
   /// Returns the round's y. A round without a reference is taken to have that of the one before.
+  /// Of one with unequal work, only the `worst_loss` is known.
   double book(const Round& round);
 
   /// Seconds or joules. Steps that were cut off count like those of their round. The first moments

@@ -12,6 +12,8 @@ namespace {
 constexpr double depth_weight = 0.15, convexity = 3;  // as in the header's formula
 /// The cost before any round, with its standard deviation.
 constexpr double usual_cost = 0.25, cost_spread = 0.12;
+/// Moves and outliers widen that to at most this, or half of the cost.
+constexpr double widest_spread = 0.15;
 constexpr double least_cost = 0.03, least_squeeze = 0.03;  // They bound divisors.
 constexpr double cost_drift = 0.05;                        // in an hour
 /// A move at depth d changes the slowdown by (least_bend + deep_bend d^2) times its length, more or
@@ -102,12 +104,17 @@ void SlowdownFilter::add(const Round& round, const std::vector<double>& depths) 
   follow_fall(round, std::accumulate(depths.begin(), depths.end(), 0.0) / double(depths.size()));
   cost_variance_ += square(cost_drift) * seconds / seconds_per_hour +
                     square(bend / std::max(squeeze(), least_squeeze));
+  const double widest = std::max(widest_spread, cost_ / 2);
+  cost_variance_ = std::min(cost_variance_, square(widest));
+  if (has_unequal_work(round)) seconds = 0;  // The ledger has bounded them.
   const double exposure = seconds * squeeze() / (1 + slowdown() / 2);
   added_ += exposure * cost_;
   added_variance_ += exposure * (2 * covariance_ + exposure * cost_variance_);
   covariance_ += exposure * cost_variance_;
   follow_cost(round);
 }
+
+double SlowdownFilter::extra_noise() const { return std::sqrt(time_noise_.variance); }
 
 double SlowdownFilter::slowdown() const { return std::expm1(std::max(0.0, cost_) * squeeze()); }
 

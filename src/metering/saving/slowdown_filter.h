@@ -29,6 +29,9 @@ class SlowdownFilter {
   /// Seconds, without pauses.
   Estimate added() const;
 
+  /// The scatter of the rounds' slowdowns beyond their `noise_of`.
+  double extra_noise() const;
+
   /// At the depths of the last round; the second is for a somewhat higher cost than is likely.
   double slowdown() const;
   double cautious_slowdown() const;

@@ -92,4 +92,14 @@ double noise_of(const Round& round) {
   return std::sqrt(variance(true) + variance(false));
 }
 
+bool has_unequal_work(const Round& round) {
+  constexpr double least_difference = 0.15, sigmas = 3;
+  const double depth = std::ranges::max(round, {}, &Window::depth).depth;
+  const auto [lowered, reference] = comparison_in(round, Cost::seconds);
+  if (lowered <= 0 || reference <= 0) return false;
+  const double change = std::log(lowered / reference);
+  const double margin = least_difference + sigmas * noise_of(round);
+  return depth > 0 && (change < -margin || change > margin - std::log1p(-worst_loss(depth)));
+}
+
 }  // namespace parajoule::saving

@@ -83,4 +83,8 @@ double worst_loss(double depth);
 /// The relative error that the scatter of single steps gives that comparison.
 double noise_of(const Round& round);
 
+/// Whether no limit and no noise explain the round's times, so that its windows must differ in
+/// their work. Rounds of earlier releases have no depth, and are taken as they are.
+bool has_unequal_work(const Round& round);
+
 }  // namespace parajoule::saving

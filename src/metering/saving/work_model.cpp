@@ -27,12 +27,15 @@ double median_of(std::vector<double> values) {
                                 : (*middle + *std::max_element(values.begin(), middle)) / 2;
 }
 
+/// The standard deviation, by the median distance from the median.
+double spread_of(std::vector<double> values) {
+  const double median = median_of(values);
+  for (double& value : values) value = std::abs(value - median);
+  return sigma_per_mad * median_of(std::move(values));
+}
+
 double highest_ordinary(const std::vector<double>& residuals) {
-  const double median = median_of(residuals);
-  std::vector<double> distances = residuals;
-  for (double& each : distances) each = std::abs(each - median);
-  return median +
-         std::max(outlier_log_ratio, outlier_sigmas * sigma_per_mad * median_of(distances));
+  return median_of(residuals) + std::max(outlier_log_ratio, outlier_sigmas * spread_of(residuals));
 }
 
 /// Each value stands for equally many of the steps. Successive differences keep drift out of the
@@ -49,6 +52,14 @@ double scatter_of(const std::vector<double>& values, std::span<const NodeStep> s
   // The scatter of a long cycle's single steps says more than a few such differences.
   const bool takes_all = unswitched.size() < least_differences && each <= longest_cycle_steps;
   return sigma_per_mad * median_of(takes_all ? all : unswitched) / std::sqrt(2);
+}
+
+/// What differs between neighbouring steps averages out in a cycle. What they share may not.
+double noise_of_cycle(const std::vector<double>& residuals, std::span<const NodeStep> steps,
+                      std::size_t cycle) {
+  const double own = std::pow(scatter_of(residuals, steps), 2);
+  const double shared = cycle > longest_cycle_steps ? std::pow(spread_of(residuals), 2) - own : 0;
+  return std::sqrt(own / double(cycle) + std::max(0.0, shared));
 }
 
 }  // namespace
@@ -140,8 +151,7 @@ void WorkModel::describe(std::span<const NodeStep> steps) {
   std::vector<double> paces;
   for (const Cycle& each : cycles)
     paces.push_back(std::log(std::max(each.seconds, shortest_step) / each.work));
-  noise_ =
-      std::max(scatter_of(paces, steps), scatter_of(residuals(steps), steps) / std::sqrt(cycle()));
+  noise_ = std::max(scatter_of(paces, steps), noise_of_cycle(residuals(steps), steps, cycle()));
   const double highest = highest_ordinary(paces);
   Cycle sum;
   double count = 0;

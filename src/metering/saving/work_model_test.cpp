@@ -29,7 +29,8 @@ TEST(WorkModel, ExplainsStepsByTheirTokensAlsoWithAttentionAndPauses) {
   const auto seconds_for = [](double tokens) { return 0.1 + tokens / 1e4 + tokens * tokens / 5e8; };
   const auto steps = steps_of(200, [&](int number) {
     const double tokens = 4000 + 100 * (number * 37 % 101);
-    return NodeStep{.seconds = seconds_for(tokens) + (number == 7 || number == 130 ? 30 : 0), .size = tokens};
+    return NodeStep{.seconds = seconds_for(tokens) + (number == 7 || number == 130 ? 30 : 0),
+                    .size = tokens};
   });
   const WorkModel model = WorkModel().refitted(steps, 1);
   EXPECT_EQ(model.cycle(), 1);
