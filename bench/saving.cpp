@@ -6,7 +6,7 @@
 // The tables have the columns of published/zeus_batch_cap.csv or published/perseus_caps.csv. The
 // curves for tuning are those of each of Zeus's workloads at its largest batch, and every fourth of
 // the others. Choose constants only with them; the held-out jobs also have other seeds. The status
-// is 1 if a target of docs/results.md is missed.
+// is 1 if a target of bench/README.md is missed.
 
 #include <cstdio>
 #include <fstream>
