@@ -48,10 +48,11 @@ class Saving(trainer.Case):
             Path(gpu).write_text("400000 0 0")
         with subprocess.Popen(
             ["parajoule", "train", "small.toml", "--save-energy", "30%",
-             *(f"--set={each}" for each in ("records=records", "model=mlp", "data=idx", "epochs=1000"))],
+             *(f"--set={each}"
+               for each in ("records=records", "model=mlp", "data=idx", "steps=600", "epochs=100"))],
             env=os.environ | {"NVML_STUB_GPUS": os.getcwd(), "STANDIN": os.getcwd(),
                               "PARAJOULE_RUNTIME_DIR": "caps", "PARAJOULE_SAVING_WINDOW": "0.1",
-                              "PARAJOULE_FAULT": "kind=lag_forward seconds=0.5"},
+                              "PARAJOULE_FAULT": "kind=lag_forward seconds=1.5"},
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as run:
             while run.poll() is None and not (list(Path("caps").glob("*")) and
                                               int(Path("0").read_text().split()[0]) < 399_000):

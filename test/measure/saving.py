@@ -111,7 +111,7 @@ def saves(bench):
     said = finish(bench, process)
     assert "of the measured energy" in said and "of 5 % allowed" in said, said
     assert re.search(r"last lowered to \d+ to \d+ W, from 400 W", said), said
-    assert "(GPUs only) slowdown" in said or re.search(r"needs about \S+ \w+ slowdown", said), "the line is whole"
+    assert "(GPUs only) slowdown" in said or re.search(r"needs a run of \S+ \w+ slowdown", said), "the line is whole"
     assert node.is_restored()
     slow, waiting = [w for r in rounds(bench) for w in r if w["lowered"]][-1]["nodes"][0]["limits"]
     assert waiting < slow <= 400, (slow, waiting)

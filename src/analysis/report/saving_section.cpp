@@ -95,7 +95,8 @@ void add_saving(const Request& request, Page& page) {
   section.say(
       "Now and then, the GPUs get their old limits back for a short time. These reference windows "
       "show what the run would have taken. They are the marks in the figures; the lines join only "
-      "the windows with lowered limits. Of a long run, only a sample is drawn.");
+      "the windows with lowered limits. Their steps may differ in size, and may include "
+      "evaluations. Of a long run, only a sample is drawn.");
   page.sections.push_back(std::move(section));
 }
 

@@ -23,8 +23,9 @@ std::string undecided_text(const saver::Proof& proof) {
       terminal::approximate_time(base::Seconds(proof.seconds_needed.value_or(0)));
   const auto saved = proof.saved.find(saving::Cost::measured);
   if (saved == proof.saved.end())
-    return fmt::format("could not tell yet; that needs about {} of training", time);
-  return fmt::format("could not tell yet: {}; needs about {}", estimate_text(saved->second), time);
+    return fmt::format("could not tell yet; that needs about {} of training in all", time);
+  return fmt::format("could not tell yet: {}; needs a run of {}", estimate_text(saved->second),
+                     time);
 }
 
 }  // namespace

@@ -86,13 +86,15 @@ TEST_F(Restarts, PassOnTokensAndPhases) {
     }
     ranks.log.pauses(now);
   };
-  for (int number = 0; number < 200; ++number) step(50 + number * 37 % 101, nullptr);
-  ranks.log.plan({.begins_round = true}, now);
+  for (int number = 0; number < 2000; ++number) step(50 + number * 37 % 101, nullptr);
+  // At this depth, only its phase tells the checkpoint from a slowed step.
+  ranks.log.plan({.depth = 0.6, .begins_round = true}, now);
   step(140, nullptr);
   step(140, nullptr);
   step(60, "checkpoint");
   const saving::NodeWindow window = ranks.log.cut().value_or(saving::NodeWindow{});
   EXPECT_EQ(window.settled_steps, 2);
+  EXPECT_LT(window.noise, 0.001);
   EXPECT_NEAR(window.interrupted, 1.2, 0.05);
 }
 

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
+#include "base/json.h"
 #include "metering/saver/files.h"
 #include "metering/saver/mailbox.h"
 #include "metering/saver/recompute.h"
@@ -87,6 +88,21 @@ TEST(LongSaving, SumsGiveTheSameProofAsWholeRounds) {
   EXPECT_EQ(damaged.damaged, 2);
   EXPECT_EQ(damaged.rounds, summed.rounds - summed.summed_rounds - 1);
   EXPECT_TRUE(damaged.slowdown);
+}
+
+TEST(LongSaving, ARoundWithAMissingOrImpossibleMemberIsDamaged) {
+  const auto is_read_with = [](const char* member, const nlohmann::json& value) {
+    store::Setting setting = round_setting(0, round_at(0));
+    nlohmann::json round = base::parse_json(setting.value);
+    round[0]["nodes"][0][member] = value;
+    if (value.is_null()) round[0]["nodes"][0].erase(member);
+    setting.value = base::json_text(round);
+    return round_in(setting).has_value();
+  };
+  EXPECT_TRUE(is_read_with("work", nullptr));
+  EXPECT_FALSE(is_read_with("energy", nullptr));
+  for (const char* member : {"work", "noise", "cut_off", "interrupted", "end"})
+    for (const double value : {-5.0, 1e300}) EXPECT_FALSE(is_read_with(member, value)) << member;
 }
 
 TEST(LongSaving, TheWholeRunHasOnlyTheJobsGpusIfTheRecordNamesThem) {

@@ -1,6 +1,7 @@
 #include "metering/saver/record.h"
 
 #include <algorithm>
+#include <array>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -41,12 +42,33 @@ saving::Energy joules_in(const energy::NodeAccount& node) {
   return sum;
 }
 
+/// The bounds lie far beyond any run, and keep the claim's arithmetic finite.
+bool is_sound(const saving::NodeWindow& node) {
+  constexpr double least = 1e-9, most = 1e12, rounding = 1e-3;
+  const auto is_amount = [](double value) { return value >= 0 && value < most; };
+  return node.begin <= node.settled && node.settled < node.end && node.settled_steps > least &&
+         node.steps >= node.settled_steps && !node.limits.empty() &&
+         (node.work == 0 || node.settled_work > least) &&
+         std::ranges::all_of(
+             std::array{node.end - node.begin, node.steps, node.work, node.settled_work,
+                        node.cut_off + rounding, node.interrupted + rounding, node.noise},
+             is_amount);
+}
+
 bool is_sound(const saving::Window& window) {
-  return !window.nodes.empty() && std::ranges::all_of(window.nodes, [](const auto& node) {
-    return node.begin <= node.settled && node.settled < node.end && node.settled_steps > 1e-6 &&
-           node.steps >= node.settled_steps && node.steps < 1e12 && !node.limits.empty() &&
-           (node.work == 0 || (node.work > 0 && node.settled_work > 0));
-  });
+  return !window.nodes.empty() && window.depth >= 0 && window.depth <= 1 &&
+         std::ranges::all_of(window.nodes, [](const auto& node) { return is_sound(node); });
+}
+
+/// Members that every release has written get no default.
+bool has_members(const nlohmann::json& object, std::initializer_list<const char*> names) {
+  return std::ranges::all_of(names, [&](const char* name) { return object.contains(name); });
+}
+
+bool is_sound(const saving::Sums& sums) {
+  return std::ranges::all_of(
+      std::array{sums.time, sums.measured, sums.gpus, sums.modelled},
+      [](const saving::Ledger& ledger) { return ledger.terms.variance >= 0; });
 }
 
 WindowPoint point_of(const saving::Window& window) {
@@ -85,6 +107,11 @@ void add_later_rounds(const std::vector<store::Setting>& settings, saving::Sums&
   read(later_sums_key, [&](const nlohmann::json& object) {
     const auto later = object.get<saving::Sums>();
     const auto latest = object.at("latest").get<std::vector<WindowPoint>>();
+    if (!has_members(object, {"time", "measured", "gpus", "modelled", "nodes"}) ||
+        !is_sound(later)) {
+      ++proof.damaged;
+      return;
+    }
     sums.append(later);
     proof.summed_rounds = later.rounds;
     proof.points.insert(proof.points.end(), latest.begin(), latest.end());
@@ -159,11 +186,18 @@ store::Setting round_setting(int number, const saving::Round& round) {
 std::optional<saving::Round> round_in(const store::Setting& setting) {
   saving::Round round;
   try {
-    base::parse_json(setting.value).get_to(round);
+    const nlohmann::json windows = base::parse_json(setting.value);
+    for (const nlohmann::json& window : windows)
+      for (const nlohmann::json& node : window.at("nodes"))
+        if (!window.contains("lowered") ||
+            !has_members(node, {"begin", "energy", "settled_energy"}))
+          return {};
+    windows.get_to(round);
   } catch (const nlohmann::json::exception&) {
     round.clear();
   }
-  if (round.empty() || !std::ranges::all_of(round, is_sound)) return {};
+  if (round.empty() || !std::ranges::all_of(round, [](const auto& each) { return is_sound(each); }))
+    return {};
   return round;
 }
 

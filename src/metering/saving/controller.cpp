@@ -35,7 +35,8 @@ constexpr double damping_rise = 1.03, damping_rise_back = 1.4;
 constexpr double far_too_slow = 0.15;  // beyond twice the allowed slowdown
 
 /// Shares of a step.
-constexpr double free_slack = 0.04, balanced_slack = 0.02, least_data_wait = 0.005;
+constexpr double free_slack = 0.04, balanced_slack = 0.02;
+constexpr double least_data_wait = 0.005, starved_data_wait = 0.015;
 constexpr double slack_per_noise = 0.5, slack_per_data_wait = 0.5;
 
 /// The work has changed if a window's cost jumps by more than the limits and the noise explain.
@@ -239,9 +240,11 @@ std::vector<double> Controller::misses(double target) {
   double common = target - (search_.uneven ? slowdown : filter_.cautious_slowdown());
   // The wait for workers that prefetch is free. GPUs that are slower than those fill the queue,
   // which every reference window would then have to drain.
-  const Window& tried = last_tried(round_);
-  const NodeWindow& node = tried.nodes.front();
-  if (node.burst > 0 && tried.lowered && node.data_wait < least_data_wait)
+  const NodeWindow& node = last_tried(round_).nodes.front();
+  const bool was_starved = std::ranges::any_of(round_, [](const Window& window) {
+    return !window.lowered && window.nodes.front().data_wait > starved_data_wait;
+  });
+  if (node.burst > 0 && was_starved && node.data_wait < least_data_wait)
     common = std::min(common, -slowdown);
   if (node.burst > 1 && target > 0) common += slack_per_data_wait * node.data_wait;
   for (double& each : slack) each = std::max(0.0, each - search_.reserve - noise) + common;

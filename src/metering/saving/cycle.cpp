@@ -101,8 +101,8 @@ std::size_t cycle_of(std::span<const NodeStep> steps, const std::vector<double>&
   const std::size_t cycle = new_cycle_of(steps, residuals);
   if (cycle > 1 || known == 1 || residuals.size() < 2 * known) return cycle;
   // Each change of the cycle restarts the search, so one near a threshold must not come and go.
-  return variogram(residuals, known) < 2 * (1 - kept_cycle_gain) * variance_of(residuals) ? known
-                                                                                          : 1;
+  const double any_two = 2 * variance_of(residuals), gain = any_two - variogram(residuals, known);
+  return gain > std::max(least_cycle_gain / 2, kept_cycle_gain * any_two) ? known : 1;
 }
 
 }  // namespace parajoule::saving

@@ -10,7 +10,9 @@ constexpr std::size_t remembered_bursts = 9;
 constexpr std::int64_t longest_burst = 40;  // steps; a loader has fewer workers
 /// A wait counts from this share of its step, or in a starved job from that of the usual wait.
 constexpr double least_wait = 0.03, least_of_usual_wait = 0.5;
-constexpr double least_starvation = 0.015;             // of the time
+/// A job is starved from this share of the time, over about so many steps. A busy host also causes
+/// a few waits in a row now and then.
+constexpr double least_starvation = 0.015, remembered_steps = 128;
 constexpr double most_prefetched = 2 * longest_burst;  // batches
 /// A queue gets so many times as long to drain as it had to fill, or so many seconds.
 constexpr double drain_per_fill = 3, usual_drain = 120;
@@ -26,13 +28,17 @@ void LoaderQueue::add_burst(const Burst& burst) {
   std::ranges::sort(sorted, {}, &Burst::wait);
   burst_.wait = sorted[sorted.size() / 2].wait;
   // Once the job is starved, lower limits shorten its waits.
-  if (longest_wait_ == 0 && burst_.wait < least_starvation * burst_.seconds) burst_ = {};
+  if (longest_wait_ == 0 && recent_.wait < least_starvation * recent_.seconds) burst_ = {};
   longest_wait_ = std::max(longest_wait_, burst_.wait);
 }
 
 bool LoaderQueue::empties_in(const NodeStep& step) {
-  const bool waits = step.data_wait > (burst_.steps > 0 ? least_of_usual_wait * burst_.wait
-                                                        : least_wait * step.seconds);
+  const double least = least_wait * step.seconds;
+  const bool waits =
+      step.data_wait >
+      (burst_.steps > 0 ? std::max(least / 2, least_of_usual_wait * burst_.wait) : least);
+  const double kept = 1 - 1 / remembered_steps;
+  recent_ = {kept * recent_.seconds + step.seconds, kept * recent_.wait + step.data_wait};
   ++fed_steps_;
   if (waits) {
     if (last_wait_ && fed_steps_ <= longest_burst && !drain_)

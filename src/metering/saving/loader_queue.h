@@ -41,6 +41,9 @@ class LoaderQueue {
   };
   void add_burst(const Burst& burst);
 
+  struct {
+    double seconds = 0, wait = 0;
+  } recent_;  ///< sums that fade
   std::deque<Burst> bursts_;
   Burst burst_;
   double longest_wait_ = 0;

@@ -1,6 +1,7 @@
 #include "metering/saving/rank_steps.h"
 
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 namespace parajoule::saving {
@@ -10,13 +11,23 @@ namespace {
 constexpr std::size_t most_waiting_steps = 1 << 14;
 constexpr double most_waiting_seconds = 30;
 constexpr std::size_t pace_steps = 3;
+constexpr double other_pace = 1.4;  // times as long or as short
 
 }  // namespace
 
 void RankSteps::Rank::take() {
+  last_seconds = count > 0 ? steps.front().end - sum.end : 0;
   sum = {steps.front().end, sum.waited + steps.front().waited, steps.front().size};
   steps.pop_front();
   ++count;
+}
+
+/// A rank at the node's pace counts whole steps, even if they end a little apart. Those of a rank
+/// at another pace would be rounded the same way after every switch of the limits.
+double RankSteps::Rank::count_at(const NodeStep& step) const {
+  if (last_seconds <= 0 || std::abs(std::log(last_seconds / step.seconds)) < std::log(other_pace))
+    return count;
+  return count + std::clamp((step.end - sum.end) / last_seconds, -1.0, 1.0);
 }
 
 /// A phase that was told after its step counts for no later one.
@@ -75,10 +86,12 @@ std::optional<NodeStep> RankSteps::next(bool are_coupled) {
     step.size = std::max(step.size, rank.sum.size);
     step.data_wait = std::max(step.data_wait, rank.take_phase(Phase::data_wait, step));
     step.interlude = std::max(step.interlude, rank.take_phase(Phase::interlude, step));
-    step.steps += rank.count / double(ranks_.size());
+    step.steps += rank.count_at(step) / double(ranks_.size());
     step.waited.push_back(rank.sum.waited);
   }
   last_end_ = end;
+  // The first rank has taken a step, whatever the fractions of the others say.
+  step.steps = last_count_ = std::max(step.steps, last_count_ + 1 / double(ranks_.size()));
   return step;
 }
 

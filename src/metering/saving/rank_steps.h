@@ -75,13 +75,16 @@ class RankSteps {
     std::optional<double> told;    ///< the end of the latest step
     RankStep sum;                  ///< of those taken: the last end, all waits, the last size
     double count = 0;
+    double last_seconds = 0;  ///< of the last step taken
 
     void take();
+    double count_at(const NodeStep& step) const;
     double take_phase(Phase phase, const NodeStep& step);
   };
 
   std::map<int, Rank> ranks_;
   std::optional<double> last_end_;
+  double last_count_ = 0;
   std::int64_t number_ = 0;
 };
 

@@ -22,6 +22,8 @@ constexpr double most_overrun = 3;   // of a window's planned seconds, if steps 
 /// After so many windows' time under limits without any window, they stay lifted until one would
 /// fit.
 constexpr double most_unmeasured_windows = 6;
+/// Pauses lead to a new fit only after such a fraction of the history, which bounds their cost.
+constexpr std::size_t steps_per_refit = 32;
 
 }  // namespace
 
@@ -88,6 +90,9 @@ void StepLog::leave_out_last_step() {
   const bool is_stuck =
       unmeasured_.cut_off + unmeasured_.interrupted > most_unmeasured_windows * window;
   if (is_stuck) resumes_at_ = step.end + window;
+  const auto refit_steps = std::int64_t(steps_.size() / steps_per_refit);
+  if (step.number < refitted_at_ + refit_steps) return;
+  refitted_at_ = step.number;
   // Only a new cycle, or the lack of any window, is worth another model within a round.
   WorkModel model = steps_.refitted(period_);
   if (!is_stuck && long_cycle(model) == long_cycle(steps_.model())) return;
@@ -105,7 +110,7 @@ void StepLog::interrupt(std::size_t last_step, double until, double ordinary_sec
   }
   const double last_end = steps_[last_step].end;
   const double pause = last_end < begin_ ? begin_ : last_end + ordinary_seconds;
-  add_unmeasured({.cut_off = pause - begin_, .interrupted = until - pause});
+  add_unmeasured({.cut_off = pause - begin_, .interrupted = std::max(0.0, until - pause)});
   begin_ = until;
 }
 

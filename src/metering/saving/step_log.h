@@ -4,6 +4,7 @@
 // them.
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 
 #include "metering/saving/loader_queue.h"
@@ -85,6 +86,7 @@ class StepLog {
   bool is_planned_ = false, is_lowered_ = false, has_switched_ = false;
   Depths depths_;
   int switches_ = 0;
+  std::int64_t refitted_at_ = 0;  ///< the number of the last pause that led to a fit
   bool paused_ = false;
   bool drains_ = false;             ///< The pause lasts while the loader holds batches.
   double resumes_at_ = 0;           ///< It also lasts until then.

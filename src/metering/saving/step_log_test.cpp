@@ -74,6 +74,31 @@ TEST(StepLog, CutsWholePeriods) {
   EXPECT_GT(windows, 8);
 }
 
+TEST(StepLog, CountsTheStepsOfASlowerRankWithoutRounding) {
+  StepLog log;
+  int windows = 0;
+  for (int step = 1; step < 500; ++step) {
+    const double now = 0.3 * step;
+    log.add(0, {now});
+    if (step % 3 == 0) log.add(1, {now});
+    if (step == 60) log.plan({}, now);
+    if (step <= 60 || log.pauses(now)) continue;
+    const auto window = log.cut();
+    if (!window) continue;
+    ++windows;
+    EXPECT_NEAR(seconds_of(*window) / window->settled_work, 0.45, 1e-6);
+  }
+  EXPECT_GT(windows, 20);
+}
+
+TEST(StepLog, TakesAFewSmallWaitsForNoStarvation) {
+  Training job;
+  for (int number = 0; number < 200; ++number)
+    job.step_with(Phase::data_wait, number >= 50 && number < 54 ? 0.05 : 0.001, 0.5);
+  ASSERT_GT(job.windows.size(), 15);
+  for (const NodeWindow& window : job.windows) EXPECT_EQ(window.burst, 0);
+}
+
 TEST(StepLog, GivesSortedBatchesTheirWork) {
   Training job;
   for (int number = 0; number < 500; ++number)

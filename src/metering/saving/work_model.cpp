@@ -17,6 +17,7 @@ constexpr std::size_t least_differences = 2;
 constexpr std::size_t steps_for_bend = 30;
 constexpr double slope_damping = 0.003;  // keeps the slope small while sizes hardly differ
 constexpr double steepest_slope = 2;     // that of attention
+constexpr double reach = 0.7;  // Sizes count as at most twice or half those that were fitted.
 constexpr std::size_t cycles_for_factors = 9;
 
 double median_of(std::vector<double> values) {
@@ -66,7 +67,8 @@ double noise_of_cycle(const std::vector<double>& residuals, std::span<const Node
 
 double WorkModel::SizeCurve::log_work(double size) const {
   if (size <= 0) return 0;
-  const double x = std::log(size) - centre, within = std::clamp(x, lowest, highest);
+  const double x = std::clamp(std::log(size) - centre, lowest - reach, highest + reach);
+  const double within = std::clamp(x, lowest, highest);
   return slope * x + bend * within * within;
 }
 
@@ -85,10 +87,10 @@ std::vector<double> WorkModel::residuals(std::span<const NodeStep> steps) const 
 /// Least squares over the steps that the model so far finds ordinary.
 void WorkModel::fit_curve(std::span<const NodeStep> steps) {
   const std::vector<double> left = residuals(steps);
-  const double highest = highest_ordinary(left);
+  const double highest = highest_ordinary(left), lowest = 2 * median_of(left) - highest;
   std::vector<double> xs, ys;
   for (std::size_t i = 0; i < steps.size(); ++i) {
-    if (steps[i].size <= 0 || left[i] > highest) continue;
+    if (steps[i].size <= 0 || left[i] > highest || left[i] < lowest) continue;
     xs.push_back(std::log(steps[i].size));
     ys.push_back(left[i] + curve_.log_work(steps[i].size));
   }

@@ -41,6 +41,15 @@ TEST(WorkModel, ExplainsStepsByTheirTokensAlsoWithAttentionAndPauses) {
                 0.003);
 }
 
+TEST(WorkModel, BelievesNoSizeFarBeyondThoseThatItHasSeen) {
+  const auto steps = steps_of(200, [](int number) {
+    const double tokens = 100 + number * 37 % 21;
+    return NodeStep{.seconds = tokens / 500, .size = tokens};
+  });
+  const WorkModel model = WorkModel().refitted(steps, 1);
+  EXPECT_LT(model.work({.size = 1e5}) / model.work({.size = 120}), 2.1);
+}
+
 TEST(WorkModel, KeepsItsUnitWhenTheStepsHaveOtherSizes) {
   const auto from = [](double first) {
     return steps_of(40, [=](int number) {
