@@ -30,13 +30,18 @@ sys.exit(ctypes.CDLL("libnvidia-ml.so.1").nvmlDeviceSetPowerManagementLimit(
 """
 
 
-def write_gpus(folder: Path, build: Path) -> None:
+def curve() -> tuple[tuple[float, ...], ...]:
+    """Returns the ascending limits, and the watts and the seconds of a step under each."""
     with TABLE.open() as file:
-        limits, watts, seconds = zip(*sorted(
+        return tuple(zip(*sorted(
             (int(row["power_cap_watts"]), float(row["device_watts"]),
              float(row["epoch_seconds"]) * BATCH_SIZE / IMAGES) for row in csv.DictReader(file)
             if (row["device"], row["network"], int(row["local_batch_size"]))
-            == ("V100", "resnet50", BATCH_SIZE)))
+            == ("V100", "resnet50", BATCH_SIZE))))
+
+
+def write_gpus(folder: Path, build: Path) -> None:
+    limits, watts, seconds = curve()
     shutil.copy(build / "src/metering/meter/libnvml_stub.so", folder / "libnvidia-ml.so.1")
     for gpu in "01":
         (folder / gpu).write_text(f"{1000 * limits[-1]} 0 0")
