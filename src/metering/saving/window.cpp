@@ -67,12 +67,11 @@ double Window::per_work(Cost cost) const { return settled_cost(*this, cost, sett
 Comparison comparison_in(const Round& round, Cost cost) {
   const auto mean = [&](bool lowered) {
     double sum = 0, weights = 0;
-    for (const Window& window : round) {
-      if (window.lowered != lowered) continue;
-      sum += weight_of(window) * window.per_work(cost);
-      weights += weight_of(window);
-    }
-    return weights > 0 ? sum / weights : 0;
+    for (const Window& window : round)
+      if (window.lowered == lowered) weights += weight_of(window);
+    for (const Window& window : round)
+      if (window.lowered == lowered) sum += weight_of(window) * window.per_work(cost) / weights;
+    return sum;
   };
   return {mean(true), mean(false)};
 }
