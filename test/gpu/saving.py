@@ -52,7 +52,8 @@ class Saving(trainer.Case):
                for each in ("records=records", "model=mlp", "data=idx", "steps=600", "epochs=100"))],
             env=os.environ | {"NVML_STUB_GPUS": os.getcwd(), "STANDIN": os.getcwd(),
                               "PARAJOULE_RUNTIME_DIR": "caps", "PARAJOULE_SAVING_WINDOW": "0.1",
-                              "PARAJOULE_FAULT": "kind=lag_forward seconds=3"},
+                              # A signal ends the present lag, so a step has many.
+                              "PARAJOULE_FAULT": "; ".join(["kind=lag_forward seconds=0.1"] * 35)},
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as run:
             while run.poll() is None and not (list(Path("caps").glob("*")) and
                                               int(Path("0").read_text().split()[0]) < 399_000):
@@ -63,6 +64,7 @@ class Saving(trainer.Case):
             said = run.communicate(timeout=300)[0]
         self.assertEqual(run.returncode, 75, said)
         self.assertEqual((within_step, limit), (True, "400000"))
+        self.assertIn("has stopped: the job was told to end", said)
 
     def test_saving_needs_the_right(self) -> None:
         self.assertIn("--set-limit-with", self.train(status=3, NVML_STUB_NO_ROOT="1"))
