@@ -124,15 +124,6 @@ add_library(workbooks INTERFACE)
 target_include_directories(workbooks SYSTEM INTERFACE ${ZLIB_INCLUDE} ${EXPAT_INCLUDE})
 target_link_libraries(workbooks INTERFACE ${EXPAT_ARCHIVE} ${ZLIB_ARCHIVE})
 
-# Switching between stacks, for virtual ranks; statically, like SQLite. pip's builds use the C library.
-if(NOT DEFINED SKBUILD)
-  find_path(BOOST_INCLUDE boost/context/detail/fcontext.hpp REQUIRED)
-  find_library(BOOST_CONTEXT_ARCHIVE NAMES libboost_context.a boost_context NAMES_PER_DIR REQUIRED)
-  add_library(boost_context INTERFACE)
-  target_include_directories(boost_context SYSTEM INTERFACE ${BOOST_INCLUDE})
-  target_link_libraries(boost_context INTERFACE ${BOOST_CONTEXT_ARCHIVE})
-endif()
-
 # Statistics: headers alone. Long double is what x86 has, quad precision is not wanted.
 find_path(BOOST_MATH_INCLUDE boost/math/distributions/non_central_t.hpp REQUIRED)
 find_path(EIGEN_INCLUDE Eigen/Dense PATH_SUFFIXES eigen3 REQUIRED)

@@ -3,7 +3,7 @@
 # test, light.parajoule, holds it to that.
 #
 # Releases are built on Debian, with old_glibc.c. conda-forge has a sysroot of glibc 2.28, but no static
-# SQLite or Boost.Context, so a program built there needs its environment.
+# SQLite, so a program built there needs its environment.
 include(CheckCXXSymbolExists)
 include(CheckLinkerFlag)
 if(NOT PARAJOULE_SANITIZE)

@@ -7,23 +7,18 @@ else()
   set(announce announce_nothing.cpp)
 endif()
 
-set(fiber fiber.cpp)
-if(NOT TARGET boost_context)
-  set(fiber fiber_ucontext.cpp)
-endif()
 part(virtual_time SEQUENTIAL
-  FAST ${announce} circle.cpp costs.cpp ${fiber}
+  FAST ${announce} circle.cpp costs.cpp fiber.cpp
     kernel.cpp links.cpp messages.cpp operations.cpp overlap.cpp rounds.cpp seal.cpp stacks.cpp
     world.cpp
   USES base layout kernels comm
-  LINKS $<TARGET_NAME_IF_EXISTS:boost_context>
   TESTS bodies_world_test.cpp cost_test.cpp message_cost_test.cpp overlap_test.cpp world_test.cpp
     $<TARGET_OBJECTS:comm_bodies>)
 
-# pip's builds have the other fibers, often with the checks that Ubuntu's compiler turns on.
+# Fibers must also work with the checks of jumps that Ubuntu's compiler turns on.
 if(PARAJOULE_TESTS AND NOT PARAJOULE_SANITIZE)
-  add_executable(fiber_ucontext_test announce_nothing.cpp fiber_ucontext.cpp fiber_ucontext_test.cpp stacks.cpp)
-  target_link_libraries(fiber_ucontext_test base GTest::gtest_main)
-  target_compile_options(fiber_ucontext_test PRIVATE -O3 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
-  unit_tests(fiber_ucontext_test virtual_time)
+  add_executable(fiber_test announce_nothing.cpp fiber.cpp fiber_test.cpp stacks.cpp)
+  target_link_libraries(fiber_test base GTest::gtest_main)
+  target_compile_options(fiber_test PRIVATE -O3 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+  unit_tests(fiber_test virtual_time)
 endif()

@@ -1,13 +1,14 @@
+#include "parallel/virtual_time/fiber.h"
+
 #include <stdexcept>
 #include <string>
 
 #include <gtest/gtest.h>
 
-#include "parallel/virtual_time/fiber.h"
 #include "parallel/virtual_time/stacks.h"
 
 namespace parajoule::virtual_time {
-namespace fiber_ucontext_test {
+namespace fiber_test {
 
 struct Player {
   const char* name;
@@ -34,7 +35,7 @@ void play(void* argument) {
   }
 }
 
-TEST(FiberOfTheCLibrary, KeepsItsOwnVariablesAndExceptions) {
+TEST(Fiber, KeepsItsOwnVariablesAndExceptions) {
   const Stacks stacks(2, stack_bytes());
   std::string log;
   Player a{"a", &log}, b{"b", &log};
@@ -50,5 +51,5 @@ TEST(FiberOfTheCLibrary, KeepsItsOwnVariablesAndExceptions) {
   EXPECT_TRUE(first.ended());
 }
 
-}  // namespace fiber_ucontext_test
+}  // namespace fiber_test
 }  // namespace parajoule::virtual_time
