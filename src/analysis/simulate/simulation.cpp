@@ -12,6 +12,7 @@
 #include "analysis/simulate/profile_file.h"
 #include "base/error.h"
 #include "base/hub.h"
+#include "base/nearest.h"
 #include "base/public_names.h"
 #include "base/text.h"
 #include "metering/store/folder.h"
@@ -74,6 +75,20 @@ void override_network(Machine& machine, const Collected& collected) {
   if (bandwidth) link.bytes_per_second = bandwidth;
   if (latency) link.latency = base::Seconds(*latency);
   machine.network = link;
+}
+
+/// A simulation reads no data, so the name may be that of the user's own data set. One that is near
+/// a known name would silently lose that set's size and loading rate.
+void refuse_misspelt_data(const Collected& collected, const Machine& machine) {
+  const std::string name = collected.chosen("data");
+  std::vector<std::string_view> known(experiment::data_set_names.begin(),
+                                      experiment::data_set_names.end());
+  for (const auto* rates : {&machine.loading, &machine.loading_per_thread})
+    for (const auto& [data, rate] : *rates) known.emplace_back(data);
+  if (std::ranges::count(known, name) > 0 || experiment::known_data(name).outputs > 0) return;
+  if (const auto meant = base::nearest(name, known))
+    throw wrong(
+        fmt::format("data = {}: no such data set; did you mean '{}'?", base::shown(name), *meant));
 }
 
 /// A few steps stand for the whole run, unless its stragglers come or go.
@@ -258,7 +273,7 @@ std::vector<store::Setting> recorded_settings(const Experiment& e, const Collect
 }  // namespace
 
 Inputs::Inputs(Request request, const std::optional<layout::Profile>& own)
-    : request_(std::move(request)) {
+    : request_(std::move(request)), has_profile_option_(request_.profile.has_value()) {
   const std::string& path = request_.experiment.path;
   Collected collected =
       collect(path.empty() ? Given() : experiment::read_wishes(path, request_.experiment.table),
@@ -275,6 +290,7 @@ Inputs::Inputs(Request request, const std::optional<layout::Profile>& own)
   machine_ = machine_named(request_.machine, ranks);
   override_network(machine_, collected);
   collected.add_presets();
+  if (!own) refuse_misspelt_data(collected, machine_);
   if (request_.profile) {
     costs_.profile = read_profile(file_of_profile(*request_.profile));
     costs_.settings = {{"rehearsal.profile", *request_.profile, "rehearsal"}};
@@ -392,6 +408,11 @@ Simulation Inputs::simulation(const Given& given, std::optional<std::int64_t> ti
   std::ranges::move(recorded_settings(e, collected), std::back_inserter(s.settings));
   s.times = request_.pass_seconds ? "The time of a pass was given." : source_of_times(s, profile());
   s.caveat = costs_.caveat;
+  if (has_profile_option_ && collected.table("").contains("model") &&
+      e.model.name != profile().name)
+    s.caveat =
+        fmt::format("The costs are those of {} in --profile, not of the experiment's model {}.",
+                    base::shown(profile().name), base::shown(e.model.name));
   add_remarks(s, collected);
   return s;
 }
@@ -424,7 +445,7 @@ void Inputs::add_remarks(Simulation& s, const Collected& collected) const {
     s.remarks.push_back(
         fmt::format("the layers are those of {}, which must have been written for {}",
                     base::shown(*request_.profile), fmt::join(names, ", ")));
-  else if (collected.values("simulation").contains("profile") && e.model.name != profile().name)
+  else if (request_.profile && !has_profile_option_ && e.model.name != profile().name)
     s.remarks.push_back(fmt::format("the layers are those of {}, not of {}",
                                     base::shown(profile().name), base::shown(e.model.name)));
   if (!request_.load_seconds && machine_.loading_per_thread.contains(e.data.name) &&

@@ -67,6 +67,7 @@ class Inputs {
   Plan plan_of(const Simulation& s, std::int64_t timed_batch) const;
 
   Request request_;
+  bool has_profile_option_;  ///< A profile in [simulation] is meant to stand in for the model.
   Given given_;
   Machine machine_;
   ModelCosts costs_;

@@ -255,6 +255,28 @@ TEST_F(Simulations, NameTheOptionsThatAGivenProfileReplaces) {
               Contains(HasSubstr("models/other.toml, which must have been written for one.width")));
 }
 
+TEST_F(Simulations, SayFirstThatAGivenProfileIsOfAnotherModel) {
+  const auto caveat = [](const std::string& path, const Words& set) {
+    const Inputs inputs({.experiment = {.path = path, .set = set},
+                         .machine = "gpu.toml",
+                         .profile = "models/other.toml"});
+    return inputs.simulation(inputs.given()).caveat;
+  };
+  EXPECT_THAT(caveat("e.toml", {}),
+              HasSubstr("those of p in --profile, not of the experiment's model one"));
+  EXPECT_EQ(caveat("e.toml", {"model=p"}), "");
+  EXPECT_EQ(caveat("", {}), "");
+}
+
+TEST_F(Simulations, RefuseAMisspeltDataSetButNotOneOfTheUsersOwn) {
+  for (const std::string name : {"cifar-10", "CIFAR10", "cifra10"})
+    EXPECT_THAT([&] { of({"data=" + name}); },
+                testing::ThrowsMessage<base::Error>(HasSubstr("did you mean 'cifar10'")));
+  EXPECT_THAT(of({"data=wikipedia"}).remarks, Contains("a simulation ignores data"));
+  std::ofstream("own.toml") << machine("gpu", "loading.samples_per_second.cifar11 = 32");
+  EXPECT_NEAR(outcome({"data=cifar11"}, "own").per_step.count(), 2, 1e-6);
+}
+
 TEST_F(Simulations, KeepTheRescueCopyOfAGpuOnItsHost) {
   const auto more_than_synchronous = [](const std::string& kind) {
     return outcome({"optimizer=adamw", "method=local_sgd"}, kind).peak_bytes -

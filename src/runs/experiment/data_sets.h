@@ -29,6 +29,10 @@ struct KnownData {
   std::int64_t samples = 0;    ///< in the training set, as its authors describe it
 };
 
+inline constexpr auto data_set_names =
+    std::to_array<std::string_view>({"fashion_mnist", "idx", "cifar10", "cifar100", "images",
+                                     "weather", "storm", "navy_winds", "text", "tokens"});
+
 /// "imagenet" stands for `images` in a folder that is named after ImageNet-1k.
 inline KnownData known_data(std::string_view name) {
   constexpr auto all = std::to_array<KnownData>({{"fashion_mnist", "classes", 10, 1, 28, 60000},

@@ -167,6 +167,12 @@ TEST(FashionMnist, IsTheDataSetItsPaperDescribes) {
   }
 }
 
+TEST(Catalog, HasTheNamesThatSimulationsKnow) {
+  std::vector<std::string_view> names;
+  for (const Kind& each : kinds()) names.push_back(each.name);
+  EXPECT_THAT(names, testing::ElementsAreArray(experiment::data_set_names));
+}
+
 TEST(FashionMnist, IsNormalisedByItsOwnMeanAndDeviation) {
   const Kind& kind = data::kind("fashion_mnist");
   const auto set = kind.pictures(settings(kind, {}), Split::training);
