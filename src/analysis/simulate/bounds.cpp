@@ -39,7 +39,9 @@ class Sums {
     costs_.finish(sum, clocks);
     return {.ready = ready,
             .takes = Seconds(*std::ranges::max_element(clocks)),
-            .latency = Seconds(options_.collectives_in_order ? 0 : costs_.latencies(sum))};
+            .latency = Seconds(options_.streams == virtual_time::Options::Streams::none
+                                   ? costs_.latencies(sum)
+                                   : 0)};
   }
 
  private:

@@ -323,6 +323,8 @@ base::Joules energy_per_step(const Rehearsal& rehearsal, const Outcome& outcome)
 virtual_time::Options options_of(const Rehearsal& rehearsal) {
   const Machine& machine = rehearsal.machine;
   const int per_node = rehearsal.ranks_per_node;
+  using Streams = virtual_time::Options::Streams;
+  const Streams on_gpus = rehearsal.is_pytorch ? Streams::per_route : Streams::one;
   return {.ranks_per_node = per_node,
           .node = std::min(rehearsal.ranks, per_node) > 1
                       ? machine.link_in_node(std::min(rehearsal.ranks, per_node))
@@ -335,7 +337,7 @@ virtual_time::Options options_of(const Rehearsal& rehearsal) {
           .numbers = virtual_time::Options::Numbers::none,
           .on_span = rehearsal.on_span,
           .slow_link = rehearsal.plan.slow.link,
-          .collectives_in_order = machine.device_kind == "gpu"};
+          .streams = machine.device_kind == "gpu" ? on_gpus : Streams::none};
 }
 
 Outcome run(const Rehearsal& rehearsal) {

@@ -32,6 +32,7 @@ struct Rehearsal {
   std::function<void(double part)> on_step = {};  ///< after each step of the first rank: part done
   /// With dynamic load balancing, the ranks share the batches of so many steps, and then meet.
   std::optional<std::int64_t> budget_steps = {};
+  bool is_pytorch = false;  ///< The ranks run the user's program, not the trainer.
 };
 
 /// One step of one rank.

@@ -386,7 +386,8 @@ Simulation Inputs::simulation(const Given& given, std::optional<std::int64_t> ti
        .sum = simulated_sum(e.sum),
        .expand = request_.expand,
        .machine = machine_,
-       .plan = {}};
+       .plan = {},
+       .is_pytorch = profile().pytorch};
   if (machine_.device_kind == "gpu" && machine_.loading_per_thread.contains(e.data.name))
     give_cores_to_loader(s.experiment, cores_of_rank(r));
   s.format = format_of(e, machine_, profile());

@@ -296,6 +296,24 @@ TEST_F(Simulations, DivideTheOuterStateAndItsMessagesWithinAGroup) {
               weights + fragment + piece, 1);
 }
 
+TEST_F(Simulations, HideAnExchangeBehindSeveralStepsOnlyIfItHasItsOwnStream) {
+  std::ofstream("models/large.toml") << profile(100'000'000);
+  std::ofstream("models/program.toml") << "pytorch = true\n" << profile(100'000'000);
+  // A fragment's exchange takes 8 s, and a step, whose all-reduce in the group takes 0.8 s, 1 s.
+  const auto gain_per_period = [](const std::string& model, const std::string& kind) {
+    const auto step = [&](const std::string& delay) {
+      return outcome({"model=" + model, "method=streaming_diloco", "group_size=2", "period=8",
+                      "fragments=1", delay},
+                     kind)
+          .per_step.count();
+    };
+    return 8 * (step("delay=1") - step("delay=4"));
+  };
+  EXPECT_NEAR(gain_per_period("large", "gpu"), 0, 0.01);
+  EXPECT_GT(gain_per_period("large", "cpu"), 3 * 0.8);
+  EXPECT_GT(gain_per_period("program", "gpu"), 3 * 0.8);
+}
+
 TEST_F(Simulations, SendEightBytesForEachWeightInFloat64) {
   EXPECT_EQ(outcome({"precision=float64", "sum=ring"}).bytes_per_step,
             2 * outcome({"sum=ring"}).bytes_per_step);

@@ -111,9 +111,9 @@ void combine(const comm::Collective& call, const comm::Topology& topology,
 // One collective, from the first member that comes to the last that leaves.
 
 /// When the last member has come, it is known when each is through: a collective begins when the
-/// values of the earlier ones have passed each member's port, and with `collectives_in_order`, when
-/// the member's own earlier ones are through. Real values move when the first is through. It is
-/// free if the first to come is in that mode.
+/// values of the earlier ones have passed each member's port, and when
+/// the earlier ones of the member's stream are through. Real values move when the first is through.
+/// It is free if the first to come is in that mode.
 class Gathering final : public Event {
  public:
   /// `first`: the call of the first to come.
@@ -225,14 +225,15 @@ void Gathering::happen() {
 }
 
 void Gathering::charge_members() {
+  const Options& options = kernel_.options();
+  const std::size_t stream = options.streams == Options::Streams::per_route ? way_ : 0;
   double begin = last_;
   for (int member = 0; member < int(clocks_.size()); ++member) {
     double& clock = clocks_[std::size_t(member)];
     if (clocks_.size() > 1)
-      clock = std::max({clock, way_free(runner(member)), runner(member).queue_free[way_]});
+      clock = std::max({clock, way_free(runner(member)), runner(member).queue_free[stream]});
     begin = std::max(begin, clock);
   }
-  const Options& options = kernel_.options();
   const bool is_slow =
       members_->slow_costs && options.slow_link.window.contains(base::Seconds(begin));
   const Costs& costs = is_slow ? *members_->slow_costs : members_->costs;
@@ -242,7 +243,8 @@ void Gathering::charge_members() {
   for (int member = 0; member < int(clocks_.size()); ++member) {
     Runner& one = runner(member);
     const double end = clocks_[std::size_t(member)];
-    if (clocks_.size() > 1 && options.collectives_in_order) one.queue_free[way_] = end;
+    if (clocks_.size() > 1 && options.streams != Options::Streams::none)
+      one.queue_free[stream] = end;
     if (clocks_.size() > 1) way_free(one) = std::max(way_free(one), end - latencies);
     const double since = std::max(std::min(begin, end), one.collectives_until);
     one.collectives_until = std::max(one.collectives_until, end);

@@ -49,7 +49,7 @@ class Runner final : public Event {
   /// Collectives of a rank follow each other on its way within the node, and on that to others:
   /// when the values of the last one so far have left it free.
   std::array<double, 2> way_free = {};
-  std::array<double, 2> queue_free = {};  ///< when the last of them is through, if they queue
+  std::array<double, 2> queue_free = {};  ///< when the last one of each stream is through
   Mode mode = {};
   std::uint64_t news = 0;        ///< how often it was told something
   double collectives_until = 0;  ///< when all of them so far are through

@@ -100,9 +100,13 @@ struct Options {
   Numbers numbers = Numbers::real;
   std::function<void(const Span&)> on_span = {};  ///< called for every stretch, if it is set
   SlowLink slow_link = {};
-  /// A rank's collectives run one after the other, as NCCL's do. Otherwise only their values
-  /// queue, and their latencies pass together, as in our own collectives on CPUs.
-  bool collectives_in_order = false;
+  /// Which of a rank's collectives run one after the other.
+  enum class Streams : std::uint8_t {
+    none,       ///< Only their values queue, and their latencies pass together, as on CPUs.
+    one,        ///< All do, as in the trainer on GPUs.
+    per_route,  ///< Those within a node do, and those between nodes, as PyTorch's process groups.
+  };
+  Streams streams = Streams::none;
   /// Whether real values are checked for changes while they are sent. That reads them four times.
   bool checks_buffers = true;
   std::size_t least_stack_bytes = 0;  ///< of a rank
