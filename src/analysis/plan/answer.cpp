@@ -314,6 +314,12 @@ std::vector<std::string> unpredicted(const Answer& answer) {
   return lines;
 }
 
+std::string broken_groups_text(const Answer& answer) {
+  const std::set<int>& nodes = answer.explored.nodes_without_whole_groups;
+  if (nodes.empty()) return {};
+  return fmt::format("group_size does not divide the ranks of --nodes {}", fmt::join(nodes, ","));
+}
+
 std::string answer_text(const Answer& answer, terminal::Look look) {
   std::string text =
       fmt::format("{}: {}; simulated from {} pilot run{}, with 95 % intervals\n\n",
@@ -326,6 +332,8 @@ std::string answer_text(const Answer& answer, terminal::Look look) {
       if (!part.empty()) text += part + "\n";
   add_lines(text, "assumed", assumptions(answer));
   add_lines(text, "not predicted", unpredicted(answer));
+  if (const std::string why = broken_groups_text(answer); !why.empty())
+    add_lines(text, "not possible", {why});
   add_lines(text, "pilot runs that were left out", answer.known.left_out);
   return text;
 }

@@ -51,4 +51,7 @@ std::optional<Undecided> undecided(const Answer& answer);
 std::vector<std::string> assumptions(const Answer& answer);
 std::vector<std::string> unpredicted(const Answer& answer);
 
+/// The numbers of nodes that were left out because of `group_size`; empty if none were.
+std::string broken_groups_text(const Answer& answer);
+
 }  // namespace parajoule::plan

@@ -92,6 +92,10 @@ class Explorer {
 
   void see(std::size_t method, const Setup& setup) {
     const double devices = double(setup.nodes) * methods_[method].model.pilots().devices;
+    if (std::int64_t(devices) % methods_[method].group_size != 0) {
+      found_.nodes_without_whole_groups.insert(setup.nodes);
+      return;
+    }
     if (devices * double(setup.batch) > double(question_.limits.global_batch)) return;
     auto answer = run(methods_[method], setup, question_.samples);
     if (const Unknown* unknown = std::get_if<Unknown>(&answer))

@@ -6,6 +6,7 @@
 #include <limits>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -42,6 +43,7 @@ struct Method {
   Model model;
   Beside beside = {};
   std::map<std::string, std::string> settings = {};  ///< of an experiment that uses it
+  int group_size = 1;                                ///< divides the devices of every run
 };
 
 /// What a run may take; none: anything.
@@ -97,6 +99,7 @@ struct Explored {
   int too_much = 0;                    ///< runs that are likely beyond a limit
   std::optional<Choice> nearest = {};  ///< of those the one that exceeds the limits least
   bool affordable = false;             ///< some run is likely within all limits but the deadline
+  std::set<int> nodes_without_whole_groups = {};
 };
 
 /// The largest share of a limit that a run takes, by this end of its intervals; 1 is the limit.

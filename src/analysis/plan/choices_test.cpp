@@ -63,6 +63,16 @@ Question large_run() {
           .limits = {.deadline = base::Seconds(12 * 3600), .global_batch = 8192}};
 }
 
+TEST(Choices, HaveWholeGroups) {
+  std::vector<Method> methods = made_up();
+  methods[0].group_size = 8;
+  const Explored all = plan::explore(methods, {.samples = 1e6, .nodes = {1, 2, 3, 4}});
+  std::set<std::int64_t> devices;
+  for (const Choice& choice : all.choices) devices.insert(choice.devices);
+  EXPECT_THAT(devices, testing::ElementsAre(8, 16));
+  EXPECT_THAT(all.nodes_without_whole_groups, testing::ElementsAre(1, 3));
+}
+
 TEST(Choices, AreWorthTheirTime) {
   const Explored all = plan::explore(made_up(), large_run());
   const auto choices = plan::worth_it(all.choices, large_run().limits);

@@ -18,6 +18,7 @@
 #include "analysis/plan/gather.h"
 #include "analysis/plan/pilot.h"
 #include "base/error.h"
+#include "base/parse.h"
 #include "base/public_names.h"
 #include "base/quantity.h"
 #include "runs/experiment/keys.h"
@@ -276,6 +277,14 @@ std::map<std::string, std::string> settings_of_method(const Pilot& pilot, const 
   return own;
 }
 
+/// A table of pilot runs has no settings, so the experiment's count.
+int group_size_of(const Pilot& pilot, const Wanted& wanted) {
+  const auto& settings = pilot.settings.empty() ? wanted.settings : pilot.settings;
+  const auto size = settings.find("group_size");
+  return size == settings.end() ? 1
+                                : std::max(1, base::parse_number<int>(size->second).value_or(1));
+}
+
 /// Goes from many pilot runs to methods.
 class Assembly {
  public:
@@ -506,7 +515,8 @@ class Assembly {
     known_.methods.push_back({.name = name,
                               .model = Model(std::move(all.pilots)),
                               .beside = all.beside,
-                              .settings = settings_of_method(*runs.front(), wanted_)});
+                              .settings = settings_of_method(*runs.front(), wanted_),
+                              .group_size = group_size_of(*runs.front(), wanted_)});
   }
 
   const Wanted& wanted_;
