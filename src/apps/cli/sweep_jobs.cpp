@@ -35,6 +35,8 @@ study::Job job_of(const study::Study& study, const study::Run& run) {
                  .elastic = is_elastic(run)};
   if (const auto fraction = run.settings.find("data_fraction"); fraction != run.settings.end())
     job.data_fraction = std::stod(fraction->second.value);
+  if (run.settings.contains("strategy"))
+    job.servers = std::int64_t(parameter_servers_in(run.settings));
   if (study.idle > base::Seconds(0)) job.idle = base::shell_command(idle_command(study, run).words);
   return job;
 }

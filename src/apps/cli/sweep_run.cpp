@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <vector>
 
 #include <fmt/format.h>
@@ -15,6 +16,7 @@
 #include "base/text.h"
 #include "metering/store/amend.h"
 #include "metering/store/reader.h"
+#include "parallel/methods/catalog.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/launch.h"
 #include "runs/terminal/live.h"
@@ -67,6 +69,15 @@ bool RunOutput::show(std::string_view text) {
     drawn_ = true;
   }
   return true;
+}
+
+std::size_t parameter_servers_in(const study::Settings& settings) {
+  const methods::Entry& method = methods::method(settings.at("strategy").value);
+  std::map<std::string, base::Value> given;
+  if (const auto servers = settings.find(fmt::format("{}.servers", method.name));
+      servers != settings.end())
+    given["servers"] = std::int64_t(std::stoll(servers->second.value));
+  return std::size_t(method.traits({method.name, method.options, given}).parameter_servers);
 }
 
 std::int64_t ranks_of(const study::Run& run) {

@@ -22,6 +22,7 @@ namespace parajoule::cli {
 /// `parajoule train` with all that the run is told. The run must have its folder.
 launch::Command train_command(const study::Study& study, const study::Run& run);
 
+std::size_t parameter_servers_in(const study::Settings& settings);
 std::int64_t ranks_of(const study::Run& run);
 bool is_elastic(const study::Run& run);
 

@@ -23,7 +23,6 @@
 #include "base/plain_file.h"
 #include "base/public_names.h"
 #include "base/toml.h"
-#include "parallel/methods/catalog.h"
 #include "runs/launch/blas.h"
 #include "runs/launch/difference.h"
 #include "runs/launch/exit_status.h"
@@ -43,15 +42,6 @@ namespace {
 
 bool sets_ranks(const std::vector<study::Assignment>& set) {
   return std::ranges::find(set, "ranks", &study::Assignment::key) != set.end();
-}
-
-std::size_t parameter_servers_in(const study::Settings& settings) {
-  const methods::Entry& method = methods::method(settings.at("strategy").value);
-  std::map<std::string, base::Value> given;
-  if (const auto servers = settings.find(fmt::format("{}.servers", method.name));
-      servers != settings.end())
-    given["servers"] = std::int64_t(std::stoll(servers->second.value));
-  return std::size_t(method.traits({method.name, method.options, given}).parameter_servers);
 }
 
 /// Gives each point one training rank per host, and its method's parameter servers in addition,

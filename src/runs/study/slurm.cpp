@@ -46,15 +46,20 @@ std::string gpu_option(const Slurm& slurm, std::int64_t on_a_node) {
   return " --gres=" + base::shell_word(fmt::format("gpu:{}{}", type, on_a_node));
 }
 
-std::string size_options(const Slurm& slurm, std::int64_t ranks) {
+/// Servers are the last ranks, so tasks that are dealt out in turn give each node equally many
+/// training ranks, or one fewer.
+std::string size_options(const Slurm& slurm, std::int64_t ranks, std::int64_t servers) {
   const std::int64_t on_a_node = std::min(ranks, slurm.ranks_per_node);
   const std::int64_t nodes = (ranks + on_a_node - 1) / on_a_node;
-  return fmt::format("--nodes={} --ntasks={} --ntasks-per-node={}{}", nodes, ranks, on_a_node,
-                     gpu_option(slurm, on_a_node));
+  const bool saves_gpus = servers > 0 && slurm.gpus.value_or(false);
+  const std::int64_t gpus = saves_gpus ? (ranks - servers + nodes - 1) / nodes : on_a_node;
+  return fmt::format("--nodes={} --ntasks={} --ntasks-per-node={}{}{}", nodes, ranks, on_a_node,
+                     saves_gpus && nodes > 1 ? " --distribution=cyclic" : "",
+                     gpu_option(slurm, gpus));
 }
 
-void add_size(const Slurm& slurm, std::int64_t ranks, Header& header) {
-  header.add_if(true, size_options(slurm, ranks));
+void add_size(const Slurm& slurm, const Job& job, Header& header) {
+  header.add_if(true, size_options(slurm, job.ranks, job.servers));
   header.add_if(slurm.cores_per_rank > 0, fmt::format("--cpus-per-task={}", slurm.cores_per_rank));
   header.add_if(slurm.exclusive, "--exclusive");
 }
@@ -110,7 +115,8 @@ constexpr char from = '+';
 }  // namespace
 
 std::vector<std::string> step_words(const Slurm& slurm, std::int64_t ranks) {
-  return base::shell_words(srun(slurm) + mpi_option(slurm) + ' ' + size_options(slurm, ranks));
+  return base::shell_words(srun(slurm) + mpi_option(slurm) + ' ' +
+                           size_options(slurm, ranks, /*servers=*/0));
 }
 
 std::string job_script(const Slurm& slurm, const Job& job) {
@@ -120,7 +126,7 @@ std::string job_script(const Slurm& slurm, const Job& job) {
   header.add("chdir", job.start_in.string());
   header.add("output", without_percent(job.folder / "output"));
   header.add_if(true, "--open-mode=append");
-  add_size(slurm, job.ranks, header);
+  add_size(slurm, job, header);
   add_wishes(slurm, job, header);
   return header.text() + '\n' + body(slurm, job);
 }
@@ -128,7 +134,8 @@ std::string job_script(const Slurm& slurm, const Job& job) {
 ArrayPart part_of(const Job& job, int max_array_size) {
   return {.ranks = job.ranks,
           .first = number_of(job) / max_array_size * max_array_size,
-          .elastic = job.elastic};
+          .elastic = job.elastic,
+          .servers = job.servers};
 }
 
 // slurm.conf(5): "MaxArraySize: the maximum job array task index value will be one less than
@@ -176,7 +183,7 @@ std::string array_script(const Slurm& slurm, const std::vector<Job>& jobs, int o
                            (offset > 0 ? fmt::format("/slurm-from-{}", offset) : "/%4a/output"));
   header.add_if(true, "--open-mode=append");
   header.add_if(true, fmt::format("--array={}{}", fmt::join(numbers, ","), at_once));
-  add_size(slurm, first.ranks, header);
+  add_size(slurm, first, header);
   add_wishes(slurm, *std::ranges::max_element(jobs, {}, &Job::data_fraction), header);
   const std::string folder = base::shell_word(runs.string());
   if (offset == 0)

@@ -26,6 +26,7 @@ struct Job {
   bool starts_ranks = false;             ///< `train` is started once and sees to its ranks itself
   bool elastic = false;                  ///< the run goes on if a task or a node fails
   double data_fraction = 1;
+  std::int64_t servers = 0;  ///< The last ranks are parameter servers, which need no GPU.
 };
 
 /// The words before a command that start it as `ranks` tasks, in a job that may be larger.
@@ -40,6 +41,7 @@ struct ArrayPart {
   std::int64_t ranks = 1;
   int first = 0;
   bool elastic = false;
+  std::int64_t servers = 0;
   auto operator<=>(const ArrayPart&) const = default;
 };
 ArrayPart part_of(const Job& job, int max_array_size);

@@ -77,6 +77,19 @@ TEST(JobScript, AsksForAGpuForEachRankOfANode) {
   EXPECT_THAT(job_script({.gpus = false}, job(1, 2)), Not(HasSubstr("gpu")));
 }
 
+TEST(JobScript, AsksForNoGpuForAServer) {
+  const auto script = [](std::int64_t ranks, std::int64_t servers, bool gpus = true) {
+    Job with_servers = job(1, ranks);
+    with_servers.servers = servers;
+    EXPECT_NE(part_of(with_servers, 1001), part_of(job(1, ranks), 1001));
+    return job_script({.ranks_per_node = 5, .gpus = gpus}, with_servers);
+  };
+  EXPECT_THAT(script(5, 1), HasSubstr("--nodes=1 --ntasks=5 --ntasks-per-node=5 --gres=gpu:4\n"));
+  EXPECT_THAT(script(10, 2), HasSubstr("--ntasks-per-node=5 --distribution=cyclic --gres=gpu:4\n"));
+  EXPECT_THAT(script(6, 1), HasSubstr("--distribution=cyclic --gres=gpu:3\n"));
+  EXPECT_THAT(script(10, 2, false), Not(HasSubstr("distribution")));
+}
+
 TEST(JobScript, HasTimeForItsShareOfTheWork) {
   const Slurm slurm{.minutes = 10, .rank_minutes = 100};
   Job half = job(1, 4);

@@ -92,7 +92,7 @@ struct Slurm {
   std::string options = {};         ///< more of sbatch
   std::string setup = {};           ///< shell lines before a run: `module load ...`
 
-  std::optional<bool> gpus = {};  ///< a job asks for one for each rank; none: the file does not say
+  std::optional<bool> gpus = {};  ///< one for each rank but servers; none: the file does not say
   std::string gpu_type = {};      ///< empty: any
   std::int64_t rank_minutes = 0;  ///< for all data on one rank; a run's share is added to `minutes`
 };

@@ -88,7 +88,7 @@ const std::vector<Option> of_slurm = {
     {"exclude", Kind::word, "", "nodes that are left out"},
     {"minutes", Kind::whole, "0", "that a run may take", {}, 0, 1e6},
     {"rank_minutes", Kind::whole, "0", "more minutes, which the ranks share", {}, 0, 1e6},
-    {"gpus", Kind::flag, "false", "ask for one GPU for each rank"},
+    {"gpus", Kind::flag, "false", "ask for one GPU for each rank but parameter servers"},
     {"gpu_type", Kind::word, "", "as the cluster calls it"},
     {"ranks_per_node", Kind::whole, "1", "at most", {}, 1, 4096},
     {"cores_per_rank", Kind::whole, "0", "0: as the cluster says", {}, 0, 4096},
