@@ -176,6 +176,7 @@ class Alone(Case):
         self.assertAlmostEqual(totals["energy/measured_co2_grams"], 100 + own * 2e-4)
 
     def test_a_bad_state_is_a_warning(self):
+        begun = time.monotonic()
         log = EnergyLog()
         for state in (None, {}, [1], {"version": 2}, {"version": 1, "measured_joules": "many"},
                       {"version": 1, "measured_joules": float("nan")}):
@@ -183,7 +184,9 @@ class Alone(Case):
             with self.subTest(state), self.assertLogs("parajoule") as said:
                 log.load_state_dict(state)
             self.assertIn("checkpoint", said.output[0])
-        self.assertLess(log.finish().get("energy/measured_joules", 0), 1e6)
+        until(lambda: log.metrics().get("energy/measured_joules", 0) > 0)
+        totals = log.finish()
+        self.assertTrue(0 < totals["energy/measured_joules"] <= BOTH * (time.monotonic() - begun + 1), totals)
 
     def test_copies_and_forks_meter_nothing(self):
         log = EnergyLog()
