@@ -30,7 +30,8 @@ struct Fiber::Entry {
     return *static_cast<std::jmp_buf*>(fiber.outer_);
   }
 
-  [[gnu::noinline]] static void begin(Fiber& fiber) {
+  /// This frame is never left, so the address sanitizer's marks around `first` would stay.
+  [[gnu::noinline, gnu::no_sanitize_address]] static void begin(Fiber& fiber) {
     ucontext_t first;
     getcontext(&first);
     first.uc_stack.ss_sp = of(fiber).bottom;
