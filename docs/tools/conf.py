@@ -1,5 +1,6 @@
-"""Sphinx's settings. The site's first page is README, and its sidebar is README's table of pages."""
+"""Sphinx's settings. The site's first page is README, and its sidebar has the guides and the reference."""
 
+import posixpath
 import re
 from pathlib import Path
 from typing import Any
@@ -20,13 +21,18 @@ html_static_path = ["site.css"]
 html_css_files = ["site.css"]
 
 
+def toctree(caption: str, pages: list[str]) -> str:
+    return "\n".join(["", "```{toctree}", ":hidden:", f":caption: {caption}", *pages, "```", ""])
+
+
 def add_sidebar(_: Any, name: str, source: list[str]) -> None:
-    if name.startswith("src/"):
+    if name.startswith("src/") or name == "docs/reference":
         source[0] = "---\norphan: true\n---\n" + source[0]
     if name == root_doc:
-        for caption, links in re.findall(r"^\| ([\w ]+) \| (\[.*)", source[0], re.MULTILINE):
-            pages = "\n".join(re.findall(r"\]\((.*?)\.md\)", links))
-            source[0] += f"\n```{{toctree}}\n:hidden:\n:caption: {caption}\n{pages}\n```\n"
+        source[0] += toctree("Guides", re.findall(r"(?m)^\| \[.*?\]\((.*?)\.md\)", source[0]))
+        for part in Path(__file__).parents[1].joinpath("reference.md").read_text().split("\n## ")[1:]:
+            pages = re.findall(r"\]\((.*?)\.md\)", part)
+            source[0] += toctree(part.split("\n")[0], [posixpath.normpath("docs/" + page) for page in pages])
 
 
 def add_index(app: Any, error: Exception | None) -> None:

@@ -49,8 +49,10 @@ class Pages(unittest.TestCase):
              "src", "python", "include", "examples", "machines", "bench"], cwd=ROOT, text=True)
         self.assertEqual({link for link in named.split() if is_broken(README, link)}, set())
 
-    def test_readme_lists_every_page(self):
-        self.assertEqual(set(ROOT.glob("docs/**/*.md")) - {ROOT / link for link in links(README)}, set())
+    def test_readme_or_the_reference_lists_every_page(self):
+        listed = {page.parent / link.partition("#")[0]
+                  for page in (README, ROOT / "docs/reference.md") for link in links(page)}
+        self.assertEqual(set(ROOT.glob("docs/**/*.md")) - listed, set())
 
     def test_generated_pages_are_current(self):
         for page, tool in (("commands", "command"), ("python", "python")):
