@@ -176,6 +176,19 @@ TEST(Account, ALongOutageOfPowerIsNotFilledIn) {
   EXPECT_THAT(account.remarks, Contains(HasSubstr("covers 29.90 s of 60.00 s")));
 }
 
+TEST(Account, RegularPowersCountWhateverTheRateElsewhere) {
+  const auto covered = [](const std::vector<double>& later) {
+    Series series = power(60, [](double) { return 100; });
+    for (const double distance : later)
+      series.rows.push_back({0, series.rows.back().at + Seconds(distance), 100.0});
+    return energy::account(series, {Seconds(0), series.rows.back().at}).covered.count();
+  };
+  EXPECT_NEAR(covered({60, 59, 61}), 240, 1e-6);
+  EXPECT_NEAR(covered({60, 60, 60, 3600, 60, 60, 60}), 420, 1e-6);
+  EXPECT_NEAR(covered({60, 60, 60, 300, 1}), 541, 1e-6);
+  EXPECT_NEAR(covered({60, 60, 1, 30, 200, 50}), 61, 1e-6);  // Outages are no rate.
+}
+
 TEST(Account, ASourceThatDiesSpeaksForItsTimeOnly) {
   const Series dead_at_five = counter(5, [](double t) { return 100 * t; });
   const auto account = energy::account(dead_at_five, from(0, 20));

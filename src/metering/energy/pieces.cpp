@@ -6,6 +6,24 @@ namespace parajoule::energy {
 
 using base::Seconds;
 
+namespace {
+
+/// The longest interval at which readings came steadily around the distance before point `i`: three
+/// times in a row within a factor of two, with that distance or next to it. 0 if they did not.
+Seconds local_distance(const std::vector<Point>& points, std::size_t i) {
+  const auto before = [&](std::size_t k) {
+    return is_mean(points, k) ? Seconds(0) : points[k].at - points[k - 1].at;
+  };
+  Seconds longest{0};
+  for (std::size_t k = std::max<std::size_t>(i - 1, 3); k < std::min(i + 4, points.size()); ++k) {
+    const auto [least, most] = std::minmax({before(k - 2), before(k - 1), before(k)});
+    if (most <= 2 * least) longest = std::max(longest, least);
+  }
+  return longest;
+}
+
+}  // namespace
+
 double Piece::joules(Span part) const {
   const double middle = ((part.begin + part.end) / 2 - span.begin) / span.length();
   return (from + middle * (to - from)) * part.length().count();
@@ -75,7 +93,9 @@ std::vector<Piece> pieces_of_power(const std::vector<Point>& points, Seconds hel
   for (std::size_t i = 1; i < points.size(); ++i) {
     const Span span{points[i - 1].at, points[i].at};
     const Seconds unread = is_mean(points, i) ? usual : span.length();
-    if (unread > longest_bridge(usual) || span.length() <= Seconds(0)) continue;
+    if (span.length() <= Seconds(0)) continue;
+    if (unread > longest_bridge(usual) && unread > longest_bridge(local_distance(points, i)))
+      continue;
     const double from = points[i - 1].value, to = points[i].value;
     pieces.push_back(
         {.span = span, .from = from, .to = to, .jump = to - from, .bridged = unread > 2.5 * usual});
