@@ -13,6 +13,8 @@ Package::Package(std::string_view bytes, std::string file) : bytes_(bytes), file
                     file_ + ": this build reads no Excel workbooks; save it as CSV");
 }
 
+const ZipMember* Package::find(std::string_view) const { return nullptr; }
+
 bool Package::read(const std::string&, const Elements&) { return false; }
 
 }  // namespace parajoule::tables

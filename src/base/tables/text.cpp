@@ -33,9 +33,13 @@ void Text::take_sheet(std::string_view bytes, const std::string& file,
   if (names.empty())
     throw base::Error(base::Fault::input, fmt::format("'{}' has no sheet with cells", file));
   std::size_t chosen = 0;
-  own_ = book.text(0);
-  while (!fits(own_) && chosen + 1 < names.size()) own_ = book.text(++chosen);
-  if (!fits(own_)) own_ = book.text(chosen = 0);
+  while (chosen < names.size() && !(book.has(chosen) && fits(own_ = book.text(chosen)))) ++chosen;
+  if (chosen == names.size()) {
+    // The table may have been on a missing sheet, whose `text` then says so.
+    for (chosen = 0; chosen < names.size() && book.has(chosen);) ++chosen;
+    if (chosen == names.size()) chosen = 0;
+    own_ = book.text(chosen);
+  }
   view_ = own_;
   is_workbook_ = true;
   from_1904_ = book.from_1904();

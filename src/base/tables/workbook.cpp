@@ -68,6 +68,9 @@ bool Workbook::is_one(std::string_view bytes) {
 }
 
 Workbook::Workbook(std::string_view bytes, const std::string& file) : package_(bytes, file) {
+  if (!package_.has("xl/workbook.xml") && !package_.has("xl/workbook.bin"))
+    throw base::Error(base::Fault::input,
+                      fmt::format("'{}' is a damaged workbook: save it again, or as CSV", file));
   read_sheets();
   read_styles();
   read_strings();
@@ -88,16 +91,15 @@ void Workbook::read_sheets() {
                   parts.emplace(attributes["Id"],
                                 target.starts_with('/') ? target.substr(1) : "xl/" + target);
                 }});
-  package_.read("xl/workbook.xml",
-                {.begin = [&](std::string_view name, const Attributes& attributes) {
-                  if (name == "workbookPr")
-                    from_1904_ = attributes["date1904"] == "1" || attributes["date1904"] == "true";
-                  const auto part = parts.find(attributes["id"]);
-                  if (name != "sheet" || part == parts.end() ||
-                      attributes["state"].find("idden") != std::string_view::npos)
-                    return;
-                  sheets_.push_back({std::string(attributes["name"]), part->second});
-                }});
+  package_.read(
+      "xl/workbook.xml", {.begin = [&](std::string_view name, const Attributes& attributes) {
+        if (name == "workbookPr")
+          from_1904_ = attributes["date1904"] == "1" || attributes["date1904"] == "true";
+        const auto part = parts.find(attributes["id"]);
+        if (name != "sheet" || attributes["state"].find("idden") != std::string_view::npos) return;
+        sheets_.push_back(
+            {std::string(attributes["name"]), part == parts.end() ? "" : part->second});
+      }});
 }
 
 /// Formats with numbers below 164 are everybody's (ECMA-376-1, 18.8.30).
@@ -256,10 +258,11 @@ class Workbook::Writer {
   bool is_text() const { return !kind_.empty() && kind_ != "n"; }
 
   const std::string& value() const {
-    static const std::string none;
-    if (kind_ != "s") return value_;
+    if (kind_ != "s" || value_.empty()) return value_;
     const std::size_t place = whole_number(value_, book_.strings_.size());
-    return place < book_.strings_.size() ? book_.strings_[place] : none;
+    if (place >= book_.strings_.size())
+      refuse("the workbook is damaged: the text of a cell is missing; save it again");
+    return book_.strings_[place];
   }
 
   /// The cell as a program would write it.
@@ -269,6 +272,9 @@ class Workbook::Writer {
     if (kind_ == "b" && !value_.empty()) return value_ == "0" ? "FALSE" : "TRUE";
     const auto number = is_text() ? std::nullopt : number_of(value_);
     if (!number) return value();
+    // A format may make the number a date, or give it a unit.
+    if (style_ > 0 && book_.styles_.empty() && !book_.package_.has("xl/styles.xml"))
+      refuse("the workbook is damaged: the formats of its cells are missing; save it again");
     const Shows shows = style_ < book_.styles_.size() ? book_.styles_[style_] : Shows::number;
     if (shows == Shows::date || shows == Shows::duration) {
       const double longest = shows == Shows::duration ? 1000 : 1;  // days; what is more is a date
@@ -304,6 +310,11 @@ class Workbook::Writer {
 };
 
 std::string Workbook::text(std::size_t sheet) {
+  if (!has(sheet))
+    throw base::Error(base::Fault::input,
+                      fmt::format("'{}' is a damaged workbook: its sheet '{}' is missing; save it "
+                                  "again, or as CSV",
+                                  package_.file(), base::shown(sheets_[sheet].name)));
   Writer writer(*this);
   package_.read(sheets_[sheet].part,
                 {.begin = [&](std::string_view name,

@@ -22,10 +22,14 @@ class Workbook {
   /// Names of the sheets that are shown, in their order.
   std::vector<std::string> sheets() const;
 
+  /// Whether the file holds this sheet, and not only its name.
+  bool has(std::size_t sheet) const { return package_.has(sheets_[sheet].part); }
+
   /// A line for each row, by its number. Numbers have all their digits, dates are
   /// `2025-11-30T10:11:12.345`, times without a date `01:02:03`, percentages `5.7%`. A text like
   /// `1.012` is in quotes. Of formulas it has the results that are stored. Units in formats, merged
-  /// cells and totals: see `sheet.h`.
+  /// cells and totals: see `sheet.h`. Throws Error{input} if the sheet, or a part that its cells
+  /// need, is missing.
   std::string text(std::size_t sheet);
 
   bool from_1904() const { return from_1904_; }

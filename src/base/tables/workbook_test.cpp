@@ -152,6 +152,39 @@ std::string first_sheet(const std::string& bytes) {
   }
 }
 
+TEST(Workbook, DamageAroundItsPartsDoesNoHarm) {
+  const std::string other = packed({{"a.txt", "a"}});
+  for (const std::string name : {"workbook_streamed", "workbook_zip64"}) {
+    const std::string bytes = base::plain_text(PARAJOULE_SOURCE "/test/corpus/table/" + name, 9999);
+    EXPECT_EQ(first_sheet(other + bytes), "412\n") << name;
+  }
+  Parts parts = parts_of("<row r='1'><c r='A1'><v>412</v></c></row>");
+  parts.emplace_back("docProps/app.xml", "<Properties/>");
+  const std::string bytes = packed(parts);
+  std::string last_entry = bytes;
+  last_entry.at(bytes.rfind("PK\1\2")) = 'x';
+  for (const std::string& damaged : {bytes.substr(0, bytes.size() - 2), last_entry})
+    EXPECT_EQ(Workbook(damaged, "x.xlsx").text(1), "412\n");
+}
+
+TEST(Workbook, AMissingPartIsRefusedIfTheTableNeedsIt) {
+  const auto without = [](const std::string& part) -> std::string {
+    Parts parts = parts_of("<row r='1'><c t='s'><v>0</v></c><c s='2'><v>0.5</v></c></row>");
+    std::erase_if(parts, [&](const auto& each) { return each.first == part; });
+    try {
+      const auto fits = [](std::string_view sheet) { return sheet.starts_with("time"); };
+      return std::string(Text(packed(parts), "x.xlsx", fits).view());
+    } catch (const base::Error& error) {
+      return error.what();
+    }
+  };
+  EXPECT_EQ(without("xl/worksheets/sheet1.xml"), "time,50%\n");
+  EXPECT_THAT(without("xl/worksheets/sheet2.xml"), HasSubstr("its sheet 'Log' is missing"));
+  EXPECT_THAT(without("xl/_rels/workbook.xml.rels"), HasSubstr("its sheet 'Notes' is missing"));
+  EXPECT_THAT(without("xl/sharedStrings.xml"), HasSubstr("the text of a cell is missing"));
+  EXPECT_THAT(without("xl/styles.xml"), HasSubstr("the formats of its cells are missing"));
+}
+
 // Python's zipfile packed both. Each has a comment, a stored part, and a name in another case.
 TEST(Workbook, StreamedAndZip64ArchivesAreReadAndNoDamageChangesACell) {
   for (const std::string name : {"workbook_streamed", "workbook_zip64"}) {
@@ -160,10 +193,8 @@ TEST(Workbook, StreamedAndZip64ArchivesAreReadAndNoDamageChangesACell) {
     for (std::size_t at = 0; at < bytes.size(); ++at) {
       std::string flipped = bytes;
       flipped[at] = char(~flipped[at]);
-      // A sheet whose name is damaged counts as missing, and so as empty.
       for (const std::string& damaged : {flipped, bytes.substr(0, at)})
-        EXPECT_THAT(first_sheet(damaged), testing::AnyOf("412\n", "\n", "refused"))
-            << name << " " << at;
+        EXPECT_THAT(first_sheet(damaged), testing::AnyOf("412\n", "refused")) << name << " " << at;
     }
   }
 }

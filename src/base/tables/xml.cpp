@@ -68,12 +68,17 @@ Package::Package(std::string_view bytes, std::string file) : bytes_(bytes), file
   members_ = std::move(*members);
 }
 
-bool Package::read(const std::string& part, const Elements& elements) {
+const ZipMember* Package::find(std::string_view part) const {
   const auto member = std::ranges::find_if(members_, [&](const ZipMember& each) {
     return each.name.size() == part.size() &&
            strncasecmp(each.name.data(), part.data(), part.size()) == 0;
   });
-  if (member == members_.end()) return false;
+  return member == members_.end() ? nullptr : &*member;
+}
+
+bool Package::read(const std::string& part, const Elements& elements) {
+  const ZipMember* member = find(part);
+  if (!member) return false;
   const auto damaged = [&](std::string_view why) {
     return base::Error(
         base::Fault::input,

@@ -40,11 +40,15 @@ class Package {
   /// throw.
   bool read(const std::string& part, const Elements& elements);
 
+  bool has(std::string_view part) const { return find(part) != nullptr; }
+
   const std::string& file() const { return file_; }
   /// Bytes that its parts, and the texts made of them, may have.
   std::size_t most_bytes() const { return (std::size_t(16) << 20) + 200 * bytes_.size(); }
 
  private:
+  const ZipMember* find(std::string_view part) const;
+
   std::string_view bytes_;
   std::string file_;
   std::vector<ZipMember> members_;

@@ -28,20 +28,31 @@ std::uint64_t zip_field(std::string_view record, std::size_t offset) {
   return value;
 }
 
-std::optional<std::string_view> central_directory(std::string_view archive) {
-  constexpr std::size_t end_bytes = 22, locator_bytes = 20;
+struct CentralDirectory {
+  std::string_view entries;
+  std::uint64_t prefix_bytes;  ///< before the archive, whose offsets do not count them
+};
+
+std::optional<CentralDirectory> central_directory(std::string_view archive) {
+  // The last record may lack its last field, the length of a comment.
+  constexpr std::size_t end_bytes = 20, locator_bytes = 20;
   if (archive.size() < end_bytes) return {};
-  const std::size_t at = archive.rfind("PK\5\6", archive.size() - end_bytes);
-  if (at == archive.npos) return {};
-  std::uint64_t size = zip_field<4>(archive, at + 12), offset = zip_field<4>(archive, at + 16);
-  if (at >= locator_bytes && archive.substr(at - locator_bytes).starts_with("PK\6\7")) {
-    const auto zip64_end = bytes_from(archive, zip_field<8>(archive, at - locator_bytes + 8));
-    if (!zip64_end.starts_with("PK\6\6")) return {};
-    size = zip_field<8>(zip64_end, 40);
-    offset = zip_field<8>(zip64_end, 48);
+  std::size_t end = archive.rfind("PK\5\6", archive.size() - end_bytes);
+  if (end == archive.npos) return {};
+  std::uint64_t size = zip_field<4>(archive, end + 12), offset = zip_field<4>(archive, end + 16);
+  if (end >= locator_bytes && archive.substr(end - locator_bytes).starts_with("PK\6\7")) {
+    const std::uint64_t stated = zip_field<8>(archive, end - locator_bytes + 8);
+    const std::size_t nearest = archive.rfind("PK\6\6", end);
+    if (nearest == archive.npos || stated > nearest) return {};
+    end = nearest;
+    size = zip_field<8>(archive, end + 40);
+    offset = zip_field<8>(archive, end + 48);
   }
-  if (offset > at || size > at - offset) return {};
-  return archive.substr(offset, size);
+  if (offset > end || size > end - offset) return {};
+  // Bytes that the offsets leave over stand before the archive, or else after its directory.
+  const bool is_shifted = archive.substr(end - size).starts_with("PK\1\2");
+  const std::uint64_t prefix = is_shifted ? end - size - offset : 0;
+  return CentralDirectory{archive.substr(prefix + offset, size), prefix};
 }
 
 /// The extra field 1 has, in this order, those numbers that are all ones in the entry.
@@ -89,11 +100,10 @@ std::optional<std::vector<ZipMember>> zip_members(std::string_view archive) {
   const auto directory = central_directory(archive);
   if (!directory) return {};
   std::vector<ZipMember> members;
-  // A digital signature may follow the entries.
-  for (std::string_view rest = *directory; !rest.empty() && !rest.starts_with("PK\5\5");) {
+  for (std::string_view rest = directory->entries; rest.starts_with("PK\1\2");) {
     const std::size_t name_bytes = zip_field<2>(rest, 28), extra_bytes = zip_field<2>(rest, 30);
     const std::size_t size = entry_bytes + name_bytes + extra_bytes + zip_field<2>(rest, 32);
-    if (!rest.starts_with("PK\1\2") || size > rest.size()) return {};
+    if (entry_bytes + name_bytes > rest.size()) break;
     members.push_back({.name = rest.substr(entry_bytes, name_bytes),
                        .flags = zip_field<2>(rest, 8),
                        .method = zip_field<2>(rest, 10),
@@ -102,7 +112,8 @@ std::optional<std::vector<ZipMember>> zip_members(std::string_view archive) {
                        .unpacked_bytes = zip_field<4>(rest, 24),
                        .header_offset = zip_field<4>(rest, 42)});
     read_zip64_fields(members.back(), rest.substr(entry_bytes + name_bytes, extra_bytes));
-    rest.remove_prefix(size);
+    members.back().header_offset += directory->prefix_bytes;
+    rest = bytes_from(rest, size);
   }
   return members;
 }

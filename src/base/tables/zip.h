@@ -17,7 +17,8 @@ struct ZipMember {
   std::uint64_t flags, method, checksum, packed_bytes, unpacked_bytes, header_offset;
 };
 
-/// The members, whose names point into `archive`; nothing if the directory is damaged.
+/// The members, whose names point into `archive`; nothing if it has no directory. A damaged entry
+/// ends the list.
 std::optional<std::vector<ZipMember>> zip_members(std::string_view archive);
 
 enum class UnzipResult : std::uint8_t { complete, unreadable, wrong_checksum };
