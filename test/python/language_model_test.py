@@ -194,6 +194,12 @@ class Ddp(Case):
     def test_the_program_runs_under_torchrun(self):
         self.run_under_torchrun("llama", "zero=0")
 
+    def test_the_program_finds_a_folder_whose_name_is_not_utf8(self):
+        self.folder += os.fsdecode(b'/caf\xe9 "\xe4\xb8\xad"')
+        self.write("llama", 1, "zero=0")
+        program = runpy.run_path(f"{self.folder}/train.py")
+        self.assertEqual(program["model_config"](program["CONFIG"]).vocab_size, 51)
+
     def test_a_shape_in_the_program_gives_the_model_or_one_line(self):
         self.write("llama", 1, "zero=0")
         model_config = runpy.run_path(f"{self.folder}/train.py")["model_config"]

@@ -11,6 +11,7 @@
 #include "base/model_config.h"
 #include "base/shell.h"
 #include "base/text.h"
+#include "metering/store/utf8.h"
 
 namespace parajoule::llm {
 namespace {
@@ -19,8 +20,19 @@ constexpr std::string_view example =
 #include "language_model.inc"
     ;
 
-/// A string of JSON is one of Python too.
-std::string python(const std::string& text) { return base::json_text(nlohmann::json(text)); }
+/// A string of JSON is one of Python too. A path may have bytes that are not UTF-8, for which
+/// Python has the surrogates from U+DC80 on (PEP 383).
+std::string python(const std::string& text) {
+  std::string literal = "\"";
+  for (std::string_view rest = text; !rest.empty();) {
+    const store::Sign sign = store::first_sign(rest);
+    const std::string json = base::json_text(nlohmann::json(sign.bytes));
+    literal += sign.code ? json.substr(1, json.size() - 2)
+                         : fmt::format("\\udc{:02x}", static_cast<unsigned char>(rest.front()));
+    rest.remove_prefix(sign.bytes.size());
+  }
+  return literal + '"';
+}
 std::string python(bool flag) { return flag ? "True" : "False"; }
 
 /// Returns a built-in shape as a dict of Python.
@@ -156,7 +168,7 @@ std::string program(const Setup& setup, const Given& given, const std::string& t
   std::vector<std::string> targets;
   for (const std::string& name : training.lora_targets) targets.push_back(python(name));
   std::string text(example.substr(0, example.find("# The layout")));
-  text += fmt::format("# {}\n", base::without_controls(title));
+  text += fmt::format("# {}\n", store::valid_utf8(base::without_controls(title)));
   const auto set = [&](std::string_view name, const auto& value) {
     text += fmt::format("{} = {}\n", name, value);
   };

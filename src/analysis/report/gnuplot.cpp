@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "analysis/report/html.h"
 #include "analysis/report/plot.h"
 #include "analysis/report/svg.h"
 #include "base/error.h"
@@ -135,23 +136,31 @@ std::string draw_without_gnuplot(std::span<Figure* const> figures,
   return fmt::format("{}PNG copies of the figures are left out", maps ? "maps and " : "");
 }
 
-}  // namespace
-
-// gnuplot 5.4 misreads doubled apostrophes in single quotes. In double quotes it would run what
-// stands in backquotes, so those and the @ of macros are written in octal.
-std::string in_quotes(std::string_view text) {
+/// A string of exactly these bytes. gnuplot 5.4 misreads doubled apostrophes in single quotes. In
+/// double quotes it would run what stands in backquotes, so those and the @ of macros are written
+/// in octal. After a leading 0, it reads three more digits.
+std::string bytes_in_quotes(std::string_view bytes) {
   std::string safe = "\"";
-  for (const char letter : base::without_controls(text)) {
+  for (const char letter : bytes) {
     if (letter == '"') safe += '\\';
-    const bool special = letter == '\\' || letter == '`' || letter == '@';
-    safe += special ? fmt::format("\\{:o}", int(letter)) : std::string(1, letter);
+    const int code = static_cast<unsigned char>(letter);
+    if (code < ' ')
+      safe += fmt::format("\\{:04o}", code);
+    else if (letter == '\\' || letter == '`' || letter == '@')
+      safe += fmt::format("\\{:o}", code);
+    else
+      safe += letter;
   }
   return safe + '"';
 }
 
+}  // namespace
+
+std::string in_quotes(std::string_view text) { return bytes_in_quotes(printable(text)); }
+
 std::string script_of(const Figure& figure, const std::string& terminal, const std::string& file) {
   std::string text =
-      fmt::format("reset\nset terminal {}\nset output {}\n", terminal, in_quotes(file));
+      fmt::format("reset\nset terminal {}\nset output {}\n", terminal, bytes_in_quotes(file));
   if (figure.maps) return text + commands_of(*figure.maps) + "unset output\n";
   text +=
       "set encoding utf8\nset key above left vertical maxcols 1 reverse Left samplen 2\n"

@@ -60,6 +60,15 @@ TEST_F(Gnuplot, NamesAndUnitsAreDrawnAsTheyAreWritten) {
   EXPECT_THAT(maps.svg, HasSubstr("'' of rain<"));
 }
 
+TEST_F(Gnuplot, ANameThatIsNotUtf8IsMendedInAFigureButNotInItsPath) {
+  Figure figure = example();
+  figure.curves = {{"caf\xe9", {{1, 2, 0}, {2, 3, 0}}}};
+  Figure* const figures[] = {&figure};
+  const std::filesystem::path folder = folder_ / "caf\xe9\t1";
+  ASSERT_EQ(draw(figures, folder), "");
+  EXPECT_THAT(base::text_if_any(folder / "a-figure.svg"), HasSubstr("caf\uFFFD<"));
+}
+
 TEST_F(Gnuplot, NumbersBesideAnAxisAreFewWhateverItsLength) {
   Figure figure = example();
   figure.curves = {{"far apart", {{1e-320, 2}, {1e308, 3}}}};

@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "metering/store/csv.h"
+#include "metering/store/utf8.h"
 
 namespace parajoule::report {
 namespace {
@@ -267,7 +268,7 @@ void write_list(std::string_view title, const std::vector<std::string>& lines, s
 
 std::string in_markdown(std::string_view text) {
   std::string safe;
-  for (const char letter : base::without_controls(text)) {
+  for (const char letter : printable(text)) {
     if (std::string_view("\\|<>&[]*_`#~$").find(letter) != std::string_view::npos) safe += '\\';
     safe += letter;
   }
@@ -322,14 +323,22 @@ std::string in_csv(std::string text) {
   if (text == "-") return "";
   const std::size_t digits = text.find_first_not_of("0123456789");
   if (digits != std::string::npos && digits > 0 && text.substr(digits) == " †") text.erase(digits);
-  return store::csv_text(text);
+  return store::csv_text(printable(text));
 }
 
 }  // namespace
 
+std::string printable(std::string_view text) {
+  std::string valid = store::valid_utf8(base::without_controls(text));
+  for (const std::string_view forbidden : {"\uFFFE", "\uFFFF"})  // by XML
+    for (auto at = valid.find(forbidden); at != valid.npos; at = valid.find(forbidden, at))
+      valid.replace(at, forbidden.size(), "\uFFFD");
+  return valid;
+}
+
 std::string escaped(std::string_view text) {
   std::string safe;
-  for (const char letter : base::without_controls(text)) {
+  for (const char letter : printable(text)) {
     if (letter == '&')
       safe += "&amp;";
     else if (letter == '<')

@@ -15,6 +15,9 @@ void write_markdown(const Page& page, std::ostream& out);
 /// A dash and a dagger, which are for the eye, are left out.
 void write_csv(const Table& table, std::ostream& out);
 
+/// Text for any file of a report: UTF-8 that XML allows, with blanks for control characters.
+std::string printable(std::string_view text);
+
 /// Text between tags and in attributes; bytes that steer a browser become harmless.
 std::string escaped(std::string_view text);
 

@@ -18,6 +18,16 @@ TEST(Csv, HasOneColumnForAValueAndOneForItsSpread) {
             "what,energy_kwh,energy_kwh_half_width_95\n\"a, \"\"b\"\"\",1.50,0.20\n1,,\n");
 }
 
+TEST(Html, NoFileHasControlCharactersOrBytesThatAreNotUtf8) {
+  const std::string name = "a\x1b[2J\xe9\n中";
+  std::ostringstream csv, markdown;
+  write_csv({.id = "t", .title = "T", .columns = {{"what", "what"}}, .rows = {{{name}}}}, csv);
+  write_markdown({.title = name}, markdown);
+  EXPECT_EQ(csv.str(), "what\na [2J\uFFFD 中\n");
+  EXPECT_TRUE(markdown.str().starts_with("# a \\[2J\uFFFD 中\n"));
+  EXPECT_EQ(escaped(name), "a [2J\uFFFD 中");
+}
+
 TEST(Html, AVerdictWithoutALineIsNotAnnounced) {
   const Page page{.title = "A page",
                   .answer = {"Yes.", "Surely."},

@@ -8,7 +8,6 @@
 
 #include "analysis/report/html.h"
 #include "analysis/report/plot.h"
-#include "metering/store/utf8.h"
 
 namespace parajoule::report {
 namespace {
@@ -47,12 +46,8 @@ struct Scale {
 };
 
 std::string svg_text(double x, double y, const char* anchor, std::string_view text) {
-  std::string valid = store::valid_utf8(text);
-  for (const std::string_view forbidden : {"\uFFFE", "\uFFFF"})  // by XML
-    for (auto at = valid.find(forbidden); at != valid.npos; at = valid.find(forbidden, at))
-      valid.replace(at, forbidden.size(), "\uFFFD");
   return fmt::format("<text x='{:.1f}' y='{:.1f}' text-anchor='{}'>{}</text>\n", x, y, anchor,
-                     escaped(valid));
+                     escaped(text));
 }
 
 std::string svg_path(const std::string& path, const char* colour, int dashes = 0) {

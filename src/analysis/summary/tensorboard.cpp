@@ -14,6 +14,8 @@
 #include "base/error.h"
 #include "metering/measure/joined_record.h"
 #include "metering/store/file_name.h"
+#include "metering/store/utf8.h"
+#include "runs/terminal/table.h"
 
 namespace parajoule::summary {
 namespace {
@@ -31,11 +33,20 @@ JoulesByLabel joules_within(const run::Run& run, energy::Span span) {
   return joules;
 }
 
-/// A record may hold any text, but a file's name may not.
-std::string plain_name(std::string name) {
-  std::ranges::replace_if(
-      name, [](unsigned char letter) { return std::isalnum(letter) == 0; }, '_');
-  return name.substr(0, 60);
+/// A record may hold any text, but a file's name may not. Of ASCII, only letters and digits stay;
+/// of the rest, all that can be shown.
+std::string plain_name(std::string_view name) {
+  constexpr std::size_t most_signs = 60, most_bytes = 120;  // two of them fit into NAME_MAX
+  std::string plain;
+  for (std::size_t signs = 0; signs < most_signs && !name.empty(); ++signs) {
+    const store::Sign sign = store::first_sign(name);
+    if (plain.size() + sign.bytes.size() > most_bytes) break;
+    const bool stays = sign.code && (*sign.code < 0x80 ? std::isalnum(int(*sign.code)) != 0
+                                                       : terminal::shown(sign.bytes) == sign.bytes);
+    plain += stays ? sign.bytes : "_";
+    name.remove_prefix(sign.bytes.size());
+  }
+  return plain;
 }
 
 /// What the earlier records of a job have taken.
