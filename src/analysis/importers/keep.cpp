@@ -56,12 +56,14 @@ std::string_view fingerprint_in(std::string_view identity) {
   return identity.substr(0, identity.find(' '));
 }
 
-/// A log that grows keeps its beginning; gaps at its end are of what was not there yet.
+/// A log that grows keeps its first values. Its gaps also depend on what comes later.
 bool begins_so(const KnownRun& known, const OldRun& run) {
   auto readings = store::Reader(known.file).rows<store::Reading>();
-  while (!readings.empty() && readings.back().gap) readings.pop_back();
-  return !readings.empty() && readings.size() <= run.readings.size() &&
-         std::equal(readings.begin(), readings.end(), run.readings.begin());
+  std::erase_if(readings, [](const store::Reading& reading) { return reading.gap.has_value(); });
+  auto next = readings.begin();
+  for (const store::Reading& reading : run.readings)
+    if (!reading.gap && next != readings.end() && reading != *next++) return false;
+  return !readings.empty() && next == readings.end();
 }
 
 /// Whether two runs with one id are the same: two clusters may number their jobs alike. Tools that

@@ -100,6 +100,16 @@ const std::string log =
     "timestamp, index, power.draw [W]\n"
     "2025/11/30 10:11:12.000, 0, 100.00 W\n2025/11/30 10:11:13.000, 0, 100.00 W\n";
 
+TEST_F(Keep, ALogIsKnownThoughItsPauseTurnsOutToBeItsNewRate) {
+  std::string log = "timestamp, index, power.draw [W]\n";
+  const auto grow = [&](std::initializer_list<const char*> times) {
+    for (const std::string time : times) log += "2025/11/30 10:" + time + ".000, 0, 100.00 W\n";
+    return import(log);
+  };
+  grow({"00:00", "00:01", "00:02", "00:03", "00:04", "01:04"});
+  EXPECT_EQ(grow({"02:04", "03:04"}).replaced, 1u);
+}
+
 TEST_F(Keep, ALogThatHasGrownTakesThePlaceOfItsBeginning) {
   import(log);
   EXPECT_EQ(import(log + "2025/11/30 10:11:14.000, 0, 100.00 W\n").replaced, 1u);

@@ -9,6 +9,7 @@
 #include "analysis/importers/sensors.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "metering/energy/pieces.h"
 #include "metering/store/utf8.h"
 
 namespace parajoule::importers {
@@ -71,9 +72,7 @@ class Training {
         event(line.substr(at + mark.size()));
     sort(powers_);
     const std::size_t all = powers_.size();
-    std::erase_if(powers_, [&](const Power& power) {
-      return (begin_ && power.at < *begin_) || (end_ && power.at > *end_);
-    });
+    const bool by_lines = keep_measurement();
     const auto values =
         std::ranges::count_if(powers_, [](const Power& p) { return bool(p.watts); });
     if (values < 2) throw nothing_in(content_, "pair of power readings", file_.bad);
@@ -89,10 +88,15 @@ class Training {
     }
     if (efficiency_) set(run, "mlperf.conversion_eff", fmt::format("{}", *efficiency_));
 
+    if (by_lines)
+      add_warning(run,
+                  "the times of power_measurement_start and power_measurement_stop enclose no "
+                  "readings; those between the two lines are used");
+    if (begin_ && end_) tell_missing_ends(run);
     if (begin_) {
       const Joules energy = theirs(*begin_);
       run.theirs = {{.source = 0, .energy = energy}, {.energy = energy}};
-    } else {
+    } else if (!by_lines) {
       add_warning(run, "the log has no power_measurement_start: MLPerf would count nothing");
     }
     if (all > powers_.size())
@@ -104,6 +108,40 @@ class Training {
   }
 
  private:
+  /// Drops the readings outside of the measurement. Returns true if that had to go by the lines of
+  /// its start and stop, and forgets their wrong times. Many published stops have the start's time.
+  bool keep_measurement() {
+    const auto is_outside = [&](const Power& power) {
+      return (begin_ && power.at < *begin_) || (end_ && power.at > *end_);
+    };
+    if (std::ssize(powers_) - std::ranges::count_if(powers_, is_outside) >= 2 && begin_ != end_) {
+      std::erase_if(powers_, is_outside);
+      return false;
+    }
+    if (!begin_ && !end_) return false;
+    std::erase_if(powers_, [&](const Power& power) {
+      return power.line < begin_line_ || (end_ && power.line > end_line_);
+    });
+    if (powers_.size() < 2) return true;
+    // The start's time stays if it is near the first readings.
+    const std::int64_t first = powers_.front().at, length = powers_.back().at - first;
+    if (begin_ && (*begin_ > powers_[1].at || first - *begin_ > length)) begin_.reset();
+    if (begin_) std::erase_if(powers_, [&](const Power& power) { return power.at < *begin_; });
+    end_.reset();
+    return true;
+  }
+
+  /// A run lasts from its first reading to its last, which hides a meter that began late or died.
+  void tell_missing_ends(OldRun& run) const {
+    std::vector<energy::Point> points;
+    for (const store::Reading& reading : run.readings) points.push_back({reading.seconds, 0});
+    const Seconds whole(double(*end_ - *begin_) * 1e-9), read = points.back().at - points[0].at;
+    if (whole - read > std::max(0.01 * whole, 4 * energy::usual_distance(points)))
+      add_doubt(run, fmt::format("the energy is too low: the readings cover only {:.1f} s of the "
+                                 "{:.1f} s from power_measurement_start to power_measurement_stop",
+                                 read.count(), whole.count()));
+  }
+
   /// A number that stands alone or as `{"value": 1.5}`.
   static std::optional<double> number_in(const nlohmann::json& json) {
     const nlohmann::json* value = &json;
@@ -150,8 +188,14 @@ class Training {
     const auto time = json.contains("time_ms") ? number_in(json["time_ms"]) : std::nullopt;
     if (!time || *time < 0 || *time > most_milliseconds) return bad("an event without time_ms");
     const std::int64_t at = std::int64_t(std::llround(*time * 1e3)) * (millisecond / 1000);
-    if (key == "power_measurement_start" && !begin_) begin_ = at;
-    if (key == "power_measurement_stop") end_ = at;
+    if (key == "power_measurement_start" && !begin_) {
+      begin_ = at;
+      begin_line_ = lines_.number();
+    }
+    if (key == "power_measurement_stop") {
+      end_ = at;
+      end_line_ = lines_.number();
+    }
     if (key != "power_reading") return;
     const bool sound = value && *value >= 0 && *value < 1e12;
     if (!sound) bad("a power_reading without watts");
@@ -174,6 +218,7 @@ class Training {
   OldFile file_;
   std::vector<Power> powers_;
   std::optional<std::int64_t> begin_, end_;
+  std::size_t begin_line_ = 0, end_line_ = 0;
   std::optional<double> efficiency_;
   std::string status_;  ///< of the run; empty: the log does not tell
 };

@@ -12,12 +12,14 @@
 
 #include <fmt/format.h>
 
+#include "analysis/importers/log_nodes.h"
 #include "analysis/importers/old_run.h"
 #include "analysis/importers/readers.h"
 #include "analysis/importers/rounds.h"
 #include "analysis/importers/sensors.h"
 #include "base/error.h"
 #include "base/text.h"
+#include "metering/energy/pieces.h"
 #include "metering/store/rows.h"
 
 namespace parajoule::importers {
@@ -46,6 +48,31 @@ constexpr Role roles[] = {
 
 bool says_nothing(std::string_view cell) {
   return cell.starts_with('[') || cell == "N/A" || cell.empty();
+}
+
+std::optional<double> number_in(std::string_view cell, const Role& role) {
+  if (cell.ends_with(role.theirs)) cell.remove_suffix(role.theirs.size());
+  return number_of(base::trimmed(cell));
+}
+
+bool lacks_decimals(std::string_view cell) {
+  return cell.find_first_not_of(" 0123456789") == std::string_view::npos;
+}
+
+/// Whether rows end with a power as nvidia-smi writes it, `312.40`, so that one with `31` is torn.
+/// A spreadsheet would have dropped the last zero, and write whole watts without decimals.
+bool end_with_decimals(Lines rows) {
+  constexpr std::size_t most_rows = 1000;
+  std::size_t count = 0, whole = 0;
+  bool keeps_zeros = false;
+  for (std::string_view row; count < most_rows && rows.next(row); ++count) {
+    std::string_view cell = row.substr(row.rfind(',') + 1);
+    if (cell.ends_with(" W")) cell.remove_suffix(2);
+    if (lacks_decimals(cell)) ++whole;
+    keeps_zeros = keeps_zeros ||
+                  (cell.ends_with('0') && cell.size() > 3 && cell.rfind('.') == cell.size() - 3);
+  }
+  return keeps_zeros && 10 * whole <= count;
 }
 
 // Column names of scripts that call nvidia-smi with `noheader` and write a header of their own.
@@ -83,84 +110,15 @@ std::optional<std::size_t> renamed_index(const std::vector<std::string_view>& he
   return repeats ? place : std::nullopt;
 }
 
-// The nodes of a file that holds the GPU logs of several. Each node numbers its GPUs from 0.
-
-class LogNodes {
- public:
-  /// The column names came again: somebody put logs behind each other.
-  void head() { appended_ = true; }
-
-  /// Goes to the next line; `host` is empty if it names none. True if a log of the same time as the
-  /// one before begins here, which is then taken as that of another node.
-  bool line(std::int64_t nanoseconds, std::string_view host);
-
-  /// What tells a GPU of this line's log from that with the same key in another.
-  std::string_view key(std::string_view own);
-
-  struct Place {
-    int node;
-    std::size_t before;  ///< how many GPUs the node had
-  };
-  /// Adds a GPU of this line's log to the first node that has none with this index, if it is known.
-  Place add(const std::string& index);
-
-  std::vector<store::Node> nodes() const;
-
- private:
-  struct Node {
-    int log;
-    std::string host;
-    std::multiset<std::string> indices = {};
-  };
-
-  std::vector<Node> nodes_;
-  int log_ = 0;
-  std::string host_, key_;
-  bool appended_ = false;
-  std::optional<std::int64_t> start_;
-  std::int64_t newest_ = 0;
-};
-
-bool LogNodes::line(std::int64_t nanoseconds, std::string_view host) {
-  const std::int64_t start = start_.value_or(nanoseconds);
-  if (nanoseconds >= 0) start_ = start;
-  host_ = host;
-  // A log that begins near the end of the other goes on after the clock was set back.
-  const bool beside = std::exchange(appended_, false) && host.empty() && start_ &&
-                      newest_ > start && nanoseconds < start + (newest_ - start) / 2;
-  newest_ = std::max(newest_, nanoseconds);
-  if (beside) ++log_;
-  return beside;
-}
-
-std::string_view LogNodes::key(std::string_view own) {
-  if (log_ == 0 && host_.empty()) return own;
-  key_ = fmt::format("{} {} {}", log_, host_, own);
-  return key_;
-}
-
-LogNodes::Place LogNodes::add(const std::string& index) {
-  auto node = std::ranges::find_if(nodes_, [&](const Node& each) {
-    return each.log == log_ && each.host == host_ &&
-           (index.empty() || !each.indices.contains(index));
-  });
-  if (node == nodes_.end()) node = nodes_.insert(node, Node{.log = log_, .host = host_});
-  node->indices.insert(index);
-  return {int(node - nodes_.begin()), node->indices.size() - 1};
-}
-
-std::vector<store::Node> LogNodes::nodes() const {
-  std::vector<store::Node> all;
-  for (const Node& node : nodes_) {
-    const int number = int(all.size());
-    all.push_back(node.host.empty() ? unknown_node(number) : unknown_node(number, node.host));
-  }
-  return all;
-}
-
 using base::Seconds;
 
-constexpr std::size_t first_lines = 10'000;  // enough to see how many come at a time
+constexpr std::size_t first_lines = 10'000;  // enough to see how many programs wrote them
+
+struct GpuLine {
+  Seconds at;
+  std::size_t number;
+  std::size_t readings_before;  ///< of the run
+};
 
 struct Gpu {
   int first_source;
@@ -168,11 +126,29 @@ struct Gpu {
   std::int64_t shift = 0;                 ///< nanoseconds that the clock went back, all together
   std::optional<std::int64_t> last = {};  ///< when it was read last, shifted
   std::int64_t usual = 0;                 ///< nanoseconds between the two readings before
+  std::int64_t passed = 0;                ///< the same, even if that was a pause
+  std::vector<GpuLine> lines = {};
   double last_watts = 0;
   std::optional<Seconds> last_power = {};
   double joules = 0;  ///< the trapezoid over all its lines
   std::size_t readings = 0;
 };
+
+/// The places of those lines to which the energy draws no line from the one before.
+std::vector<std::size_t> lines_after_pauses(const std::vector<GpuLine>& lines) {
+  std::vector<std::size_t> places;
+  if (lines.size() < 2) return places;
+  std::vector<energy::Point> points;
+  points.reserve(lines.size());
+  for (const GpuLine& line : lines) points.push_back({line.at, 0});
+  const std::vector<energy::Piece> pieces = energy::pieces_of_power(points, Seconds(0));
+  for (std::size_t i = 1; i < lines.size(); ++i)
+    if (lines[i].at > lines[i - 1].at &&
+        !std::ranges::binary_search(pieces, lines[i].at, {},
+                                    [](const energy::Piece& piece) { return piece.span.end; }))
+      places.push_back(i);
+  return places;
+}
 
 class NvidiaSmiReader {
  public:
@@ -192,7 +168,8 @@ class NvidiaSmiReader {
       while (lines_.next(line) && !is_nvidia_smi(line)) {
       }
     head(line);
-    find_rounds();
+    rows_ = lines_;
+    ends_with_decimals_ = end_with_decimals(rows_);
     while (lines_.next(line)) row(line);
     if (gpus_.empty()) throw nothing_in(content_, "line", file_.bad);
     finish();
@@ -236,28 +213,41 @@ class NvidiaSmiReader {
                                     content_.path, lines_.number()));
   }
 
-  /// How lines of one moment are told from those of the next.
-  void find_rounds() {
-    std::vector<std::int64_t> moments;
-    Lines lines = lines_;
-    std::string_view line;
-    while (moments.size() < first_lines && lines.next(line)) {
-      split(line, ',', cells_);
-      if (cells_.size() != head_.size()) continue;
-      if (const auto moment = moment_of(cells_[time_])) moments.push_back(moment->nanoseconds);
-    }
-    within_a_round_ = longest_within_a_round(moments);
+  bool names_gpu(const std::vector<std::string_view>& cells) const {
+    return key_ && !says_nothing(cells[*key_]);
   }
 
-  /// What tells the GPU of this line from others: what the file says of it, else its place among
-  /// the lines of a moment.
-  std::string_view key_of(std::int64_t nanoseconds, std::string_view host) {
-    const std::int64_t passed = nanoseconds - std::exchange(line_before_, nanoseconds);
-    const bool same_round = within_a_round_ && passed >= 0 && passed <= *within_a_round_;
-    place_ = std::exchange(host_before_, host) == host && same_round ? place_ + 1 : 0;
-    if (key_ && !says_nothing(cells_[*key_])) return cells_[*key_];
-    by_place_ = true;
-    place_text_ = std::to_string(place_);
+  /// Finds the GPU of each line that names none, for each node apart.
+  void find_places() {
+    std::map<std::string, std::pair<std::vector<UnnamedLine>, std::vector<std::size_t>>> logs;
+    LogNodes nodes;
+    std::vector<std::string_view> cells;
+    for (std::string_view line; rows_.next(line);) {
+      if (line == head_line_) nodes.head();
+      split(line, ',', cells);
+      const auto moment = cells.size() == head_.size() ? moment_of(cells[time_]) : std::nullopt;
+      if (!moment) continue;
+      const std::int64_t read = content_.in_utc(*moment);
+      nodes.line(read, host_ ? cells[*host_] : "");
+      if (read < 0 || names_gpu(cells)) continue;
+      auto& [lines, numbers] = logs[std::string(nodes.key(""))];
+      lines.push_back({read, number_in(cells[first_power()->column], roles[0]).value_or(0)});
+      numbers.push_back(rows_.number());
+    }
+    places_.resize(rows_.number() + 1);
+    for (const auto& [node, log] : logs) {
+      const Rounds rounds = rounds_of(log.first);
+      is_guess_ = is_guess_ || rounds.is_guess;
+      for (std::size_t i = 0; i < log.second.size(); ++i) places_[log.second[i]] = rounds.places[i];
+    }
+  }
+
+  /// What tells the GPU of this line from others: what the file says of it, else its place in its
+  /// round.
+  std::string_view gpu_key() {
+    if (names_gpu(cells_)) return cells_[*key_];
+    if (places_.empty()) find_places();
+    place_text_ = std::to_string(places_[lines_.number()]);
     return place_text_;
   }
 
@@ -276,11 +266,12 @@ class NvidiaSmiReader {
            fmt::format("line {}: another log of the same time begins here; its GPUs are taken as "
                        "those of another node",
                        lines_.number()));
-    Gpu& gpu = gpu_of(nodes_.key(key_of(read, host)));
+    Gpu& gpu = gpu_of(nodes_.key(gpu_key()));
     if (!is_near(gpu, read))
       return bad(
           fmt::format("'{}' is years away from the lines before", base::shown(cells_[time_])));
     const Seconds at = moment_on(gpu, read);
+    gpu.lines.push_back({at, lines_.number(), run_.readings.size()});
     if (gpu.first_source == 0 && first_gpu_.size() < first_lines) first_gpu_.push_back(read);
     for (std::size_t i = 0; i < kept_.size(); ++i)
       keep(gpu, gpu.first_source + int(i), kept_[i], at);
@@ -349,12 +340,9 @@ class NvidiaSmiReader {
            fmt::format("{}: the clock went back by {:.3f} s at line {}; the time since the line "
                        "before is assumed to be {:.3f} s, as usual",
                        gpu.title, double(back) * 1e-9, lines_.number(), double(gpu.usual) * 1e-9));
-    } else if (gpu.last) {
-      const std::int64_t passed = at - *gpu.last;
-      if (gpu.usual > 0 && passed > std::max(10 * gpu.usual, std::int64_t(5'000'000'000)))
-        leap(gpu, passed);
-      else if (passed > 0)
-        gpu.usual = passed;
+    } else if (gpu.last && at > *gpu.last) {
+      const std::int64_t passed = at - *gpu.last, before = std::exchange(gpu.passed, passed);
+      gpu.usual = before > 0 && passed / 10 > before ? before : passed;
     }
     gpu.last = at;
     return seconds(at);
@@ -362,13 +350,30 @@ class NvidiaSmiReader {
 
   Seconds seconds(std::int64_t at) const { return Seconds(double(at - *start_) * 1e-9); }
 
-  void leap(Gpu& gpu, std::int64_t passed) {
-    const std::string why =
-        fmt::format("nothing was read for {:.3f} s before line {}, or the clock was set",
-                    double(passed) * 1e-9, lines_.number());
-    note(store::Severity::warning, *gpu.last + passed, gpu.title + ": " + why);
-    for (std::size_t i = 0; i < kept_.size(); ++i)
-      add_gap(run_, gpu.first_source + int(i), seconds(*gpu.last + gpu.usual), "late: " + why);
+  /// Marks as gaps those pauses that the energy leaves out. Later lines decide that too, because a
+  /// long interval may be the first of a slower rate.
+  void mark_pauses() {
+    std::multimap<std::size_t, store::Reading> gaps;  // by the number of readings before them
+    for (const auto& [key, gpu] : gpus_)
+      for (const std::size_t i : lines_after_pauses(gpu.lines)) {
+        const GpuLine &before = gpu.lines[i - 1], &line = gpu.lines[i];
+        const Seconds pause = line.at - before.at;
+        const std::string why =
+            fmt::format("nothing was read for {:.3f} s before line {}, or the clock was set",
+                        pause.count(), line.number);
+        add_warning(run_, gpu.title + ": " + why, line.at);
+        const Seconds due = std::min(i > 1 ? before.at - gpu.lines[i - 2].at : pause, pause / 2);
+        for (int kept = 0; kept < std::ssize(kept_); ++kept)
+          gaps.insert({line.readings_before,
+                       {gpu.first_source + kept, before.at + due, {}, "late: " + why}});
+      }
+    if (gaps.empty()) return;
+    auto gap = gaps.begin();
+    for (std::size_t i = 0; store::Reading & reading : std::exchange(run_.readings, {})) {
+      for (; gap != gaps.end() && gap->first == i; ++gap) run_.readings.push_back(gap->second);
+      run_.readings.push_back(std::move(reading));
+      ++i;
+    }
   }
 
   void note(store::Severity severity, std::int64_t at, std::string text) {
@@ -377,11 +382,13 @@ class NvidiaSmiReader {
 
   void keep(Gpu& gpu, int source, const Kept& kept, Seconds at) {
     const std::string_view whole = cells_[kept.column];
-    std::string_view text = whole;
-    const std::string_view unit = kept.role->theirs;
-    if (!unit.empty() && text.ends_with(unit))
-      text = base::trimmed(text.substr(0, text.size() - unit.size()));
-    const auto number = number_of(text);
+    const auto number = number_in(whole, *kept.role);
+    if (number && kept.column + 1 == cells_.size() && ends_with_decimals_ &&
+        lacks_decimals(whole)) {
+      const std::string why = fmt::format("'{}' seems to be cut off", base::shown(whole));
+      bad(why);
+      return add_gap(run_, source, at, "failed: " + why);
+    }
     if (number && (*number >= 0 || kept.role->quantity == store::Quantity::temperature)) {
       add_value(run_, source, at, *number * kept.role->factor);
       if (&kept == first_power()) add_up(gpu, at, *number);
@@ -414,7 +421,7 @@ class NvidiaSmiReader {
     for (const auto& [key, each] : gpus_) end = std::max(end, each.last.value_or(0));
     const Seconds since = gpu.last_power.value_or(Seconds(0)), whole = seconds(end);
     const Seconds usual(double(gpu.usual) * 1e-9);
-    if (whole - since <= std::max(10 * usual, Seconds(5))) return;
+    if (gpu.lines.size() < 2 || whole - since <= energy::longest_bridge(usual)) return;
     const std::string why =
         fmt::format("no power of it in the last {:.3f} s of the log", (whole - since).count());
     note(store::Severity::warning, end,
@@ -425,19 +432,20 @@ class NvidiaSmiReader {
                 "failed: " + why);
   }
 
-  /// A GPU that never tells its power would halve what an hour of the others took.
+  /// A GPU that never tells its power would halve what an hour of the others took. One that does
+  /// so once may come from a torn line.
   void count_devices() {
     std::string silent;
     std::size_t metered = 0;
     for (const auto& [key, gpu] : gpus_)
-      if (gpu.readings > 0)
+      if (gpu.readings > 1)
         ++metered;
       else
         silent += (silent.empty() ? "" : ", ") + gpu.title;
     set(run_, "devices", std::to_string(metered > 0 ? metered : gpus_.size()));
     if (metered > 0 && !silent.empty())
       note(store::Severity::warning, *start_,
-           fmt::format("no power of {} in this log: not counted as used", silent));
+           fmt::format("no power of {} in this log, or only once: not counted as used", silent));
   }
 
   /// `srun nvidia-smi -l 1 > log`: nothing says whether its tasks ran on one node or on several.
@@ -455,6 +463,7 @@ class NvidiaSmiReader {
     run_.name = content_.stem();
     run_.started_utc = utc_of(*start_);
     run_.nodes = nodes_.nodes();
+    mark_pauses();
     tell_writers();
     count_devices();
     base::Joules sum;
@@ -476,16 +485,21 @@ class NvidiaSmiReader {
         passed_over += (passed_over.empty() ? "" : ", ") + std::string(head_[i]);
     if (!passed_over.empty())
       note(store::Severity::note, *start_, "ignored columns: " + passed_over);
-    if (by_place_)
-      note(store::Severity::warning, *start_,
-           fmt::format("no column says which GPU a line is from; by their order at each moment, "
-                       "the lines are taken as those of {} GPU(s); add index or uuid to the query",
-                       gpus_.size()));
+    if (is_guess_)
+      add_doubt(run_, fmt::format("{} GPU(s) are a guess, so the energy may be far off: no column "
+                                  "says which GPU a line is from, and the times do not show it "
+                                  "clearly; add index or uuid to the query",
+                                  gpus_.size()));
+    else if (!places_.empty())
+      add_note(run_, fmt::format("no column says which GPU a line is from; by their times, the "
+                                 "lines are taken as those of {} GPU(s)",
+                                 gpus_.size()));
     file_.runs.push_back(std::move(run_));
   }
 
   const Content& content_;
   Lines lines_;
+  Lines rows_{""};  ///< all below the head, for `find_places`
   OldFile file_;
   OldRun run_;
   std::string_view head_line_;
@@ -496,12 +510,10 @@ class NvidiaSmiReader {
   std::map<std::string, Gpu, std::less<>> gpus_;
   std::pair<const std::string, Gpu>* latest_ = nullptr;
   std::optional<std::int64_t> start_;
-  std::optional<std::int64_t> within_a_round_;  ///< nanoseconds between lines of one moment
-  std::int64_t line_before_ = 0;
-  std::size_t place_ = 0;
+  std::vector<std::uint8_t> places_;  ///< by the number of a line; empty while all name their GPU
   std::string place_text_;
-  bool by_place_ = false;
-  std::string_view host_before_;
+  bool is_guess_ = false;
+  bool ends_with_decimals_ = false;
   LogNodes nodes_;
   std::vector<std::int64_t> first_gpu_;  ///< when it was read, in nanoseconds
 };

@@ -243,23 +243,29 @@ TEST(NvidiaSmi, HasABiasWithoutTheNameOfTheGpu) {
   EXPECT_GT(read_text(with_units).runs[0].sources[0].bias_relative.value_or(0), 0);
 }
 
-TEST(Rounds, AreFoundWhereLinesComeInGroupsOfOneSize) {
-  constexpr std::int64_t ms = 1'000'000;
-  const auto moments = [&](const std::vector<std::int64_t>& distances, int times) {
-    std::vector<std::int64_t> all = {0};
-    for (int i = 0; i < times; ++i)
-      for (const std::int64_t distance : distances) all.push_back(all.back() + distance * ms);
-    return all;
+TEST(NvidiaSmi, HasNoGapsWhereItWasReadLessOften) {
+  std::string text = "timestamp, index, power.draw [W]\n";
+  for (const int at : {0, 1, 2, 3, 4, 5, 6, 66, 126, 186, 187, 188, 189, 190, 400, 401})
+    text += fmt::format("2025/11/30 10:{:02}:{:02}.000, 0, 100.00 W\n", at / 60, at % 60);
+  const OldRun run = read_text(text).runs.at(0);
+  EXPECT_THAT(gaps_of(run, 0), ElementsAre(HasSubstr("for 210.000 s before line 16")));
+  EXPECT_TRUE(std::ranges::is_sorted(run.readings, {}, &store::Reading::seconds));
+}
+
+TEST(NvidiaSmi, LeavesOutAPowerThatIsCutOff) {
+  const auto beginning_with_31 = [](const char* others) {
+    std::string text = "timestamp, power.draw [W]\n";
+    for (int at = 10; at < 30; ++at)
+      text += fmt::format("2025/11/30 10:11:{}.000, {}\n", at, at == 10 ? "31" : others);
+    return read_text(text);
   };
-  EXPECT_EQ(longest_within_a_round(moments({3, 5, 4, 988}, 20)), 5 * ms);
-  EXPECT_EQ(longest_within_a_round(moments({0, 1000}, 20)), 0);
-  EXPECT_FALSE(longest_within_a_round(moments({1000, 1010, 990}, 20)));  // one device
-  std::vector<std::int64_t> once = moments({100}, 40);
-  for (std::size_t i = 7; i < once.size(); ++i) once[i] += 10'000 * ms;
-  EXPECT_FALSE(longest_within_a_round(once));
-  std::vector<std::int64_t> paused = moments({100}, 40);  // one, with two pauses
-  for (std::size_t i = 7; i < paused.size(); ++i) paused[i] += (i < 30 ? 10'000 : 20'000) * ms;
-  EXPECT_FALSE(longest_within_a_round(paused));
+  for (const char* others : {"312.40", "312.40 W"}) {
+    const OldFile file = beginning_with_31(others);
+    EXPECT_THAT(values_of(file.runs.at(0), 0), SizeIs(19));
+    EXPECT_THAT(file.bad, ElementsAre(testing::Field(&BadLine::line, 2U)));
+  }
+  for (const char* of_a_spreadsheet : {"312.4", "312.45", "310"})
+    EXPECT_THAT(beginning_with_31(of_a_spreadsheet).bad, SizeIs(0));
 }
 
 TEST(NvidiaSmi, SaysWhatIsMissing) {

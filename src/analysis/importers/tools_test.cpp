@@ -112,6 +112,34 @@ TEST(MlPerf, CountsTrainingAsItsSummarizerDoes) {
   EXPECT_EQ(file.bad[1].line, 7u);
 }
 
+/// 100 W every other second from 1002 to 1100 s, between lines of a start and a stop at these
+/// times.
+OldRun measured_between(int start, int stop) {
+  const auto event = [](const std::string& key, int second) {
+    return ":::MLLOG {\"key\": \"power_" + key +
+           "\", \"value\": 100, \"time_ms\": " + std::to_string(1000 * second) + "}\n";
+  };
+  std::string text = event("measurement_start", start);
+  for (int second = 1002; second <= 1100; second += 2) text += event("reading", second);
+  return read_text(text + event("measurement_stop", stop) + event("reading", 1102)).runs.at(0);
+}
+
+TEST(MlPerf, GoesByTheLinesOfAStartAndAStopWhoseTimesEncloseNothing) {
+  for (const auto& [start, stop] : {std::pair(1000, 1000), {1000, 0}, {1100, 1100}, {5, 9}}) {
+    const OldRun run = measured_between(start, stop);
+    EXPECT_THAT(values_of(run, 0), SizeIs(50)) << start;
+    EXPECT_THAT(run.notes.at(0).text, HasSubstr("those between the two lines are used"));
+    EXPECT_EQ(setting_of(run, "import.doubt"), "");
+  }
+  EXPECT_EQ(theirs_of(measured_between(1000, 1000)), 10'000);
+}
+
+TEST(MlPerf, SaysThatTheReadingsCoverAPartOfTheMeasurement) {
+  EXPECT_EQ(setting_of(measured_between(1000, 1101), "import.doubt"), "");
+  EXPECT_THAT(setting_of(measured_between(1000, 1200), "import.doubt"),
+              HasSubstr("cover only 100.0 s of the 200.0 s"));
+}
+
 /// How a run ended is in the metadata of run_stop (mlcommons/logging,
 /// mlperf_logging/compliance_checker/README.md).
 TEST(MlPerf, CountsARunThatWasAbortedAsFailed) {

@@ -5,4 +5,4 @@ part(summary SEQUENTIAL
     tensorboard.cpp timeline.cpp told.cpp training.cpp training_json.cpp whole_training.cpp
   USES run base energy importers launch measure meter simulate store terminal
   TESTS beside_test.cpp endings_test.cpp energy_text_test.cpp
-    perun_test.cpp timeline_test.cpp told_test.cpp whole_training_test.cpp)
+    perun_test.cpp random_logs_test.cpp timeline_test.cpp told_test.cpp whole_training_test.cpp)

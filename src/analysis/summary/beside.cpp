@@ -68,7 +68,7 @@ std::string told_text(const std::vector<Beside>& rows) {
 }  // namespace
 
 std::optional<double> Beside::difference() const {
-  if (!ours || !theirs || !(theirs->value > 0)) return {};
+  if (is_part || !ours || !theirs || !(theirs->value > 0)) return {};
   return *ours / *theirs - 1;
 }
 
@@ -98,7 +98,29 @@ std::vector<Beside> beside(const store::Reader& record, const run::Run& run) {
   add_total(run.whole.totals.modelled, whole, rows);
   add_total(run.whole.totals.simulated, whole, rows);
   if (rows.size() == before) rows.push_back(whole);
+  for (std::size_t i = before; i < rows.size(); ++i) rows[i].is_part = rows.size() > before + 1;
   return rows;
+}
+
+std::vector<std::string> import_doubts(const store::Reader& record, const run::Run& run) {
+  std::vector<std::string> doubts;
+  if (const auto doubt = record.setting("import.doubt")) doubts.push_back(*doubt);
+  constexpr double nearly_all = 0.995;  // the rest stays below 1 % even at twice the mean power
+  const energy::SourceAccount* least = nullptr;
+  std::size_t partial = 0;
+  for (const run::Node& node : run.nodes)
+    for (const energy::SourceAccount& source : node.account.sources) {
+      const bool counts = source.counts || energy::is_whole(source.description.device_kind);
+      if (!counts || !source.energy || source.covered >= nearly_all * run.wall()) continue;
+      ++partial;
+      if (!least || source.covered < least->covered) least = &source;
+    }
+  if (least)
+    doubts.push_back(fmt::format(
+        "the energy is too low: the readings of {} cover only {:.1f} s of {:.1f} s{}",
+        least->description.device, least->covered.count(), run.wall().count(),
+        partial > 1 ? fmt::format(", and those of {} more have gaps too", partial - 1) : ""));
+  return doubts;
 }
 
 std::string joules_text(Joules energy) {
@@ -128,15 +150,13 @@ std::string beside_text(const store::Reader& record, const run::Run& run, termin
                          {.heading = "ours", .align = terminal::Table::Align::right},
                          {.heading = ""},
                          {.heading = "difference", .align = terminal::Table::Align::right}});
-  const bool labels = rows.size() > 1 && rows[rows.size() - 2].what == rows.back().what;
   for (const Beside& row : rows) {
     const auto difference = row.difference();
-    const bool sum = labels && row.what == rows.back().what;
     std::string ours = cell(row.ours);
     if (row.ours && row.uncertainty.whole().value > 0)
       ours += fmt::format(" ± {}", terminal::rounded(row.uncertainty.whole().value));
     table.add({row.what, cell(row.theirs), ours, std::string(row.label),
-               difference && !sum ? fmt::format("{:+.4f} %", 100 * *difference) : "-"});
+               difference ? fmt::format("{:+.4f} %", 100 * *difference) : "-"});
   }
   std::string text = table.text(look) + told_text(rows);
   if (const auto energy = run.tool_energy)

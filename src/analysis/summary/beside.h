@@ -20,14 +20,19 @@ struct Beside {
   std::optional<base::Joules> ours = {};
   energy::Uncertainty uncertainty = {};
   std::string_view label = {};
+  bool is_part = false;  ///< ours has other labels too, while theirs is the sum of all
 
-  /// (ours - theirs) / theirs.
+  /// (ours - theirs) / theirs; none for a part.
   std::optional<double> difference() const;
 };
 
 /// Every source with a number of either, then the whole run: once for each label that ours has.
 /// Empty for a record that was not imported.
 std::vector<Beside> beside(const store::Reader& record, const run::Run& run);
+
+/// Why the energy of an imported run may be far off: what its importer had to guess, and the time
+/// that its readings do not cover. Empty for most runs.
+std::vector<std::string> import_doubts(const store::Reader& record, const run::Run& run);
 
 /// As a table with the two definitions and why they differ below; empty without numbers.
 std::string beside_text(const store::Reader& record, const run::Run& run, terminal::Look look);

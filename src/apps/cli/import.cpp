@@ -1,5 +1,6 @@
 // parajoule import: files of other tools as records, with both energies beside each other.
 
+#include <algorithm>
 #include <chrono>
 #include <iostream>
 #include <memory>
@@ -92,8 +93,15 @@ class ImportProgress {
   std::chrono::steady_clock::time_point last_ = std::chrono::steady_clock::now();
 };
 
+/// What is shown of the records of a file.
+struct ImportedRuns {
+  std::vector<std::string> doubts = {};
+  std::string energies = {};
+};
+
 /// A line for each of the first of many runs.
-std::string runs_text(const std::vector<std::filesystem::path>& records) {
+ImportedRuns many_runs(const std::vector<std::filesystem::path>& records) {
+  ImportedRuns shown;
   terminal::Table table({{.heading = "run", .most = 8},
                          {.heading = "name", .most = 30},
                          {.heading = "theirs", .align = terminal::Table::Align::right},
@@ -102,7 +110,10 @@ std::string runs_text(const std::vector<std::filesystem::path>& records) {
                          {.heading = "difference", .align = terminal::Table::Align::right}});
   for (std::size_t i = 0; i < std::min(records.size(), most_shown); ++i) {
     const store::Reader record(records[i]);
-    for (const summary::Beside& row : summary::beside(record, run::load_run(record))) {
+    const run::Run run = run::load_run(record);
+    for (const std::string& doubt : summary::import_doubts(record, run))
+      shown.doubts.push_back(fmt::format("{}: {}", record.run().name, doubt));
+    for (const summary::Beside& row : summary::beside(record, run)) {
       if (row.what != "whole run") continue;
       const auto difference = row.difference();
       table.add({record.run().id, record.run().name,
@@ -115,28 +126,43 @@ std::string runs_text(const std::vector<std::filesystem::path>& records) {
   if (records.size() > most_shown)
     more =
         fmt::format("and {} more: `parajoule runs list` shows all\n", records.size() - most_shown);
-  return table.text(terminal::look_of(STDOUT_FILENO)) + more +
-         summary::definitions_text(store::Reader(records.front()));
+  shown.energies = table.text(terminal::look_of(STDOUT_FILENO)) + more +
+                   summary::definitions_text(store::Reader(records.front()));
+  return shown;
 }
 
 /// The energies of a single one.
-std::string run_text(const std::filesystem::path& file) {
+ImportedRuns single_run(const std::filesystem::path& file) {
   const store::Reader record(file);
-  return fmt::format("run {} ({}): {}\n", base::one_line(record.run().name), record.run().id,
-                     file.string()) +
-         summary::beside_text(record, run::load_run(record), terminal::look_of(STDOUT_FILENO));
+  const run::Run run = run::load_run(record);
+  return {summary::import_doubts(record, run),
+          fmt::format("run {} ({}): {}\n", base::one_line(record.run().name), record.run().id,
+                      file.string()) +
+              summary::beside_text(record, run, terminal::look_of(STDOUT_FILENO))};
 }
 
-/// What a reader of the numbers should know, of the first runs that have anything of the kind.
-void tell_warnings(const std::vector<importers::OldRun>& runs) {
-  std::size_t told = 0;
-  for (const importers::OldRun& run : runs)
-    for (const store::Note& note : run.notes)
-      if (note.severity == store::Severity::warning && told++ < most_told)
-        std::cout << summary::indented(base::one_line(fmt::format("{}: {}", run.name, note.text)));
-  if (told > most_told)
+/// Prints the first of `remarks`, and how many more there are.
+void tell_first(const std::vector<std::string>& remarks, std::string_view prefix) {
+  for (std::size_t i = 0; i < std::min(remarks.size(), most_told); ++i)
+    std::cout << summary::indented(base::one_line(std::string(prefix) + remarks[i]));
+  if (remarks.size() > most_told)
     std::cout << fmt::format("and {} more remarks: `parajoule runs show` has those of each run\n",
-                             told - most_told);
+                             remarks.size() - most_told);
+}
+
+/// What else a reader of the numbers should know, beside the `doubts`.
+std::vector<std::string> other_warnings(const std::vector<importers::OldRun>& runs,
+                                        const std::vector<std::string>& doubts) {
+  std::vector<std::string> warnings;
+  for (const importers::OldRun& run : runs)
+    for (const store::Note& note : run.notes) {
+      const auto has_it = [&](const std::string& doubt) {
+        return doubt.find(note.text) != std::string::npos;
+      };
+      if (note.severity == store::Severity::warning && std::ranges::none_of(doubts, has_it))
+        warnings.push_back(fmt::format("{}: {}", run.name, note.text));
+    }
+  return warnings;
 }
 
 void import_file(const std::string& file, const ImportArguments& arguments,
@@ -166,8 +192,10 @@ void import_file(const std::string& file, const ImportArguments& arguments,
         "earlier version, or --profile is another one\n",
         kept.replaced);
   if (records.empty()) return;
-  std::cout << (records.size() > 1 ? runs_text(records) : run_text(records.front()));
-  tell_warnings(imported.file.runs);
+  const ImportedRuns shown = records.size() > 1 ? many_runs(records) : single_run(records.front());
+  tell_first(shown.doubts, "warning: ");
+  std::cout << shown.energies;
+  tell_first(other_warnings(imported.file.runs, shown.doubts), "");
   if (imported.zone_used && arguments.zone.empty())
     std::cout << "times without a time zone were read as UTC; --zone +01:00 sets another\n";
 }
