@@ -85,11 +85,14 @@ void index_lines(TokenFile& file) {
   JsonLines lines(file.path, file.begin, file.field);
   file.count = 0;
   file.lines = {{0, file.begin}};
-  while (const auto text = lines.next()) {
+  // A wrong field is reported after these lines, and not after hours.
+  constexpr std::int64_t bad_at_beginning = 1000;
+  for (auto text = lines.next(bad_at_beginning); text; text = lines.next()) {
     file.count += std::ssize(*text) + 1;
     if (lines.position() >= file.lines.back().byte + apart)
       file.lines.push_back({file.count, lines.position()});
   }
+  file.line_counts = lines.counts();
 }
 
 std::string text_of_lines(const TokenFile& file, std::int64_t first, std::size_t count) {

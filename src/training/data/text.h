@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "training/data/dataset.h"
+#include "training/data/json_lines.h"
 
 namespace parajoule::data {
 
@@ -32,6 +33,7 @@ struct TokenFile {
     std::uint64_t byte;
   };
   std::vector<Line> lines = {};  ///< some of them, at which reading can begin
+  LineCounts line_counts = {};
 
   std::vector<std::int64_t> read(std::int64_t first, std::int64_t tokens) const;
 };

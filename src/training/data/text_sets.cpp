@@ -71,7 +71,13 @@ Text::Part text_part(std::string_view set, const base::Settings& settings, Split
                                       : fmt::format("has no files that end in {}; set {}.ending",
                                                     ending, set));
   Text::Part part{.files = {}, .begin = 0, .end = 0, .name = path};
-  for (const fs::path& file : paths.files) part.files.append(open(file));
+  LineCounts lines;
+  for (const fs::path& file : paths.files) {
+    part.files.append(open(file));
+    lines.add(part.files.all().back().line_counts);
+  }
+  lines.need_few_bad();
+  if (lines.bad > 0) part.warnings.push_back(lines.warning());
   for (const fs::path& file : paths.left_out)
     part.warnings.push_back(fmt::format("{}: is left out by {}.ending", file.string(), set));
   part.end = part.files.count();

@@ -4,6 +4,7 @@
 #include <map>
 #include <set>
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
@@ -184,7 +185,6 @@ TEST_F(Texts, JsonLinesGiveTheirTexts) {
   }
   for (const Split split : {Split::training, Split::validation})
     EXPECT_EQ(of_bytes("text", lines, split), of_bytes("text", plain, split));
-  EXPECT_THAT(of_bytes("text", lines + "\n{\"te"), HasSubstr("line 20 is not a JSON object"));
   EXPECT_THAT(of_bytes("text", "{\n\"text\": 1}"), testing::StartsWith("{\n\">"));
   EXPECT_THAT(appearance_warnings(*open("text")),
               testing::ElementsAre(HasSubstr("not JSON Lines")));
@@ -193,6 +193,59 @@ TEST_F(Texts, JsonLinesGiveTheirTexts) {
   EXPECT_EQ(samples("text"), "ab\n>b\nd ");
   given["field"] = ""s;
   EXPECT_THAT(samples("text"), testing::StartsWith("{\"c>"));
+}
+
+TEST_F(Texts, HalfAnEmojiIsAReplacementCharacter) {
+  const std::string half = "\xef\xbf\xbd", whole = "\xf0\x9f\x98\x82";
+  for (const auto& [escaped, text] : {std::pair(R"(a\ud83d)", "a" + half),
+                                      {R"(\uDE02a)", half + "a"},
+                                      {R"(\ud83d\ud83d\ude02\ude02)", half + whole + half},
+                                      {R"(\\ud83d\ud83d\u0041)", R"(\ud83d)" + half + "A"}}) {
+    const TokenFile found =
+        text_file(file("f.json", R"({"title": "\ud83d", "text": ")"s + escaped + "\"}"), "text");
+    const auto bytes = found.read(0, found.count);
+    EXPECT_EQ(std::string(bytes.begin(), bytes.end()), text + "\n");
+  }
+}
+
+std::string repeated(const std::string& line, int times) {
+  std::string all;
+  for (int i = 0; i < times; ++i) all += line + "\n";
+  return all;
+}
+
+TEST_F(Texts, AFewBadDocumentsAreSkippedAndCounted) {
+  const std::string url(6000, 'x');  // Reading begins at several lines then.
+  std::string lines, plain;
+  for (const char* bad : {R"({"text": null})", R"({"te)", "[1]", "{\"text\": \"\xfc\"}", "{}"}) {
+    const std::string text = std::to_string(lines.size());
+    lines += fmt::format("{{\"url\": \"{}\", \"text\": \"{}\"}}\n{}\n", url, text, bad);
+    plain += text + "\n";
+  }
+  const std::string good = repeated(R"({"text": "ab"})", 3);
+  file("web/1.jsonl", lines + good);
+  file("web/2.jsonl", R"({"text": 7})");
+  const std::string expected = of_bytes("text", plain + "ab\nab\nab\n");
+  given["path"] = (folder / "web").string();
+  EXPECT_EQ(samples("text"), expected);
+  EXPECT_THAT(appearance_warnings(*open("text")),
+              testing::ElementsAre(AllOf(HasSubstr("skipped 6 bad documents of 14"),
+                                         HasSubstr("1.jsonl: line 2 has no string \"text\""))));
+}
+
+TEST_F(Texts, ManyBadDocumentsAreRefused) {
+  const auto with = [&](int good, int bad) {
+    given["path"] = file("f.jsonl", repeated(R"({"text": "ab"})", good) + repeated("{\"te", bad));
+    return [this] { open("text"); };
+  };
+  for (const auto& [good, few] : {std::pair(3, 2), {50, 10}, {1980, 20}}) {
+    EXPECT_NO_THROW(with(good, few)());
+    EXPECT_THAT(with(good, few + 1),
+                testing::ThrowsMessage<base::Error>(
+                    AllOf(HasSubstr(fmt::format("{} of {} documents", few + 1, good + few + 1)),
+                          HasSubstr(fmt::format("line {} is not a JSON object", good + 1)))));
+  }
+  EXPECT_THAT(with(0, 3000), testing::ThrowsMessage<base::Error>(HasSubstr("and 999 more lines")));
 }
 
 TEST_F(Texts, LinksAreFollowedOnceAndEndingsHaveAnyCase) {
