@@ -147,6 +147,20 @@ class Tiny(Case):
                  if one["name"] == Path(image["file"]).parent.name]
         self.assertAlmostEqual(self.metric("loss", "e.toml --from resnet"), -numpy.log(right).mean(), delta=1e-4)
 
+    def test_classes_without_names_are_in_the_order_of_their_library(self):
+        self.experiment('images.folder = "set"\nresnet18.width = 2\n')
+        for label in range(3):
+            self.add_class(label)
+        file = self.folder / "timm/config.json"
+        file.write_text(json.dumps({**json.loads(file.read_text()), "label_names": None}))
+        loss = self.metric("loss", "e.toml --from timm")
+        for part in ("train", "val"):
+            for label in range(3):
+                (self.folder / f"set/{part}/{label}").rename(self.folder / f"set/{part}/{label + 8}")
+        self.assertAlmostEqual(self.metric("loss", "e.toml --from timm"), loss, delta=1e-5)
+        self.assertIn('"10" is its class 2',
+                      self.command("train e.toml", "start_from=timm steps=1 global_batch_size=4"))
+
     def test_data_that_may_be_prepared_otherwise_get_a_warning(self):
         self.experiment("")
         (self.folder / "resnet/preprocessor_config.json").unlink()

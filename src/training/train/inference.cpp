@@ -258,7 +258,7 @@ Validated evaluate(Inference inference) {
     refuse_changes(inference, fmt::format("data = {} does not fit the model", e.data.name));
   const base::Archive now = learnt_by(e, *set);
   refuse_changes(inference, difference(weights.learnt, now));
-  match_classes(weights, now);
+  for (const std::string& line : match_classes(weights, now)) inference.warn(line);
   if (!classifies(e) && !weights.pretrained && !unchanged(weights.learnt, now))
     refuse_changes(inference, "the grid or the mean and standard deviation of the data differ");
   for (const std::string& line : data::appearance_warnings(*set)) inference.warn(line);

@@ -14,6 +14,7 @@
 #include "base/model_config.h"
 #include "parallel/layout/freeze.h"
 #include "runs/experiment/pretrained.h"
+#include "training/data/class_order.h"
 #include "training/data/safetensors.h"
 #include "training/nn/body.h"
 #include "training/nn/initialise.h"
@@ -104,14 +105,17 @@ void put_class_names(const std::filesystem::path& path, std::int64_t classes,
   const nlohmann::json& labels = config[config["id2label"].is_null() ? "label_names" : "id2label"];
   const base::ModelConfig by_number(labels, "{}", file);
   std::string names;
+  bool named = false;
   for (std::size_t i = 0; std::cmp_less(i, classes); ++i) {
     const std::string number = fmt::to_string(i);
     const auto& name =
         labels.is_array() && i < labels.size() ? labels[i] : by_number[number.c_str()];
     (names += name.is_string() ? base::without_controls(name.get<std::string>()) : number) += '\0';
+    named = named || (name.is_string() && name != "LABEL_" + number);  // Transformers' default
   }
   learnt.put("images.classes", std::string_view(names));
-  if (!labels.is_null()) learnt.put("named_classes", classes);
+  if (named) learnt.put("named_classes", classes);
+  if (config["architecture"].is_string()) learnt.put("classes_of_timm", classes);
 }
 
 /// An entry of float32 or float64 that throws when a NaN or an infinity is read.
@@ -250,25 +254,27 @@ std::vector<std::string> preparation_warnings(const std::filesystem::path& pretr
                       used->string(), own->string())};
 }
 
-void match_classes(Weights& weights, const base::Archive& learnt_now) {
+std::vector<std::string> match_classes(Weights& weights, const base::Archive& learnt_now) {
   const auto then = learnt_images(weights.learnt), now = learnt_images(learnt_now);
-  if (!then || !now || !weights.learnt.holds("named_classes")) return;
-  std::map<std::string, std::size_t> rows;
-  for (std::size_t row = 0; const std::string& name : then->classes) rows[name] = row++;
+  if (!weights.pretrained || !then || !now || now->classes.size() != then->classes.size())
+    return {};
   const std::size_t classes = then->classes.size();
-  if (now->classes.size() != classes ||
-      !std::ranges::all_of(now->classes, [&](const auto& name) { return rows.contains(name); }))
-    return;
+  const data::ClassOrder matched = data::class_order(
+      weights.learnt.holds("named_classes") ? then->classes : std::vector<std::string>(),
+      weights.learnt.holds("classes_of_timm") ? data::FolderOrder::natural
+                                              : data::FolderOrder::text,
+      now->classes);
   const std::string layer = classifier_of(weights.values);
   for (auto& [name, entry] : weights.values.entries()) {
-    if (!name.starts_with(layer)) continue;
+    if (!name.starts_with(layer) || std::ranges::is_sorted(matched.outputs)) continue;
     const std::size_t width = entry.size() / base::bytes_of(entry.element) / classes;
     std::vector<base::Range> order;
     order.reserve(classes);
-    for (const std::string& one : now->classes)
-      order.push_back({rows[one] * width, (rows[one] + 1) * width});
+    for (const std::size_t row : matched.outputs) order.push_back({row * width, (row + 1) * width});
     entry.source = base::selected(entry, order).source;
   }
+  if (matched.warning.empty()) return {};
+  return {matched.warning};
 }
 
 Fitted fit(const Weights& weights, nn::Net& net, const FitOptions& options) {
@@ -296,8 +302,9 @@ Fitted first_weights(const experiment::Experiment& experiment, nn::Net& net,
   std::string source = "start_from = " + experiment.start_from;
   if (const std::string changed = difference(weights.learnt, now); !changed.empty())
     source += ": " + changed;
-  match_classes(weights, now);
+  std::vector<std::string> doubts = match_classes(weights, now);
   Fitted fitted = fit(weights, net, {source, element, experiment.seed});
+  fitted.warnings = std::move(doubts);
   if (const auto names = net.body().named_parameters().keys();
       fitted.new_classes && layout::frozen_by(experiment.freeze, names)[names.size() - 2])
     throw experiment::wrong(

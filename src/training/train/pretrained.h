@@ -32,9 +32,9 @@ Weights open_weights(const std::filesystem::path& path, const experiment::Experi
 std::vector<std::string> preparation_warnings(const std::filesystem::path& pretrained,
                                               const experiment::Experiment& experiment);
 
-/// If a pretrained model names the classes of the data in another order, its last layer gets
-/// theirs.
-void match_classes(Weights& weights, const base::Archive& learnt_now);
+/// Gives the last layer of a pretrained model the order of the data's classes. Returns a warning if
+/// that order is in doubt.
+std::vector<std::string> match_classes(Weights& weights, const base::Archive& learnt_now);
 
 struct Fitted {
   base::Archive values;                   ///< exactly those of the net, read on demand
