@@ -173,15 +173,16 @@ std::size_t check_part(const data::Pictures& dataset, std::string_view name) {
   return checked.bad.size();
 }
 
-/// The training and the validation set. Prints their warnings.
-std::vector<data::Text> open_texts(const data::Kind& kind, const base::Settings& settings) {
+/// Prints the warnings of these sets.
+std::vector<data::Text> open_texts(const data::Kind& kind, const base::Settings& settings,
+                                   std::span<const Part> sets = parts) {
   std::vector<data::Text> texts;
-  for (const Part& part : parts) {
+  for (const Part& part : sets) {
     texts.push_back(dynamic_cast<data::Text&&>(*kind.open(settings, part.split)));
     for (const std::string& line : texts.back().warnings(INT64_MAX))
       std::cout << fmt::format("warning: {}\n", base::one_line(line));
   }
-  data::need_distinct(texts[0], texts[1]);
+  if (texts.size() > 1) data::need_distinct(texts[0], texts[1]);
   return texts;
 }
 
@@ -201,18 +202,26 @@ int prepare_text(const DataWords& words) {
                       "text DIR --set path=book.txt --tokenizer tokenizer.json");
   const data::Kind& kind = data::kind("text");
   const base::Settings settings = experiment::settings_of(kind.name, kind.options, words.set);
-  const std::filesystem::path tokenizer = named_tokenizer(words.tokenizer), folder = words.folder;
-  const std::vector<data::Text> texts = open_texts(kind, settings);
+  const TokenizerFiles tokenizer(named_tokenizer(words.tokenizer));
+  const std::filesystem::path folder = words.folder;
+  const bool validates = !settings.word("validation").empty();
+  const std::vector<data::Text> texts =
+      open_texts(kind, settings, std::span(parts).first(validates ? 2 : 1));
+  std::vector<Corpus> corpora;
+  for (const data::Text& text : texts)
+    if (const Corpus& added = corpora.emplace_back(corpus_of(text.part().files));
+        !added.warning.empty())
+      std::cout << fmt::format("warning: {}\n", base::one_line(added.warning));
   weather::NewFolder made(folder);
-  const auto write = [&](const data::Text& text, const char* name) {
-    const std::string said = write_tokens(tokenizer, text.part().files, made.path() / name);
+  const auto write = [&](const Corpus& corpus, const char* name) {
+    std::cout << std::flush;
+    const std::string said = write_tokens(tokenizer, corpus, made.path() / name);
     std::cout << fmt::format("{}: {}\n", (folder / name).string(), said);
     return (folder / name).string();
   };
-  std::string keys = fmt::format("path = \"{}\"", write(texts[0], "train.npy"));
-  if (!settings.word("validation").empty())
-    keys += fmt::format(", validation = \"{}\"", write(texts[1], "val.npy"));
-  copy_tokenizer(tokenizer, made.path());
+  std::string keys = fmt::format("path = \"{}\"", write(corpora[0], "train.npy"));
+  if (validates) keys += fmt::format(", validation = \"{}\"", write(corpora[1], "val.npy"));
+  tokenizer.copy_to(made.path());
   made.keep("train.npy");
   std::cout << fmt::format("to train on them: data = \"tokens\" and [tokens] {}\n", keys);
   return launch::done;

@@ -9,6 +9,7 @@
 #include "apps/trainer/parts.h"
 #include "apps/trainer/reporting.h"
 #include "apps/trainer/tokenizer.h"
+#include "apps/trainer/tokenizer_export.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "runs/experiment/pretrained.h"
@@ -166,8 +167,8 @@ int export_run(const experiment::Request& request, const InferenceWords& words) 
   const train::Inference inference =
       begin_inference(experiment, request.cores, words.from, train::Wanted::best);
   weather::NewFolder made(words.folder);
-  if (const auto tokenizer = tokenizer_of(experiment)) copy_tokenizer(*tokenizer, made.path());
   const std::string format = train::export_weights(inference, made.path(), words.format);
+  if (const auto tokenizer = tokenizer_of(experiment)) export_tokenizer(*tokenizer, made.path());
   made.keep("model.safetensors");
   if (words.json) {
     print_json({{"version", 1}, {"weights", inference.weights.string()}, {"format", format}});

@@ -1,9 +1,11 @@
 #include "apps/trainer/tokenizer.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
 #include <functional>
+#include <utility>
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -15,10 +17,10 @@
 #include "base/error.h"
 #include "base/find_files.h"
 #include "base/hub.h"
-#include "base/plain_file.h"
 #include "base/process.h"
 #include "base/text.h"
 #include "runs/experiment/pretrained.h"
+#include "runs/terminal/progress.h"
 #include "training/data/json_lines.h"
 
 namespace parajoule::trainer {
@@ -44,8 +46,10 @@ std::string run_tokenizer(const fs::path& tokenizer, const std::string& action,
     dup2(output, STDOUT_FILENO);
   };
   const std::vector<std::string> words = {"python3", "-c", tokenizer_script, tokenizer, action};
-  const pid_t child =
-      ready ? base::start_program(words, {{"PYTHONIOENCODING", "utf-8:replace"}}, connect) : -1;
+  // Many users switch the library's threads off, to be rid of its warning in programs that fork.
+  const base::Variables variables = {{"PYTHONIOENCODING", "utf-8:replace"},
+                                     {"TOKENIZERS_PARALLELISM", "true"}};
+  const pid_t child = ready ? base::start_program(words, variables, connect) : -1;
   if (child < 0)
     throw base::Error(base::Fault::environment,
                       fmt::format("cannot start python3: {}; a tokenizer needs Python and `python3 "
@@ -65,23 +69,65 @@ std::string run_tokenizer(const fs::path& tokenizer, const std::string& action,
                                  : base::one_line(said));
 }
 
-/// Returns false if the child has ended.
-bool send_documents(int child, const data::TokenFile& file) {
-  const auto send = [&](std::string_view kind, std::string_view bytes) {
-    return base::write_all(child, fmt::format("{} {}\n{}", kind, bytes.size(), bytes));
-  };
-  bool open = send("file", file.path.native());
-  if (file.field.empty()) {
-    constexpr std::size_t at_once = 1 << 16;
-    const data::OpenFile text(file.path);
-    for (std::uint64_t at = file.begin; open && at < text.size(); at += at_once)
-      open = send("part", text.text(at, at_once));
-    return send("end", "");
-  }
-  data::JsonLines lines(file.path, file.begin, file.field);
-  while (const auto text = open ? lines.next() : std::nullopt) open = send("end", *text);
-  return open;
+constexpr std::size_t bytes_at_once = 1 << 16;
+
+/// The ranges are those of table 3-7 of the Unicode Standard.
+bool is_utf8(const data::OpenFile& file) {
+  int missing = 0, low = 0x80, high = 0xBF;  // the next byte of a character lies between them
+  for (std::uint64_t at = 0; at < file.size(); at += bytes_at_once)
+    for (const char sign :
+         file.text(at, std::min<std::uint64_t>(bytes_at_once, file.size() - at))) {
+      const int byte = std::uint8_t(sign);
+      if (missing == 0 && byte < 0x80) continue;
+      if (missing == 0 ? byte < 0xC2 || byte > 0xF4 : byte < low || byte > high) return false;
+      missing = missing > 0 ? missing - 1 : 1 + int(byte >= 0xE0) + int(byte >= 0xF0);
+      low = byte == 0xE0 ? 0xA0 : byte == 0xF0 ? 0x90 : 0x80;
+      high = byte == 0xED ? 0x9F : byte == 0xF4 ? 0x8F : 0xBF;
+    }
+  return missing == 0;
 }
+
+/// The input of the child. It reads only a little ahead, so what is sent counts as progress.
+class DocumentStream {
+ public:
+  DocumentStream(int child, std::int64_t total_bytes)
+      : child_(child), progress_(terminal::standard_error(), "tokenizing", total_bytes) {}
+
+  void send(std::string_view kind, std::string_view bytes) {
+    (held_ += fmt::format("{} {}\n", kind, bytes.size())) += bytes;
+    if (held_.size() >= bytes_at_once) flush();
+  }
+
+  void send(const data::TokenFile& file) {
+    if (file.field.empty()) {
+      const data::OpenFile text(file.path);
+      for (std::uint64_t at = file.begin; open_ && at < text.size(); at += bytes_at_once) {
+        const std::string part = text.text(at, bytes_at_once);
+        unshown_ += std::ssize(part);
+        send("part", part);
+      }
+      return send("end", "");
+    }
+    data::JsonLines lines(file.path, file.begin, file.field);
+    while (const auto text = open_ ? lines.next() : std::nullopt) {
+      unshown_ += std::ssize(*text) + 1;
+      send("end", *text);
+    }
+  }
+
+  void flush() {
+    open_ = open_ && base::write_all(child_, held_);
+    held_.clear();
+    progress_.add(std::exchange(unshown_, 0));
+  }
+
+ private:
+  int child_;
+  bool open_ = true;  ///< until the child has ended
+  std::string held_;
+  std::int64_t unshown_ = 0;
+  terminal::ByteProgress progress_;
+};
 
 }  // namespace
 
@@ -107,19 +153,41 @@ std::optional<fs::path> tokenizer_of(const experiment::Experiment& experiment) {
   return experiment::tokenizer_at(places);
 }
 
-void copy_tokenizer(const fs::path& tokenizer, const fs::path& folder) {
-  base::write_text(folder / "tokenizer.json", base::piped_text(tokenizer));
-  for (const char* name : {"tokenizer_config.json", "special_tokens_map.json", "added_tokens.json",
-                           "vocab.json", "merges.txt", "chat_template.jinja"})
-    if (std::error_code none; fs::exists(tokenizer.parent_path() / name, none))
-      base::write_text(folder / name, base::piped_text(tokenizer.parent_path() / name));
+Corpus corpus_of(const data::TokenFiles& texts) {
+  Corpus corpus;
+  std::string first_bad;
+  std::int64_t bad_bytes = 0;
+  for (const data::TokenFile& file : texts.all()) {
+    if (!file.field.empty() || is_utf8(data::OpenFile(file.path))) {
+      corpus.files.push_back(&file);
+      continue;
+    }
+    if (first_bad.empty()) first_bad = file.path;
+    bad_bytes += file.count;
+  }
+  const std::size_t bad = texts.all().size() - corpus.files.size();
+  if (bad == 0) return corpus;
+  const std::string fault =
+      first_bad + ": is not UTF-8; convert it, such as with `iconv -f CP1252 -t UTF-8`";
+  if (bad_bytes > texts.count() / 100)
+    throw base::Error(
+        base::Fault::input,
+        bad == 1 ? fault : fmt::format("{} (further such files: {})", fault, bad - 1));
+  corpus.warning = fmt::format("skipped {} bad file{} of {}; the first is {}", bad,
+                               bad == 1 ? "" : "s", texts.all().size(), fault);
+  return corpus;
 }
 
-std::string write_tokens(const fs::path& tokenizer, const data::TokenFiles& texts,
+std::string write_tokens(const TokenizerFiles& tokenizer, const Corpus& corpus,
                          const fs::path& to) {
-  return run_tokenizer(tokenizer, to, [&](int child) {
-    for (const data::TokenFile& file : texts.all())
-      if (!send_documents(child, file)) return;
+  const std::optional<Token> end = tokenizer.end_of_text();
+  std::int64_t bytes = 0;
+  for (const data::TokenFile* file : corpus.files) bytes += file->count;
+  return run_tokenizer(tokenizer.file(), to, [&](int child) {
+    DocumentStream stream(child, bytes);
+    stream.send("separator", end ? end->name : "");
+    for (const data::TokenFile* file : corpus.files) stream.send(*file);
+    stream.flush();
   });
 }
 

@@ -8,7 +8,9 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
+#include "apps/trainer/tokenizer_files.h"
 #include "runs/experiment/experiment.h"
 #include "training/data/text.h"
 
@@ -21,13 +23,20 @@ std::filesystem::path named_tokenizer(const std::string& name);
 /// with `data = "tokens"` have one.
 std::optional<std::filesystem::path> tokenizer_of(const experiment::Experiment& experiment);
 
-/// Copies the tokenizer, and the files beside it that belong to it, into an existing folder.
-void copy_tokenizer(const std::filesystem::path& tokenizer, const std::filesystem::path& folder);
+/// The files of a text that can be tokenized.
+struct Corpus {
+  std::vector<const data::TokenFile*> files;
+  std::string warning = {};  ///< about the others, which are not UTF-8
+};
+
+/// The result refers to `texts`. Throws Error{input} if the others have over 1 % of the text.
+Corpus corpus_of(const data::TokenFiles& texts);
 
 // These throw Error{environment} if Python or the package is missing, and Error{input}.
 
-/// Writes a .npy file, with the end-of-text token between documents. Returns a line about it.
-std::string write_tokens(const std::filesystem::path& tokenizer, const data::TokenFiles& texts,
+/// Writes a .npy file, with the end-of-text token between documents, and shows its progress.
+/// Returns a line about it.
+std::string write_tokens(const TokenizerFiles& tokenizer, const Corpus& corpus,
                          const std::filesystem::path& to);
 /// The tokens' numbers, with blanks between them.
 std::string encode(const std::filesystem::path& tokenizer, const std::string& text);

@@ -1,20 +1,32 @@
 """The child process of tokenizer.cpp: TOKENIZER encode|decode|FILE.npy.
 
-For a file, the input is a series of lines `KIND BYTES`, each followed by so many bytes: the name of
-a `file`, a `part` of a text file, or the `end` of a document. The output is the result or the error."""
+For a file, the input is a series of lines `KIND BYTES`, each followed by so many bytes: first the
+name of the `separator`, then a `part` of a text file or the `end` of a document. The output is the
+result or the error."""
 
-import array
 import codecs
 import io
-import json
+import os
 import signal
+import struct
 import sys
+from collections import deque
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, BinaryIO, NoReturn
+from typing import Any, BinaryIO, NamedTuple, NoReturn
 
-WINDOW = 1 << 17  # characters that are encoded at once
-MARGIN = 256  # tokens beside a cut, which it may change
+PIECE = 1 << 16  # characters; a longer document is cut into such pieces
+OVERLAP = 1 << 11  # characters before a cut that are encoded with the piece after it
+MARGIN = 32  # the fewest tokens beside a cut that it is assumed to change
+BATCH = 4 * PIECE  # characters for each core
+DOCUMENT = 100  # characters that take as much memory as an empty document
 HEADER = 128  # bytes
+
+
+class Piece(NamedTuple):
+    overlap: str  # empty at the beginning of a document
+    text: str
 
 
 def fail(message: str, status: int = 2) -> NoReturn:
@@ -22,65 +34,119 @@ def fail(message: str, status: int = 2) -> NoReturn:
     sys.exit(status)
 
 
-def end_of_text(tokenizer: Any, folder: Path) -> int:
-    tokens: list[Any] = []
-    for name in ("tokenizer_config.json", "special_tokens_map.json", "config.json"):
-        config = json.loads((folder / name).read_bytes()) if (folder / name).exists() else {}
-        token = config.get("eos_token") or config.get("eos_token_id")
-        tokens += token if isinstance(token, list) else [token]
-    for token in [*tokens, "<|endoftext|>", "<|end_of_text|>", "</s>", "<eos>", "[SEP]"]:
-        token = token.get("content") if isinstance(token, dict) else token
-        number = tokenizer.token_to_id(token) if isinstance(token, str) else token
-        if number is not None:
-            return int(number)
-    fail("the tokenizer has no end-of-text token to put between documents; name one as "
-         f'"eos_token" in {folder / "tokenizer_config.json"}')
+def messages() -> "Iterator[tuple[bytes, bytes]]":
+    for line in sys.stdin.buffer:
+        kind, size = line.split()
+        yield kind, sys.stdin.buffer.read(int(size))
+
+
+def pieces_of(stream: "Iterator[tuple[bytes, bytes]]") -> "Iterator[Piece]":
+    decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder("utf-8")(), translate=True)
+    overlap = text = ""
+    for kind, content in stream:
+        ends = kind == b"end"
+        text += decoder.decode(b"", True) + content.decode() if ends else decoder.decode(content)
+        ready = len(text) if ends else len(text) // PIECE * PIECE
+        for at in range(0, ready, PIECE):
+            piece = Piece(overlap, text[at:at + PIECE])
+            yield piece
+            overlap = piece.text[-OVERLAP:]
+        overlap, text = "" if ends else overlap, text[ready:]
+
+
+def batches_of(pieces: "Iterator[Piece]") -> "Iterator[list[Piece]]":
+    batch: list[Piece] = []
+    size, most = 0, BATCH * len(os.sched_getaffinity(0))
+    for piece in pieces:
+        batch.append(piece)
+        size += len(piece.text) + DOCUMENT
+        if size >= most:
+            yield batch
+            batch, size = [], 0
+    yield batch
+
+
+def encode_ahead(tokenizer: Any, batch: "list[Piece]") -> "dict[str, Any]":
+    """The encodings, by their texts, that Writer needs if each overlap is long enough."""
+    texts = [piece.overlap + piece.text for piece in batch]
+    texts += [piece.overlap for piece in batch if piece.overlap]
+    encode = getattr(tokenizer, "encode_batch_fast", tokenizer.encode_batch)  # without offsets
+    return dict(zip(texts, encode(texts, add_special_tokens=False)))
 
 
 class Writer:
-    """Encodes a long document in windows that overlap, and joins them where their tokens agree."""
+    """Joins the windows of a long document, which overlap, where their tokens agree."""
 
-    def __init__(self, tokenizer: Any, folder: Path, file: BinaryIO) -> None:
-        self.tokenizer, self.folder, self.file = tokenizer, folder, file
+    def __init__(self, tokenizer: Any, path: Path, separator: str, file: BinaryIO) -> None:
+        self.tokenizer, self.path, self.file = tokenizer, path, file
+        self.separator = tokenizer.token_to_id(separator) if separator else None
         self.vocabulary = max(tokenizer.get_vocab().values()) + 1
         self.width = 2 if self.vocabulary <= 1 << 16 else 4
-        self.text, self.limit, self.documents = "", WINDOW, 0
-        self.written: list[int] = []  # the first tokens of `text`, which an earlier window covered
-        self.separator: list[int] = []
+        self.documents = 0
+        self.encoded: dict[str, Any] = {}
+        self.window = self.waiting = ""  # the latter follows the former, and is not yet encoded
+        self.ids: list[int] = []  # those of the window
+        self.written = 0  # how many of them an earlier window has covered
         file.seek(HEADER)
 
     def encode(self, text: str) -> "list[int]":
-        return list(self.tokenizer.encode(text, add_special_tokens=False).ids)
+        encoding = self.encoded.get(text)
+        if encoding is None:
+            encoding = self.tokenizer.encode(text, add_special_tokens=False)
+        ids: list[int] = encoding.ids
+        return ids
 
     def write(self, ids: "list[int]") -> None:
-        if ids[:len(self.written)] != self.written:
+        self.file.write(struct.pack(f"<{len(ids)}{'H' if self.width == 2 else 'I'}", *ids))
+
+    def add(self, batch: "list[Piece]", encoded: "Future[dict[str, Any]]") -> None:
+        self.encoded = encoded.result()
+        for piece in batch:
+            if not piece.overlap:
+                self.begin_document(piece.text)
+                continue
+            self.waiting += piece.text
+            # A window that cannot be left is encoded anew, so it has to grow geometrically.
+            if 4 * len(self.waiting) >= len(self.window):
+                self.advance()
+
+    def begin_document(self, text: str) -> None:
+        if self.documents > 0:
+            if self.separator is None:
+                fail("the tokenizer has no end-of-text token to put between documents; name one as "
+                     f'"eos_token" in {self.path.with_name("tokenizer_config.json")}')
+            self.end_document([self.separator])
+        self.documents += 1
+        self.window, self.ids, self.written = text, self.encode(text), 0
+
+    def advance(self) -> None:
+        """Moves the window over the waiting text. The first third of the overlap's tokens may
+        depend on the text before it, and the last third on the text after it."""
+        text, self.waiting, size = self.waiting, "", OVERLAP
+        while size < len(self.window) // 2:
+            overlap = self.window[-size:]
+            shared = self.encode(overlap)
+            margin = len(shared) // 3
+            if (margin >= MARGIN and len(self.ids) - margin >= self.written
+                    and shared[-2 * margin:] == self.ids[-2 * margin:]):
+                ids = self.encode(overlap + text)
+                if ids[:len(shared) - margin] == shared[:-margin]:
+                    self.write(self.ids[self.written:-margin])
+                    self.window, self.ids, self.written = overlap + text, ids, len(shared) - margin
+                    return
+            size += size // 2 + 1
+        ids = self.encode(self.window + text)
+        if ids[:self.written] != self.ids[:self.written]:
             fail("this tokenizer cannot encode so long a document in parts; split the document")
-        self.file.write(array.array("H" if self.width == 2 else "I", ids[len(self.written):]))
+        self.window, self.ids = self.window + text, ids
 
-    def add(self, text: str) -> None:
-        if not self.text:
-            if self.documents == 1:
-                self.separator = [end_of_text(self.tokenizer, self.folder)]
-            self.write(self.separator)
-            self.documents += 1
-        self.text += text
-        if len(self.text) < self.limit:
-            return
-        self.limit = 2 * len(self.text)
-        window, rest = self.encode(self.text), 3 * MARGIN
-        while rest < len(self.text) // 2 and len(window) >= len(self.written) + MARGIN:
-            ids = self.encode(self.text[-rest:])
-            if len(ids) >= 3 * MARGIN and ids[-2 * MARGIN:] == window[-2 * MARGIN:]:
-                self.write(window[:-MARGIN])
-                self.text, self.written, self.limit = self.text[-rest:], ids[:-MARGIN], WINDOW
-                return
-            rest += rest // 2 + 1
-
-    def end_document(self) -> None:
-        self.write(self.encode(self.text))
-        self.text, self.written, self.limit = "", [], WINDOW
+    def end_document(self, separator: "list[int]") -> None:
+        if self.waiting:
+            self.advance()
+        self.write(self.ids[self.written:] + separator)
 
     def finish(self) -> str:
+        self.end_document([])
         count = (self.file.tell() - HEADER) // self.width
         if count == 0:
             fail("there are no tokens, because all texts are empty")
@@ -91,24 +157,19 @@ class Writer:
                 f"with a vocabulary of {self.vocabulary}")
 
 
-def prepare(writer: Writer) -> str:
-    decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder("utf-8")(), translate=True)
-    name = ""
-    for line in sys.stdin.buffer:
-        kind, size = line.split()
-        content = sys.stdin.buffer.read(int(size))
-        if kind == b"file":
-            name = content.decode(errors="replace")
-            continue
-        try:
-            text = (decoder.decode(content) if kind == b"part"
-                    else decoder.decode(b"", final=True) + content.decode())
-        except UnicodeDecodeError:
-            fail(f"{name}: is not UTF-8; convert it, such as with `iconv -f CP1252 -t UTF-8`")
-        for at in range(0, len(text), WINDOW):
-            writer.add(text[at:at + WINDOW])
-        if kind == b"end":
-            writer.end_document()
+def prepare(tokenizer: Any, path: Path, file: BinaryIO) -> str:
+    """The library divides each batch among all cores. Two batches are under way at once, so that
+    none idles at the end of one, or while this thread reads and writes."""
+    stream = messages()
+    writer = Writer(tokenizer, path, next(stream)[1].decode(), file)
+    under_way: deque[tuple[list[Piece], Future[dict[str, Any]]]] = deque()
+    with ThreadPoolExecutor(2) as threads:
+        for batch in batches_of(pieces_of(stream)):
+            under_way.append((batch, threads.submit(encode_ahead, tokenizer, batch)))
+            if len(under_way) > 2:
+                writer.add(*under_way.popleft())
+        while under_way:
+            writer.add(*under_way.popleft())
     return writer.finish()
 
 
@@ -131,7 +192,7 @@ def run(path: str, action: str) -> str:
         ids = [int(word) for word in sys.stdin.read().split()]
         return str(tokenizer.decode(ids, skip_special_tokens=False))
     with open(action, "wb") as file:
-        return prepare(Writer(tokenizer, Path(path).parent, file))
+        return prepare(tokenizer, Path(path), file)
 
 
 if __name__ == "__main__":

@@ -33,9 +33,8 @@ json starting_config(const Inference& inference, std::string_view name = "config
   return start ? base::read_config(experiment::config_of(*start, name)) : json();
 }
 
-/// Transformers fails on texts beyond the context, unless generation and tokenizer know its length.
-ModelFolder transformers_gpt2(const Inference& inference, std::int64_t vocabulary,
-                              const fs::path& to) {
+/// Transformers fails on texts beyond the context, unless generation knows its length.
+ModelFolder transformers_gpt2(const Inference& inference, std::int64_t vocabulary) {
   const experiment::Experiment& e = inference.experiment;
   json config = {{"model_type", "gpt2"}, {"architectures", {"GPT2LMHeadModel"}}};
   for (const auto& [option, key] : experiment::gpt2_sizes)
@@ -43,8 +42,9 @@ ModelFolder transformers_gpt2(const Inference& inference, std::int64_t vocabular
   config["vocab_size"] = vocabulary;
   for (const char* key : {"resid_pdrop", "embd_pdrop", "attn_pdrop"})
     config[key] = e.model.settings.number("dropout");
-  // Transformers' default for these two is 50256.
-  config["bos_token_id"] = config["eos_token_id"] = vocabulary > 50256 ? json(50256) : json();
+  // Transformers' default for these two is 50256, which only suits GPT-2's tokens, perhaps padded.
+  const bool of_gpt2 = vocabulary > 50256 && vocabulary <= 51200;
+  config["bos_token_id"] = config["eos_token_id"] = of_gpt2 ? json(50256) : json();
   const json start = starting_config(inference);
   json generation = starting_config(inference, "generation_config.json");
   if (!generation.is_object()) generation = json::object();
@@ -55,14 +55,8 @@ ModelFolder transformers_gpt2(const Inference& inference, std::int64_t vocabular
   generation.erase("_from_model_config");
   if (!start.contains("n_positions") || start["n_positions"] != config["n_positions"])
     generation["max_length"] = config["n_positions"];
-  ModelFolder folder{Naming::transformers_gpt2,
-                     {{"config.json", config}, {"generation_config.json", generation}}};
-  if (json tokenizer = base::read_config(to / "tokenizer_config.json");
-      tokenizer.is_object() || (tokenizer.is_null() && experiment::tokenizer_at({to}))) {
-    tokenizer["model_max_length"] = config["n_positions"];
-    folder.files["tokenizer_config.json"] = tokenizer;
-  }
-  return folder;
+  return {Naming::transformers_gpt2,
+          {{"config.json", config}, {"generation_config.json", generation}}};
 }
 
 /// The shorter side of an image before its centre is cropped.
@@ -167,7 +161,7 @@ std::string export_weights(Inference inference, const fs::path& to, std::string 
   std::map<std::string, ModelFolder> folders;
   if (sizes.output == nn::Output::tokens) {
     sizes.outputs = int(learnt_text(weights.learnt).vocabulary);
-    folders["transformers"] = transformers_gpt2(inference, sizes.outputs, to);
+    folders["transformers"] = transformers_gpt2(inference, sizes.outputs);
   } else if (sizes.output == nn::Output::classes) {
     const LearntImages images = images_for(inference, weights);
     sizes.input = {images.shape.channels, images.shape.height, images.shape.width};
