@@ -29,7 +29,7 @@ layout::Profile linear_layers() {
 
 /// Four ranks with AdamW. Only passes and bytes on the link take time.
 Outcome simulated(const std::string& method, const std::string& key, const base::Value& value,
-                  double bandwidth) {
+                  double bandwidth, const layout::Profile& profile = linear_layers()) {
   Rehearsal r;
   r.ranks = r.ranks_per_node = 4;
   r.strategy = method;
@@ -38,13 +38,15 @@ Outcome simulated(const std::string& method, const std::string& key, const base:
   r.machine.device.memory_bytes_per_second = infinite;
   r.machine.node = virtual_time::Link{.latency = base::Seconds(0), .bytes_per_second = bandwidth};
   r.plan = {.layers = {},
-            .layout = layout_of(linear_layers()),
+            .layout = layout_of(profile),
             .memory_bytes_per_second = infinite,
             .state_vectors = 2,
             .steps = 3};
   for (std::size_t l = 0; l < forward.size(); ++l)
-    r.plan.layers.push_back(
-        {base::Seconds(forward[l]), base::Seconds(backward[l]), r.plan.layout.blocks[l].range});
+    r.plan.layers.push_back({.forward = base::Seconds(forward[l]),
+                             .backward = base::Seconds(backward[l]),
+                             .range = r.plan.layout.blocks[l].range,
+                             .frozen = std::size_t(profile.layers[l].frozen)});
   return run(r);
 }
 
@@ -100,6 +102,24 @@ TEST(SimulatedBlocks, HoldTheShardAndTheBuffers) {
   EXPECT_EQ(simulated("hybrid", "groups", std::int64_t(1), infinite).peak_bytes,
             16 * p / 4 + 4 * 3 * 4 * outputs)
       << "three times the outputs of four samples";
+}
+
+TEST(SimulatedBlocks, ShardAndGatherFrozenWeightsInStage3) {
+  layout::Profile profile = linear_layers();
+  profile.layers.back().name = "last";
+  freeze(profile, {"fc"});
+  const auto zero = [&](std::int64_t stage) {
+    return simulated("zero", "stage", stage, infinite, profile);
+  };
+  constexpr double trained = 16 * 512 / 4.0 + 8 * 512, frozen = 32 + 512 + 2048;
+  constexpr double of_gather = 0.75 * 4;
+  EXPECT_EQ(zero(2).peak_bytes, trained + 4 * frozen);
+  EXPECT_EQ(zero(3).peak_bytes, trained + 4 * (frozen / 4 + 2048 + 512));
+  // The first and the third block take turns in a buffer, and the second keeps the other.
+  EXPECT_EQ(zero(3).bytes_per_step, zero(2).bytes_per_step + of_gather * (32 + 2048));
+  profile.layers.front().tied = true;
+  EXPECT_EQ(zero(3).peak_bytes, trained + 4 * (frozen / 4 + frozen));
+  EXPECT_EQ(zero(3).bytes_per_step, zero(2).bytes_per_step);
 }
 
 TEST(SimulatedBlocks, ComeFromTheProfileFile) {

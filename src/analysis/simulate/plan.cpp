@@ -221,17 +221,21 @@ std::vector<std::int64_t> shape_of_weights(const layout::LayerProfile& layer) {
 /// A layer without parameters belongs to the block before it.
 std::vector<layout::Block> blocks_of(const layout::Profile& profile) {
   std::vector<layout::Block> blocks;
+  bool shared_is_frozen = false;  // The shared matrix is that of the first layer.
   for (const layout::LayerProfile& layer : profile.layers) {
     if (layer.weights() == 0) continue;
     const std::size_t begin = blocks.empty() ? 0 : blocks.back().range.end;
     const std::size_t frozen = blocks.empty() ? 0 : blocks.back().frozen.end;
+    if (blocks.empty()) shared_is_frozen = layer.frozen > 0;
     layout::Block block{.range = {begin, begin + std::size_t(layer.parameters)},
-                        .tied = layer.tied,
-                        .frozen = {frozen, frozen + std::size_t(layer.frozen)}};
+                        .tied = layer.tied && !shared_is_frozen,
+                        .frozen = {frozen, frozen + std::size_t(layer.frozen)},
+                        .tied_frozen = layer.tied && shared_is_frozen};
     if (layer.joined && !blocks.empty()) {
       blocks.back() = {.range = {blocks.back().range.begin, block.range.end},
                        .tied = blocks.back().tied || block.tied,
-                       .frozen = {blocks.back().frozen.begin, block.frozen.end}};
+                       .frozen = {blocks.back().frozen.begin, block.frozen.end},
+                       .tied_frozen = blocks.back().tied_frozen || block.tied_frozen};
       continue;
     }
     const std::vector<std::int64_t> matrix = shape_of_weights(layer);
@@ -271,7 +275,6 @@ void freeze(layout::Profile& profile, const std::vector<std::string>& patterns) 
   }
   const std::vector<bool> frozen = layout::frozen_by(patterns, names);
   for (std::size_t i = 0; const auto& [layer, size] : sizes) {
-    if (frozen.front()) layer->tied = false;
     if (!frozen[i++]) continue;
     layer->parameters -= size;
     layer->frozen += size;

@@ -89,7 +89,7 @@ base::Watts computing_power(const layout::Profile& profile, const Machine& machi
 /// The same layers, all stretched by one factor, so that a pass takes `measured`.
 void stretch(std::vector<LayerTime>& layers, base::Seconds measured);
 
-/// Whether frozen weights are sharded, as FSDP does it.
+/// Whether the frozen weights of a PyTorch program are sharded, as FSDP does it.
 inline bool shards_frozen_weights(const methods::Holding& held) {
   return held.kind == methods::Holding::Kind::shard && held.model_parallel == 1;
 }

@@ -82,7 +82,7 @@ void Blocks::bind(int block, methods::Parameters memory) {
   bound_[std::size_t(block)] = memory.weights.count();
 }
 
-/// FSDP shards and gathers frozen weights with the others, but our methods know nothing of them.
+/// FSDP shards and gathers a PyTorch program's frozen weights, which are in no layout.
 void Blocks::gather_frozen(int block, int next) {
   if (!shards_frozen_weights(held_)) return;
   if (const std::int64_t step = worker_.progress().step;

@@ -39,7 +39,8 @@ struct Block {
   /// output depends on one row. Both numbers are 0 for other blocks.
   std::size_t inputs = 0, outputs = 0;
   base::Range buffers = {};
-  base::Range frozen = {};  ///< in a count of all frozen weights, which lie in no vector
+  base::Range frozen = {};   ///< in a vector of all frozen weights, which is never updated
+  bool tied_frozen = false;  ///< The last block uses these frozen weights too.
 
   // Only pipelines need the following, all for one sample.
   std::vector<std::int64_t> shape = {};  ///< of the output

@@ -26,8 +26,8 @@ struct LayerProfile {
   /// These times are for a whole batch, of each size in `Measurement::batch_sizes`.
   std::vector<double> forward_seconds = {}, backward_seconds = {};
   std::int64_t operators = 1;  ///< that its forward pass launches
-  /// The key `freeze` has taken so many weights out of `parameters`. Every rank has all of them,
-  /// whereas PyTorch shards those of `frozen_bytes`.
+  /// The key `freeze` has taken so many weights out of `parameters`. The method decides who holds
+  /// them, whereas PyTorch does for those of `frozen_bytes`.
   std::int64_t frozen = 0;
   bool has_backward = true;
 

@@ -32,6 +32,12 @@ base::Range Holding::loaded_by(int rank, std::size_t samples) const {
              : base::Range();
 }
 
+layout::Shard Holding::frozen_of(const layout::Layout& model) const {
+  layout::Shard all;
+  all.add({0, model.frozen_count()});
+  return frozen.value_or(all);
+}
+
 std::vector<std::int64_t> Holding::cuts() const {
   std::vector<std::int64_t> firsts;
   for (const Stage& stage : stages)
@@ -57,10 +63,11 @@ Held::Held(Holding holding, const layout::Layout& model, comm::Communicator& gro
     : Holding(std::move(holding)) {
   const std::size_t count = kind == Kind::shard ? shard.count() : model.parameter_count();
   own = {group.allocate(element, count), group.allocate(element, count)};
+  if (model.frozen_count() > 0) own.frozen = group.allocate(element, frozen_of(model).count());
   if (kind == Kind::shard) return;
   replica = own;
   const base::Range range = shard.ranges.empty() ? base::Range() : shard.ranges.front();
-  own = {replica.weights[range], replica.gradients[range]};
+  own = {replica.weights[range], replica.gradients[range], replica.frozen};
 }
 
 }  // namespace parajoule::methods

@@ -47,6 +47,8 @@ struct Holding {
   Kind kind = Kind::replica;
   /// The parameters that this rank updates and saves. In a split model, each has one owner.
   layout::Shard shard = {};
+  /// The same of the frozen weights, if the method gathers them. Otherwise the rank has them all.
+  std::optional<layout::Shard> frozen = {};
   std::size_t buffered = 0;  ///< elements in the method's buffers for blocks
   int model_parallel = 1;    ///< ranks that compute one linear layer together
   bool regathers = false;    ///< A block's weights are gathered again for its backward pass.
@@ -63,6 +65,8 @@ struct Holding {
   double activations = 0;  ///< elements that the rank keeps at most
 
   bool split() const { return kind != Kind::replica; }
+  /// The frozen weights that this rank holds.
+  layout::Shard frozen_of(const layout::Layout& model) const;
   /// Whether the method brings activations of its own, which have the shapes of the layout.
   bool brings_activations() const { return !stages.empty() || microbatches > 1 || kept_per_sample; }
   std::vector<std::int64_t> cuts() const;
@@ -79,6 +83,7 @@ Holding holding_of(const Entry& method, const base::Settings& settings, const la
 struct Parameters {
   base::Vector weights = {};
   base::Vector gradients = {};
+  base::Vector frozen = {};  ///< A method binds these only if it shards them.
 };
 
 /// A holding with its memory, which comes from the communicator.

@@ -11,7 +11,7 @@ MemoryNeed memory_need(const MemoryInput& input, const layout::Layout& model,
   const auto whole = double(model.parameter_count());
   const double weights =
       element * (held.kind == methods::Holding::Kind::shard ? double(held.shard.count()) : whole);
-  const double frozen = element * double(model.frozen_count());
+  const double frozen = element * double(held.frozen_of(model).count());
   const double optimizer = element * input.optimizer_elements;
   const auto evaluated_by = [&](int ranks) {
     return std::min(double(ranks * input.evaluation_batch_size), input.validation_samples);

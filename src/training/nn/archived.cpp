@@ -89,10 +89,6 @@ void load_buffers(Net& net, const base::Archive& archive) {
   load_all(net.body().named_buffers().pairs(), archive);
 }
 
-void load_untrained(Net& net, const base::Archive& archive) {
-  load_all(untrained_of(net), archive);
-}
-
 base::Archive::Entry flat_weights(const base::Archive& archive, const layout::Layout& layout,
                                   Order order, base::Element element) {
   std::vector<base::Excerpt> excerpts;

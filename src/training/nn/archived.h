@@ -22,7 +22,6 @@ base::Archive lend_untrained(Net& net);
 /// then.
 void load(Net& net, const base::Archive& archive);
 void load_buffers(Net& net, const base::Archive& archive);
-void load_untrained(Net& net, const base::Archive& archive);
 
 /// The stored weights as they lie in a replica's vector. Throws as `load`.
 base::Archive::Entry flat_weights(const base::Archive& archive, const layout::Layout& layout,

@@ -29,6 +29,12 @@ std::vector<at::Tensor> Body::trained_parameters() const {
   return trained;
 }
 
+std::vector<at::Tensor> Body::frozen_parameters() const {
+  std::vector<at::Tensor> frozen = parameters();
+  std::erase_if(frozen, std::mem_fn(&at::Tensor::requires_grad));
+  return frozen;
+}
+
 at::Tensor Body::forward(at::Tensor input) {
   for (const Block& block : blocks_) input = block.forward(std::move(input));
   return input;

@@ -82,6 +82,7 @@ class Body : public torch::nn::Module {
   const std::vector<Block>& blocks() const { return blocks_; }
 
   std::vector<at::Tensor> trained_parameters() const;
+  std::vector<at::Tensor> frozen_parameters() const;
 
   /// Whether an input without memory (on the device `meta`) goes through all layers.
   virtual bool shaped_without_values() const { return false; }

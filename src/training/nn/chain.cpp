@@ -41,6 +41,17 @@ void Chain::bind(int block, base::Vector weights, base::Vector gradients) {
   for (const auto& landing : link.landings) landing->share(copies_, all);
 }
 
+void Chain::bind_frozen(int block, base::Vector weights) {
+  const base::Range whole = layout_.blocks[std::size_t(block)].frozen;
+  base::Range range;
+  for (const at::Tensor& parameter : net_.body().frozen_parameters()) {
+    range = {range.end, range.end + std::size_t(parameter.numel())};
+    if (range.begin < whole.begin || range.end > whole.end) continue;
+    parameter.set_data(view(weights[{range.begin - whole.begin, range.end - whole.begin}],
+                            parameter.sizes(), net_.order()));
+  }
+}
+
 void Chain::begin_gradients(int block, double scale) {
   static const Landing::Ready nobody;
   for (const auto& landing : links_[std::size_t(block)].landings) landing->begin(nobody, scale);

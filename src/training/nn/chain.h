@@ -25,6 +25,8 @@ class Chain {
   /// Makes the block's parameters views of this memory; `gradients` may be empty for a net that is
   /// only evaluated. A linear block may get a strip: fewer rows, followed by their biases.
   void bind(int block, base::Vector weights, base::Vector gradients);
+  /// The same for its frozen parameters.
+  void bind_frozen(int block, base::Vector weights);
 
   /// Between these two calls, backward passes on `scale` times the loss (nn/loss_scale.h) add up
   /// the block's gradients from zero.

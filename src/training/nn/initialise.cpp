@@ -74,16 +74,11 @@ void initialise(Net& net, std::uint64_t seed, const layout::Layout& layout,
     to.element() == base::Element::float64 ? fill(host.as<double>()) : fill(host.as<float>());
     if (!staged.empty()) to.copy(host);
   };
-  std::vector<std::size_t> trained;
-  for (std::size_t p = 0; const at::Tensor& parameter : net.body().parameters()) {
-    if (parameter.requires_grad())
-      trained.push_back(p++);
-    else
-      draw(p++, parameter.sizes(), 0, memory_of(parameter));
-  }
+  const std::vector<std::string> names = net.body().named_parameters().keys();
   for (const auto& [p, whole, stored] : layout::pieces_of(layout, shard)) {
     const layout::Parameter& parameter = layout.parameters[p];
-    draw(trained[p], parameter.shape, whole.begin - parameter.range.begin, weights[stored]);
+    const auto index = std::size_t(std::ranges::find(names, parameter.name) - names.begin());
+    draw(index, parameter.shape, whole.begin - parameter.range.begin, weights[stored]);
   }
   reset_statistics(net);
 }

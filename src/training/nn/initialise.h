@@ -18,7 +18,8 @@ namespace parajoule::nn {
 void initialise(Net& net, std::uint64_t seed);
 
 /// Draws the same values, but only those of `shard`, and into `weights`. They are rounded to
-/// float32, so that a run begins alike in every precision. Frozen ones are drawn in place.
+/// float32, so that a run begins alike in every precision. `layout` is that of the trained or of
+/// the frozen parameters.
 void initialise(Net& net, std::uint64_t seed, const layout::Layout& layout,
                 const layout::Shard& shard, base::Vector weights);
 

@@ -29,7 +29,7 @@ void mark_blocks(layout::Profile& profile, const std::vector<layout::Block>& blo
     if (layer.weights() > 0 && offset == block->weights_so_far() && block + 1 != blocks.end())
       ++block;
     layer.joined = offset != block->range.begin + block->frozen.begin;
-    layer.tied = block->tied;
+    layer.tied = block->tied || block->tied_frozen;
     offset += std::size_t(layer.weights());
   }
 }

@@ -1,8 +1,6 @@
 #include "training/nn/replica.h"
 
 #include <algorithm>
-#include <functional>
-#include <iterator>
 
 #include <ATen/core/Tensor.h>
 
@@ -51,6 +49,7 @@ std::vector<std::int64_t> strides_of(at::IntArrayRef shape, Order order) {
 }
 
 enum class Values : std::uint8_t { move, take };
+enum class Part : std::uint8_t { trained, frozen };
 
 /// A one-dimensional scale belongs to a normalisation, and so does the shift beside it.
 layout::Kind kind_of(const torch::nn::Module& module, const at::Tensor& parameter) {
@@ -78,18 +77,19 @@ void attach(at::Tensor& tensor, const at::Tensor& place, Values values) {
   tensor.set_data(place);
 }
 
-/// The module's own running statistics, if training changes them.
-std::vector<std::pair<std::string, at::Tensor>> statistics_of(const torch::nn::Module& module) {
+/// The module's own running statistics, if they belong to this part.
+std::vector<std::pair<std::string, at::Tensor>> statistics_of(const torch::nn::Module& module,
+                                                              Part part = Part::trained) {
+  if (is_frozen(module) != (part == Part::frozen)) return {};
   auto all = module.named_buffers(false).pairs();
-  std::erase_if(all,
-                [&](auto& one) { return !one.second.is_floating_point() || is_frozen(module); });
+  std::erase_if(all, [](auto& one) { return !one.second.is_floating_point(); });
   return all;
 }
 
-void attach_buffers(Net& net, base::Vector buffers, Values values) {
+void attach_buffers(Net& net, base::Vector buffers, Values values, Part part = Part::trained) {
   std::size_t end = 0;
   for (const auto& module : net.body().modules())
-    for (auto& [name, tensor] : statistics_of(*module))
+    for (auto& [name, tensor] : statistics_of(*module, part))
       attach(tensor, view(buffers[next(end, tensor)], tensor.sizes()), values);
 }
 
@@ -109,12 +109,25 @@ void attach(Net& net, const Replica& replica, Values values) {
   attach_buffers(net, replica.buffers, values);
 }
 
-std::vector<at::Tensor> frozen_values(Net& net) {
-  std::vector<at::Tensor> values = net.body().parameters();
-  std::erase_if(values, std::mem_fn(&at::Tensor::requires_grad));
-  for (const auto& module : net.body().modules())
-    if (is_frozen(*module)) std::ranges::copy(module->buffers(false), std::back_inserter(values));
-  return values;
+layout::Layout layout_of_part(Net& net, Part part) {
+  layout::Layout layout;
+  std::size_t weights = 0, buffers = 0;
+  for (const auto& module : net.body().named_modules()) {
+    for (const auto& item : module.value()->named_parameters(false)) {
+      const at::Tensor& tensor = item.value();
+      if (tensor.requires_grad() != (part == Part::trained)) continue;
+      layout.parameters.push_back({.name = joined(module.key(), item.key()),
+                                   .shape = tensor.sizes().vec(),
+                                   .range = next(weights, tensor),
+                                   .kind = kind_of(*module.value(), tensor)});
+    }
+    for (const auto& [name, tensor] : statistics_of(*module.value(), part)) {
+      layout.buffers.push_back({.name = joined(module.key(), name),
+                                .shape = tensor.sizes().vec(),
+                                .range = next(buffers, tensor)});
+    }
+  }
+  return layout;
 }
 
 /// A block is tied only if the shared matrix trains, and linear only if all of it does.
@@ -134,6 +147,7 @@ std::vector<layout::Block> blocks_of(const Body& body) {
     base::ensure(front.defined(), "a block has parameters");
     const bool linear = kind == Body::Block::Kind::linear && block.frozen.size() == 0;
     block.tied = kind == Body::Block::Kind::tied && front.requires_grad();
+    block.tied_frozen = kind == Body::Block::Kind::tied && !block.tied;
     block.inputs = linear ? std::size_t(front.size(1)) : 0;
     block.outputs = linear ? std::size_t(front.size(0)) : 0;
     blocks.push_back(block);
@@ -176,36 +190,20 @@ void freeze(Net& net, std::span<const std::string> patterns) {
   for (std::size_t i = 0; i < frozen.size(); ++i) parameters[i]->set_requires_grad(!frozen[i]);
 }
 
-std::size_t frozen_size(Net& net) {
+layout::Layout frozen_layout_of(Net& net) { return layout_of_part(net, Part::frozen); }
+
+void bind_frozen(Net& net, base::Vector weights) {
   std::size_t end = 0;
-  for (const at::Tensor& tensor : frozen_values(net)) next(end, tensor);
-  return end;
+  for (at::Tensor& tensor : net.body().frozen_parameters())
+    attach(tensor, view(weights[next(end, tensor)], tensor.sizes(), net.order()), Values::take);
 }
 
-void bind_frozen(Net& net, base::Vector frozen) {
-  std::size_t end = 0;
-  for (at::Tensor& tensor : frozen_values(net))
-    attach(tensor, view(frozen[next(end, tensor)], tensor.sizes(), net.order()), Values::take);
+void bind_frozen_buffers(Net& net, base::Vector buffers) {
+  attach_buffers(net, buffers, Values::take, Part::frozen);
 }
 
 layout::Layout layout_of(Net& net) {
-  layout::Layout layout;
-  std::size_t weights = 0, buffers = 0;
-  for (const auto& module : net.body().named_modules()) {
-    for (const auto& item : module.value()->named_parameters(false)) {
-      const at::Tensor& tensor = item.value();
-      if (!tensor.requires_grad()) continue;
-      layout.parameters.push_back({.name = joined(module.key(), item.key()),
-                                   .shape = tensor.sizes().vec(),
-                                   .range = next(weights, tensor),
-                                   .kind = kind_of(*module.value(), tensor)});
-    }
-    for (const auto& [name, tensor] : statistics_of(*module.value())) {
-      layout.buffers.push_back({.name = joined(module.key(), name),
-                                .shape = tensor.sizes().vec(),
-                                .range = next(buffers, tensor)});
-    }
-  }
+  layout::Layout layout = layout_of_part(net, Part::trained);
   int place = int(layout.parameters.size());
   for (layout::Parameter& parameter : layout.parameters) parameter.backward = --place;
   layout.blocks = blocks_of(net.body());

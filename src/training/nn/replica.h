@@ -21,9 +21,11 @@ struct Replica {
 /// Takes the parameters that the patterns mean out of the net's layout and replicas, and with them
 /// the running statistics of layers that no longer train. Throws as `layout::frozen_by`.
 void freeze(Net& net, std::span<const std::string> patterns);
-/// Those values lie in a vector of their own, of this size. The net takes what the vector holds.
-std::size_t frozen_size(Net& net);
-void bind_frozen(Net& net, base::Vector frozen);
+/// How those parameters and statistics lie in two vectors of their own. It has no blocks.
+layout::Layout frozen_layout_of(Net& net);
+/// The net takes the values that these vectors hold.
+void bind_frozen(Net& net, base::Vector weights);
+void bind_frozen_buffers(Net& net, base::Vector buffers);
 
 /// How the parameters lie in a replica: in the order of the forward pass, so that the backward pass
 /// finishes them from the end of the vector to its beginning; and the running statistics. Whole

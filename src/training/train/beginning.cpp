@@ -166,7 +166,7 @@ void begin(Training& run) {
   warn_of_large_batch(job, recorder);
   warn_of_small_passes(job, recorder);
   warn_of_appearance(job, recorder);
-  const auto restored = run.checkpoints.restore(job.model.held.shard);
+  const auto restored = run.checkpoints.restore(job.model.wanted_weights());
   check_distinct_sets(job, restored.has_value(), recorder);
   if (!restored) return take_first_weights(job, recorder);
   for (const std::string& line : restored->skipped) recorder.note(store::Severity::warning, line);

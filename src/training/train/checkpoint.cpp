@@ -17,6 +17,7 @@ namespace parajoule::train {
 namespace {
 
 constexpr std::string_view count_name = "split.count";
+constexpr std::string_view trained_name = "split.trained";
 
 void require_in_model(bool holds, std::string_view name) {
   if (holds) return;
@@ -35,6 +36,12 @@ layout::Shard stored_shard(const base::Archive& shared, int rank) {
   for (std::size_t i = 0; i < ends.size(); i += 2)
     shard.add({std::size_t(ends[i]), std::size_t(ends[i + 1])});
   return shard;
+}
+
+/// Only the weights have elements for frozen parameters.
+std::size_t length_of(const base::Archive& shared, std::string_view vector) {
+  const bool shorter = vector != "weights" && shared.holds(trained_name);
+  return std::size_t(shared.whole(shorter ? trained_name : count_name));
 }
 
 namespace fs = std::filesystem;
@@ -157,15 +164,21 @@ std::vector<std::array<std::int64_t, 2>> take_list(Archive& shared, const fs::pa
 void put_shard(const Partition& partition, const base::Archive& vectors, base::Archive& shared,
                base::Archive& own) {
   own.nest("shard", vectors);
-  shared.put(count_name, std::int64_t(partition.model.parameter_count()));
+  const auto trained = std::int64_t(partition.model.parameter_count());
+  shared.put(count_name, trained + std::int64_t(partition.frozen.parameter_count()));
+  if (!partition.frozen.parameters.empty()) shared.put(trained_name, trained);
   shared.put("split.channels_last", std::int64_t(partition.channels_last));
   for (const auto& [name, entry] : vectors.entries())
     shared.put("split.vectors." + name, base::Vector(nullptr, 0, entry.element));
-  for (const layout::Parameter& parameter : partition.model.parameters) {
-    std::vector<std::int64_t> place = parameter.shape;
-    place.insert(place.begin(), std::int64_t(parameter.range.begin));
-    shared.put("split.parameters." + parameter.name, place);
-  }
+  const auto put_places = [&](const layout::Layout& part, std::int64_t first) {
+    for (const layout::Parameter& parameter : part.parameters) {
+      std::vector<std::int64_t> place = parameter.shape;
+      place.insert(place.begin(), first + std::int64_t(parameter.range.begin));
+      shared.put("split.parameters." + parameter.name, place);
+    }
+  };
+  put_places(partition.model, 0);
+  put_places(partition.frozen, trained);
   for (std::size_t rank = 0; rank < partition.shards.size(); ++rank) {
     std::vector<std::int64_t> ends;
     for (const base::Range range : partition.shards[rank].ranges)
@@ -175,6 +188,8 @@ void put_shard(const Partition& partition, const base::Archive& vectors, base::A
 }
 
 bool is_split(const base::Archive& shared) { return shared.holds(count_name); }
+
+bool splits_frozen(const base::Archive& shared) { return shared.holds(trained_name); }
 
 bool has_part_of(const base::Archive& shared, int rank, const layout::Shard& wanted) {
   if (!is_split(shared)) return false;
@@ -187,9 +202,12 @@ bool has_part_of(const base::Archive& shared, int rank, const layout::Shard& wan
 base::Archive whole_vectors(const base::Archive& shared, const RankFiles& files) {
   base::Archive vectors = shared.part("split.vectors");
   for (auto& [name, whole] : vectors.entries()) {
+    const std::size_t length = length_of(shared, name);
     std::vector<base::Excerpt> excerpts;
     for (const auto& [rank, file] : files) {
-      const layout::Shard shard = stored_shard(shared, rank);
+      layout::Shard shard;
+      for (const base::Range range : stored_shard(shared, rank).ranges)
+        shard.add({std::min(range.begin, length), std::min(range.end, length)});
       const auto& entry = file.at("shard." + name, whole.element, {std::int64_t(shard.count())});
       base::Range stored;
       for (const base::Range range : shard.ranges) {
@@ -197,8 +215,7 @@ base::Archive whole_vectors(const base::Archive& shared, const RankFiles& files)
         excerpts.push_back({entry, stored, range.begin});
       }
     }
-    whole =
-        base::assembled(whole.element, std::size_t(shared.whole(count_name)), std::move(excerpts));
+    whole = base::assembled(whole.element, length, std::move(excerpts));
   }
   return vectors;
 }

@@ -32,8 +32,9 @@ using RankFiles = std::map<int, base::Archive>;
 
 struct Partition {
   const layout::Layout& model;
+  const layout::Layout& frozen;  ///< those that are sharded; they follow the others in "weights"
   bool channels_last;
-  std::vector<layout::Shard> shards;  ///< of each rank
+  std::vector<layout::Shard> shards;  ///< of "weights", for each rank
 };
 
 /// Stores this rank's shard of `vectors`, of which one is called "weights".
@@ -41,6 +42,9 @@ void put_shard(const Partition& partition, const base::Archive& vectors, base::A
                base::Archive& own);
 
 bool is_split(const base::Archive& shared);
+
+/// Whether frozen parameters are sharded too.
+bool splits_frozen(const base::Archive& shared);
 
 /// Whether the file of `rank` has any element of `wanted`.
 bool has_part_of(const base::Archive& shared, int rank, const layout::Shard& wanted);

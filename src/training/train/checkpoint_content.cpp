@@ -284,9 +284,10 @@ std::vector<std::string> take_up_state(Job& job, Position& position,
   if (is_split(shared)) all.entries().merge(whole_vectors(shared, restored.files).entries());
   const auto load = [&](std::string_view part, std::string_view from) {
     if (part != "model" || !is_split(shared)) return job.load(part, all.part(from));
-    job.model.load(
-        all.at("weights", job.model.element, {std::int64_t(job.model.layout.parameter_count())}),
-        all.part(from));
+    const layout::Layout& model = job.model.layout;
+    const auto count =
+        std::int64_t(model.parameter_count() + (splits_frozen(shared) ? model.frozen_count() : 0));
+    job.model.load(all.at("weights", job.model.element, {count}), all.part(from));
   };
   if (restored.ranks_with_own == 0 || restored.ranks_with_own == job.group.size()) {
     if (restored.checkpoint.own)
@@ -342,7 +343,9 @@ Handover::State state_to_hand_over(Job& job, const Position& position) {
   state.common.nest("convolutions", job.model.convolutions);
   state.own.nest("optimizer", optimizer);
   state.own.nest("loss_scale", loss_scale);
-  state.own.put("frozen", job.model.frozen);
+  if (job.model.layout.frozen_count() == 0) return state;
+  state.own.put("frozen.weights", job.model.frozen.weights);
+  state.own.put("frozen.buffers", job.model.frozen.buffers);
   return state;
 }
 
@@ -361,7 +364,9 @@ void take_up(Job& job, Position& position, const Handover::State& state) {
   job.load("schedule", state.common.part("schedule"));
   for (const std::string_view part : {"optimizer", "loss_scale"})
     job.load(part, state.own.part(part));
-  state.own.get("frozen", job.model.frozen);
+  if (job.model.layout.frozen_count() == 0) return;
+  state.own.get("frozen.weights", job.model.frozen.weights);
+  state.own.get("frozen.buffers", job.model.frozen.buffers);
 }
 
 }  // namespace parajoule::train

@@ -1,4 +1,6 @@
 // Frozen parameters under every method.
+#include <set>
+
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
@@ -17,6 +19,10 @@ namespace freeze_test {
 
 using Wholes = std::vector<std::int64_t>;
 using Words = std::vector<std::string>;
+
+experiment::Choice zero(std::int64_t stage) {
+  return choice(methods::method("zero"), {{"stage", stage}});
+}
 
 class Freeze : public Train {
  protected:
@@ -67,6 +73,7 @@ class Freeze : public Train {
     const std::vector<std::pair<std::string, Given>> splits{
         {"zero", {{"stage", std::int64_t(1)}, {"microbatches", std::int64_t(2)}}},
         {"zero", {{"recompute", true}}},
+        {"zero", {{"microbatches", std::int64_t(2)}}},
         {"hybrid", {{"groups", groups}}},
         {"pipeline",
          {{"replicas", Wholes{2, 1, 1}}, {"microbatches", std::int64_t(2)}, {"recompute", true}}}};
@@ -167,15 +174,74 @@ TEST_F(Freeze, SplitModelsEqualOneProcess) {
 TEST_F(Freeze, TheyAreNeitherSentNorOptimized) {
   experiment::Experiment made = small({"*", "!layer5"});
   constexpr std::int64_t trained = 9 * 4 + 4;
-  for (const char* method : {"zero", "synchronous"}) {
-    made.strategy = choice(methods::method(method));
-    EXPECT_LE(fresh(made, 2).steps.back().sent_bytes, 2 * trained * 8) << method;
+  for (const experiment::Choice& method : {zero(2), choice(methods::method("synchronous"))}) {
+    made.strategy = method;
+    EXPECT_LE(fresh(made, 2).steps.back().sent_bytes, 2 * trained * 8) << method.name;
   }
   const base::Archive last = read_archive(train::weights_in(made.folder, Wanted::last).value());
   EXPECT_EQ(last.at("optimizer.first_moment").shape, Wholes{trained});
   const auto set = open_data(made, data::Split::training);
   EXPECT_THAT(MemoryPlan(made, make_net(made.model, *set), *set, 1).text(),
               testing::HasSubstr("weights and gradients 39.1 kB, optimizer 640 B"));
+}
+
+/// The different elements of memory that hold a rank's frozen weights after a pass.
+std::size_t frozen_elements(Job& job) {
+  const torch::NoGradGuard no_gradients;
+  job.worker.blocks().evaluate(job.driver, {});
+  std::vector<base::Vector> places{job.model.frozen.weights};
+  for (const at::Tensor& parameter : job.model.net.body().frozen_parameters())
+    places.push_back(nn::memory_of(parameter));
+  std::set<const double*> elements;
+  for (const base::Vector& place : places)
+    for (const double& element : place.as<double>()) elements.insert(&element);
+  return elements.size();
+}
+
+TEST_F(Freeze, Stage3HoldsAShardAndTwoBlocksOfThemAsEstimated) {
+  experiment::Experiment made = small({"*", "!layer13"});
+  made.model = choice(nn::model("mlp"), {{"hidden", Wholes(12, 32)}});
+  made.ranks = 4;
+  constexpr std::size_t first = 65 * 32, other = 33 * 32, all = first + 11 * other;
+  for (const std::int64_t stage : {2, 3}) {
+    made.strategy = zero(stage);
+    comm::Threads(made.ranks).run([&](comm::Communicator& world) {
+      Job job(made, world);
+      EXPECT_EQ(frozen_elements(job), stage == 2 ? all : all / 4 + first + other);
+    });
+  }
+  // The 132 trained weights and their gradients each add a quarter, and a buffer.
+  const auto set = open_data(made, data::Split::training);
+  EXPECT_THAT(MemoryPlan(made, make_net(made.model, *set), *set, 1).text(),
+              testing::HasSubstr("weights and gradients 27.9 kB, optimizer 528 B, method 27.2 kB"));
+}
+
+// Three and five ranks cut through filters, which lie channels-last.
+TEST_F(Freeze, ShardsOfThemResumeUnderOtherRanksAndMethods) {
+  experiment::Experiment made = small({"*", "!layer2.0.conv1", "!fc"});
+  made.model = choice(nn::model("resnet20"), {{"width", std::int64_t(2)}});
+  made.steps = 16;
+  const Result alone = fresh(made, 1);
+  const auto expected = stored(made);
+  fs::remove_all(made.folder);
+  std::int64_t steps = 0;
+  for (const auto& [method, ranks] : {std::pair{zero(3), 3},
+                                      {zero(3), 5},
+                                      {choice(methods::method("synchronous")), 2},
+                                      {zero(3), 1},
+                                      {zero(2), 2}}) {
+    made.strategy = method;
+    const Result result = run(made, ranks, [] { return true; });
+    EXPECT_EQ(result.steps.at(0).step, std::exchange(steps, result.outcome.steps));
+  }
+  made.strategy = zero(3);
+  const Result last = run(made, 3);
+  EXPECT_LT(largest_difference(expected, stored(made)), 1e-9);
+  ASSERT_EQ(last.metrics.size(), alone.metrics.size());
+  for (std::size_t i = 0; i < last.metrics.size(); ++i)
+    EXPECT_NEAR(last.metrics[i].numerator, alone.metrics[i].numerator, 1e-9);
+  const base::Archive shared = read_archive(train::weights_in(made.folder, Wanted::last).value());
+  EXPECT_FALSE(shared.holds("model.conv1.weight"));
 }
 
 /// The gradients by name, and the number of layers that a backward pass could reach.
@@ -192,11 +258,14 @@ Passed pass(const std::string& norm, const Words& freeze,
                     {{"width", std::int64_t(4)}, {"norm", norm}, {"groups", std::int64_t(2)}});
   nn::freeze(net, freeze);
   nn::toy::Memory<double> memory(net);
-  std::vector<double> frozen(nn::frozen_size(net));
+  const layout::Layout of_frozen = nn::frozen_layout_of(net);
+  std::vector<double> frozen(of_frozen.parameter_count()), statistics(of_frozen.buffer_count());
   nn::bind_frozen(net, base::Vector(std::span(frozen)));
+  nn::bind_frozen_buffers(net, base::Vector(std::span(statistics)));
   nn::bind(net, memory.replica());
   nn::initialise(net, 1, nn::layout_of(net), {{{0, memory.weights.size()}}},
                  memory.replica().weights);
+  nn::initialise(net, 1, of_frozen, {{{0, frozen.size()}}}, base::Vector(std::span(frozen)));
   nn::Convolutions layers = nn::convolutions_of(net, 2);
   for (auto& layer : layers)
     if (algorithm.applies(layer.shape)) layer.algorithm = &algorithm;

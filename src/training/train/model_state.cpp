@@ -32,6 +32,29 @@ nn::Replica bound(nn::Net& net, const methods::Held& held, base::Vector buffers)
   return {held.own.weights, held.own.gradients, buffers};
 }
 
+/// In a checkpoint's vector of weights, the frozen ones follow all that train.
+layout::Shard with_frozen(layout::Shard trained, const layout::Shard& frozen,
+                          const layout::Layout& model) {
+  const std::size_t first = model.parameter_count();
+  for (const base::Range range : frozen.ranges)
+    trained.add({first + range.begin, first + range.end});
+  return trained;
+}
+
+base::Archive::Entry end_to_end(base::Vector first, base::Vector second) {
+  base::Archive lent = base::Archive::borrowing();
+  lent.lend("first", first);
+  lent.lend("second", second);
+  std::vector<base::Excerpt> excerpts;
+  std::size_t count = 0;
+  for (auto& [name, entry] : lent.entries()) {
+    const std::size_t length = entry.size() / base::bytes_of(entry.element);
+    if (length > 0) excerpts.push_back({std::move(entry), {0, length}, count});
+    count += length;
+  }
+  return base::assembled(first.element(), count, std::move(excerpts));
+}
+
 void require_chain(std::string_view method, nn::Net& net, const data::Dataset& dataset) {
   if (const std::string_view why = why_no_chain(net, dataset); !why.empty())
     throw base::Error(
@@ -96,9 +119,11 @@ ModelState::ModelState(const experiment::Experiment& experiment, const data::Dat
       loss_scale(precision),
       net(make_net(experiment.model, training)),
       layout(layout_for(experiment, net, training)),
+      frozen_layout(nn::frozen_layout_of(net)),
       held(holding_of(experiment, net, layout, training, group.rank(), group.size()), layout, group,
            element),
-      frozen(group.allocate(element, nn::frozen_size(net))),
+      frozen{.weights = held.own.frozen,
+             .buffers = group.allocate(element, frozen_layout.buffer_count())},
       replica(bound(net, held, group.allocate(element, layout.buffer_count()))),
       copies{.weights = traits_of(experiment.strategy).one_model
                             ? replica.weights
@@ -111,17 +136,24 @@ ModelState::ModelState(const experiment::Experiment& experiment, const data::Dat
       group_(group),
       evaluated_(held.split() ? net : make_net(experiment.model, training)) {
   nn::freeze(evaluated_, experiment.freeze);
-  nn::bind_frozen(net, frozen);
-  nn::bind_frozen(evaluated_, frozen);
+  for (nn::Net* each : {&net, &evaluated_}) {
+    if (!held.frozen) nn::bind_frozen(*each, frozen.weights);
+    nn::bind_frozen_buffers(*each, frozen.buffers);
+  }
 }
 
 void ModelState::initialise(const experiment::Experiment& experiment,
                             const data::Dataset& training) {
-  if (experiment.start_from.empty())
+  if (experiment.start_from.empty()) {
     nn::initialise(net, experiment.seed, layout, held.shard, replica.weights);
+    nn::initialise(net, experiment.seed, frozen_layout, held.frozen_of(layout), frozen.weights);
+  }
   if (!held.split()) return nn::bind_to_values(evaluated_, copies);
-  for (int rank = 0; group_.rank() == 0 && rank < group_.size(); ++rank)
-    all_shards_.push_back(holding_of(experiment, net, layout, training, rank, group_.size()).shard);
+  for (int rank = 0; group_.rank() == 0 && rank < group_.size(); ++rank) {
+    const methods::Holding other =
+        holding_of(experiment, net, layout, training, rank, group_.size());
+    all_shards_.push_back(with_frozen(other.shard, other.frozen.value_or(layout::Shard()), layout));
+  }
 }
 
 void ModelState::use_convolutions(const nn::Convolutions& layers) {
@@ -130,7 +162,8 @@ void ModelState::use_convolutions(const nn::Convolutions& layers) {
 }
 
 void ModelState::record_division(Recorder& recorder) const {
-  if (const std::size_t trained = layout.parameter_count(); !frozen.empty() && group_.rank() == 0)
+  if (const std::size_t trained = layout.parameter_count();
+      layout.frozen_count() > 0 && group_.rank() == 0)
     recorder.note(store::Severity::note,
                   fmt::format("{} of {} weights train; the others are frozen", trained,
                               trained + layout.frozen_count()));
@@ -175,12 +208,16 @@ std::optional<std::vector<nn::Score>> ModelState::evaluate(Evaluation& evaluatio
   return scores;
 }
 
+base::Archive ModelState::lend_unsharded() {
+  return held.frozen ? nn::lend_buffers(net) : nn::lend_untrained(net);
+}
+
 base::Archive ModelState::lend_evaluated() {
   if (!held.split()) return nn::lend(evaluated_);
   nn::bind_buffers(net, copies.buffers);
-  base::Archive untrained = nn::lend_untrained(net);
+  base::Archive unsharded = lend_unsharded();
   nn::bind_buffers(net, replica.buffers);
-  return untrained;
+  return unsharded;
 }
 
 std::optional<Best> ModelState::open_best(const std::string& folder,
@@ -203,7 +240,7 @@ void ModelState::keep_best(Best& best, const Weights& weights, double loss,
 }
 
 void ModelState::save(base::Archive& archive) {
-  if (held.split()) return archive.nest("model", nn::lend_untrained(net));
+  if (held.split()) return archive.nest("model", lend_unsharded());
   archive.nest("model", nn::lend(net));
   archive.nest("optimizer", lent_state(*optimizer));
 }
@@ -220,23 +257,39 @@ void ModelState::save_shard(base::Archive& shared, base::Archive& own) {
 Checkpoint ModelState::shard_with(const base::Archive& of_optimizer) const {
   Checkpoint checkpoint;
   base::Archive vectors = base::Archive::borrowing();
-  vectors.lend("weights", replica.weights);
+  if (held.frozen)
+    vectors.put("weights", end_to_end(replica.weights, frozen.weights));
+  else
+    vectors.lend("weights", replica.weights);
   for (const auto& [name, entry] : of_optimizer.entries())
     (entry.element == element ? vectors : checkpoint.shared).put("optimizer." + name, entry);
-  if (!frozen.empty()) {
+  if (layout.frozen_count() > 0) {
     const double first = group_.minimum(replica.weights.empty() ? group_.size() : group_.rank());
     checkpoint.shared = archive_of(int(first), group_, checkpoint.shared);
   }
-  const Partition partition{layout, net.order() == nn::Order::channels_last, all_shards_};
+  const layout::Layout none;
+  const Partition partition{layout, held.frozen ? frozen_layout : none,
+                            net.order() == nn::Order::channels_last, all_shards_};
   put_shard(partition, vectors, checkpoint.shared, checkpoint.own.emplace());
   return checkpoint;
 }
 
-void ModelState::load(const base::Archive::Entry& flat_weights, const base::Archive& untrained) {
-  nn::load_untrained(net, untrained);
+layout::Shard ModelState::wanted_weights() const {
+  return with_frozen(held.shard, held.frozen_of(layout), layout);
+}
+
+void ModelState::load(const base::Archive::Entry& flat_weights, const base::Archive& others) {
+  nn::load_buffers(net, others);
   base::Archive own;
   own.put("weights", base::selected(flat_weights, held.shard.ranges));
   own.get("weights", replica.weights);
+  if (frozen.weights.empty()) return;
+  const base::Range tail{layout.parameter_count(), std::size_t(flat_weights.shape.at(0))};
+  const base::Archive::Entry all_frozen =
+      tail.size() > 0 ? base::selected(flat_weights, {tail})
+                      : nn::flat_weights(others, frozen_layout, net.order(), element);
+  own.put("frozen", base::selected(all_frozen, held.frozen_of(layout).ranges));
+  own.get("frozen", frozen.weights);
 }
 
 /// An optimizer's entries of the weights' type have one element for each parameter.

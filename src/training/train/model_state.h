@@ -83,7 +83,7 @@ class ModelState {
   std::optional<std::vector<nn::Score>> evaluate(Evaluation& evaluation,
                                                  const Evaluation::Between& between,
                                                  const nn::Task::Forward& of_method);
-  /// `copies` by name, without a copy; a split model lacks its trained parameters there.
+  /// `copies` by name, without a copy; a split model lacks its sharded parameters there.
   base::Archive lend_evaluated();
 
   /// Collective. The keeper of the best weights, on the ranks that take part in writing them.
@@ -98,8 +98,12 @@ class ModelState {
   void save(base::Archive& archive);
   /// Collective. Adds this rank's shard to `own`, and where the shards lie to `shared`.
   void save_shard(base::Archive& shared, base::Archive& own);
-  /// Both take this rank's shard out of the state of the whole model.
-  void load(const base::Archive::Entry& flat_weights, const base::Archive& untrained);
+  /// What this rank needs of the weights in a split model's checkpoint.
+  layout::Shard wanted_weights() const;
+  /// Both take this rank's shard out of the state of the whole model. `flat_weights` has the
+  /// trained parameters, perhaps followed by the frozen ones; `others` has the remaining values by
+  /// name.
+  void load(const base::Archive::Entry& flat_weights, const base::Archive& others);
   void load_optimizer(base::Archive archive);
 
   const nn::Precision precision;
@@ -107,14 +111,16 @@ class ModelState {
   nn::LossScale loss_scale;
   nn::Net net;
   const layout::Layout layout;  ///< of the whole model
+  const layout::Layout frozen_layout;
   const methods::Held held;
-  base::Vector frozen;  ///< whole on every rank, and unknown to the method
+  nn::Replica frozen;   ///< the frozen weights that the rank holds, and all their statistics
   nn::Replica replica;  ///< the weights and gradients of `held.shard`, and all buffers
   nn::Replica copies;   ///< the same to evaluate; the weights may be those of `replica`
   std::unique_ptr<optimize::Optimizer> optimizer;
   base::Archive convolutions;  ///< the choice of algorithms as it is stored; empty until it is made
 
  private:
+  base::Archive lend_unsharded();
   Checkpoint shard_with(const base::Archive& of_optimizer) const;
 
   comm::Communicator& group_;

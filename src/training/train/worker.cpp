@@ -226,6 +226,7 @@ methods::Samples ModelBlocks::samples() const { return worker_.indices_; }
 
 void ModelBlocks::bind(int block, methods::Parameters memory) {
   chain_.bind(block, memory.weights, memory.gradients);
+  if (!memory.frozen.empty()) chain_.bind_frozen(block, memory.frozen);
 }
 
 base::Vector ModelBlocks::returned(const at::Tensor& result) {

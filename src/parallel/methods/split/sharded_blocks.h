@@ -20,8 +20,11 @@ struct Sharding {
     int owners;                ///< Each of so many ranks owns one slice of them.
     int slice;                 ///< this rank's
     bool tied;
+    base::Range frozen = {};  ///< of the block, if its owners shard these weights too
+    bool tied_frozen = false;
 
     base::Range own() const { return layout::even_part(parameters.count(), owners, slice); }
+    base::Range own_frozen() const { return layout::even_part(frozen.size(), owners, slice); }
   };
   /// `two`: blocks take turns in two buffers. A tied block has its own in either case.
   enum class Buffers : std::uint8_t { two, per_block };
@@ -29,13 +32,17 @@ struct Sharding {
   std::vector<Unit> units;
   Buffers weights;
   Buffers gradients;
-  bool bfloat16 = false;  ///< Weights and gradients are rounded to it for their transfers.
+  bool bfloat16 = false;  ///< Trained weights and gradients are rounded to it for their transfers.
 
   /// Every block is sharded over all ranks.
   static std::vector<Unit> whole_blocks(const layout::Layout& model, int rank, int ranks);
+  /// Frozen weights are sharded too, and take turns in two buffers of their own.
+  void shard_frozen(const layout::Layout& model);
   Holding holding() const;
   std::size_t buffer_of(std::size_t block, Buffers buffers) const;
   std::vector<std::size_t> buffer_sizes(Buffers buffers) const;
+  std::size_t frozen_buffer_of(std::size_t block) const;
+  std::vector<std::size_t> frozen_buffer_sizes() const;
 };
 
 /// All owners of a block make the same calls, also those without samples.
@@ -79,13 +86,15 @@ class ShardedBlocks {
     comm::Communicator* owners;
     Buffer* weights;
     Buffer* gradients;
+    Buffer* frozen;
     Parameters gathered;
-    base::Range slice;  ///< of `gathered`
-    Parameters own;     ///< the same slice in the worker's shard
+    base::Range slice, frozen_slice;  ///< of `gathered`
+    Parameters own;                   ///< the same slices in the worker's shard
     Samples computed = {};
   };
 
   void start_gather(int block);
+  static void start_frozen_gather(const Block& block);
   static void await(Buffer& weights);
   void collect(Buffer& gradients) const;
   void collect_all();
@@ -93,7 +102,7 @@ class ShardedBlocks {
   Worker& worker_;
   bool keeps_weights_;
   bool first_microbatch_ = true, last_microbatch_ = true;
-  std::vector<Buffer> weights_, gradients_;
+  std::vector<Buffer> weights_, gradients_, frozen_;
   std::vector<Block> blocks_;
 };
 

@@ -7,6 +7,7 @@
 //
 // Stage 1 does this with whole vectors. Stage 2 does it block by block, and keeps the gradients of
 // two blocks. Stage 3 also keeps the weights of only two, and gathers them again on the way back.
+// It shards frozen weights too, which have no gradients to reduce.
 // With microbatches, stages 2 and 3 reduce the gradients of each, and stage 1 only their sum.
 #include <utility>
 
@@ -75,11 +76,13 @@ class ShardedOptimizer final : public Method {
 };
 
 Sharding sharding(const layout::Layout& model, int rank, int ranks, const Settings& settings) {
-  return {.units = Sharding::whole_blocks(model, rank, ranks),
-          .weights =
-              settings.whole("stage") == 2 ? Sharding::Buffers::per_block : Sharding::Buffers::two,
-          .gradients = Sharding::Buffers::two,
-          .bfloat16 = settings.word("transfer") == "bfloat16"};
+  const bool keeps_weights = settings.whole("stage") == 2;
+  Sharding plan{.units = Sharding::whole_blocks(model, rank, ranks),
+                .weights = keeps_weights ? Sharding::Buffers::per_block : Sharding::Buffers::two,
+                .gradients = Sharding::Buffers::two,
+                .bfloat16 = settings.word("transfer") == "bfloat16"};
+  if (!keeps_weights) plan.shard_frozen(model);
+  return plan;
 }
 
 class ShardedModel final : public Method {
