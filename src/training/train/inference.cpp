@@ -370,12 +370,13 @@ Generated generate(const Inference& inference, const Sampling& sampling,
   const Weights weights = open_weights(inference.weights, inference.experiment);
   refuse_changes(inference, difference(weights.learnt, learnt_by(model)));
   const LearntText learnt = learnt_text(weights.learnt);
-  Generated made{learnt.bytes, prompt_tokens(sampling.prompt, learnt)};
   comm::Solo memory;
   nn::Net net = nn::model(model.name).make(model.settings, {}, int(learnt.vocabulary));
   const base::Element element = nn::element_of(nn::precision(inference.experiment.precision));
+  const Fitted fitted = fit(weights, net, {inference.weights, element});
+  Generated made{learnt.bytes, prompt_tokens(sampling.prompt, learnt)};
   nn::bind_to_values(net, {memory.allocate(element, nn::layout_of(net).parameter_count()), {}, {}});
-  nn::load(net, fit(weights, net, {inference.weights, element}).values);
+  nn::load(net, fitted.values);
   net.evaluate();
   base::Stream stream{sampling.seed};
   for (std::int64_t i = 0; i < sampling.tokens; ++i) {

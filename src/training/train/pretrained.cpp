@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <memory>
 #include <sstream>
 #include <utility>
 
@@ -25,11 +26,16 @@ namespace {
 using Stored = base::Archive::Entry;
 using Sizes = std::vector<std::int64_t>;
 
+std::vector<std::string> words_of(const std::string& name) {
+  std::vector<std::string> words;
+  std::istringstream text(name);
+  for (std::string word; std::getline(text, word, '.');) words.push_back(word);
+  return words;
+}
+
 /// "layer1.0.bn2.bias" becomes "resnet.encoder.stages.0.layers.0.layer.1.normalization.bias".
 std::string resnet_name(const std::string& ours) {
-  std::vector<std::string> words;
-  std::istringstream text(ours);
-  for (std::string word; std::getline(text, word, '.');) words.push_back(word);
+  const std::vector<std::string> words = words_of(ours);
   if (words.size() < 2 || words[0] == "fc") return "classifier.1." + words.back();
   const std::string& layer = words[words.size() - 2];
   const std::string end =
@@ -41,23 +47,44 @@ std::string resnet_name(const std::string& ours) {
                      end);
 }
 
-/// DDP, torch.compile, Lightning and Transformers' models with a head put these before all names.
-std::string unwrapped(std::string_view name) {
-  for (const std::string_view wrapper :
-       {"module.", "_orig_mod.", "model.", "module.", "timm_model.", "transformer.", "resnet."})
-    if (name.starts_with(wrapper)) name.remove_prefix(wrapper.size());
-  return std::string(name);
+/// DDP, torch.compile, activation checkpointing and FSDP may wrap a module at any depth. Programs
+/// and Transformers' models with a head keep the whole model in an attribute.
+std::string unwrapped(const std::string& name) {
+  constexpr auto wrappers = std::to_array<std::string_view>(
+      {"module", "_orig_mod", "_checkpoint_wrapped_module", "_fsdp_wrapped_module"});
+  constexpr auto holders =
+      std::to_array<std::string_view>({"model", "timm_model", "transformer", "resnet"});
+  std::vector<std::string> kept;
+  for (const std::string& word : words_of(name))
+    if (std::ranges::count(wrappers, word) == 0 &&
+        (!kept.empty() || std::ranges::count(holders, word) == 0))
+      kept.push_back(word);
+  return fmt::to_string(fmt::join(kept, "."));
+}
+
+/// The length of the modules' names that all tensors begin with: those of attributes that hold the
+/// whole model, such as `net.` in a Lightning module. The name of a layer never counts.
+std::size_t common_prefix(const base::Archive& tensors) {
+  if (tensors.entries().empty()) return 0;
+  const std::string_view first = tensors.entries().begin()->first;
+  const std::string_view last = tensors.entries().rbegin()->first;
+  const std::size_t layer_end = std::min(first.rfind('.'), last.rfind('.'));
+  const auto equal = std::size_t(std::ranges::mismatch(first, last).in1 - first.begin());
+  const std::size_t dot = first.substr(0, std::min(equal, layer_end)).rfind('.');
+  return dot == std::string_view::npos ? 0 : dot + 1;
 }
 
 /// The tensors of a pretrained model without its counters, masks and the copy of a tied matrix.
 base::Archive trained_tensors(const std::filesystem::path& path) {
   const base::Archive all = data::open_safetensors(path);
+  const std::size_t prefix = common_prefix(all);
   base::Archive kept;
-  for (const auto& [name, entry] : all.entries())
+  for (const auto& [stored, entry] : all.entries()) {
+    const std::string name = unwrapped(stored.substr(prefix));
     if (!name.ends_with(".num_batches_tracked") && !name.ends_with(".attn.bias") &&
-        !name.ends_with(".attn.masked_bias") &&
-        !kept.entries().emplace(unwrapped(name), entry).second)
-      data::refuse(path, fmt::format("has {} twice", base::shown(unwrapped(name), 200)));
+        !name.ends_with(".attn.masked_bias") && !kept.entries().emplace(name, entry).second)
+      data::refuse(path, fmt::format("has {} twice", base::shown(name, 200)));
+  }
   if (!kept.holds("lm_head.weight")) return kept;
   kept.entries().try_emplace("wte.weight", kept.at("lm_head.weight"));
   const auto beginning = [&](std::string_view name) {
@@ -125,6 +152,37 @@ Stored only_finite(const Stored& entry, const std::string& name) {
   return {entry.element, entry.shape, {}, source};
 }
 
+std::vector<double> mean_row(const Stored& matrix) {
+  std::vector<double> mean(std::size_t(matrix.shape[1]));
+  std::size_t next = 0;
+  base::converted(matrix, base::Element::float64).for_each_chunk([&](std::span<std::byte> chunk) {
+    const base::Vector values(chunk.data(), chunk.size() / sizeof(double), base::Element::float64);
+    for (const double value : values.as<double>()) mean[next++ % mean.size()] += value;
+  });
+  for (double& sum : mean) sum /= double(matrix.shape[0]);
+  return mean;
+}
+
+/// Added tokens begin with the mean embedding, as in Transformers' `resize_token_embeddings`.
+/// Random ones could take all probability, because a trained model's logits may lie far below 0.
+Stored with_added_tokens(const Stored& embedding, std::int64_t tokens) {
+  const auto mean = std::make_shared<std::vector<double>>();
+  const auto source = [=](std::size_t offset, std::span<std::byte> to) {
+    if (mean->empty()) *mean = mean_row(embedding);
+    const base::Vector values(to.data(), to.size() / sizeof(double), base::Element::float64);
+    std::size_t next = offset / sizeof(double);
+    for (double& value : values.as<double>()) value = (*mean)[next++ % mean->size()];
+  };
+  const Stored means{base::Element::float64, {tokens, embedding.shape[1]}, {}, source};
+  const auto had = std::size_t(embedding.shape[0] * embedding.shape[1]);
+  const auto all = std::size_t(tokens * embedding.shape[1]);
+  Stored grown = base::assembled(
+      embedding.element, all,
+      {{embedding, {0, had}, 0}, {base::converted(means, embedding.element), {had, all}, had}});
+  grown.shape = means.shape;
+  return grown;
+}
+
 /// The tensors that a net has not yet taken, and what was found about the others.
 struct Fitting {
   base::Archive left;
@@ -134,6 +192,29 @@ struct Fitting {
   Fitted fitted = {};
   std::vector<std::string> faults = {};
 
+  /// Drops positions or adds tokens. Returns the options that give an embedding its shape.
+  std::string_view resize_embedding(const std::string& name, const Sizes& shape, Stored& entry) {
+    if (name != "wpe.weight" && name != "wte.weight") return "";
+    const bool as_wide = entry.shape.size() == 2 && entry.shape[1] == shape[1];
+    const std::int64_t had = as_wide ? entry.shape[0] : 0;
+    if (name == "wpe.weight") {
+      if (had > shape[0]) {
+        entry.shape = shape;
+        fitted.changes.push_back(
+            fmt::format("the context is cut to the first {} of {} positions", shape[0], had));
+      }
+      return " (gpt2.context, gpt2.width)";
+    }
+    if (had > 0 && had < shape[0]) {
+      entry = with_added_tokens(entry, shape[0]);
+      fitted.new_tokens = true;
+      fitted.changes.push_back(fmt::format(
+          "the vocabulary grows from {} to {} tokens; the new ones begin with the mean embedding",
+          had, shape[0]));
+    }
+    return " (gpt2.vocabulary, gpt2.width)";
+  }
+
   void take(const std::string& name, const Sizes& shape) {
     const std::string theirs = unwrapped(name_in(naming, name));
     auto found = left.entries().extract(theirs);
@@ -142,16 +223,12 @@ struct Fitting {
     if (entry.element >= base::Element::int64)
       return faults.push_back(theirs + " is not of type float32, float16, bfloat16 or float64");
     const Sizes wanted = stored_by(naming, name, {element, shape, {}}).shape;
-    if (name == "wpe.weight" && entry.shape.size() == 2 && entry.shape[0] > shape[0] &&
-        entry.shape[1] == shape[1])
-      fitted.changes.push_back(fmt::format("the context is cut to the first {} of {} positions",
-                                           shape[0], std::exchange(entry.shape[0], shape[0])));
-    if (entry.shape != wanted)
-      return faults.push_back(
-          fmt::format("{} has the shape {}, but the model needs {}{}", theirs,
-                      base::shown(fmt::format("{}", entry.shape)), wanted,
-                      name == "wpe.weight" ? " (gpt2.context, gpt2.width)" : ""));
     entry = base::converted(entry, element);
+    const std::string_view options = resize_embedding(name, shape, entry);
+    if (entry.shape != wanted)
+      return faults.push_back(fmt::format("{} has the shape {}, but the model needs {}{}", theirs,
+                                          base::shown(fmt::format("{}", entry.shape)), wanted,
+                                          options));
     if (naming == Naming::transformers_gpt2) entry = stored_by(naming, name, entry);
     if (pretrained) entry = only_finite(entry, theirs);
     entry.shape = shape;
@@ -298,13 +375,17 @@ Fitted first_weights(const experiment::Experiment& experiment, nn::Net& net,
     source += ": " + changed;
   match_classes(weights, now);
   Fitted fitted = fit(weights, net, {source, element, experiment.seed});
-  if (const auto names = net.body().named_parameters().keys();
-      fitted.new_classes && layout::frozen_by(experiment.freeze, names)[names.size() - 2])
+  const auto names = net.body().named_parameters().keys();
+  if (fitted.new_tokens && layout::frozen_by(experiment.freeze, names).front())
+    fitted.warnings.emplace_back(
+        "freeze: the model cannot tell its new tokens apart, because wte is frozen; add \"!wte\"");
+  if (fitted.new_classes && layout::frozen_by(experiment.freeze, names)[names.size() - 2])
     throw experiment::wrong(
         fmt::format("freeze: the last layer is new and must be trained; add \"!{}\"",
                     names.back().substr(0, names.back().rfind('.'))));
-  // The changes already tell of these two.
+  // The changes already tell of these.
   weights.learnt.entries().erase("settings.gpt2.context");
+  weights.learnt.entries().erase("settings.gpt2.vocabulary");
   if (fitted.new_classes) weights.learnt.entries().erase("settings.classes");
   if (const std::string changed = difference(weights.learnt, now); !changed.empty())
     fitted.warnings.push_back("those weights were trained with other settings: " + changed);

@@ -1,7 +1,7 @@
 #pragma once
 
 // Weights from elsewhere, fitted to a model: the names and shapes that other libraries give them,
-// a new last layer, a shorter context.
+// a new last layer, a shorter context, added tokens.
 
 #include <cstdint>
 #include <filesystem>
@@ -39,7 +39,7 @@ void match_classes(Weights& weights, const base::Archive& learnt_now);
 struct Fitted {
   base::Archive values;                   ///< exactly those of the net, read on demand
   std::vector<std::string> changes = {};  ///< for the user
-  bool new_classes = false;
+  bool new_classes = false, new_tokens = false;
   std::vector<std::string> warnings = {};
 };
 
