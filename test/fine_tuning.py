@@ -1,6 +1,7 @@
 """Pretrained weights in and out, from the command line.
 
 fine_tuning.py PROGRAM Tiny      with the files of pretrained/, which the libraries wrote
+fine_tuning.py PROGRAM Wrapped   with files that the libraries write now
 fine_tuning.py PROGRAM Hub...    with the libraries themselves, and models that they download"""
 
 import json
@@ -34,6 +35,14 @@ def tensors_in(folder):
                 values = numpy.frombuffer(data[begin:][slice(*row["data_offsets"])], kind).reshape(row["shape"])
                 tensors[name] = ((values.astype("u4") << 16).view("f4") if kind == "u2" else values).tolist()
     return tensors
+
+
+def rename_tensors(file, rename):
+    data = file.read_bytes()
+    begin = 8 + int.from_bytes(data[:8], "little")
+    header = json.dumps({rename(name): row for name, row in json.loads(data[8:begin]).items()
+                         if name != "__metadata__"}).encode()
+    file.write_bytes(len(header).to_bytes(8, "little") + header + data[begin:])
 
 
 class Case(unittest.TestCase):
@@ -158,6 +167,50 @@ class Tiny(Case):
         self.assertIn("not the model's own",
                       self.command("train e.toml", "start_from=gpt2 tokens.path=t.npy steps=1 global_batch_size=4"))
 
+    def test_the_names_of_wrappers_are_dropped_at_any_depth(self):
+        self.command("export e.toml whole --from gpt2")
+        file = self.folder / "whole/model.safetensors"
+        rename_tensors(file, lambda name: "net._orig_mod." + name.replace(".h.0.", ".h.0._orig_mod.module."))
+        self.command("export e.toml out --from whole")
+        self.assertTrue(tensors_in(self.folder / "out") == tensors_in(TINY / "gpt2"))
+        rename_tensors(file, lambda name: name.replace("wte", "tokens"))
+        self.assertIn("wte.weight is missing; tokens.weight is left over",
+                      self.command("generate e.toml --from whole --prompt a", status=2))
+
+    def test_added_tokens_train_as_the_message_says(self):
+        before = numpy.array(tensors_in(TINY / "gpt2")["transformer.wte.weight"])
+        numpy.save(self.folder / "t.npy", numpy.arange(900) % 4 + len(before) - 2)
+        data = "data=tokens tokens.path=t.npy"
+        self.assertIn("raise gpt2.vocabulary", self.command("train e.toml", data, 2))
+        data += f" gpt2.vocabulary={len(before) + 2}"
+        said = self.command("train e.toml", data + " freeze=wte")
+        self.assertIn(f"the vocabulary grows from {len(before)} to {len(before) + 2} tokens", said)
+        self.assertIn('add "!wte"', said)
+        self.command("export e.toml out", data)
+        numpy.testing.assert_allclose(tensors_in(self.folder / "out")["transformer.wte.weight"],
+                                      [*before, before.mean(0), before.mean(0)], atol=1e-7)
+
+    def test_a_run_resumes_and_is_exported_without_its_pretrained_model(self):
+        numpy.save(self.folder / "t.npy", numpy.arange(900) % 99)
+        (self.folder / "gpt2/tokenizer.json").write_text('{"model": {"vocab": {"a": 0}}}')
+        (self.folder / "gpt2/generation_config.json").write_text('{"top_k": 7}')
+        settings = ("data=tokens tokens.path=t.npy method=zero freeze=wte,h.0 steps=3 learning_rate=0.1 "
+                    "checkpoint_every_steps=1")
+        self.command("train e.toml --ranks 2", settings, 6,
+                     env={**os.environ, "PARAJOULE_FAULT": "rank=0 step=2 kind=nan"})
+        shutil.rmtree(self.folder / "gpt2")
+        self.assertIn("the run is unfinished", self.command("export e.toml early", settings))
+        self.assertIn("no weights found for 'gpt2'", self.command("train e.toml --fresh", settings, 2))
+        self.assertIn("resumed after step 2", self.command("train e.toml", settings))
+        (run,) = (self.folder / "checkpoints").iterdir()
+        run.rename(self.folder / "moved")
+        self.assertIs(json.loads(self.command("export e.toml out --from moved --json", settings))["finished"], True)
+        ours, theirs = tensors_in(self.folder / "out"), tensors_in(TINY / "gpt2")
+        for name, values in theirs.items():
+            self.assertEqual(ours[name] == values, ".wte." in name or ".h.0." in name, name)
+        self.assertEqual(json.loads((self.folder / "out/generation_config.json").read_text())["top_k"], 7)
+        self.assertTrue((self.folder / "out/tokenizer.json").exists())
+
     def test_an_adapter_is_refused(self):
         (self.folder / "gpt2/config.json").rename(self.folder / "gpt2/adapter_config.json")
         self.assertIn("merge_and_unload()", self.command("train e.toml", status=2))
@@ -181,6 +234,45 @@ class Tiny(Case):
         said = self.command("train e.toml", status=2,
                             preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (1 << 31, 1 << 31)))
         self.assertIn("claims a header of 1099511627776", said)
+
+
+class Wrapped(Case):
+    def setUp(self):
+        import transformers
+        super().setUp()
+        self.experiment('start_from = "m"\nsteps = 1\nglobal_batch_size = 4\nlearning_rate = 0\ntokens.path = "t.npy"\n')
+        self.model = transformers.GPT2LMHeadModel(transformers.GPT2Config(
+            n_layer=2, n_embd=8, n_head=2, vocab_size=64, n_positions=8, bos_token_id=0, eos_token_id=0))
+        self.model.save_pretrained(self.folder / "m")
+
+    def test_compiled_and_wrapped_modules(self):
+        import copy
+
+        import safetensors.torch
+        import torch
+        from torch.distributed.algorithms._checkpoint.checkpoint_wrapper import checkpoint_wrapper
+        expected = tensors_in(self.folder / "m")
+
+        def blocks(model, wrap):
+            model.transformer.h = torch.nn.ModuleList(map(wrap, model.transformer.h))
+            return model
+
+        for number, wrap in enumerate((
+                lambda model: torch.nn.ModuleDict({"model": torch.compile(model)}),
+                lambda model: torch.compile(torch.nn.ModuleDict({"gpt": torch.nn.DataParallel(model)})),
+                lambda model: blocks(model, torch.compile),
+                lambda model: blocks(model, lambda block: checkpoint_wrapper(torch.compile(block))))):
+            safetensors.torch.save_model(wrap(copy.deepcopy(self.model)), self.folder / "m/model.safetensors")
+            self.command(f"export e.toml out{number} --from m")
+            self.assertTrue(tensors_in(self.folder / f"out{number}") == expected, number)
+
+    def test_added_tokens_begin_as_in_transformers(self):
+        import transformers
+        numpy.save(self.folder / "t.npy", numpy.arange(900) % 67)
+        self.command("train e.toml --ranks 2", "gpt2.vocabulary=67 method=zero")
+        self.command("export e.toml out", "gpt2.vocabulary=67")
+        ours = transformers.AutoModelForCausalLM.from_pretrained(self.folder / "out").lm_head.weight
+        numpy.testing.assert_allclose(ours.detach(), self.model.resize_token_embeddings(67).weight.detach(), atol=1e-5)
 
 
 class HubText(Case):

@@ -34,22 +34,21 @@ launch::BackendFacts::Line gpus_line() {
   }
 }
 
-bool is_new_run(const experiment::Experiment& experiment) {
-  return !launch::unfinished_run(experiment.checkpoints, identity_of(experiment));
-}
-
 launch::BackendFacts::Line experiment_line(const experiment::Request& request) {
   try {
     const experiment::Experiment experiment = read_experiment(request, vocabulary());
+    const Start start = start_of(experiment, launch::Begin::resume_if_possible);
     if (!experiment.simulated_machine.empty())
       return {LineState::ok,
-              SimulatedTraining(experiment, request, open_data_sets(experiment)).remarks().back()};
+              SimulatedTraining(experiment, request, open_data_sets(experiment), start)
+                  .remarks()
+                  .back()};
     const int ranks = launch::most_on_a_node(base::environment, experiment.ranks);
     const train::DeviceChoice device =
         train::choose_device(experiment, train::this_machine(), ranks);
     if (const std::string why = device.gpu ? train::launch_failure(*device.gpu) : ""; !why.empty())
       return {experiment.device == "cuda" ? LineState::wrong : LineState::worth_knowing, why};
-    train::MemoryPlan memory = make_parts(experiment, is_new_run(experiment));
+    train::MemoryPlan memory = make_parts(experiment, start);
     memory.require_fit(device, {ranks, ranks}, ranks);
     if (memory.exceeded_limit() != nullptr)
       return {LineState::worth_knowing,
@@ -62,13 +61,13 @@ launch::BackendFacts::Line experiment_line(const experiment::Request& request) {
 }
 
 /// Returns the line about memory.
-std::string check_real_ranks(const experiment::Experiment& experiment, int on_a_node) {
+std::string check_real_ranks(const experiment::Experiment& experiment, int on_a_node, Start start) {
   experiment::check_ranks_on_node(experiment, on_a_node);
   // Ranks that mpirun places look at their own nodes.
   const bool here = !launch::needs_mpirun({.ranks = experiment.ranks, .ranks_on_node = on_a_node});
   train::DeviceChoice device;
   if (here) device = train::choose_device(experiment, train::this_machine(), on_a_node);
-  train::MemoryPlan memory = make_parts(experiment, is_new_run(experiment));
+  train::MemoryPlan memory = make_parts(experiment, start);
   const int sharing = std::min(on_a_node, experiment.ranks_per_node.value_or(on_a_node));
   if (here) memory.require_fit(device, {sharing, on_a_node}, on_a_node);
   return memory.text();
@@ -84,11 +83,13 @@ launch::LaunchFacts check(const RankOptions& options) {
   const int processes = simulated ? 1 : experiment.ranks;
   const int on_a_node = launch::most_on_a_node(base::environment, processes);
   if (simulated) refuse_hardware_options(options);
-  const std::string memory = simulated ? "" : check_real_ranks(experiment, on_a_node);
+  const std::string memory =
+      simulated ? "" : check_real_ranks(experiment, on_a_node, start_of(experiment, options.begin));
   cli::named_meters(options.meters);
   make_folders(experiment);
   const launch::RunFolder folder =
       launch::choose_run_folder(experiment.checkpoints, identity_of(experiment), options.begin);
+  keep_pretrained_files(experiment, folder.path);
   launch::LaunchFacts facts{.ranks = processes,
                             .threads = experiment.threads,
                             .ranks_on_node = on_a_node,

@@ -70,9 +70,10 @@ class Made {
                         *data.training, 0, experiment.ranks);
     study::Examined examined{.settings = settings_of_run(experiment), .samples = samples};
     if (!experiment.simulated_machine.empty()) {
-      const SimulatedTraining accepted(experiment, request, data);
+      const SimulatedTraining accepted(experiment, request, data, Start::anew);
       const int threads = examined.settings.contains("threads") ? experiment.threads : 1;
-      examined.simulated = simulated_start(make_parts(experiment, data), threads, request.cores);
+      examined.simulated =
+          simulated_start(make_parts(experiment, data, Start::anew), threads, request.cores);
     }
     return examined;
   }
@@ -121,7 +122,7 @@ study::Examined examine(experiment::Request request, const std::string& point, M
     if (experiment.simulated_machine.empty())
       experiment::check_ranks_on_node(experiment,
                                       launch::most_on_a_node(base::environment, experiment.ranks));
-    check_settings(experiment);
+    check_settings(experiment, Start::anew);
     return made.check(experiment, request);
   } catch (const base::Error& error) {
     if (error.fault == base::Fault::bug) throw;

@@ -32,10 +32,18 @@ void print_warning(const std::string& line) {
 
 void print_json(const Json& json) { std::cout << base::json_text(json, 1) << '\n'; }
 
+/// Whether `start_from` is gone, and the run in `--from` has the files of its pretrained model.
+bool replaces_start(const std::string& from, const experiment::Experiment& e) {
+  return !e.start_from.empty() &&
+         !experiment::pretrained_origin(e.start_from, e.checkpoints, e.name) &&
+         experiment::pretrained_origin(from, e.checkpoints);
+}
+
 /// A pretrained model in `--from` brings its options, as it does in `start_from`.
 experiment::Experiment experiment_for(experiment::Request request, const InferenceWords& words) {
   experiment::Experiment experiment = read_experiment(request, vocabulary());
-  if (experiment::find_pretrained(words.from, experiment.checkpoints)) {
+  if (experiment::find_pretrained(words.from, experiment.checkpoints) ||
+      replaces_start(words.from, experiment)) {
     request.set.push_back("start_from=" + words.from);
     return read_experiment(request, vocabulary());
   }
@@ -48,6 +56,12 @@ experiment::Experiment experiment_for(experiment::Request request, const Inferen
   return experiment;
 }
 
+/// Whether the run that wrote these weights has finished; none if they are not in a run's folder.
+std::optional<bool> of_finished_run(const std::filesystem::path& weights) {
+  if (experiment::is_pretrained(weights)) return {};
+  return launch::has_finished(std::filesystem::absolute(weights).parent_path());
+}
+
 /// One process takes the threads of all ranks.
 train::Inference begin_inference(const experiment::Experiment& experiment, int cores,
                                  const std::string& from, train::Wanted wanted) {
@@ -55,10 +69,13 @@ train::Inference begin_inference(const experiment::Experiment& experiment, int c
   nn::use_threads(
       int(std::min<std::int64_t>(cores, std::int64_t(experiment.threads) * experiment.ranks)));
   nn::keep_memory();
-  return {.experiment = experiment,
-          .weights =
-              found_weights(from.empty() ? experiment.name : from, experiment.checkpoints, wanted),
-          .warn = print_warning};
+  const std::filesystem::path weights =
+      found_weights(from.empty() ? experiment.name : from, experiment.checkpoints, wanted);
+  if (of_finished_run(weights) == false)
+    print_warning(fmt::format(
+        "the run is unfinished, so {} may not be its final weights; resume it or wait for its end",
+        weights.string()));
+  return {.experiment = experiment, .weights = weights, .warn = print_warning};
 }
 
 void print_table(const train::Inference& inference, const std::string& what,
@@ -165,12 +182,16 @@ int export_run(const experiment::Request& request, const InferenceWords& words) 
   experiment.device = "cpu";  // Nothing is computed, so nothing need be said about GPUs.
   const train::Inference inference =
       begin_inference(experiment, request.cores, words.from, train::Wanted::best);
+  const std::optional<bool> finished = of_finished_run(inference.weights);
   weather::NewFolder made(words.folder);
   if (const auto tokenizer = tokenizer_of(experiment)) copy_tokenizer(*tokenizer, made.path());
   const std::string format = train::export_weights(inference, made.path(), words.format);
   made.keep("model.safetensors");
   if (words.json) {
-    print_json({{"version", 1}, {"weights", inference.weights.string()}, {"format", format}});
+    print_json({{"version", 1},
+                {"weights", inference.weights.string()},
+                {"format", format},
+                {"finished", finished ? Json(*finished) : Json()}});
     return launch::done;
   }
   const auto literal = [](const std::string& text) { return base::json_text(Json(text)); };

@@ -4,12 +4,15 @@
 #include <cstring>
 #include <filesystem>
 #include <iostream>
+#include <random>
 
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include "analysis/simulate/installed_files.h"
 #include "analysis/simulate/machine.h"
+#include "apps/trainer/commands.h"
+#include "apps/trainer/tokenizer.h"
 #include "base/error.h"
 #include "base/hub.h"
 #include "base/plain_file.h"
@@ -73,17 +76,24 @@ experiment::Vocabulary vocabulary() {
   return all;
 }
 
-train::MemoryPlan make_parts(const experiment::Experiment& experiment, bool new_run) {
-  check_settings(experiment);
-  const DataSets data = open_data_sets(experiment);
-  if (new_run) data::need_distinct(*data.training, *data.validation);
-  return make_parts(experiment, data);
+Start start_of(const experiment::Experiment& experiment, launch::Begin begin) {
+  if (begin == launch::Begin::afresh) return Start::anew;
+  const auto run = launch::unfinished_run(experiment.checkpoints, identity_of(experiment));
+  return run && launch::newest_checkpoint(*run) ? Start::resumed : Start::anew;
 }
 
-train::MemoryPlan make_parts(const experiment::Experiment& experiment, const DataSets& data) {
+train::MemoryPlan make_parts(const experiment::Experiment& experiment, Start start) {
+  check_settings(experiment, start);
+  const DataSets data = open_data_sets(experiment);
+  if (start == Start::anew) data::need_distinct(*data.training, *data.validation);
+  return make_parts(experiment, data, start);
+}
+
+train::MemoryPlan make_parts(const experiment::Experiment& experiment, const DataSets& data,
+                             Start start) {
   experiment::check_samples(experiment, data.training->size());
   nn::Net net = make_model(experiment.model, *data.training);
-  check_pretrained(experiment, net, *data.training);
+  if (start == Start::anew) check_pretrained(experiment, net, *data.training);
   return {experiment, net, *data.training, data.validation->size()};
 }
 
@@ -100,7 +110,7 @@ void check_pretrained(experiment::Experiment experiment, nn::Net net,
   train::first_weights(experiment, net, training, base::Element::float32);
 }
 
-void check_settings(const experiment::Experiment& experiment) {
+void check_settings(const experiment::Experiment& experiment, Start start) {
   comm::check({.stall = experiment.stall,
                .give_up = experiment.give_up,
                .ranks_per_node = experiment.ranks_per_node});
@@ -113,7 +123,7 @@ void check_settings(const experiment::Experiment& experiment) {
                                   *experiment.target_error, experiment.model.name));
   make_rate(experiment);
   optimizer_elements(experiment.optimizer, {});  // What it refuses does not depend on the weights.
-  if (!experiment.start_from.empty())
+  if (start == Start::anew && !experiment.start_from.empty())
     found_weights(experiment.start_from, experiment.checkpoints, train::Wanted::best);
 }
 
@@ -154,6 +164,34 @@ fs::path found_weights(const std::string& meant, const fs::path& checkpoints,
 void make_folders(const experiment::Experiment& experiment) {
   make_folder(experiment.records, "records");
   make_folder(experiment.checkpoints, "checkpoints");
+}
+
+void keep_pretrained_files(const experiment::Experiment& experiment, const fs::path& run_folder) {
+  const fs::path kept = launch::pretrained_files_in(run_folder);
+  std::error_code error;
+  if (fs::exists(kept, error)) return;
+  const auto origin = experiment::pretrained_origin(launch::setting_of(run_folder, "start_from"),
+                                                    experiment.checkpoints, experiment.name);
+  if (!origin) return;
+  // A copy counts only when it is whole, and several hosts may write one at the same time.
+  const fs::path part = fmt::format("{}.{:x}.part", kept.string(), std::random_device()());
+  make_folder(part, "checkpoints");
+  for (const char* name : {"config.json", "preprocessor_config.json", "generation_config.json"})
+    if (const fs::path file = experiment::config_of(*origin, name);
+        fs::is_regular_file(file, error))
+      base::write_text(part / name, base::piped_text(file));
+  if (const auto tokenizer = experiment::tokenizer_at({*origin});
+      tokenizer && experiment.data.name == "tokens")
+    copy_tokenizer(*tokenizer, part);
+  fs::rename(part, kept, error);
+  if (!error) return;
+  std::error_code ignored;
+  fs::remove_all(part, ignored);
+  if (fs::exists(kept, ignored)) return;
+  throw base::Error(
+      base::Fault::environment,
+      fmt::format("cannot write {}: {}; name another folder with the key `checkpoints`",
+                  kept.string(), error.message()));
 }
 
 void say_if_not_on_gpus(const experiment::Experiment& experiment) {

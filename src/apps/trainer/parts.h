@@ -2,6 +2,7 @@
 
 // The parts of a run, made once before it begins, so that what cannot be had is told then.
 
+#include <cstdint>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -10,6 +11,7 @@
 #include "runs/experiment/experiment.h"
 #include "runs/experiment/vocabulary.h"
 #include "runs/launch/blas.h"
+#include "runs/launch/run_folder.h"
 #include "training/data/dataset.h"
 #include "training/train/memory_need.h"
 #include "training/train/weights.h"
@@ -25,18 +27,24 @@ experiment::Vocabulary vocabulary();
 std::filesystem::path found_weights(const std::string& meant,
                                     const std::filesystem::path& checkpoints, train::Wanted wanted);
 
+/// A run that resumes needs no first weights, and may have the same data in both sets.
+enum class Start : std::uint8_t { anew, resumed };
+
+/// How the experiment would start, by the checkpoints on this host.
+Start start_of(const experiment::Experiment& experiment, launch::Begin begin);
+
 /// Opens what is to be learnt from, and makes what is to learn it and all that goes with it. Throws
-/// base::Error with the reason why training could not. Equal sets are refused only for a
-/// `new_run`; otherwise the ranks decide, once they know whether they resume.
-train::MemoryPlan make_parts(const experiment::Experiment& experiment, bool new_run = false);
+/// base::Error with the reason why training could not.
+train::MemoryPlan make_parts(const experiment::Experiment& experiment, Start start);
 
 /// Its parts, of which the data set and the model take time.
-void check_settings(const experiment::Experiment& experiment);
+void check_settings(const experiment::Experiment& experiment, Start start);
 struct DataSets {
   std::shared_ptr<const data::Dataset> training, validation;
 };
 DataSets open_data_sets(const experiment::Experiment& experiment);
-train::MemoryPlan make_parts(const experiment::Experiment& experiment, const DataSets& data);
+train::MemoryPlan make_parts(const experiment::Experiment& experiment, const DataSets& data,
+                             Start start);
 nn::Net make_model(const experiment::Choice& model, const data::Dataset& training);
 /// Only the headers of `start_from` are read.
 void check_pretrained(experiment::Experiment experiment, nn::Net net,
@@ -44,6 +52,11 @@ void check_pretrained(experiment::Experiment experiment, nn::Net net,
 
 /// Makes the folders that the run will write to. Throws Error{environment} that names the key.
 void make_folders(const experiment::Experiment& experiment);
+
+/// Copies the small files of the pretrained model into the run's folder, unless that has them. The
+/// run then resumes and is exported without that model. Throws Error{environment}.
+void keep_pretrained_files(const experiment::Experiment& experiment,
+                           const std::filesystem::path& run_folder);
 
 /// For the commands that use trained weights.
 void say_if_not_on_gpus(const experiment::Experiment& experiment);

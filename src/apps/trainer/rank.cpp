@@ -149,12 +149,30 @@ class Rank {
     experiment::Request request = options_.request;
     request.started = started;
     experiment::Experiment experiment = read_experiment(request, vocabulary());
-    if (!experiment.start_from.empty())
-      experiment.start_from =
-          found_weights(experiment.start_from, experiment.checkpoints, train::Wanted::best)
-              .string();
     experiment.command = options_.command;
     return experiment;
+  }
+
+  /// Collective. A run resumes if any host has a checkpoint; otherwise each needs the first
+  /// weights.
+  void agree_on_start(comm::Communicator& world) {
+    bool resumes = false;
+    together(world, [&] {
+      resumes = options_.folder ? launch::newest_checkpoint(*options_.folder).has_value()
+                                : start_of(experiment_, options_.begin) == Start::resumed;
+    });
+    start_ = world.maximum(double(resumes)) > 0 ? Start::resumed : Start::anew;
+    together(world, [this] { find_first_weights(start_); });
+  }
+
+  /// A rank that resumes or joins may lack them. It reads them only if it gets no others after all.
+  void find_first_weights(Start start) try {
+    if (experiment_.start_from.empty()) return;
+    experiment_.start_from =
+        found_weights(experiment_.start_from, experiment_.checkpoints, train::Wanted::best)
+            .string();
+  } catch (const base::Error& error) {
+    if (start == Start::anew || error.fault != base::Fault::input) throw;
   }
 
   /// One rank speaks in each terminal, unless our launcher does.
@@ -264,7 +282,8 @@ class Rank {
     load(welcome.ranks);
     if (unread_) std::rethrow_exception(unread_);
     need_same(welcome.settings);
-    make_parts(experiment_).require_fit(train::memory_limits({}), 1);
+    find_first_weights(Start::resumed);
+    make_parts(experiment_, Start::resumed).require_fit(train::memory_limits({}), 1);
     make_folders(experiment_);
   }
 
@@ -314,6 +333,7 @@ class Rank {
       if (unread_) std::rethrow_exception(unread_);
     });
     hardware_.cores = choose_threads(world, experiment_);
+    agree_on_start(world);
     if (!options_.folder) return begin(world);
     experiment_.folder = options_.folder->string();
     together(world, [this] {
@@ -334,7 +354,7 @@ class Rank {
     together(world, [&] { device = train::choose_device(experiment_, hardware_.machine, world); });
     std::string line;
     together(world, [&] {
-      train::MemoryPlan memory = make_parts(experiment_);
+      train::MemoryPlan memory = make_parts(experiment_, start_);
       memory.require_fit(device, neighbours, neighbours.on_node);
       if (rank_ == 0 && !options_.folder) line = memory.text();
     });
@@ -348,6 +368,7 @@ class Rank {
       throw Refused(0, {base::Fault::peer, cluster_->change() + ", before training had begun"});
     if (note_) return;
     launch::make_run_folder(experiment_.folder, identity_of(experiment_));
+    keep_pretrained_files(experiment_, experiment_.folder);
     open_note();
   }
 
@@ -405,6 +426,7 @@ class Rank {
     if (!lock) return false;
     lock_.emplace(std::move(*lock));
     launch::clear_notes(launch::notes_in(folder));
+    keep_pretrained_files(experiment_, folder);
     return true;
   }
 
@@ -464,8 +486,8 @@ class Rank {
     std::optional<SimulatedTraining> training;
     together(process, [&] {
       refuse_hardware_options(options_);
-      check_settings(experiment_);
-      training.emplace(experiment_, options_.request, open_data_sets(experiment_));
+      check_settings(experiment_, start_);
+      training.emplace(experiment_, options_.request, open_data_sets(experiment_), start_);
     });
     std::ranges::for_each(training->remarks(), say);
     terminal::Live live(terminal::standard_output());
@@ -513,6 +535,7 @@ class Rank {
   std::unique_ptr<comm::Cluster> cluster_;   ///< if the ranks meet without MPI
   std::optional<train::Handover> handover_;  ///< in an elastic run
   std::optional<train::Outcome> outcome_;    ///< of the last generation, if it came to its end
+  Start start_ = Start::anew;
   bool began_ = false;
   bool told_ = false;
   launch::Status status_ = launch::done;

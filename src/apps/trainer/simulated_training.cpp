@@ -125,10 +125,10 @@ Outlet with_simulated_numbers(Outlet outlet, const VirtualCluster& cluster) {
 }  // namespace
 
 SimulatedTraining::SimulatedTraining(const experiment::Experiment& experiment,
-                                     const experiment::Request& request, DataSets data)
+                                     const experiment::Request& request, DataSets data, Start start)
     : experiment_(for_simulated_ranks(experiment)),
       data_(std::move(data)),
-      memory_(make_parts(experiment_, data_)),
+      memory_(make_parts(experiment_, data_, start)),
       remarks_{memory_.require_fit_together(train::memory_limits({}))},
       simulation_(simulation_of(experiment_, request, *data_.training)),
       timing_(simulation_, memory_.parameters()) {

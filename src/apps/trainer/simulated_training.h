@@ -18,7 +18,7 @@ class SimulatedTraining {
   /// `experiment` was read from `request`. Throws base::Error with the reason if it cannot be
   /// simulated, or does not fit into this process or into a simulated device.
   SimulatedTraining(const experiment::Experiment& experiment, const experiment::Request& request,
-                    DataSets data);
+                    DataSets data, Start start);
 
   /// What the user should know before it starts.
   const std::vector<std::string>& remarks() const { return remarks_; }

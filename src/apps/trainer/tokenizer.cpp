@@ -102,7 +102,8 @@ fs::path named_tokenizer(const std::string& name) {
 std::optional<fs::path> tokenizer_of(const experiment::Experiment& experiment) {
   if (experiment.data.name != "tokens") return {};
   std::vector<fs::path> places = base::paths_matching(experiment.data.settings.word("path"));
-  if (auto model = experiment::pretrained_origin(experiment.start_from, experiment.checkpoints))
+  if (auto model = experiment::pretrained_origin(experiment.start_from, experiment.checkpoints,
+                                                 experiment.name))
     places.push_back(*model);
   return experiment::tokenizer_at(places);
 }

@@ -196,6 +196,14 @@ bool is_named_like_model(const fs::path& file) {
          is(".pth") || is(".pt");
 }
 
+/// The copy of a pretrained model's files in the first of these runs that has one.
+std::optional<fs::path> kept_by(const std::vector<fs::path>& runs) {
+  std::error_code error;
+  for (const fs::path& run : runs)
+    if (fs::path copy = launch::pretrained_files_in(run); fs::exists(copy, error)) return copy;
+  return {};
+}
+
 }  // namespace
 
 bool is_pretrained(const fs::path& path) {
@@ -234,7 +242,12 @@ std::optional<fs::path> find_pretrained(const std::string& meant, const fs::path
   return {};
 }
 
-std::optional<fs::path> pretrained_origin(std::string meant, const fs::path& checkpoints) {
+std::optional<fs::path> pretrained_origin(std::string meant, const fs::path& checkpoints,
+                                          std::string_view name) {
+  std::vector<fs::path> heirs;
+  if (!name.empty() && !meant.empty()) heirs = launch::runs_of(name, checkpoints);
+  std::erase_if(
+      heirs, [&](const fs::path& run) { return launch::setting_of(run, "start_from") != meant; });
   for (std::set<fs::path> seen; !meant.empty();) {
     if (auto found = find_pretrained(meant, checkpoints)) return found;
     std::error_code error;
@@ -245,7 +258,9 @@ std::optional<fs::path> pretrained_origin(std::string meant, const fs::path& che
     const auto run = std::ranges::find_if(runs, [&](const fs::path& one) {
       return launch::newest_checkpoint(one) && seen.insert(one).second;
     });
-    meant = run == runs.end() ? "" : launch::setting_of(*run, "start_from");
+    if (run == runs.end()) return kept_by(heirs);
+    heirs.push_back(*run);
+    meant = launch::setting_of(*run, "start_from");
   }
   return {};
 }
@@ -264,7 +279,8 @@ std::optional<fs::path> tokenizer_at(const std::vector<fs::path>& places) {
 
 void add_pretrained_options(Collected& collected) {
   if (const auto found =
-          pretrained_origin(collected.chosen("start_from"), collected.chosen("checkpoints")))
+          pretrained_origin(collected.chosen("start_from"), collected.chosen("checkpoints"),
+                            collected.chosen("name")))
     ImpliedOptions(collected, config_of(*found)).add();
 }
 

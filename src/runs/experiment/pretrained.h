@@ -42,9 +42,12 @@ bool is_pretrained(const std::filesystem::path& path);
 std::optional<std::filesystem::path> find_pretrained(const std::string& meant,
                                                      const std::filesystem::path& checkpoints);
 
-/// The same, but a run or checkpoint of ours leads to the model that it was fine-tuned from.
+/// The same, but a run or checkpoint of ours leads to the model that it was fine-tuned from. If
+/// that is gone, the result is a run's copy of its files, which has no weights. Runs of the
+/// experiment `name` that started from `meant` are asked first.
 std::optional<std::filesystem::path> pretrained_origin(std::string meant,
-                                                       const std::filesystem::path& checkpoints);
+                                                       const std::filesystem::path& checkpoints,
+                                                       std::string_view name = {});
 
 /// The path of a model's JSON file in this folder, or beside this file.
 std::filesystem::path config_of(const std::filesystem::path& pretrained,

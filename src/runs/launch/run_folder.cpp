@@ -205,6 +205,14 @@ bool same_run(const fs::path& run_folder, const RunIdentity& identity) {
   return stored == now || (identity.tolerates && identity.tolerates(differences(stored, now)));
 }
 
+std::optional<bool> has_finished(const fs::path& run_folder) {
+  std::error_code unreadable;
+  if (!fs::exists(run_folder / identity_file, unreadable) ||
+      !fs::exists(notes_in(run_folder), unreadable))
+    return {};
+  return came_to_its_end(run_folder);
+}
+
 std::string setting_of(const fs::path& run_folder, std::string_view key) {
   for (const Difference& setting : differences(base::text_if_any(run_folder / identity_file), ""))
     if (setting.key == key) return setting.here;
@@ -216,7 +224,9 @@ void remove_if_nothing_began(const fs::path& run_folder) {
   std::error_code error;
   for (const auto& entry : fs::directory_iterator(run_folder, error)) {
     const fs::path name = entry.path().filename();
-    if (name != identity_file && name != lock_file && name != notes.filename()) return;
+    if (name != identity_file && name != lock_file && name != notes.filename() &&
+        name != pretrained_files_in(run_folder).filename())
+      return;
   }
   fs::remove_all(run_folder, error);
 }
@@ -231,6 +241,8 @@ std::vector<fs::path> runs_of(std::string_view name, const fs::path& checkpoints
 }
 
 fs::path notes_in(const fs::path& run_folder) { return run_folder / "notes"; }
+
+fs::path pretrained_files_in(const fs::path& run_folder) { return run_folder / "pretrained"; }
 
 /// Programs that we start inherit the lock: it holds until the last of them is gone.
 std::optional<RunLock> RunLock::take(const fs::path& run_folder) {

@@ -47,6 +47,9 @@ void make_run_folder(const std::filesystem::path& folder, const RunIdentity& ide
 /// Whether the folder is that of such a run, or differs only in what it tolerates.
 bool same_run(const std::filesystem::path& run_folder, const RunIdentity& identity);
 
+/// Whether the run has come to its end; none if this is not the folder of a run.
+std::optional<bool> has_finished(const std::filesystem::path& run_folder);
+
 /// A setting of the run in this folder; empty if it has none.
 std::string setting_of(const std::filesystem::path& run_folder, std::string_view key);
 
@@ -66,6 +69,10 @@ std::string killed_text(const std::filesystem::path& run_folder);
 
 /// Where the ranks leave their notes.
 std::filesystem::path notes_in(const std::filesystem::path& run_folder);
+
+/// Where a run keeps the configuration and the tokenizer of the pretrained model that it began
+/// with.
+std::filesystem::path pretrained_files_in(const std::filesystem::path& run_folder);
 
 /// Says for as long as it lives that a run is under way in the folder.
 class RunLock {
