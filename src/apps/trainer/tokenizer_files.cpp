@@ -30,6 +30,12 @@ void copy_if_any(const fs::path& file, const fs::path& folder) {
     base::write_text(folder / file.filename(), base::piped_text(file));
 }
 
+void copy_tokenizer_settings(const fs::path& from, const fs::path& to) {
+  for (const char* name : {"tokenizer_config.json", "special_tokens_map.json", "added_tokens.json",
+                           "vocab.json", "merges.txt", "chat_template.jinja"})
+    copy_if_any(from / name, to);
+}
+
 TokenizerFiles::TokenizerFiles(fs::path file)
     : file_(std::move(file)),
       text_(base::piped_text(file_)),
@@ -75,9 +81,7 @@ std::optional<Token> TokenizerFiles::end_of_text_in(const fs::path& folder) cons
 
 void TokenizerFiles::copy_to(const fs::path& folder) const {
   base::write_text(folder / "tokenizer.json", text_);
-  for (const char* name : {"tokenizer_config.json", "special_tokens_map.json", "added_tokens.json",
-                           "vocab.json", "merges.txt", "chat_template.jinja"})
-    copy_if_any(file_.parent_path() / name, folder);
+  copy_tokenizer_settings(file_.parent_path(), folder);
   // The model's config.json, which may have chosen the token, does not belong to the copy.
   if (const auto end = end_of_text(); end && end != end_of_text_in(folder)) {
     json config = read_object(folder / "tokenizer_config.json");

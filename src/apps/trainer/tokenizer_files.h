@@ -53,5 +53,7 @@ void write_object(const std::filesystem::path& file, const nlohmann::json& objec
 
 /// Copies a file into a folder, if it exists.
 void copy_if_any(const std::filesystem::path& file, const std::filesystem::path& folder);
+/// Copies the files that belong to a tokenizer.json, but not that file.
+void copy_tokenizer_settings(const std::filesystem::path& from, const std::filesystem::path& to);
 
 }  // namespace parajoule::trainer
