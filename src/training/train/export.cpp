@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cmath>
+#include <memory>
+#include <optional>
 
 #include <fmt/format.h>
 
@@ -25,6 +27,17 @@ struct ModelFolder {
   Naming naming = Naming::ours;
   std::map<std::string, json> files = {};
 };
+
+/// A view that holds all of `entry` in memory from its first read until its last byte is read.
+base::Archive::Entry buffered(const base::Archive::Entry& entry) {
+  const auto held = std::make_shared<std::optional<base::Archive::Entry>>();
+  const auto source = [=](std::size_t offset, std::span<std::byte> to) {
+    if (!*held) *held = entry.owning();
+    (*held)->read(offset, to);
+    if (offset + to.size() == entry.size()) held->reset();
+  };
+  return {entry.element, entry.shape, {}, source};
+}
 
 /// A file of the model that the weights were fine-tuned from; null if there is none.
 json starting_config(const Inference& inference, std::string_view name = "config.json") {
@@ -171,6 +184,9 @@ std::string export_weights(Inference inference, const fs::path& to, std::string 
   if (weights.pretrained) {
     nn::Net net = model.make(e.model.settings, sizes.input, sizes.outputs);
     weights.values = fit(weights, net, {inference.weights}).values;
+    // GPT-2's matrices are transposed twice, which would read the file one value at a time.
+    for (auto& [name, entry] : weights.values.entries())
+      if (name.starts_with("h.") && entry.shape.size() == 2) entry = buffered(entry);
   }
   const bool timm_first =
       folders.size() == 1 || starting_config(inference).contains("architecture");
