@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Counts the kernels, copies and waits of one steady step on the stand-in for CUDA, beside PyTorch.
 
+Each compression is counted in `train` and in a PyTorch program with `Method`.
 The models have their full size. libtorch's host code runs, and no kernel does, so the machine need
 not be quiet. The exit status is 1 if a case exceeds its limit.
 """
@@ -31,20 +32,23 @@ MODELS = {
 
 
 class Case(NamedTuple):
-    settings: tuple[str, ...]
+    settings: tuple[str, ...] = ()
+    compression: str = ""  # The limit is then on what it adds, and on what the peer adds to DDP.
     peer: str = ""
-    adds: bool = False  # The limit is on what the case adds to `synchronous`, or the peer to DDP.
-    limit: int | None = None  # without a peer
 
 
+MOST_ADDED = 300
+PLACES = ["train", "Method"]
 CASES = {
-    "synchronous": Case((), "DDP"),
-    "zero": Case(("method=zero", "zero.stage=3"), "FSDP2"),
-    "half": Case(("compression=half",), "fp16_compress_hook", adds=True),
-    "powersgd": Case(("compression=powersgd",), "powerSGD_hook", adds=True),
-    "topk": Case(("compression=topk",), adds=True, limit=300),
-    "one_bit": Case(("compression=one_bit",), adds=True, limit=300),
-    "four_bits": Case(("compression=four_bits",))}
+    "synchronous": Case(peer="DDP"),
+    "zero": Case(("method=zero", "zero.stage=3"), peer="FSDP2"),
+    "half": Case(compression="half", peer="fp16_compress_hook"),
+    "powersgd": Case(compression="powersgd", peer="powerSGD_hook"),
+    "topk": Case(compression="topk"),
+    "one_bit": Case(compression="one_bit"),
+    "four_bits": Case(compression="four_bits"),
+    # Each step exchanges one of four fragments.
+    "streaming": Case(("method=streaming_diloco", "period=4", "delay=0"), compression="four_bits")}
 
 
 class Step:
@@ -84,7 +88,10 @@ def counted(build: Path, *command: str) -> Step:
         variables = {"STANDIN": name, "STANDIN_TRACE": "1", "STANDIN_GPUS": "8", "TMPDIR": name,
                      "STANDIN_SKIP_BYTES": "65536", "STANDIN_KERNELS": f"{standin}/kernels.so",
                      "LD_PRELOAD": f"{standin}/counts.so {standin}/libcuda.so.1",
-                     "OMP_NUM_THREADS": "1", "PYTHONDONTWRITEBYTECODE": "1", "HF_HUB_OFFLINE": "1"}
+                     "OMP_NUM_THREADS": "1", "PYTHONDONTWRITEBYTECODE": "1", "HF_HUB_OFFLINE": "1",
+                     "PYTHONPATH": f"{ROOT}/python",
+                     "PARAJOULE_LIBRARY": f"{build}/lib/libparajoule_meter.so",
+                     "PARAJOULE_METHOD_LIBRARY": f"{build}/lib/libparajoule_method.so"}
         with (folder / "output").open("w") as output:
             process = subprocess.Popen(command, cwd=folder, env=os.environ | variables, stdout=output,
                                        stderr=output, start_new_session=True)
@@ -102,27 +109,35 @@ def counted(build: Path, *command: str) -> Step:
             process.wait()
 
 
-def row(options: argparse.Namespace, model: str, name: str) -> bool:
+def in_train(options: argparse.Namespace, model: str, *settings: str) -> Step:
+    keys = dict(each.split("=", 1) for each in (
+        f"model={model}", f"precision={options.precision}", *MODELS[model], *settings, *options.set))
+    return counted(options.build, f"{options.build}/bin/parajoule", "train", "run.toml",
+                   f"--ranks={options.ranks}", *(f"--set={k}={v}" for k, v in keys.items()))
+
+
+def in_pytorch(options: argparse.Namespace, model: str, peer: str, *settings: str) -> Step:
+    python = subprocess.check_output([ROOT / ".ci/python-torch", "newest"], text=True).strip()
+    return counted(options.build, python, str(ROOT / "bench/launches_peer.py"), model, peer,
+                   options.precision, str(options.ranks), *settings)
+
+
+def row(options: argparse.Namespace, model: str, name: str, place: str) -> bool:
     """Prints a case; false if it exceeds its limit."""
     def ours(*settings: str) -> Step:
-        keys = dict(each.split("=", 1) for each in (
-            f"model={model}", f"precision={options.precision}", *MODELS[model], *settings, *options.set))
-        return counted(options.build, f"{options.build}/bin/parajoule", "train", "run.toml",
-                       f"--ranks={options.ranks}", *(f"--set={k}={v}" for k, v in keys.items()))
-
-    def theirs(peer: str) -> Step:
-        python = subprocess.check_output([ROOT / ".ci/python-torch", "newest"], text=True).strip()
-        return counted(options.build, python, str(ROOT / "bench/launches_peer.py"), model, peer,
-                       options.precision, str(options.ranks))
+        return (in_train(options, model, *settings) if place == "train"
+                else in_pytorch(options, model, place, *settings))
 
     case = CASES[name]
-    steps, limit = [ours(*case.settings)], case.limit
-    found = steps[0].launches - (ours().launches if case.adds else 0)
-    if case.peer and not options.no_peers:
-        steps.append(theirs(case.peer))
-        limit = steps[1].launches - (theirs("DDP").launches if case.adds else 0)
-    sign, holds = "+" * case.adds, limit is None or found <= limit
-    print(f"{model:9}{name:14}{found:{sign}8} {'' if limit is None else format(limit, sign):>6} "
+    adds = bool(case.compression)
+    steps = [ours(*case.settings, *[f"compression={case.compression}"] * adds)]
+    found = steps[0].launches - (ours(*case.settings).launches if adds else 0)
+    limits = [MOST_ADDED] * adds
+    if case.peer and place == "train" and not options.no_peers:
+        steps.append(in_pytorch(options, model, case.peer))
+        limits.append(steps[1].launches - (in_pytorch(options, model, "DDP").launches if adds else 0))
+    sign, holds = "+" * adds, all(found <= limit for limit in limits)
+    print(f"{model:9}{name:12}{place:7}{found:{sign}8} {format(min(limits), sign) if limits else '':>6} "
           f"{'' if holds else 'OVER':4} {steps[0]}",
           *(f" {step}  {case.peer}" for step in steps[1:]), flush=True)
     for step in steps if options.operators else []:
@@ -136,15 +151,17 @@ def main() -> None:
                         help="a build with the libtorch of .ci/newer-torch")
     parser.add_argument("--model", nargs="+", choices=MODELS, default=list(MODELS))
     parser.add_argument("--case", nargs="+", choices=CASES, default=list(CASES))
+    parser.add_argument("--place", nargs="+", choices=PLACES, default=PLACES)
     parser.add_argument("--precision", choices=["float32", "bfloat16"], default="bfloat16")
     parser.add_argument("--ranks", type=int, choices=range(2, 9), default=8)
-    parser.add_argument("--set", action="append", default=[], help="a further key of our runs")
-    parser.add_argument("--no-peers", action="store_true", help="do not run PyTorch")
+    parser.add_argument("--set", action="append", default=[], help="a further key of `train`")
+    parser.add_argument("--no-peers", action="store_true", help="do not run the peers")
     parser.add_argument("--operators", action="store_true", help="list the launches by operator")
     options = parser.parse_args()
     subprocess.run([ROOT / "test/gpu/libraries", options.build], check=True)
-    print(f"{'':23}launches  limit      kernels copies waits  kernels copies waits  of the peer")
-    results = [row(options, model, name) for model in options.model for name in options.case]
+    print(f"{'':28}launches  limit      kernels copies waits  kernels copies waits  of the peer")
+    results = [row(options, model, name, place) for model in options.model for name in options.case
+               for place in options.place if place == "train" or CASES[name].compression]
     sys.exit(not all(results))
 
 

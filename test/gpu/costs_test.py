@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 import unittest
 from typing import Any
@@ -65,6 +66,22 @@ def temporaries(_: int) -> dict[int, float]:
     return found
 
 
+def compressed(_: int, name: str) -> tuple[float, int]:
+    """The temporaries of a step in sizes of the model, which has 4 GiB; and the host's waits."""
+    os.environ["STANDIN_SKIP_BYTES"] = "65536"
+    standin.init()
+    net = nn.ParameterList(torch.empty(2048, 2048, device="cuda") for _ in range(256))
+    method = Method("synchronous", net, torch.optim.SGD(net.parameters(), fused=True),
+                    compression=name)
+    for p in net:
+        p.grad = torch.empty_like(p)
+    for _ in range(5):
+        torch.cuda.reset_peak_memory_stats()
+        before, waits = torch.cuda.memory_allocated(), standin.waits()
+        method.step()
+    return (torch.cuda.max_memory_allocated() - before) / (1 << 32), standin.waits() - waits
+
+
 class Memory(unittest.TestCase):
     """The table in docs/results.md has the lines that these tests print."""
 
@@ -101,6 +118,14 @@ class Memory(unittest.TestCase):
     def test_a_mean_of_bfloat16_weights_needs_no_float32_copy(self) -> None:
         short, usual = self.peaks("local_sgd", dtype=torch.bfloat16), self.peaks("local_sgd")
         self.assertLess(short["averaged()"], usual["averaged()"] + 0.5)
+
+    def test_compressions_of_a_large_model_take_under_half_its_size_and_wait_once(self) -> None:
+        for name in ("half", "topk", "one_bit", "powersgd", "four_bits"):
+            with self.subTest(name):
+                size, waits = standin.run(2, compressed, name).values[0]
+                print(f"\n{name}: temporaries {size:.2f}", file=sys.stderr)
+                self.assertLess(size, 0.5)
+                self.assertLessEqual(waits, int(name != "four_bits"))
 
     def test_reductions_make_no_vector(self) -> None:
         found, = standin.run(1, temporaries).values

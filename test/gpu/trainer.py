@@ -8,6 +8,7 @@ import json
 import math
 import os
 import random
+import re
 import shutil
 import sqlite3
 import struct
@@ -179,6 +180,29 @@ class Training(Case):
                 ours = int(run.setting("rank.0.gpu_peak_bytes"))
                 print(f"{model}: {ours / 1e6:.0f} MB, DDP {ddp / 1e6:.0f} MB", file=sys.stderr)
                 self.assertTrue(0.5 * ddp < ours <= 1.1 * ddp)
+
+    def test_the_estimate_of_a_compression_is_what_it_adds_to_the_peak(self) -> None:
+        """No kernel computes here, so the model may have 30 million weights."""
+        def megabytes(ranks: int, *settings: str) -> tuple[float, float]:
+            run = Run("mlp", "steps=2", f"mlp.hidden=[512{',1024' * 24}]", *settings,
+                      f"name=run{next(numbers)}", ranks=ranks, STANDIN_STREAMS="", STANDIN_GPUS=8,
+                      STANDIN_SKIP_BYTES=65536).ends()
+            (number, prefix), = re.findall(r"needs about ([\d.]+) ([MG])B", run.said)
+            return (float(number) * {"M": 1, "G": 1000}[prefix],
+                    int(run.setting("rank.0.gpu_peak_bytes")) / 1e6)
+
+        numbers = itertools.count()
+        plain = {ranks: megabytes(ranks) for ranks in (2, 8)}
+        for ranks, name, *more in [
+                (2, "half"), (2, "topk"), (8, "topk", "topk.density=0.05"), (2, "one_bit"),
+                (8, "one_bit"), (2, "four_bits"), (2, "powersgd", "powersgd.rank=32")]:
+            with self.subTest(name, ranks=ranks):
+                found = megabytes(ranks, f"compression={name}", *more)
+                estimate, peak = (a - b for a, b in zip(found, plain[ranks], strict=True))
+                print(f"{name} on {ranks} ranks adds {peak:.0f} MB, estimated {estimate:.0f} MB",
+                      file=sys.stderr)
+                # Temporaries also reuse those of the plain run, which no estimate has.
+                self.assertAlmostEqual(estimate, peak, delta=0.05 * peak + 8)
 
     def test_ranks_use_and_meter_only_their_own_gpus(self) -> None:
         run = Run("mlp", "device=auto", "tf32=true", CUDA_VISIBLE_DEVICES="3,1,0").ends()

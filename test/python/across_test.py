@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import io
 import os
 import tempfile
@@ -365,8 +366,17 @@ def sharded_refusals(rank):
             'such as mesh["shard"]': refusal(mesh, across=mesh["replica"]),
             "distributed over several groups": refusal(mesh["shard"], across=mesh["shard"]),
             "a mesh of 2 dimensions": refusal(mesh["shard"], across=mesh),
-            "how the model is sharded": refusal(mesh["shard"], across=mesh["replica"],
+            "needs whole parameters": refusal(mesh["shard"], across=mesh["replica"],
                                                 compression="topk")}
+
+
+def notes_on_shards(rank):
+    found = []
+    for spread, compression in ((with_fsdp, "half"), (with_ddp, "four_bits"), (with_fsdp, "four_bits")):
+        with contextlib.redirect_stderr(io.StringIO()) as said:
+            begun(spread, compression=compression)[0].finish()
+        found.append("four_bits rounds differently with another number of shards" in said.getvalue())
+    return found
 
 
 def through_dcp(rank, folder):
@@ -429,6 +439,9 @@ class Fsdp(Groups, unittest.TestCase):
         for found in ranks.values(4, sharded_refusals):
             for wanted, error in found.items():
                 self.assertIn(wanted, error)
+
+    def test_four_bits_say_that_they_depend_on_the_shards(self):
+        self.assertEqual(ranks.values(4, notes_on_shards), [[False, False, True], *[[False] * 3] * 3])
 
     def test_distributed_checkpoints_resume(self):
         with tempfile.TemporaryDirectory() as folder:

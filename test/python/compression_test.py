@@ -1,5 +1,6 @@
 """Compression in PyTorch programs, with the types and magnitudes that traces do not have."""
 
+import copy
 import unittest
 import warnings
 from unittest import mock
@@ -161,6 +162,33 @@ def trained(rank, name, compression, stop):
     return nn.utils.parameters_to_vector(model.parameters()).tolist()
 
 
+def in_memory_format(rank, order):
+    """The weights within averaged(), and at the end of a run that has resumed from a state."""
+    torch.manual_seed(0)
+    model = nn.Sequential(nn.Conv2d(3, 8, 3), nn.BatchNorm2d(8)).double().to(memory_format=order)
+    method = Method("synchronous", model, torch.optim.SGD(model.parameters(), 0.1, momentum=0.5),
+                    compression="topk", density=0.5)
+    seen = []
+    for step in range(4):
+        torch.manual_seed(10 * step + rank)
+        model.zero_grad()
+        model(torch.randn(4, 3, 4, 4).double()).sin().mean().backward()
+        method.step()
+        if step == 0:
+            state = copy.deepcopy(method.state_dict())
+        if step == 1:
+            with method.averaged():
+                seen += [each.clone() for each in model.state_dict().values()]
+            method.load_state_dict(state)
+    method.finish()
+    return torch.cat([each.flatten() for each in [*seen, *model.state_dict().values()]])
+
+
+def in_both_memory_formats(rank):
+    torch.testing.assert_close(in_memory_format(rank, torch.channels_last),
+                               in_memory_format(rank, torch.contiguous_format))
+
+
 def resumed_and_not(rank):
     return [[trained(rank, name, compression, stop) for name in ("synchronous", "diloco")
              for compression in COMPRESSIONS] for stop in (3, None)]
@@ -202,6 +230,9 @@ class Compression(unittest.TestCase):
         ranks.values(1, with_another_method, None)
         self.assertIn("works with synchronous, diloco and streaming_diloco",
                       ranks.run(1, with_another_method, "topk")[0].error)
+
+    def test_weights_outside_the_vector_train_like_those_in_it(self):
+        ranks.values(2, in_both_memory_formats)
 
     def test_resumes_bit_for_bit_with_equal_weights_on_all_ranks(self):
         found = ranks.values(3, resumed_and_not)

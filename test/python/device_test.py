@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import collections
 import sys
 import types
 import unittest
@@ -12,15 +13,17 @@ from typing import Any
 from unittest import mock
 
 import answering
-import parajoule.torch.kernels
 import parajoule.torch.model
 import parajoule.torch.ranks
+import parajoule.torch.training
 import ranks
 import torch
 from compression_test import COMPRESSIONS, applied, drawn
 from parajoule.torch import Method, fingerprints, library
+from parajoule.torch.kernels import parts, run_kernel
 from parajoule.torch.library import usual_setup
 from slow_group import SlowGroup
+from torch.overrides import TorchFunctionMode
 from traces import CASES, RANKS, TOLERANCE, Case, Weights, traced, trained
 
 PROGRAM, DEVICE = sys.argv[-2:]
@@ -39,15 +42,33 @@ def on_the_device(rank: int, case: Case, closure: bool) -> Weights:
         return trained(rank, case, closure, NAME)[0]
 
 
+# Repeated blocks, vectors, short last blocks, a parameter without elements, and factors that differ
+# too much in length to be padded alike.
+SHAPES = [*[(9, 16), (9,)] * 3, (700, 5), (0, 3), (1,), (9, 16), (6, 3, 2, 2), *[(5, 6)] * 5, (513,)]
+
+
+def exchanged(rank: int, device: str, shapes: list[Any], steps: int, **options: Any) -> torch.Tensor:
+    """The weights after SGD on random gradients, of which the first are zero."""
+    model = torch.nn.ParameterList(torch.nn.Parameter(torch.zeros(shape).double().to(device))
+                                   for shape in shapes)
+    method = Method("synchronous", model, torch.optim.SGD(model.parameters(), 1), **options)
+    random = torch.Generator().manual_seed(rank)
+    for step in range(steps):
+        for p in model:
+            p.grad = (step * torch.randn(p.shape, generator=random, dtype=p.dtype)).to(device)
+        method.step()
+    method.finish()
+    return torch.cat([p.detach().cpu().flatten() for p in model])
+
+
 def compressed_there_and_here(rank: int) -> None:
-    """With several pieces, a short last block, and zeros first."""
-    gradients = [step * drawn(rank + 2 * step).double() for step in range(3)]
-    for name in COMPRESSIONS:
+    for options in (*({"compression": name} for name in COMPRESSIONS),
+                    {"compression": "topk", "density": 0.2, "momentum": 0.5}):
         with mock.patch.object(parajoule.torch.ranks, "dist", SlowGroup()), \
-                mock.patch.object(parajoule.torch.kernels, "_PIECE", 1024):
-            there = applied(name, [each.to(NAME) for each in gradients])[-1].cpu()
-        torch.testing.assert_close(there, applied(name, gradients)[-1], rtol=0,
-                                   atol=2e-3 if name == "half" else TOLERANCE)
+                mock.patch.object(parts, "_LEAST_BYTES", 30_000):  # so there are several pieces
+            there = exchanged(rank, NAME, SHAPES, 3, **options)
+        torch.testing.assert_close(there, exchanged(rank, "cpu", SHAPES, 3, **options), rtol=0,
+                                   atol=1e-2 if options["compression"] == "half" else TOLERANCE)
 
 
 def four_bits_there_and_here(rank: int) -> None:
@@ -60,6 +81,31 @@ def four_bits_there_and_here(rank: int) -> None:
         here, = applied("four_bits", [gradient.to(dtype)])
         assert int(here.isnan().sum()) == 256
         torch.testing.assert_close(there, here, rtol=0, atol=0, equal_nan=True)
+
+
+class Operators(TorchFunctionMode):
+    def __init__(self) -> None:
+        super().__init__()
+        self.calls: collections.Counter[str] = collections.Counter()
+
+    def __torch_function__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        self.calls[func.__name__] += 1
+        return func(*args, **(kwargs or {}))
+
+
+def operators_of_kernels(rank: int, layers: int) -> dict[str, dict[str, int]]:
+    found = {}
+    for name in COMPRESSIONS:
+        operators = Operators()
+
+        def watched(*arguments: Any, mode: Operators = operators) -> None:
+            with mode:
+                run_kernel(*arguments)
+
+        with mock.patch.object(parajoule.torch.training, "run_kernel", watched):
+            exchanged(rank, NAME, [(8, 31), (8,)] * layers, 1, compression=name)
+        found[name] = dict(operators.calls)
+    return found
 
 
 def all_learnt(rank: int) -> list[list[float]]:
@@ -164,6 +210,11 @@ class Device(unittest.TestCase):
     def test_compresses_as_the_host_does(self) -> None:
         ranks.values(2, compressed_there_and_here)
         ranks.values(2, four_bits_there_and_here)
+
+    def test_more_parameters_take_no_more_operators(self) -> None:
+        (few,), (many,) = (ranks.values(1, operators_of_kernels, layers) for layers in (2, 6))
+        self.assertTrue(all(few.values()), few)
+        self.assertEqual(few, many)
 
     def test_goes_on_from_what_was_saved(self) -> None:
         for name, options in (("cocod_sgd", {"period": 4}), ("pipe_sgd", {"width": 3}),

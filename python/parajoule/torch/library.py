@@ -31,7 +31,8 @@ class Request(ctypes.Structure):
                 ("gradients", _Pointer), ("count", _Size), ("begin", _Size), ("end", _Size),
                 ("ranks", ctypes.POINTER(_Int)), ("text", _Text), ("operation", _Int),
                 ("other_element", _Int), ("others", _Pointer), ("number", _Double),
-                ("operands", ctypes.POINTER(_Matrix))]
+                ("operands", ctypes.POINTER(_Matrix)), ("parts", ctypes.POINTER(_Size)),
+                ("part_count", _Size)]
 
 
 class _Setup(ctypes.Structure):
@@ -48,8 +49,9 @@ class _Setup(ctypes.Structure):
 class Traits(ctypes.Structure):
     _fields_ = [("answers", _Int), ("own_pace", _Int), ("counts_samples", _Int), ("servers", _Int),
                 ("servers_update", _Int), ("server", _Int), ("fences", _Int),
-                ("needs_rates", _Int), ("gradients_only", _Int), ("scratch_gradients", _Int),
-                ("outer_optimizer", _Int), ("own_gradients", _Int), ("period", _Long)]
+                ("needs_rates", _Int), ("gradients_only", _Int), ("reads_no_weights", _Int),
+                ("scratch_gradients", _Int), ("outer_optimizer", _Int), ("own_gradients", _Int),
+                ("period", _Long)]
 
 
 class Progress(ctypes.Structure):
@@ -115,6 +117,7 @@ def _declared(library: ctypes.CDLL) -> ctypes.CDLL:
             ("name", _Text, [_Int]),
             ("refusal", _Text, [ctypes.POINTER(_Setup)]),
             ("options", _Text, [ctypes.POINTER(_Setup)]),
+            ("note", _Text, [ctypes.POINTER(_Setup)]),
             ("new", _Pointer, [ctypes.POINTER(_Setup)]),
             ("traits", None, [ctypes.POINTER(_Setup), ctypes.POINTER(Traits)]),
             ("server", _Pointer, [_Pointer]),
@@ -169,6 +172,11 @@ def refusal(setup: Setup) -> str | None:
 def options(setup: Setup) -> str:
     """The method's own options and others that are not at their defaults, such as `period=8`."""
     return str(_library.parajoule_method_options(ctypes.byref(setup.in_c())).decode())
+
+
+def note(setup: Setup) -> str:
+    """A line that the user should read, or nothing."""
+    return str(_library.parajoule_method_note(ctypes.byref(setup.in_c())).decode())
 
 
 def has_option(method: Any, option: str) -> bool:

@@ -177,6 +177,22 @@ class SharedReplica(Replica):
             copy_all([each.data for each in self.model.shards], own)
 
 
+class LazyReplica(SharedReplica):
+    """The model of a method whose steps read no weights: they are copied only for other tasks."""
+
+    def to_method(self, task: int) -> None:
+        if task != library.STEP:
+            super().to_method(task)
+
+    def to_program(self, task: int | None) -> None:
+        if task not in (library.STEP, None):
+            super().to_program(task)
+
+    @contextlib.contextmanager
+    def updating(self, address: int) -> Iterator[None]:
+        yield
+
+
 def like(parameters: Sequence[torch.Tensor], parts: Sequence[torch.Tensor],
          fits: Callable[[torch.Tensor, torch.Tensor], bool]) -> list[torch.Tensor]:
     """Each part, or a copy of it with the type, device and memory format of its parameter."""

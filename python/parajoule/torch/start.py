@@ -225,6 +225,8 @@ def announce(start: Start, running: library.Running) -> None:
     where = "on" if group is None else f"across {count} group{'s' * (count > 1)} of"
     tell(f"{setup.method}{f' ({options})' if options else ''} {where} {size} rank{'s' * (size > 1)}")
     _warn_of_embeddings(start)
+    if library.note(setup):
+        tell(library.note(setup))
     if traits.servers == 1:
         tell("the server is a thread of rank 0 and shares its cores")
     elif traits.servers > 1:

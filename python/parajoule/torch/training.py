@@ -22,7 +22,7 @@ from parajoule.torch.memory import ELEMENTS
 from parajoule.torch.operations import operated
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.relay import Relay
-from parajoule.torch.replica import Replica, SharedReplica, Vectors
+from parajoule.torch.replica import LazyReplica, Replica, SharedReplica, Vectors
 from parajoule.torch.server import Server
 from parajoule.torch.start import Start
 from parajoule.torch.telling import warn
@@ -60,7 +60,8 @@ class Training:
             self.replica = Replica(vectors)
             self._vector = MeanGradients(vectors, early=not traits.scratch_gradients)
         else:
-            self.replica = SharedReplica(vectors, start.setup.buffers)
+            kind = LazyReplica if traits.reads_no_weights else SharedReplica
+            self.replica = kind(vectors, start.setup.buffers)
             self._vector = (GradientCopies(vectors) if self.group is None
                             else GroupGradients(vectors, copied=not traits.own_gradients))
         self.updates = Updates(self.replica, self._vector, start.optimizer, scaler)

@@ -206,7 +206,10 @@ class Run {
          .sample = more.sample,
          .local_batch_size = plan.local_batch_size,
          .evaluation_batch_size = more.evaluation_batch_size,
-         .spare_bytes = worker.spare_bytes()},
+         .spare_bytes = worker.spare_bytes(),
+         .compression =
+             compression_memory(method_, rehearsal_.options,
+                                {plan.layout, plan.element, at.ranks, rehearsal_.group_size})},
         plan.layout, method_.traits(rehearsal_.options), held, at);
     // Temporary vectors are no state of the optimizer, so a rescue copy does not have them.
     const double temporary =
@@ -217,10 +220,10 @@ class Run {
                         temporary + need.total();
     outcome_.peak_bytes = std::max(outcome_.peak_bytes, peak);
     // This is what the device has left for all that grows with a batch.
-    const double room = rehearsal_.machine.memory_bytes - peak + need.gathered +
-                        std::max(need.activations, need.evaluation);
+    const double room = rehearsal_.machine.memory_bytes - peak + need.gathered + need.transient();
     const double factor = room / std::max(need.activations + need.gathered, 1.0);
-    outcome_.headroom = std::min(outcome_.headroom, room < need.evaluation ? 0 : factor);
+    const bool fits = room >= std::max(need.evaluation, need.temporaries);
+    outcome_.headroom = std::min(outcome_.headroom, fits ? factor : 0);
   }
 
   /// Returns how long the rank has waited for its batch.

@@ -274,6 +274,18 @@ TEST_F(Simulations, DivideTheOuterStateAndItsMessagesWithinAGroup) {
               weights + fragment + piece, 1);
 }
 
+TEST_F(Simulations, CountTheMessagesOfACompressionAndOnAGpuItsTemporaries) {
+  const auto added = [](const std::string& name, const std::string& kind) {
+    return outcome({"compression=" + name}, kind).peak_bytes - outcome({}, kind).peak_bytes;
+  };
+  constexpr double weights = 8e6, ranks = 4;
+  EXPECT_NEAR(added("half", "cpu"), weights / 2, 1);
+  EXPECT_NEAR(added("topk", "cpu"), weights + ranks * 0.02 * weights, 1);
+  EXPECT_NEAR(added("one_bit", "cpu"), weights + ranks * 0.035 * weights, 0.001 * weights);
+  for (const std::string name : {"topk", "one_bit"})
+    EXPECT_GT(added(name, "gpu"), added(name, "cpu") + weights) << name;
+}
+
 TEST_F(Simulations, SendEightBytesForEachWeightInFloat64) {
   EXPECT_EQ(outcome({"precision=float64", "sum=ring"}).bytes_per_step,
             2 * outcome({"sum=ring"}).bytes_per_step);

@@ -79,6 +79,16 @@ const char* parajoule_method_options(const parajoule_setup* setup) {
   return failure ? failure : options.c_str();
 }
 
+const char* parajoule_method_note(const parajoule_setup* setup) {
+  thread_local std::string note;
+  const char* const failure = failure_of([&] {
+    const Setup made(*setup);
+    note =
+        made.members == methods::InGroup::shards ? note_on_shards(made.method, made.settings) : "";
+  });
+  return failure ? failure : note.c_str();
+}
+
 void parajoule_method_traits(const parajoule_setup* setup, parajoule_traits* traits) {
   failure_of([&] { *traits = Setup(*setup).traits(); });
 }

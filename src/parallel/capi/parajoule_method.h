@@ -52,9 +52,10 @@ enum {
   /* Only if vectors lie on a device. */
   PARAJOULE_OPERATE, /* `operation` on `values` and `others`. Answer: the bits of its result, a
                         double */
-  PARAJOULE_KERNEL, /* kernels::Call: `operation` on `count` `operands`, with the factor `number` */
-  PARAJOULE_SETTLE, /* wait until the device has done all that it was given, to look at the
-                       clock */
+  PARAJOULE_KERNEL,  /* the kernel `text` of kernels/kernels.h or batched.h, on `count` `operands`.
+                        `number` is its factor or rank */
+  PARAJOULE_SETTLE,  /* wait until the device has done all that it was given, to look at the
+                        clock */
 
   /* Only if ranks answer each other. */
   PARAJOULE_RELAY /* start threads that carry pieces to and from the `count` ranks `ranks` */
@@ -101,6 +102,8 @@ typedef struct parajoule_request {
   void* others;
   double number;
   const parajoule_matrix* operands;
+  const uint64_t* parts; /* kernels::Parts: the begin and end of three ranges for each */
+  uint64_t part_count;
 } parajoule_request;
 
 /* How and on what a method trains. Strings and arrays are copied. */
@@ -136,13 +139,14 @@ typedef struct parajoule_traits {
   int32_t answers;  /* ranks answer each other while the program computes. Then vectors lie on the
                        host, and the program is asked for no transfer */
   int32_t own_pace; /* ranks may take different numbers of steps */
-  int32_t counts_samples; /* `samples_of_all` has to be the true sum */
-  int32_t servers;        /* parameter servers, each a thread of the program */
-  int32_t servers_update; /* they step the optimizer, and the ranks do not */
-  int32_t server;         /* the one that this rank runs, or -1 */
-  int32_t fences;         /* weights that are not finite stay out of all averages */
-  int32_t needs_rates;    /* it must have seen every learning rate since the start of training */
-  int32_t gradients_only; /* as in methods::Traits. It needs no PARAJOULE_EVALUATE */
+  int32_t counts_samples;   /* `samples_of_all` has to be the true sum */
+  int32_t servers;          /* parameter servers, each a thread of the program */
+  int32_t servers_update;   /* they step the optimizer, and the ranks do not */
+  int32_t server;           /* the one that this rank runs, or -1 */
+  int32_t fences;           /* weights that are not finite stay out of all averages */
+  int32_t needs_rates;      /* it must have seen every learning rate since the start of training */
+  int32_t gradients_only;   /* as in methods::Traits. It needs no PARAJOULE_EVALUATE */
+  int32_t reads_no_weights; /* in a step, and no buffers: it is such a method, perhaps compressed */
   int32_t scratch_gradients;
   int32_t outer_optimizer;
   int32_t
@@ -177,6 +181,9 @@ PARAJOULE_PUBLIC const char* parajoule_method_refusal(const parajoule_setup* set
 /* The options of a setup that is not refused, as `period=8, ...`: the method's own, and others
  * that differ from their defaults. Valid until the next call in this thread. */
 PARAJOULE_PUBLIC const char* parajoule_method_options(const parajoule_setup* setup);
+
+/* A line that the user should read about such a setup, or an empty one. It is valid as long. */
+PARAJOULE_PUBLIC const char* parajoule_method_note(const parajoule_setup* setup);
 
 /* Of a setup that is not refused. */
 PARAJOULE_PUBLIC void parajoule_method_traits(const parajoule_setup* setup,

@@ -160,6 +160,9 @@ parajoule_traits Setup::traits() const {
       .needs_rates =
           std::ranges::count(stated.needs, methods::Need::Kind::rates, &methods::Need::kind) > 0,
       .gradients_only = stated.gradients_only,
+      .reads_no_weights =
+          stated.gradients_only ||
+          (method.offers("compression") && method.traits(method.defaults()).gradients_only),
       .scratch_gradients = stated.scratch_gradients,
       .outer_optimizer = stated.outer_optimizer,
       .own_gradients = !model.has_gradients,

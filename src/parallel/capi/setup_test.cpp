@@ -72,7 +72,7 @@ TEST(Setup, ShardsTakeOnlyCompressionsThatIgnoreShapes) {
     Wanted wanted{.method = "diloco", .options = {{"compression", name}}, .grouped = true};
     EXPECT_EQ(refusal(wanted), "");
     wanted.sharded = true;
-    EXPECT_THAT(refusal(wanted), HasSubstr("how the model is sharded"));
+    EXPECT_THAT(refusal(wanted), HasSubstr("needs whole parameters"));
   }
 }
 

@@ -1,4 +1,4 @@
 part(kernels SEQUENTIAL
-  FAST batched.cpp four_bits.cpp kernels.cpp low_rank.cpp signs.cpp sparse.cpp
+  FAST batched.cpp device_pieces.cpp four_bits.cpp kernels.cpp low_rank.cpp signs.cpp sparse.cpp
   USES base
   TESTS kernels_test.cpp)

@@ -60,8 +60,7 @@ constexpr std::size_t four_bit_bytes(std::size_t count) {
 }
 /// Rounds factor × x to the nearest magnitude; a tie goes up. s is the least power of two above the
 /// chunk's largest magnitude, and at least 2^-119. If a value is not finite or reaches 2^127, its
-/// whole chunk stands for NaN. `x` may have 16 bits. On a device, this and the next kernel have
-/// temporaries of up to three times as many float32 values as `x`, for each row.
+/// whole chunk stands for NaN. `x` may have 16 bits.
 void pack_four_bits(base::Vector x, base::Vector bytes, double factor);
 /// x = factor × the sum of the rows, which are added in order and in at least float32.
 void sum_four_bits(base::Vector x, const Matrix& bytes, double factor);
@@ -77,7 +76,7 @@ void subtract_product(const Matrix& m, const Matrix& p, const Matrix& q, base::V
 /// Gram-Schmidt. Where a row of `from` is zero or depends on earlier ones, `basis` keeps its row.
 void orthonormalise(const Matrix& basis, const Matrix& from);
 
-/// A call of one of the functions above. python/parajoule/torch/kernels.py has the same order.
+/// A call of one of the functions above. A device takes most of them in batches (batched.h).
 struct Call {
   enum class Kernel : std::uint8_t {
     scaled_cast,

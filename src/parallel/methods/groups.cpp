@@ -188,9 +188,17 @@ void check_groups(const Entry& method, const Settings& settings, InGroup members
   for (const Compression& each : compressions())
     if (each.shards) able.push_back(each.name);
   refuse(
-      fmt::format("compression = {}: its result would depend on how the model is sharded; "
+      fmt::format("compression = {}: needs whole parameters, but each rank exchanges only a shard; "
                   "choose one of {}",
                   settings.word("compression"), fmt::join(able, ", ")));
+}
+
+std::string note_on_shards(const Entry& method, const Settings& settings) {
+  if (!method.offers("compression")) return {};
+  const Compression& compression = compression_in(settings);
+  if (compression.depends_on_shards.empty()) return {};
+  return fmt::format("{} rounds differently with another number of shards, because {}",
+                     compression.name, compression.depends_on_shards);
 }
 
 bool has_own_group_size(const Entry& method) {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 
 #include "base/settings.h"
 #include "parallel/methods/catalog.h"
@@ -16,6 +17,9 @@ enum class InGroup : std::uint8_t { replicas, shards };
 
 /// Throws Error{usage} with the reason if the method cannot run across such groups.
 void check_groups(const Entry& method, const base::Settings& settings, InGroup members);
+
+/// A line for the user if the compression's result depends on the shards; else nothing.
+std::string note_on_shards(const Entry& method, const base::Settings& settings);
 
 /// Whether the method has an option `group_size` of its own, which a bare `--set` then means.
 bool has_own_group_size(const Entry& method);

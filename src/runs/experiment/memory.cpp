@@ -23,12 +23,14 @@ MemoryNeed memory_need(const MemoryInput& input, const layout::Layout& model,
       .buffers = element * (double(held.buffered) + (traits.one_model ? 0 : whole)),
       .optimizer = optimizer,
       .spares = input.spare_bytes.value_or(traits.spares * weights / input.group_size) +
+                input.compression.kept +
                 element * gathered_activations(held, model, 0, evaluated_by(held.model_parallel)),
       .gathered = element * gathered_activations(held, model, input.local_batch_size, 0),
       .rescue = copies * (weights + frozen + optimizer),
       .activations = input.bytes_per_activation *
                      training_activations(held, at, input.local_batch_size, input.sample),
-      .evaluation = input.bytes_per_activation * evaluated_by(1) * input.sample.working};
+      .evaluation = input.bytes_per_activation * evaluated_by(1) * input.sample.working,
+      .temporaries = input.gpu ? input.compression.gpu_temporaries : 0};
 }
 
 double optimizer_elements(const Choice& optimizer, const layout::Layout& parameters) {

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "parallel/methods/activation_memory.h"
+#include "parallel/methods/compression/compressor.h"
 #include "runs/experiment/experiment.h"
 
 namespace parajoule::experiment {
@@ -23,14 +24,15 @@ struct MemoryNeed {
   double gathered = 0;  ///< outputs of linear layers that ranks compute together in training
   double rescue = 0;
   double activations = 0;
-  double evaluation = 0;  ///< These activations reuse the memory of those of training.
-  double workspace = 0;   ///< of convolutions
+  double evaluation = 0;   ///< These activations reuse the memory of those of training.
+  double workspace = 0;    ///< of convolutions
+  double temporaries = 0;  ///< of a compression; they reuse that memory too
 
   MemoryNeed certain() const { return {weights, buffers, optimizer}; }
   double of_method() const { return buffers + spares + gathered; }
+  double transient() const { return std::max({activations, evaluation, temporaries}); }
   double total() const {
-    return weights + of_method() + optimizer + rescue + std::max(activations, evaluation) +
-           workspace;
+    return weights + of_method() + optimizer + rescue + transient() + workspace;
   }
 };
 
@@ -45,6 +47,7 @@ struct MemoryInput {
   /// A simulation counts the method's vectors; without one, its traits say how many it has.
   std::optional<double> spare_bytes = {};
   int group_size = 1;  ///< The ranks of a group divide the vectors that the traits state.
+  methods::CompressionMemory compression = {};
 };
 
 MemoryNeed memory_need(const MemoryInput& input, const layout::Layout& model,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "parallel/kernels/kernels.h"
@@ -32,6 +33,28 @@ std::vector<Chunks> chunks_of(const at::Tensor& x, const at::Tensor& bytes) {
   return all;
 }
 
+/// Row b has the two values of the byte b, in units of s/128, and then that unit for the scale b.
+at::Tensor byte_table(const at::Tensor& like, at::ScalarType type) {
+  constexpr int bytes = 256, columns = 3;
+  const at::Tensor host =
+      at::empty({bytes, columns}, at::dtype(at::kFloat).pinned_memory(like.is_cuda()));
+  const std::span table(host.data_ptr<float>(), std::size_t(host.numel()));
+  const auto units = [](int code) {
+    return float(((1 << (code & 7)) & 254) * (code < 8 ? 1 : -1));
+  };
+  auto next = table.begin();
+  for (int byte = 0; byte < bytes; ++byte)
+    for (const float value :
+         {units(byte & 15), units(byte >> 4), byte == 255 ? NAN : std::ldexp(1.0F, byte - 134)})
+      *next++ = value;
+  return host.to(like.device(), at::kFloat, /*non_blocking=*/true).to(type);
+}
+
+/// (...) -> (..., columns of the table)
+at::Tensor looked_up(const at::Tensor& table, const at::Tensor& bytes) {
+  return table.index_select(0, bytes.to(at::kInt).flatten()).unflatten(0, bytes.sizes());
+}
+
 }  // namespace
 
 /// It rounds the bits of each value, as parallel/kernels/four_bits.cpp explains.
@@ -40,7 +63,7 @@ void encode_four_bits(const at::Tensor& x, const at::Tensor& packed, double fact
   const std::int64_t mantissa = wide ? 52 : 23, bias = wide ? 1023 : 127;
   for (const auto& [chunk, bytes] : chunks_of(x, packed[0])) {
     const at::Tensor values = chunk.to(wide ? at::kDouble : at::kFloat) * factor;
-    const at::Tensor codes = (values < 0).to(at::kByte).mul_(8);
+    const at::Tensor negative = values < 0;
     const at::Tensor bits = values.abs_().view(wide ? at::kLong : at::kInt);
     const at::Tensor scale = bits.amax(1, /*keepdim=*/true)
                                  .bitwise_right_shift(mantissa)
@@ -49,26 +72,26 @@ void encode_four_bits(const at::Tensor& x, const at::Tensor& packed, double fact
     bytes.narrow(1, 0, 1).copy_(scale);
     const at::Tensor vanishes = bits.sub_((scale + (bias - 134)).bitwise_left_shift(mantissa)) < 0;
     bits.add_(std::int64_t(1) << (mantissa - 1)).bitwise_right_shift_(mantissa);
-    codes.add_(bits.clamp_(1, 7).masked_fill_(vanishes, 0).to(at::kByte));
+    const at::Tensor codes = bits.clamp_(1, 7).masked_fill_(vanishes, 0).add_(negative, 8);
     const std::int64_t half = bytes.size(1) - 1;
     bytes.narrow(1, 1, half).copy_(codes.narrow(1, 0, half));
     bytes.narrow(1, 1, chunk.size(1) - half).add_(codes.slice(1, half), 16);
   }
 }
 
+/// One row at a time is expanded, so the temporaries do not grow with the ranks. Products of powers
+/// of two are exact, so a fused multiply-add gives the same bits.
 void decode_four_bits(const at::Tensor& x, const at::Tensor& packed, double factor) {
-  for (const auto& [chunk, bytes] : chunks_of(x, packed)) {
-    const at::Tensor scale = bytes.narrow(2, 0, 1).to(at::kInt), pairs = bytes.slice(2, 1);
-    const at::Tensor unit = (scale - 7).bitwise_left_shift(23).view(at::kFloat);  // s/128
-    unit.masked_fill_(scale == 255, NAN);
-    const at::Tensor codes = at::cat({pairs.bitwise_and(15), pairs.bitwise_right_shift(4)}, 2)
-                                 .narrow(2, 0, chunk.size(1));
-    const at::Tensor units = at::ones_like(codes)
-                                 .bitwise_left_shift(codes.bitwise_and(7))
-                                 .bitwise_and_(254)
-                                 .to(at::promote_types(x.scalar_type(), at::kFloat));
-    units.mul_(codes.bitwise_right_shift(3).view(at::kChar).mul_(-2).add_(1));
-    chunk.copy_(units.mul_(unit).cumsum_(0)[-1].mul_(factor));  // `sum` adds in another order
+  const at::Tensor table = byte_table(x, at::promote_types(x.scalar_type(), at::kFloat));
+  for (auto [chunk, bytes] : chunks_of(x, packed)) {
+    const std::int64_t half = bytes.size(2) - 1;
+    const at::Tensor units = looked_up(table.narrow(1, 2, 1), bytes.narrow(2, 0, 1));
+    const bool in_place = x.element_size() > 2 && chunk.size(1) == 2 * half;
+    const at::Tensor sum = in_place ? chunk.zero_() : table.new_zeros({chunk.size(0), 2 * half});
+    for (std::int64_t row = 0; row < bytes.size(0); ++row)
+      sum.unflatten(1, {2, half})
+          .addcmul_(looked_up(table.narrow(1, 0, 2), bytes[row].slice(1, 1)).mT(), units[row]);
+    at::mul_out(chunk, sum.narrow(1, 0, chunk.size(1)), at::scalar_tensor(factor, at::kDouble));
   }
 }
 

@@ -1,10 +1,10 @@
 #include "training/nn/device_kernels.h"
 
 #include <algorithm>
-#include <limits>
 #include <tuple>
 
 #include "base/error.h"
+#include "parallel/kernels/device_pieces.h"
 #include "training/nn/device_four_bits.h"
 #include "training/nn/device_indices.h"
 
@@ -52,9 +52,10 @@ struct SignBlocks {
 
   /// Calls act(elements, first block, blocks) up to `count` times, for `least` elements or more.
   template <class Act>
-  void in_pieces(std::int64_t count, std::size_t least, Act act) const {
+  void in_pieces(std::size_t count, std::size_t least, Act act) const {
     const std::int64_t all = begins.size(0);
-    const auto step = std::max(all / count + 1, std::int64_t(least / kernels::sign_block));
+    const auto step =
+        std::int64_t(std::max(std::size_t(all) / count + 1, least / kernels::sign_block));
     for (std::int64_t first = 0; first < all; first += step) {
       const std::int64_t n = std::min(step, all - first);
       act(PaddedRows(begins.narrow(0, first, n), ends.narrow(0, first, n), kernels::sign_block),
@@ -81,22 +82,15 @@ void DeviceKernels::run(const kernels::Call& call) const {
   cast_scaled(x, flat(other.memory), call.factor);
 }
 
-// A part belongs to the piece that has its middle. So a very large one is alone and needs no sort,
-// and a sort has at most three times the length of a piece.
 void DeviceKernels::take_largest(Vector x, Vector values, Vector indices, Vector masked,
                                  Parts parts) const {
-  constexpr std::size_t pieces = 7, longest_sort = std::numeric_limits<int>::max();
-  const std::size_t length = std::clamp(x.count() / pieces + 1, least_piece_, longest_sort / 3);
-  const auto piece_of = [&](const Part& part) { return (part.x.begin + part.x.end) / 2 / length; };
   const Items items(parts, flat(x));
   const at::Tensor chosen = items.positions(&Part::x, 1);
-  for (auto first = parts.begin(), end = first; first != parts.end(); first = end) {
-    while (end != parts.end() && piece_of(*end) == piece_of(*first)) ++end;
-    const Parts some(first, end);
-    const auto offset = std::int64_t(first->x.begin);
-    const at::Tensor magnitudes = flat(x[{first->x.begin, some.back().x.end}]).abs();
-    at::Tensor own =
-        chosen.slice(0, std::int64_t(first->first.begin), std::int64_t(some.back().first.end));
+  for (const Parts some : kernels::selection_pieces(parts, least_piece_)) {
+    const Part &first = some.front(), &last = some.back();
+    const auto offset = std::int64_t(first.x.begin);
+    const at::Tensor magnitudes = flat(x[{first.x.begin, last.x.end}]).abs();
+    at::Tensor own = chosen.slice(0, std::int64_t(first.first.begin), std::int64_t(last.first.end));
     const at::Tensor found =
         some.size() > 1
             ? order_within(some, magnitudes).index_select(0, own - offset)
@@ -126,7 +120,8 @@ void DeviceKernels::take_signs(Vector x, Vector means, Vector bits, Parts parts)
   const at::Tensor lengths = blocks.ends - blocks.begins, pairs = flat(means).view({-1, 2});
   const at::Tensor shifts = at::arange(8, flat(bits).options());
   const at::Tensor packed = shifts.new_empty({lengths.size(0), SignBlocks::width});
-  blocks.in_pieces(4, least_piece_, [&](const PaddedRows& rows, auto first, auto n) {
+  const std::size_t pieces = kernels::take_signs_pieces;
+  blocks.in_pieces(pieces, least_piece_, [&](const PaddedRows& rows, auto first, auto n) {
     const at::Tensor values = rows.read(flat(x)), signs = values > 0;
     const at::Tensor positive = signs.sum(1, /*keepdim=*/false, at::kShort);
     at::Tensor low = pairs.narrow(0, first, n).select(1, 0), bytes = packed.narrow(0, first, n),
@@ -147,7 +142,8 @@ void DeviceKernels::add_signs(Vector x, const Matrix& means, const Matrix& bits,
   const at::Tensor packed = blocks.bytes.read(matrix(bits)).unsqueeze(3);
   const at::Tensor shifts = at::arange(8, packed.options());
   const at::Tensor pairs = matrix(means).unflatten(1, {-1, 2}) * scalar_for(flat(x), factor);
-  blocks.in_pieces(12, least_piece_ / bits.rows, [&](const PaddedRows& rows, auto first, auto n) {
+  const std::size_t pieces = kernels::add_signs_pieces, least = least_piece_ / bits.rows;
+  blocks.in_pieces(pieces, least, [&](const PaddedRows& rows, auto first, auto n) {
     const at::Tensor pair = pairs.narrow(1, first, n);
     const at::Tensor signs =
         packed.narrow(1, first, n).bitwise_right_shift(shifts).bitwise_and_(1).flatten(2);

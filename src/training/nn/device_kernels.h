@@ -37,7 +37,8 @@ inline at::Tensor rounded_to_odd(const at::Tensor& values) {
 }
 
 /// Selection and signs cut the vector into a fixed number of pieces. Their launches then grow
-/// neither with the model nor with the ranks, but their temporary tensors do.
+/// neither with the model nor with the ranks, but their temporary tensors do, as
+/// kernels/device_pieces.h estimates. python/parajoule/torch/kernels/ has the same algorithms.
 class DeviceKernels : public kernels::Runner, public kernels::Batched {
  public:
   explicit DeviceKernels(std::size_t least_piece) : least_piece_(least_piece) {}

@@ -12,6 +12,7 @@
 #include "base/host_elements.h"
 #include "base/narrow.h"
 #include "base/vector.h"
+#include "parallel/kernels/device_pieces.h"
 #include "parallel/optimize/updater.h"
 #include "training/nn/device_kernels.h"
 #include "training/nn/libtorch.h"
@@ -411,7 +412,7 @@ class Table final : public base::Operations, public DeviceKernels, public optimi
 }  // namespace device_math
 
 const base::Operations& device_operations() {
-  static const device_math::Table table(std::size_t{1} << 22);
+  static const device_math::Table table(kernels::least_device_piece);
   return table;
 }
 

@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "base/error.h"
+#include "parallel/methods/groups.h"
 #include "parallel/methods/normalisation.h"
 #include "parallel/methods/own_pace.h"
 #include "runs/experiment/pretrained.h"
@@ -60,6 +61,15 @@ void warn_of_large_batch(const Job& job, Recorder& recorder) {
                 fmt::format("global_batch_size = {}: the training set has only {} samples; each "
                             "step takes all of them, and the learning rate is scaled for as many",
                             batch, samples));
+}
+
+void tell_of_shards(const Job& job, Recorder& recorder) {
+  if (job.group.rank() != 0 || job.experiment.group_size == 1) return;
+  const experiment::Choice& method = job.experiment.strategy;
+  const std::string note = note_on_shards(methods::method(method.name), method.settings);
+  if (!note.empty())
+    recorder.note(store::Severity::note,
+                  fmt::format("group_size = {}: {}", job.experiment.group_size, note));
 }
 
 void warn_of_appearance(const Job& job, Recorder& recorder) {
@@ -166,6 +176,7 @@ void begin(Training& run) {
   warn_of_large_batch(job, recorder);
   warn_of_small_passes(job, recorder);
   warn_of_appearance(job, recorder);
+  tell_of_shards(job, recorder);
   const auto restored = run.checkpoints.restore(job.model.held.shard);
   check_distinct_sets(job, restored.has_value(), recorder);
   if (!restored) return take_first_weights(job, recorder);

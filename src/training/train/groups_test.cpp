@@ -32,6 +32,27 @@ TEST_F(InGroups, ClipTheGradientOfTheWholeGroup) {
   EXPECT_GT(largest_difference(wanted.weights, run(grouped("unclipped", 2), 4).weights), 1e-3);
 }
 
+TEST_F(InGroups, SayThatFourBitsDependOnTheShards) {
+  const auto trained = [&](const std::string& compression, int size) {
+    experiment::Experiment made = grouped(compression + std::to_string(size), size);
+    made.strategy =
+        choice(methods::method("diloco"), {{"period", 3L}, {"compression", compression}});
+    made.steps = 3;
+    return run(made, 2 * size);
+  };
+  const auto says_so = [](const Result& result) {
+    return std::ranges::count_if(store::Reader(result.outcome.record).rows<store::Note>(),
+                                 [](const store::Note& note) {
+                                   return note.text.find("number of shards") != std::string::npos;
+                                 });
+  };
+  const Result pairs = trained("four_bits", 2), single = trained("four_bits", 1);
+  EXPECT_GT(largest_difference(pairs.weights, single.weights), 1e-9);
+  EXPECT_EQ(says_so(pairs), 1);
+  EXPECT_EQ(says_so(single), 0);
+  EXPECT_EQ(says_so(trained("half", 2)), 0);
+}
+
 TEST_F(InGroups, StopWhenOneRankIsAskedAndResumeBitForBit) {
   experiment::Experiment whole = grouped("whole", 2), parts = grouped("parts", 2);
   for (experiment::Experiment* made : {&whole, &parts}) {

@@ -45,6 +45,9 @@ methods::Holding MemoryPlan::holding(const experiment::Choice& method, int rank,
 MemoryNeed MemoryPlan::estimate(const experiment::Choice& method, int rank, int ranks,
                                 methods::Footprint sample) const {
   const methods::Holding held = holding(method, rank, ranks);
+  const methods::Entry& entry = methods::method(method.name);
+  const base::Element element =
+      nn::element_of(nn::precision(experiment_.precision, base::Place::device));
   return experiment::memory_need(
       {.gpu = on_gpu_,
        .elastic = experiment_.elastic,
@@ -56,9 +59,10 @@ MemoryNeed MemoryPlan::estimate(const experiment::Choice& method, int rank, int 
        .local_batch_size = batch_,
        .evaluation_batch_size = experiment_.evaluation_batch_size,
        .validation_samples = double(validation_samples_),
-       .group_size = experiment_.group_size},
-      layout_, methods::method(method.name).traits(method.settings), held,
-      {rank, ranks, experiment_.global_batch_size});
+       .group_size = experiment_.group_size,
+       .compression = compression_memory(entry, method.settings,
+                                         {layout_, element, ranks, experiment_.group_size})},
+      layout_, entry.traits(method.settings), held, {rank, ranks, experiment_.global_batch_size});
 }
 
 MemoryNeed MemoryPlan::certain(const experiment::Choice& method, int rank, int ranks) const {
@@ -129,12 +133,15 @@ std::string MemoryPlan::text() {
   need.workspace = workspace(fullest);
   const std::string who =
       distinct_ranks().empty() ? "each rank" : fmt::format("the fullest rank, {},", fullest);
+  const char* const transient = need.temporaries > std::max(need.activations, need.evaluation)
+                                    ? "the compression's temporaries"
+                                    : "activations";
   std::vector<std::string> parts;
   for (const auto& [name, bytes] : {std::pair{"weights and gradients", need.weights},
                                     {"optimizer", need.optimizer},
                                     {"method", need.of_method()},
                                     {"rescue copy", need.rescue},
-                                    {"activations", std::max(need.activations, need.evaluation)},
+                                    {transient, need.transient()},
                                     {"workspace", need.workspace}})
     if (bytes > 0) parts.push_back(fmt::format("{} {}", name, bytes_text(bytes)));
   std::string line =

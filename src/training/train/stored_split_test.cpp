@@ -242,6 +242,25 @@ TEST_F(StoredSplit, TellsTheMemoryOfEachRank) {
   EXPECT_THAT(plan(choice(methods::method("diloco")), 4, 2).text(), HasSubstr("method 7.97 MB"));
 }
 
+// The weights have 3.99 MB. test/gpu/trainer.py compares such estimates with the allocator's peaks.
+TEST_F(StoredSplit, CountsWhatACompressionKeepsAndOnAGpuItsTemporaries) {
+  const auto compressed = [&](const char* method, const std::string& name) {
+    return plan(choice(methods::method(method), {{"compression", name}}), 4);
+  };
+  EXPECT_THAT(compressed("synchronous", "half").text(), HasSubstr("method 1.99 MB"));
+  // A residual, and 8 bytes for 1 % of the weights from each rank.
+  EXPECT_THAT(compressed("synchronous", "topk").text(), HasSubstr("method 4.31 MB"));
+  EXPECT_THAT(compressed("diloco", "topk").text(), HasSubstr("method 16.3 MB"));
+  DeviceChoice small_gpu;
+  small_gpu.gpu.emplace(comm::cuda::Description()).bytes = 30'000'000;
+  for (const std::string name : {"topk", "one_bit"}) {
+    MemoryPlan memory = compressed("synchronous", name);
+    EXPECT_THAT(memory.text(), testing::Not(HasSubstr("temporaries")));
+    memory.require_fit(small_gpu, {1, 1}, 1);
+    EXPECT_THAT(memory.text(), AllOf(HasSubstr("temporaries"), HasSubstr("may not fit")));
+  }
+}
+
 TEST_F(StoredSplit, RefusesOnlyWhatCannotFitAndSaysWhatWould) {
   const auto limits = [&](int memory, int swap) {
     std::ofstream(folder_ / "meminfo")

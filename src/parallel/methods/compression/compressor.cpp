@@ -54,11 +54,11 @@ Compression none_entry() {
           .summary = "all values are sent as they are",
           .paper = "",
           .make = new_compressor<Uncompressed>,
+          .memory = [](const Settings&, const Exchanged&) { return CompressionMemory(); },
           .overlaps = true,
           .shards = true,
-          .encoding = [](comm::Communicator& group, const Settings&) {
-            return cast_encoding(group, std::nullopt);
-          }};
+          .encoding = [](comm::Communicator& group,
+                         const Settings&) { return cast_encoding(group, std::nullopt); }};
 }
 
 }  // namespace
@@ -98,6 +98,14 @@ std::string why_not_compressed(std::string_view method) {
   return fmt::format(
       "works with {} and {}, where all ranks apply the same update at once, but not with {}",
       fmt::join(able.begin(), able.end() - 1, ", "), able.back(), method);
+}
+
+CompressionMemory compression_memory(const Entry& method, const Settings& settings,
+                                     const Exchanged& exchanged) {
+  if (!method.offers("compression") || settings.entries().contains("fragments") ||
+      exchanged.count() == 0)
+    return {};
+  return compression_in(settings).memory(settings, exchanged);
 }
 
 const Compression& compression_in(const Settings& settings) {

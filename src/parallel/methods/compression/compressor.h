@@ -64,6 +64,25 @@ std::size_t piece_length(std::size_t count);
 /// Cuts 0 ... count - 1 into ranges of this length; the last may be shorter.
 std::vector<base::Range> pieces(std::size_t count, std::size_t length);
 
+/// What the ranks exchange. Each has the part of the model that `group_size` leaves it.
+struct Exchanged {
+  const layout::Layout& model;
+  base::Element element;
+  int ranks;  ///< of all groups
+  int group_size = 1;
+
+  std::size_t count() const { return model.parameter_count() / std::size_t(group_size); }
+  int peers() const { return ranks / group_size; }
+  /// The bytes of a value while it is compressed.
+  double wide() const { return element == base::Element::float64 ? 8 : 4; }
+};
+
+/// Bytes that a compressor needs on each rank, beside the residual that it takes as a spare.
+struct CompressionMemory {
+  double kept = 0;
+  double gpu_temporaries = 0;  ///< after the backward pass
+};
+
 /// An entry of the catalog. Its options join the method's, so their names must differ from those.
 struct Compression {
   std::string_view name;  ///< as in `compression = "topk"`
@@ -71,9 +90,12 @@ struct Compression {
   std::string_view paper;
   std::vector<base::Option> options = {};
   std::unique_ptr<Compressor> (*make)(comm::Communicator&, const base::Settings&);
+  CompressionMemory (*memory)(const base::Settings&, const Exchanged&);
   bool overlaps = false;      ///< with the backward pass
   bool shards = false;        ///< It can take a shard: it does not go by the shapes of parameters.
   bool has_residual = false;  ///< It uses error feedback.
+  /// Why its result depends on the shards nevertheless; empty if it does not.
+  std::string_view depends_on_shards = {};
   /// Null if its exchange cannot be under way during further steps.
   std::unique_ptr<Encoding> (*encoding)(comm::Communicator&, const base::Settings&) = nullptr;
   /// Whether it applies a momentum in place of the optimizer.
@@ -90,6 +112,10 @@ Addon compression_addon();
 
 /// The reason to give if a method without that addon is asked to compress.
 std::string why_not_compressed(std::string_view method);
+
+/// Nothing for a method without that addon, or one that has its own messages in an `Encoding`.
+CompressionMemory compression_memory(const Entry& method, const base::Settings& settings,
+                                     const Exchanged& exchanged);
 
 // These take the settings of a method with that addon.
 

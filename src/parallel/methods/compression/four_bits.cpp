@@ -6,6 +6,9 @@
 // Our choices: Q rounds to the nearest of 0, s/64, s/32 ... s, where s is the least power of two
 // above the largest magnitude in a chunk of 256 values. The ranks all-gather their chunks, and add
 // them in the order of the ranks. There is no error feedback.
+#include <algorithm>
+
+#include "parallel/kernels/device_pieces.h"
 #include "parallel/kernels/kernels.h"
 #include "parallel/methods/compression/compressor.h"
 
@@ -51,20 +54,27 @@ class FourBits final : public Compressor, public Encoding {
 };
 
 /// A large vector travels in up to four messages, so that they need a quarter of the memory.
-void FourBits::finish(Worker& worker, base::Vector values, double factor) {
+std::size_t values_in_message(std::size_t count) {
+  return std::min(count, 8 * piece_length(count));
+}
+
+void FourBits::finish(Worker&, base::Vector values, double factor) {
   const int ranks = group_.size();
-  const std::size_t piece = piece_length(values.count());
-  for (const base::Range range : pieces(values.count(), 8 * piece)) {
+  for (const base::Range range : pieces(values.count(), values_in_message(values.count()))) {
     const base::Vector part = values[range];
     if (memory_.empty())
-      memory_ = worker.counted(group_.allocate(base::Element::byte, length(part.count(), ranks)));
+      memory_ = group_.allocate(base::Element::byte, length(part.count(), ranks));
     const base::Vector message = memory_[{0, length(part.count(), ranks)}];
-    for (const base::Range each : pieces(part.count(), piece))
-      pack(message, each.begin, part[each], factor * ranks);
+    pack(message, 0, part, factor * ranks);
     start(message).wait();
-    for (const base::Range each : pieces(part.count(), piece))
-      decode(message, each.begin, part[each], ranks);
+    decode(message, 0, part, ranks);
   }
+}
+
+CompressionMemory four_bit_memory(const base::Settings&, const Exchanged& all) {
+  const std::size_t count = values_in_message(all.count());
+  return {all.peers() * double(four_bit_bytes(count)),
+          kernels::four_bit_temporaries(count, all.wide())};
 }
 
 std::unique_ptr<Encoding> four_bit_encoding(comm::Communicator& group,
@@ -79,7 +89,9 @@ Compression four_bits_entry() {
           .summary = "a sign and a power of two for each value, without error feedback",
           .paper = "arXiv:2501.18512",
           .make = new_compressor<FourBits>,
+          .memory = four_bit_memory,
           .shards = true,
+          .depends_on_shards = "it chooses a scale for each 256 values of a rank's shard",
           .encoding = four_bit_encoding};
 }
 

@@ -86,12 +86,16 @@ Compression half_entry() {
     base::ensure(settings.word("type") == "bfloat16", "float16 is never under way during steps");
     return cast_encoding(group, base::Element::bfloat16);
   };
+  const auto memory = [](const Settings&, const Exchanged& all) {
+    return CompressionMemory{base::bytes_of(all.element) == 2 ? 0 : 2 * double(all.count())};
+  };
   return {.name = "half",
           .summary = "16 bits for each value, sent during the backward pass",
           .paper = "arXiv:1710.03740",
           .options = {word("type", "float16", "float16 keeps 11 significant bits, bfloat16 8",
                            {"float16", "bfloat16"})},
           .make = make,
+          .memory = memory,
           .overlaps = true,
           .shards = true,
           .encoding = encoding};

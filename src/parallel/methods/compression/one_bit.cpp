@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "parallel/kernels/batched.h"
+#include "parallel/kernels/device_pieces.h"
 #include "parallel/methods/compression/error_feedback.h"
 
 namespace parajoule::methods {
@@ -38,17 +39,29 @@ void OneBit::exchange(const layout::Layout&, base::Vector values, double weight)
   kernels::batched(values).add_signs(values, means, bits, 1 / double(ranks_), parts_);
 }
 
-void OneBit::prepare(Worker& worker) {
+std::vector<kernels::Part> sign_parts(const layout::Layout& layout) {
+  std::vector<kernels::Part> parts;
   kernels::Part last;
-  for (const layout::Parameter& parameter : worker.layout().parameters) {
+  for (const layout::Parameter& parameter : layout.parameters) {
     const std::size_t count = parameter.range.size();
     last = {parameter.range,
             {last.first.end, last.first.end + kernels::sign_means(count)},
             {last.second.end, last.second.end + kernels::sign_bytes(count)}};
-    if (count > 0) parts_.push_back(last);
+    if (count > 0) parts.push_back(last);
   }
-  means_ = new_values(ranks_ * last.first.end);
-  bits_ = group_.allocate(base::Element::byte, ranks_ * last.second.end);
+  return parts;
+}
+
+void OneBit::prepare(Worker& worker) {
+  parts_ = sign_parts(worker.layout());
+  means_ = new_values(ranks_ * parts_.back().first.end);
+  bits_ = group_.allocate(base::Element::byte, ranks_ * parts_.back().second.end);
+}
+
+CompressionMemory one_bit_memory(const base::Settings&, const Exchanged& all) {
+  const kernels::Part last = sign_parts(all.model).back();
+  const double message = all.wide() * double(last.first.end) + double(last.second.end);
+  return {all.peers() * message, kernels::sign_temporaries(all.count(), all.wide(), all.peers())};
 }
 
 }  // namespace
@@ -58,6 +71,7 @@ Compression one_bit_entry() {
           .summary = "only the sign of each value, with error feedback",
           .paper = "Seide et al., Interspeech 2014",
           .make = new_compressor<OneBit>,
+          .memory = one_bit_memory,
           .has_residual = true};
 }
 

@@ -19,11 +19,45 @@
 
 #include "base/seed.h"
 #include "parallel/kernels/batched.h"
+#include "parallel/kernels/device_pieces.h"
 #include "parallel/methods/compression/error_feedback.h"
 #include "parallel/methods/options.h"
 
 namespace parajoule::methods {
 namespace {
+
+struct Factors {
+  std::vector<kernels::Part> matrices, uncompressed;
+  std::size_t p = 0, q = 0;  ///< elements of all; those that travel uncompressed count with P
+};
+
+Factors factors_of(const layout::Layout& layout, std::size_t rank) {
+  Factors all;
+  const auto take = [](std::size_t& end, std::size_t count) {
+    end += count;
+    return base::Range{end - count, end};
+  };
+  for (const layout::Parameter& parameter : layout.parameters) {
+    const auto& shape = parameter.shape;
+    const auto first = std::ranges::find_if(shape, [](std::int64_t size) { return size > 1; });
+    const auto rows = std::size_t(first == shape.end() ? 1 : *first);
+    // In a simulation, a parameter is a layer: its bias follows the elements of its shape.
+    const std::size_t count =
+        std::accumulate(shape.begin(), shape.end(), std::size_t(1), std::multiplies());
+    base::Range rest = parameter.range;
+    if (rank * (rows + count / rows) <= count)
+      all.matrices.push_back(
+          {take(rest.begin, count), take(all.p, rank * rows), take(all.q, rank * (count / rows))});
+    if (rest.size() > 0) all.uncompressed.push_back({rest, take(all.p, rest.size())});
+  }
+  return all;
+}
+
+CompressionMemory powersgd_memory(const Settings& settings, const Exchanged& all) {
+  const Factors factors = factors_of(all.model, std::size_t(settings.whole("rank")));
+  return {all.wide() * double(2 * factors.p + 3 * factors.q),
+          kernels::low_rank_temporaries(std::max(factors.p, factors.q), all.wide())};
+}
 
 class PowerSgd final : public ErrorFeedback {
  public:
@@ -45,7 +79,7 @@ class PowerSgd final : public ErrorFeedback {
   void draw_start(std::uint64_t seed);
 
   std::size_t rank_;  ///< r
-  std::vector<kernels::Part> matrices_, uncompressed_;
+  Factors factors_;
   OwnVector q_;
   base::Vector p_, unit_p_, unit_q_, random_q_;
 };
@@ -55,37 +89,21 @@ void PowerSgd::exchange(const layout::Layout&, base::Vector values, double weigh
   residual_->add(values, weight);
   p_.fill(0);
   const kernels::Batched& batched = kernels::batched(values);
-  batched.take(*residual_, p_, uncompressed_);
-  batched.project({*residual_, p_, unit_q_, rank_, matrices_}, *q_);
+  batched.take(*residual_, p_, factors_.uncompressed);
+  batched.project({*residual_, p_, unit_q_, rank_, factors_.matrices}, *q_);
   group_.mean(p_);
-  batched.put(values, p_, uncompressed_);
-  if (matrices_.empty()) return;
+  batched.put(values, p_, factors_.uncompressed);
+  if (factors_.matrices.empty()) return;
   unit_p_.fill(0);
-  const kernels::LowRank factors{*residual_, unit_p_, *q_, rank_, matrices_};
+  const kernels::LowRank factors{*residual_, unit_p_, *q_, rank_, factors_.matrices};
   batched.project_transposed(factors, p_);
   group_.mean(*q_);
   batched.subtract_product(factors, values);
 }
 
 void PowerSgd::prepare(Worker& worker) {
-  std::size_t p = 0, q = 0;
-  const auto take = [](std::size_t& end, std::size_t count) {
-    end += count;
-    return base::Range{end - count, end};
-  };
-  for (const layout::Parameter& parameter : worker.layout().parameters) {
-    const auto& shape = parameter.shape;
-    const auto first = std::ranges::find_if(shape, [](std::int64_t size) { return size > 1; });
-    const auto rows = std::size_t(first == shape.end() ? 1 : *first);
-    // In a simulation, a parameter is a layer: its bias follows the elements of its shape.
-    const std::size_t count =
-        std::accumulate(shape.begin(), shape.end(), std::size_t(1), std::multiplies());
-    base::Range rest = parameter.range;
-    if (rank_ * (rows + count / rows) <= count)
-      matrices_.push_back(
-          {take(rest.begin, count), take(p, rank_ * rows), take(q, rank_ * (count / rows))});
-    if (rest.size() > 0) uncompressed_.push_back({rest, take(p, rest.size())});
-  }
+  factors_ = factors_of(worker.layout(), rank_);
+  const std::size_t p = factors_.p, q = factors_.q;
   p_ = new_values(p);
   unit_p_ = new_values(p);
   q_.make(new_values(q));
@@ -110,6 +128,7 @@ Compression powersgd_entry() {
           .paper = "arXiv:1905.13727",
           .options = {whole("rank", "2", "columns of the factors (r)", 1, 4096)},
           .make = new_compressor<PowerSgd>,
+          .memory = powersgd_memory,
           .has_residual = true};
 }
 

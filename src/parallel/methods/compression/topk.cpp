@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "parallel/kernels/batched.h"
+#include "parallel/kernels/device_pieces.h"
 #include "parallel/methods/compression/error_feedback.h"
 #include "parallel/methods/options.h"
 
@@ -48,6 +49,32 @@ std::vector<Regime> topk_regimes(const Settings& settings, std::int64_t exchange
   return all;
 }
 
+std::vector<kernels::Part> selected_parts(const layout::Layout& layout, double density) {
+  using kernels::index_bytes;
+  constexpr std::size_t most_indexed = 1U << 31;
+  std::vector<kernels::Part> parts;
+  std::size_t sent = 0;
+  for (const layout::Parameter& each : layout.parameters)
+    for (std::size_t begin = each.range.begin; begin < each.range.end; begin += most_indexed) {
+      const base::Range range{begin, std::min(begin + most_indexed, each.range.end)};
+      // A product that should be whole may lie a little above.
+      const auto k = std::size_t(std::ceil(density * double(range.size()) * (1 - 1e-12)));
+      parts.push_back({range, {sent, sent + k}, {sent * index_bytes, (sent + k) * index_bytes}});
+      sent += k;
+    }
+  return parts;
+}
+
+/// The first exchange sends most.
+CompressionMemory topk_memory(const Settings& settings, const Exchanged& all) {
+  const std::vector<kernels::Part> parts = selected_parts(
+      all.model, density_at(0, settings.number("density"), settings.whole("warmup_steps")));
+  const double velocity = settings.number("momentum") > 0 ? all.wide() * double(all.count()) : 0;
+  const double message = (all.wide() + kernels::index_bytes) * double(parts.back().first.end);
+  return {velocity + all.peers() * message,
+          kernels::selection_temporaries(parts, all.wide(), all.peers())};
+}
+
 class TopK final : public ErrorFeedback {
  public:
   TopK(comm::Communicator& group, const Settings& settings)
@@ -68,7 +95,9 @@ class TopK final : public ErrorFeedback {
   void exchange(const layout::Layout& layout, base::Vector values, double weight) override;
   double clipped(base::Vector values, double weight) const override;
   void accumulate(base::Vector values, double weight);
-  std::vector<Part> parts_of(const layout::Layout& layout) const;
+  std::vector<Part> parts_of(const layout::Layout& layout) const {
+    return selected_parts(layout, density_at(double(exchanges_), density_, warmup_steps_));
+  }
 
   double density_;
   double momentum_;  ///< m
@@ -107,23 +136,6 @@ void TopK::accumulate(base::Vector values, double weight) {
   residual_->add(*velocity_);
 }
 
-std::vector<TopK::Part> TopK::parts_of(const layout::Layout& layout) const {
-  using kernels::index_bytes;
-  constexpr std::size_t most_indexed = 1U << 31;
-  const double density = density_at(double(exchanges_), density_, warmup_steps_);
-  std::vector<Part> parts;
-  std::size_t sent = 0;
-  for (const layout::Parameter& each : layout.parameters)
-    for (std::size_t begin = each.range.begin; begin < each.range.end; begin += most_indexed) {
-      const base::Range range{begin, std::min(begin + most_indexed, each.range.end)};
-      // A product that should be whole may lie a little above.
-      const auto k = std::size_t(std::ceil(density * double(range.size()) * (1 - 1e-12)));
-      parts.push_back({range, {sent, sent + k}, {sent * index_bytes, (sent + k) * index_bytes}});
-      sent += k;
-    }
-  return parts;
-}
-
 /// No later exchange sends more than the first.
 void TopK::prepare(Worker& worker) {
   if (momentum_ > 0) velocity_.make(new_values(residual_->count()));
@@ -159,6 +171,7 @@ Compression topk_entry() {
                   "each rank clips its term of the mean to this norm / sqrt(ranks); 0: off", 0),
            whole("warmup_steps", "0", "exchanges over which the density falls from 0.25", 0)},
       .make = new_compressor<TopK>,
+      .memory = topk_memory,
       .has_residual = true,
       .has_momentum = [](const Settings& settings) { return settings.number("momentum") > 0; },
       .regimes = topk_regimes};

@@ -86,7 +86,7 @@ Traits traits(const Settings& settings) {
           .outer_optimizer = true,
           .own_gradients = true,
           .groups = true,
-          .spares = 2};
+          .spares = compression_in(settings).has_residual ? 3 : 2};
 }
 
 }  // namespace

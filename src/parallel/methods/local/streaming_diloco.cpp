@@ -121,8 +121,10 @@ base::Range StreamingDiloco::next_fragment(std::size_t count) const {
 void StreamingDiloco::allocate(Worker& worker) {
   const base::Vector like = outer_.weights();
   const std::size_t longest = (like.count() + fragments_ - 1) / fragments_;
-  piece_ =
-      worker.counted(group_.allocate(like.element(), std::min(longest, piece_length(longest))));
+  // A GPU launches kernels for each piece, so it takes longer ones.
+  const std::size_t piece =
+      piece_length(like.place() == base::Place::device ? like.count() : longest);
+  piece_ = worker.counted(group_.allocate(like.element(), std::min(longest, piece)));
   memory_ = worker.counted(
       group_.allocate(encoding_->element(like.element()),
                       encoding_->length(longest, std::max(senders_, group_.size()))));
