@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Counts the kernels, copies and waits of one steady step on the stand-in for CUDA, beside PyTorch.
+"""Counts the kernels, copies and waits of a steady step on the stand-in for CUDA, beside PyTorch.
 
 Each compression is counted in `train` and in a PyTorch program with `Method`.
 The models have their full size. libtorch's host code runs, and no kernel does, so the machine need
@@ -47,8 +47,8 @@ CASES = {
     "topk": Case(compression="topk"),
     "one_bit": Case(compression="one_bit"),
     "four_bits": Case(compression="four_bits"),
-    # Each step exchanges one of four fragments.
-    "streaming": Case(("method=streaming_diloco", "period=4", "delay=0"), compression="four_bits")}
+    # Steps take turns in sending a fragment and in merging it.
+    "streaming": Case(("method=streaming_diloco", "period=8"), compression="four_bits")}
 
 
 class Step:
@@ -79,8 +79,8 @@ def write_data(folder: Path) -> None:
 
 
 @functools.cache
-def counted(build: Path, *command: str) -> Step:
-    """Runs a training until one of its ranks has taken a steady step."""
+def counted(build: Path, *command: str) -> list[Step]:
+    """Runs a training until one of its ranks has taken two steady steps."""
     standin = build / "test/standin"
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
         folder = Path(name)
@@ -100,8 +100,8 @@ def counted(build: Path, *command: str) -> Step:
             while process.poll() is None and time.monotonic() < deadline:
                 time.sleep(0.5)
                 for trace in folder.glob("*.trace"):
-                    if len(steps := trace.read_text().split(STEP_MARK)) > STEADY + 1:
-                        return Step(steps[STEADY])
+                    if len(steps := trace.read_text().split(STEP_MARK)) > STEADY + 2:
+                        return [Step(text) for text in steps[STEADY:STEADY + 2]]
             sys.exit(f"no steady step of {' '.join(command)}:\n{(folder / 'output').read_text()}")
         finally:
             with contextlib.suppress(ProcessLookupError):
@@ -109,33 +109,41 @@ def counted(build: Path, *command: str) -> Step:
             process.wait()
 
 
-def in_train(options: argparse.Namespace, model: str, *settings: str) -> Step:
+def in_train(options: argparse.Namespace, model: str, *settings: str) -> list[Step]:
     keys = dict(each.split("=", 1) for each in (
         f"model={model}", f"precision={options.precision}", *MODELS[model], *settings, *options.set))
     return counted(options.build, f"{options.build}/bin/parajoule", "train", "run.toml",
                    f"--ranks={options.ranks}", *(f"--set={k}={v}" for k, v in keys.items()))
 
 
-def in_pytorch(options: argparse.Namespace, model: str, peer: str, *settings: str) -> Step:
+def in_pytorch(options: argparse.Namespace, model: str, peer: str, *settings: str) -> list[Step]:
     python = subprocess.check_output([ROOT / ".ci/python-torch", "newest"], text=True).strip()
     return counted(options.build, python, str(ROOT / "bench/launches_peer.py"), model, peer,
                    options.precision, str(options.ranks), *settings)
 
 
+def most_added(steps: list[Step], plain: list[Step] | None) -> tuple[int, Step]:
+    """The step that adds most launches to its counterpart in `plain`, if any, and their number."""
+    added = [step.launches - (plain[i].launches if plain else 0) for i, step in enumerate(steps)]
+    return max(added), steps[added.index(max(added))]
+
+
 def row(options: argparse.Namespace, model: str, name: str, place: str) -> bool:
     """Prints a case; false if it exceeds its limit."""
-    def ours(*settings: str) -> Step:
+    def ours(*settings: str) -> list[Step]:
         return (in_train(options, model, *settings) if place == "train"
                 else in_pytorch(options, model, place, *settings))
 
     case = CASES[name]
     adds = bool(case.compression)
-    steps = [ours(*case.settings, *[f"compression={case.compression}"] * adds)]
-    found = steps[0].launches - (ours(*case.settings).launches if adds else 0)
-    limits = [MOST_ADDED] * adds
+    found, own = most_added(ours(*case.settings, *[f"compression={case.compression}"] * adds),
+                            ours(*case.settings) if adds else None)
+    steps, limits = [own], [MOST_ADDED] * adds
     if case.peer and place == "train" and not options.no_peers:
-        steps.append(in_pytorch(options, model, case.peer))
-        limits.append(steps[1].launches - (in_pytorch(options, model, "DDP").launches if adds else 0))
+        limit, theirs = most_added(in_pytorch(options, model, case.peer),
+                                   in_pytorch(options, model, "DDP") if adds else None)
+        steps.append(theirs)
+        limits.append(limit)
     sign, holds = "+" * adds, all(found <= limit for limit in limits)
     print(f"{model:9}{name:12}{place:7}{found:{sign}8} {format(min(limits), sign) if limits else '':>6} "
           f"{'' if holds else 'OVER':4} {steps[0]}",

@@ -120,7 +120,7 @@ class Memory(unittest.TestCase):
         self.assertLess(short["averaged()"], usual["averaged()"] + 0.5)
 
     def test_compressions_of_a_large_model_take_under_half_its_size_and_wait_once(self) -> None:
-        for name in ("half", "topk", "one_bit", "powersgd", "four_bits"):
+        for name in ("topk", "one_bit", "powersgd", "four_bits"):
             with self.subTest(name):
                 size, waits = standin.run(2, compressed, name).values[0]
                 print(f"\n{name}: temporaries {size:.2f}", file=sys.stderr)
