@@ -179,8 +179,17 @@ bool has_repeating_powers(const UnnamedLines& lines) {
          clearly * *std::min_element(changes.begin() + 2, changes.end()) < changes[1];
 }
 
-/// Whether lines without clear rounds may yet be those of several devices, which were read slowly.
+/// Whether a third of the lines repeat the time before them. Rounded times hide the pauses.
+bool has_shared_times(const UnnamedLines& lines) {
+  std::size_t repeated = 0;
+  for (std::size_t i = 1; i < lines.size(); ++i)
+    if (lines[i].nanoseconds == lines[i - 1].nanoseconds) ++repeated;
+  return 3 * repeated >= lines.size();
+}
+
+/// Whether lines without clear rounds may yet be those of several devices.
 bool may_be_several(const UnnamedLines& lines, std::span<const Burst> bursts) {
+  if (has_shared_times(lines)) return true;
   const auto single = std::size_t(std::ranges::count(bursts, 1U, &Burst::size));
   if (bursts.size() - single >= 3 && 2 * single < lines.size()) return true;
   constexpr double faint_contrast = 1.3;

@@ -72,6 +72,15 @@ TEST(RoundsOf, AreAGuessIfOneDeviceMayHaveBeenReadTwiceASecond) {
   expect_devices(with_rounds({}, {5000, 0}, 20), 2);
 }
 
+TEST(RoundsOf, AreAGuessIfRoundedTimesHideThem) {
+  for (const std::int64_t unit : {1'000'000'000L, 60'000'000'000L})
+    for (const int pause : {30, 97, 330}) {
+      Log log = with_rounds({}, {pause, 0, 1, 0, 1, 0, 1, 0}, 3000);
+      for (UnnamedLine& line : log) line = {line.nanoseconds / unit * unit, 300};
+      EXPECT_TRUE(rounds_of(log).is_guess) << unit << " " << pause;
+    }
+}
+
 TEST(WritersOf, AreOneIfAPatternHoldsForOnlyAPartOfTheLog) {
   const Log log = with_rounds(with_rounds({}, {900, 100}, 60), {5000}, 50);
   std::vector<std::int64_t> moments;

@@ -112,7 +112,7 @@ ImportedRuns many_runs(const std::vector<std::filesystem::path>& records) {
     const store::Reader record(records[i]);
     const run::Run run = run::load_run(record);
     for (const std::string& doubt : summary::import_doubts(record, run))
-      shown.doubts.push_back(fmt::format("{}: {}", record.run().name, doubt));
+      shown.doubts.push_back(fmt::format("{} ({}): {}", record.run().name, record.run().id, doubt));
     for (const summary::Beside& row : summary::beside(record, run)) {
       if (row.what != "whole run") continue;
       const auto difference = row.difference();
