@@ -316,13 +316,15 @@ class CodeCarbonReader {
       add_warning(run,
                   fmt::format("the file's energies include a PUE of {}; ours are without it", pue),
                   last.duration);
-    else if (last.consumed && sum > 0 && std::abs(*last.consumed / sum - 1) > 1e-4)
-      add_warning(
-          run,
-          fmt::format(
-              "energy_consumed is {:.4f} times the sum of its parts; the file states a PUE of '{}'",
-              *last.consumed / sum, last.pue),
-          last.duration);
+    if (pue > 1 || !last.consumed || sum <= 0) return;
+    const double ratio = *last.consumed / sum;
+    const std::string text = fmt::format(
+        "energy_consumed is {:.4f} times the sum of its parts; the file states a PUE of '{}'",
+        ratio, last.pue);
+    if (std::abs(ratio - 1) > 0.01 && std::abs(ratio - number_of(last.pue).value_or(1)) > 0.01)
+      add_doubt(run, "the energy may be far off: " + text);
+    else if (std::abs(ratio - 1) > 1e-4)
+      add_warning(run, text, last.duration);
   }
 
   /// A file without parts: nobody can say what of the sum was measured.

@@ -77,6 +77,17 @@ TEST(CodeCarbon, TakesThePueOutOfEachPart) {
   EXPECT_NEAR(joules_of(file.runs[0]), 359.929, 0.001);  // without one
 }
 
+TEST(CodeCarbon, DoubtsPartsThatNoPueTurnsIntoTheTotal) {
+  const auto doubt = [](const std::string& energies) {
+    const std::string head =
+        "project_name,run_id,duration,emissions,gpu_energy,ram_energy,energy_consumed,pue\n";
+    return setting_of(read_text(head + "job,a,3600,0.1," + energies + "\n").runs.at(0),
+                      "import.doubt");
+  };
+  EXPECT_THAT(doubt(",0.1,0.4,1.0"), HasSubstr("4.0000 times the sum of its parts"));
+  EXPECT_EQ(doubt("0.3,0.1,0.6,1.5"), "");
+}
+
 /// `three` was told twice, after 3 s and at its end after 5 s: a running total.
 TEST(CodeCarbon, TakesLinesOfOneRunForARunningTotal) {
   const OldRun run = recorded("codecarbon_3.3.3_pue.csv").runs.at(2);

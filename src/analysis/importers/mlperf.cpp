@@ -52,6 +52,24 @@ void add_readings(OldRun& run, const std::vector<Power>& powers, std::int64_t st
   }
 }
 
+/// Sorting by time merges the readings of a clock that was set back, or of logs that were joined.
+/// In the order of their lines, such readings pass through more time than the sorted `powers` span.
+void tell_repeated_times(OldRun& run, std::vector<Power> powers) {
+  const double span = double(powers.back().at - powers.front().at) * 1e-9;
+  std::ranges::sort(powers, {}, &Power::line);
+  double passed = 0;
+  std::size_t first_back = 0;
+  for (std::size_t i = 1; i < powers.size(); ++i) {
+    const std::int64_t distance = powers[i].at - powers[i - 1].at;
+    if (distance >= 0) passed += double(distance) * 1e-9;
+    if (distance < 0 && first_back == 0) first_back = powers[i].line;
+  }
+  if (passed - span > span * std::max(0.01, 4 / double(powers.size())))
+    add_doubt(run, fmt::format("the energy may be too low: the time goes back in line {}, and "
+                               "{:.1f} s occur again; if the log has several nodes, split it",
+                               first_back, passed - span));
+}
+
 /// The `:::MLLOG` lines of one node.
 class Training {
  public:
@@ -72,6 +90,8 @@ class Training {
         event(line.substr(at + mark.size()));
     sort(powers_);
     const std::size_t all = powers_.size();
+    const std::size_t enclosed = std::size_t(
+        std::ranges::count_if(powers_, [&](const Power& power) { return is_enclosed(power); }));
     const bool by_lines = keep_measurement();
     const auto values =
         std::ranges::count_if(powers_, [](const Power& p) { return bool(p.watts); });
@@ -92,7 +112,13 @@ class Training {
       add_warning(run,
                   "the times of power_measurement_start and power_measurement_stop enclose no "
                   "readings; those between the two lines are used");
-    if (begin_ && end_) tell_missing_ends(run);
+    else if (enclosed > 2 * powers_.size())
+      add_warning(run, fmt::format("only {} of the {} readings between the lines of "
+                                   "power_measurement_start and power_measurement_stop lie between "
+                                   "their times, and only these are used",
+                                   powers_.size(), enclosed));
+    tell_missing_ends(run);
+    tell_repeated_times(run, powers_);
     if (begin_) {
       const Joules energy = theirs(*begin_);
       run.theirs = {{.source = 0, .energy = energy}, {.energy = energy}};
@@ -108,6 +134,11 @@ class Training {
   }
 
  private:
+  /// Whether the reading stands between the lines of the start and the stop.
+  bool is_enclosed(const Power& power) const {
+    return power.line > begin_line_ && (!end_ || power.line < end_line_);
+  }
+
   /// Drops the readings outside of the measurement. Returns true if that had to go by the lines of
   /// its start and stop, and forgets their wrong times. Many published stops have the start's time.
   bool keep_measurement() {
@@ -119,9 +150,7 @@ class Training {
       return false;
     }
     if (!begin_ && !end_) return false;
-    std::erase_if(powers_, [&](const Power& power) {
-      return power.line < begin_line_ || (end_ && power.line > end_line_);
-    });
+    std::erase_if(powers_, [&](const Power& power) { return !is_enclosed(power); });
     if (powers_.size() < 2) return true;
     // The start's time stays if it is near the first readings.
     const std::int64_t first = powers_.front().at, length = powers_.back().at - first;
@@ -135,10 +164,12 @@ class Training {
   void tell_missing_ends(OldRun& run) const {
     std::vector<energy::Point> points;
     for (const store::Reading& reading : run.readings) points.push_back({reading.seconds, 0});
-    const Seconds whole(double(*end_ - *begin_) * 1e-9), read = points.back().at - points[0].at;
+    const std::int64_t nanoseconds =
+        end_.value_or(powers_.back().at) - begin_.value_or(powers_.front().at);
+    const Seconds whole(double(nanoseconds) * 1e-9), read = points.back().at - points[0].at;
     if (whole - read > std::max(0.01 * whole, 4 * energy::usual_distance(points)))
       add_doubt(run, fmt::format("the energy is too low: the readings cover only {:.1f} s of the "
-                                 "{:.1f} s from power_measurement_start to power_measurement_stop",
+                                 "{:.1f} s of the measurement",
                                  read.count(), whole.count()));
   }
 
@@ -304,6 +335,7 @@ class Inference {
         meter_of("the whole node at the wall, by the analyzer that SPEC's "
                  "PTDaemon reads"));
     add_readings(run, powers, start);
+    tell_repeated_times(run, powers);
     const Seconds length(double(powers.back().at - start) * 1e-9);
     const Joules energy = base::Watts{sum / double(values)} * length;
     run.theirs = {{.source = 0, .energy = energy}, {.energy = energy}};

@@ -437,15 +437,22 @@ class NvidiaSmiReader {
   void count_devices() {
     std::string silent;
     std::size_t metered = 0;
+    bool lacks_energy = false;
     for (const auto& [key, gpu] : gpus_)
-      if (gpu.readings > 1)
+      if (gpu.readings > 1) {
         ++metered;
-      else
+      } else {
         silent += (silent.empty() ? "" : ", ") + gpu.title;
+        lacks_energy = lacks_energy || gpu.lines.size() > 1;
+      }
     set(run_, "devices", std::to_string(metered > 0 ? metered : gpus_.size()));
-    if (metered > 0 && !silent.empty())
-      note(store::Severity::warning, *start_,
-           fmt::format("no power of {} in this log, or only once: not counted as used", silent));
+    if (metered == 0 || silent.empty()) return;
+    const std::string text =
+        fmt::format("no power of {} in this log, or only once: not counted as used", silent);
+    if (lacks_energy)
+      add_doubt(run_, "the energy may be too low: " + text);
+    else
+      note(store::Severity::warning, *start_, text);
   }
 
   /// `srun nvidia-smi -l 1 > log`: nothing says whether its tasks ran on one node or on several.

@@ -66,7 +66,7 @@ TEST(NvidiaSmi, DoesNotCountAGpuThatNeverTellsItsPower) {
           "2025/11/30 10:11:13.000, 0, 100.00 W\n2025/11/30 10:11:13.000, 1, [N/A]\n")
           .runs.at(0);
   EXPECT_EQ(setting_of(run, "devices"), "1");
-  EXPECT_THAT(run.notes.at(0).text, HasSubstr("no power of GPU 1"));
+  EXPECT_THAT(setting_of(run, "import.doubt"), HasSubstr("no power of GPU 1"));
 }
 
 TEST(NvidiaSmi, TakesTheZoneOfTheClock) {

@@ -138,6 +138,24 @@ TEST(MlPerf, SaysThatTheReadingsCoverAPartOfTheMeasurement) {
   EXPECT_EQ(setting_of(measured_between(1000, 1101), "import.doubt"), "");
   EXPECT_THAT(setting_of(measured_between(1000, 1200), "import.doubt"),
               HasSubstr("cover only 100.0 s of the 200.0 s"));
+  EXPECT_THAT(setting_of(measured_between(920, 920), "import.doubt"),
+              HasSubstr("cover only 98.0 s of the 180.0 s"));
+  EXPECT_THAT(measured_between(1000, 1010).notes.at(0).text, HasSubstr("only 5 of the 50"));
+}
+
+TEST(MlPerf, SaysThatTimesOccurTwice) {
+  const auto doubt = [](const std::vector<std::pair<int, int>>& stretches) {
+    std::string text;
+    for (const auto& [first, last] : stretches)
+      for (int second = first; second <= last; ++second)
+        text += ":::MLLOG {\"key\": \"power_reading\", \"value\": 100, \"time_ms\": " +
+                std::to_string(1000 * second) + "}\n";
+    return setting_of(read_text(text).runs.at(0), "import.doubt");
+  };
+  EXPECT_THAT(doubt({{0, 100}, {50, 150}}), HasSubstr("line 102, and 50.0 s occur again"));
+  EXPECT_THAT(doubt({{0, 100}, {0, 100}}), HasSubstr("100.0 s occur again"));
+  EXPECT_EQ(doubt({{101, 200}, {0, 100}}), "");
+  EXPECT_EQ(doubt({{0, 99}, {101, 101}, {100, 100}, {102, 200}}), "");
 }
 
 /// How a run ended is in the metadata of run_stop (mlcommons/logging,
