@@ -210,6 +210,10 @@ class Rankings(Simulations):
         self.assertEqual(written["text"], {"path": "2024", "validation": "true", "ending": ".010"})
         self.assertEqual((written["images"], written["resnet20"]), ({"size": 32}, {"norm": "group"}))
 
+    def test_a_value_that_toml_cannot_hold_is_refused(self):
+        self.assertIn("checkpoints: the value is not UTF-8",
+                      self.simulate("--best", "--write=1", "--set=checkpoints=caf\udce9", status=2))
+
     def test_only_a_ranking_needs_a_device_for_each_rank(self):
         self.machine(devices=2)
         self.assertRegex(self.simulate("--best", "--set=ranks_per_node=4", status=2), r"^.*ranks_per_node = 4: .* has 2;.*\n$")

@@ -79,6 +79,13 @@ class Reader {
   std::set<std::pair<std::string, std::string>> seen_;  ///< table and key
 };
 
+/// TOML has no way to write bytes that are not UTF-8, and toml++ writes others in their place.
+bool survives_toml(const std::string& word) {
+  const toml::table read =
+      base::toml_in("word = " + base::toml_string(word), "an experiment", base::Fault::usage);
+  return read["word"].value<std::string>() == word;
+}
+
 }  // namespace
 
 std::vector<Wish> wishes_in(std::string_view text, const std::string& path,
@@ -115,6 +122,9 @@ std::string written(const std::vector<Wish>& wishes) {
   std::map<std::string, std::string> tables;
   for (const Wish& wish : wishes) {
     const auto* word = std::get_if<std::string>(&wish.value);
+    if (word && !survives_toml(*word))
+      throw wrong(fmt::format("{}: the value is not UTF-8, so an experiment file cannot hold it",
+                              base::public_name(wish.key)));
     tables[wish.table] += fmt::format("{} = {}\n", name(base::public_name(wish.key)),
                                       word ? base::toml_string(*word) : base::written(wish.value));
   }
