@@ -212,6 +212,9 @@ class Tiny(Case):
                     "checkpoint_every_steps=1")
         self.command("train e.toml --ranks 2", settings, 6,
                      env={**os.environ, "PARAJOULE_FAULT": "rank=0 step=2 kind=nan"})
+        (self.folder / "gpt2/generation_config.json").write_text('{"top_k": 8}')
+        self.command("export e.toml changed", settings)
+        self.assertEqual(json.loads((self.folder / "changed/generation_config.json").read_text())["top_k"], 7)
         shutil.rmtree(self.folder / "gpt2")
         self.assertIn("the run is unfinished", self.command("export e.toml early", settings))
         self.assertIn("no weights found for 'gpt2'", self.command("train e.toml --fresh", settings, 2))

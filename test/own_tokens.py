@@ -110,6 +110,24 @@ class StandIn(Case):
         self.assertEqual([config.get(key) for key in ("tokenizer_class", "eos_token", "mask_token", "model_max_length")],
                          ["PreTrainedTokenizerFast", "sour", None, 4])
 
+    def test_the_export_has_the_tokenizer_of_the_training_whatever_became_of_it(self):
+        self.command(self.PREPARE)
+        self.write("e.toml", EXPERIMENT % 4)
+        # A start that ends before its first checkpoint does not settle the tokenizer.
+        self.write("out/tokenizer.json", '{"model": {"vocab": {"early": 0}}}')
+        self.variables["PARAJOULE_FAULT"] = "step=0 kind=nan"
+        self.command("train e.toml", 6)
+        del self.variables["PARAJOULE_FAULT"]
+        shutil.copy(self.folder / "model/tokenizer.json", self.folder / "out")
+        self.command("train e.toml")
+        self.assertEqual(len(list((self.folder / "checkpoints").iterdir())), 1)
+        shutil.rmtree(self.folder / "out")
+        self.write("model/tokenizer.json", '{"model": {"vocab": {"?": 0, "</s>": 1}}}')
+        self.assertIn("lacks the eos_token of tokenizer_config.json, so </s> ends", self.command(self.PREPARE))
+        self.command("export e.toml made")
+        self.assertEqual(self.read("made/tokenizer.json")["model"]["vocab"]["END"], 3)
+        self.assertEqual(self.read("made/config.json")["eos_token_id"], 3)
+
     def test_bad_documents_are_counted_and_long_ones_stay_whole(self):
         """The blanks leave overlaps without tokens, and the long word is cut twice."""
         words = random.Random(0).choices(["süß", "sour", "?"], k=200000)

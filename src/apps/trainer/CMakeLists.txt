@@ -25,7 +25,7 @@ if(PARAJOULE_TRAIN)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tokenizer.py)
   file(READ tokenizer.py text)
   file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/python/tokenizer.inc CONTENT "R\"PYTHON(${text})PYTHON\"")
-  part(trainer_tokenizer FILES tokenizer.cpp tokenizer_export.cpp tokenizer_files.cpp
+  part(trainer_tokenizer FILES kept_files.cpp tokenizer.cpp tokenizer_export.cpp tokenizer_files.cpp
     USES data experiment terminal)
   target_include_directories(trainer_tokenizer PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/python)
   target_link_libraries(parajoule-train trainer_tokenizer)

@@ -5,6 +5,7 @@
 #include <fmt/ranges.h>
 
 #include "apps/trainer/commands.h"
+#include "apps/trainer/kept_files.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/simulated_training.h"
 #include "runs/launch/surroundings.h"
@@ -89,7 +90,7 @@ launch::LaunchFacts check(const RankOptions& options) {
   make_folders(experiment);
   const launch::RunFolder folder =
       launch::choose_run_folder(experiment.checkpoints, identity_of(experiment), options.begin);
-  keep_pretrained_files(experiment, folder.path);
+  keep_small_files(experiment, folder.path);
   launch::LaunchFacts facts{.ranks = processes,
                             .threads = experiment.threads,
                             .ranks_on_node = on_a_node,

@@ -207,6 +207,8 @@ int prepare_text(const DataWords& words) {
   const bool validates = !settings.word("validation").empty();
   const std::vector<data::Text> texts =
       open_texts(kind, settings, std::span(parts).first(validates ? 2 : 1));
+  if (const std::string warning = tokenizer.warning(); !warning.empty())
+    std::cout << fmt::format("warning: {}\n", base::one_line(warning));
   std::vector<Corpus> corpora;
   for (const data::Text& text : texts)
     if (const Corpus& added = corpora.emplace_back(corpus_of(text.part().files));

@@ -119,10 +119,10 @@ std::string printable(const std::string& bytes) {
 }
 
 /// A prompt of numbers stands for tokens, unless the user names a tokenizer.
-std::optional<std::filesystem::path> tokenizer_for(const experiment::Experiment& experiment,
+std::optional<std::filesystem::path> tokenizer_for(const train::Inference& inference,
                                                    const InferenceWords& words) {
   if (!words.tokenizer.empty()) return named_tokenizer(words.tokenizer);
-  auto found = tokenizer_of(experiment);
+  auto found = tokenizer_of(inference.experiment, inference.weights);
   if (!found || train::token_numbers(words.sampling.prompt).empty()) return found;
   print_warning("the prompt is read as numbers of tokens; for text, add --tokenizer " +
                 found->string());
@@ -186,7 +186,8 @@ int export_run(const experiment::Request& request, const InferenceWords& words) 
   const std::optional<bool> finished = of_finished_run(inference.weights);
   weather::NewFolder made(words.folder);
   const std::string format = train::export_weights(inference, made.path(), words.format);
-  if (const auto tokenizer = tokenizer_of(experiment)) export_tokenizer(*tokenizer, made.path());
+  if (const auto tokenizer = tokenizer_of(experiment, inference.weights))
+    export_tokenizer(*tokenizer, made.path());
   made.keep("model.safetensors");
   if (words.json) {
     print_json({{"version", 1},
@@ -216,7 +217,7 @@ int generate_run(const experiment::Request& request, const InferenceWords& words
   train::need_decoder(experiment);
   const train::Inference inference =
       begin_inference(experiment, request.cores, words.from, train::Wanted::best);
-  const auto tokenizer = tokenizer_for(experiment, words);
+  const auto tokenizer = tokenizer_for(inference, words);
   train::Sampling sampling = words.sampling;
   if (tokenizer)
     sampling.prompt = encode(*tokenizer, sampling.prompt.empty() ? "\n" : sampling.prompt);

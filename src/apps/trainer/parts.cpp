@@ -4,7 +4,6 @@
 #include <cstring>
 #include <filesystem>
 #include <iostream>
-#include <random>
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -12,7 +11,6 @@
 #include "analysis/simulate/installed_files.h"
 #include "analysis/simulate/machine.h"
 #include "apps/trainer/commands.h"
-#include "apps/trainer/tokenizer_files.h"
 #include "base/error.h"
 #include "base/hub.h"
 #include "base/plain_file.h"
@@ -164,37 +162,6 @@ fs::path found_weights(const std::string& meant, const fs::path& checkpoints,
 void make_folders(const experiment::Experiment& experiment) {
   make_folder(experiment.records, "records");
   make_folder(experiment.checkpoints, "checkpoints");
-}
-
-void keep_pretrained_files(const experiment::Experiment& experiment, const fs::path& run_folder) {
-  const fs::path kept = launch::pretrained_files_in(run_folder);
-  std::error_code error;
-  if (fs::exists(kept, error)) return;
-  const auto origin = experiment::pretrained_origin(launch::setting_of(run_folder, "start_from"),
-                                                    experiment.checkpoints, experiment.name);
-  if (!origin) return;
-  // A copy counts only when it is whole, and several hosts may write one at the same time.
-  const fs::path part = fmt::format("{}.{:x}.part", kept.string(), std::random_device()());
-  make_folder(part, "checkpoints");
-  for (const char* name : {"config.json", "preprocessor_config.json", "generation_config.json"})
-    if (const fs::path file = experiment::config_of(*origin, name);
-        fs::is_regular_file(file, error))
-      base::write_text(part / name, base::piped_text(file));
-  if (const auto tokenizer = experiment::tokenizer_at({*origin});
-      tokenizer && experiment.data.name == "tokens") {
-    // Training does not read the tokenizer, so a damaged one must not stop it.
-    base::write_text(part / "tokenizer.json", base::piped_text(*tokenizer));
-    copy_tokenizer_settings(tokenizer->parent_path(), part);
-  }
-  fs::rename(part, kept, error);
-  if (!error) return;
-  std::error_code ignored;
-  fs::remove_all(part, ignored);
-  if (fs::exists(kept, ignored)) return;
-  throw base::Error(
-      base::Fault::environment,
-      fmt::format("cannot write {}: {}; name another folder with the key `checkpoints`",
-                  kept.string(), error.message()));
 }
 
 void say_if_not_on_gpus(const experiment::Experiment& experiment) {

@@ -53,11 +53,6 @@ void check_pretrained(experiment::Experiment experiment, nn::Net net,
 /// Makes the folders that the run will write to. Throws Error{environment} that names the key.
 void make_folders(const experiment::Experiment& experiment);
 
-/// Copies the small files of the pretrained model into the run's folder, unless that has them. The
-/// run then resumes and is exported without that model. Throws Error{environment}.
-void keep_pretrained_files(const experiment::Experiment& experiment,
-                           const std::filesystem::path& run_folder);
-
 /// For the commands that use trained weights.
 void say_if_not_on_gpus(const experiment::Experiment& experiment);
 

@@ -17,6 +17,7 @@
 #include "apps/trainer/as_rank.h"
 #include "apps/trainer/commands.h"
 #include "apps/trainer/contact.h"
+#include "apps/trainer/kept_files.h"
 #include "apps/trainer/meeting.h"
 #include "apps/trainer/over_mpi.h"
 #include "apps/trainer/parts.h"
@@ -368,7 +369,7 @@ class Rank {
       throw Refused(0, {base::Fault::peer, cluster_->change() + ", before training had begun"});
     if (note_) return;
     launch::make_run_folder(experiment_.folder, identity_of(experiment_));
-    keep_pretrained_files(experiment_, experiment_.folder);
+    keep_small_files(experiment_, experiment_.folder);
     open_note();
   }
 
@@ -426,7 +427,7 @@ class Rank {
     if (!lock) return false;
     lock_.emplace(std::move(*lock));
     launch::clear_notes(launch::notes_in(folder));
-    keep_pretrained_files(experiment_, folder);
+    keep_small_files(experiment_, folder);
     return true;
   }
 

@@ -20,6 +20,7 @@
 #include "base/process.h"
 #include "base/text.h"
 #include "runs/experiment/pretrained.h"
+#include "runs/launch/run_folder.h"
 #include "runs/terminal/progress.h"
 #include "training/data/json_lines.h"
 
@@ -145,9 +146,15 @@ fs::path named_tokenizer(const std::string& name) {
           name));
 }
 
-std::optional<fs::path> tokenizer_of(const experiment::Experiment& experiment) {
+std::optional<fs::path> tokenizer_of(const experiment::Experiment& experiment,
+                                     const fs::path& weights) {
   if (experiment.data.name != "tokens") return {};
   std::vector<fs::path> places = base::paths_matching(experiment.data.settings.word("path"));
+  const fs::path run = weights.parent_path(), kept = launch::tokenizer_files_in(run);
+  if (std::error_code none; launch::newest_checkpoint(run) && fs::exists(kept, none))
+    places.insert(places.begin(), kept);
+  if (auto model = experiment::pretrained_origin(weights, experiment.checkpoints))
+    places.push_back(*model);
   if (auto model = experiment::pretrained_origin(experiment.start_from, experiment.checkpoints,
                                                  experiment.name))
     places.push_back(*model);

@@ -19,9 +19,10 @@ namespace parajoule::trainer {
 /// `name` is the file, its folder, or a model in Hugging Face's cache. Throws Error{input}.
 std::filesystem::path named_tokenizer(const std::string& name);
 
-/// The tokenizer beside the experiment's tokens, or else that of `start_from`. Only experiments
-/// with `data = "tokens"` have one.
-std::optional<std::filesystem::path> tokenizer_of(const experiment::Experiment& experiment);
+/// The tokenizer that lay beside the tokens when these weights were trained, or lies there now, or
+/// else that of the pretrained model. Only experiments with `data = "tokens"` have one.
+std::optional<std::filesystem::path> tokenizer_of(const experiment::Experiment& experiment,
+                                                  const std::filesystem::path& weights);
 
 /// The files of a text that can be tokenized.
 struct Corpus {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/json.h"
 #include "base/model_config.h"
 #include "base/plain_file.h"
@@ -28,12 +30,6 @@ void write_object(const fs::path& file, const json& object) {
 void copy_if_any(const fs::path& file, const fs::path& folder) {
   if (std::error_code none; fs::exists(file, none))
     base::write_text(folder / file.filename(), base::piped_text(file));
-}
-
-void copy_tokenizer_settings(const fs::path& from, const fs::path& to) {
-  for (const char* name : {"tokenizer_config.json", "special_tokens_map.json", "added_tokens.json",
-                           "vocab.json", "merges.txt", "chat_template.jinja"})
-    copy_if_any(from / name, to);
 }
 
 TokenizerFiles::TokenizerFiles(fs::path file)
@@ -79,9 +75,21 @@ std::optional<Token> TokenizerFiles::end_of_text_in(const fs::path& folder) cons
   return {};
 }
 
+std::string TokenizerFiles::warning() const {
+  for (const char* name : {"tokenizer_config.json", "special_tokens_map.json"}) {
+    const json given = member(read_object(file_.parent_path() / name), "eos_token");
+    if (given.is_null()) continue;
+    if (token(given)) break;
+    const std::optional<Token> used = end_of_text();
+    return fmt::format("{} lacks the eos_token of {}{}", file_.string(), name,
+                       used ? fmt::format(", so {} ends each document", used->name) : "");
+  }
+  return "";
+}
+
 void TokenizerFiles::copy_to(const fs::path& folder) const {
   base::write_text(folder / "tokenizer.json", text_);
-  copy_tokenizer_settings(file_.parent_path(), folder);
+  for (const char* name : tokenizer_settings) copy_if_any(file_.parent_path() / name, folder);
   // The model's config.json, which may have chosen the token, does not belong to the copy.
   if (const auto end = end_of_text(); end && end != end_of_text_in(folder)) {
     json config = read_object(folder / "tokenizer_config.json");

@@ -2,6 +2,7 @@
 
 // What a tokenizer.json and the configurations beside it say. Reading them needs no Python.
 
+#include <array>
 #include <cstdint>
 #include <filesystem>
 #include <optional>
@@ -10,6 +11,11 @@
 #include <nlohmann/json.hpp>
 
 namespace parajoule::trainer {
+
+/// The files that belong to a tokenizer.json.
+inline constexpr auto tokenizer_settings = std::to_array<const char*>(
+    {"tokenizer_config.json", "special_tokens_map.json", "added_tokens.json", "vocab.json",
+     "merges.txt", "chat_template.jinja"});
 
 struct Token {
   std::int64_t id = 0;
@@ -33,6 +39,9 @@ class TokenizerFiles {
   /// The token that stands between documents: that of the configurations, or one with a usual name.
   std::optional<Token> end_of_text() const { return end_of_text_in(file_.parent_path()); }
 
+  /// Says that the configuration names an end of text that the vocabulary lacks; otherwise empty.
+  std::string warning() const;
+
   /// Copies the files into an existing folder, where they have the same end of text.
   void copy_to(const std::filesystem::path& folder) const;
 
@@ -53,7 +62,5 @@ void write_object(const std::filesystem::path& file, const nlohmann::json& objec
 
 /// Copies a file into a folder, if it exists.
 void copy_if_any(const std::filesystem::path& file, const std::filesystem::path& folder);
-/// Copies the files that belong to a tokenizer.json, but not that file.
-void copy_tokenizer_settings(const std::filesystem::path& from, const std::filesystem::path& to);
 
 }  // namespace parajoule::trainer

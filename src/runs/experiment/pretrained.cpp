@@ -259,7 +259,7 @@ std::optional<fs::path> pretrained_origin(std::string meant, const fs::path& che
       return launch::newest_checkpoint(one) && seen.insert(one).second;
     });
     if (run == runs.end()) return kept_by(heirs);
-    heirs.push_back(*run);
+    if (auto copy = kept_by({*run})) return copy;
     meant = launch::setting_of(*run, "start_from");
   }
   return {};

@@ -225,7 +225,8 @@ void remove_if_nothing_began(const fs::path& run_folder) {
   for (const auto& entry : fs::directory_iterator(run_folder, error)) {
     const fs::path name = entry.path().filename();
     if (name != identity_file && name != lock_file && name != notes.filename() &&
-        name != pretrained_files_in(run_folder).filename())
+        entry.path() != pretrained_files_in(run_folder) &&
+        entry.path() != tokenizer_files_in(run_folder))
       return;
   }
   fs::remove_all(run_folder, error);
@@ -243,6 +244,8 @@ std::vector<fs::path> runs_of(std::string_view name, const fs::path& checkpoints
 fs::path notes_in(const fs::path& run_folder) { return run_folder / "notes"; }
 
 fs::path pretrained_files_in(const fs::path& run_folder) { return run_folder / "pretrained"; }
+
+fs::path tokenizer_files_in(const fs::path& run_folder) { return run_folder / "tokenizer"; }
 
 /// Programs that we start inherit the lock: it holds until the last of them is gone.
 std::optional<RunLock> RunLock::take(const fs::path& run_folder) {

@@ -74,6 +74,9 @@ std::filesystem::path notes_in(const std::filesystem::path& run_folder);
 /// with.
 std::filesystem::path pretrained_files_in(const std::filesystem::path& run_folder);
 
+/// Where a run keeps the tokenizer that lay beside its tokens.
+std::filesystem::path tokenizer_files_in(const std::filesystem::path& run_folder);
+
 /// Says for as long as it lives that a run is under way in the folder.
 class RunLock {
  public:
