@@ -202,7 +202,7 @@ std::string cannot_tell(const Unknown& unknown) {
 
 std::string nothing_left(const Answer& answer) {
   const auto& nearest = answer.explored.nearest;
-  if (const std::string why = broken_groups_text(answer); !nearest && !why.empty()) return why;
+  if (std::string why = broken_groups_text(answer); !nearest && !why.empty()) return why;
   if (!nearest) return "no run has a global batch as small as --max-global-batch";
   const Limits& limits = answer.question.limits;
   const bool only_time = !limits.energy && !limits.node_hours;
