@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import csv
 import hashlib
+import io
 import json
 import math
 import pathlib
@@ -94,15 +95,20 @@ def event_values(name: str, content: bytes) -> Values:
         yield f"{name}.curve[{tag}]", hashlib.sha256(events).hexdigest()[:16]
 
 
+def text_values(name: str, text: str) -> Values:
+    """The values of a JSON or CSV file."""
+    if name.endswith(".json"):
+        yield from json_values(name, json.loads(text))
+        return
+    columns, *rows = csv.reader(io.StringIO(text, newline=""))
+    yield from ((f"{name}.column[{place}]", column) for place, column in enumerate(columns))
+    yield from json_values(name, [dict(zip(columns, row)) for row in rows])
+
+
 def file_values(name: str, file: pathlib.Path) -> Values:
     yield name, "present"
-    if file.suffix == ".json":
-        yield from json_values(name, json.loads(file.read_text()))
-    elif file.suffix == ".csv":
-        with file.open(newline="") as lines:
-            columns, *rows = csv.reader(lines)
-        yield from ((f"{name}.column[{place}]", column) for place, column in enumerate(columns))
-        yield from json_values(name, [dict(zip(columns, row)) for row in rows])
+    if file.suffix in (".json", ".csv"):
+        yield from text_values(name, file.read_bytes().decode())
     else:
         content, written = file.read_bytes(), int(file.stat().st_mtime)
         if file.suffix == ".hdf5":  # HDF5 stamps each data set with the second of its creation.
