@@ -333,6 +333,8 @@ def ranking(bench: Bench) -> None:
             stored["simulations"] += 3  # more numbers of stages
         if name == "best_pytorch" and bench.release.name == "0.3.0":
             today = corrected_for_pytorch(bench, stored, today)
+        if name == "best_pytorch" and bench.release.name == "0.4.0":
+            stored["approximate"][-1]["memory_bytes"] = 300290056.0  # with the temporaries of `half`
         wrong = differences(stored, today)
         assert stored["ranked"] and not wrong, f"{name}: {wrong}"
 
