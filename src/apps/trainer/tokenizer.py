@@ -10,6 +10,7 @@ import os
 import signal
 import struct
 import sys
+from array import array
 from collections import deque
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -74,6 +75,23 @@ def encode_ahead(tokenizer: Any, batch: "list[Piece]") -> "dict[str, Any]":
     return dict(zip(texts, encode(texts, add_special_tokens=False)))
 
 
+def packed_ids(encoding: Any, code: str, numpy: Any) -> bytes:
+    """The library encodes faster than Python packs its lists. From version 1 on, NumPy can take the
+    tokens without a list, but the library does not install it."""
+    if numpy and hasattr(encoding, "ids_dlpack"):
+        return bytes(numpy.from_dlpack(encoding.ids_dlpack).astype("<" + code).data)
+    ids = encoding.ids
+    return struct.pack(f"<{len(ids)}{code}", *ids)
+
+
+def numpy_with_dlpack() -> Any:
+    try:
+        import numpy
+    except ImportError:
+        return None
+    return numpy if hasattr(numpy, "from_dlpack") else None
+
+
 class Writer:
     """Joins the windows of a long document, which overlap, where their tokens agree."""
 
@@ -81,23 +99,20 @@ class Writer:
         self.tokenizer, self.path, self.file = tokenizer, path, file
         self.separator = tokenizer.token_to_id(separator) if separator else None
         self.vocabulary = max(tokenizer.get_vocab().values()) + 1
-        self.width = 2 if self.vocabulary <= 1 << 16 else 4
+        self.code, self.width = ("H", 2) if self.vocabulary <= 1 << 16 else ("I", 4)
+        self.numpy = numpy_with_dlpack()
         self.documents = 0
         self.encoded: dict[str, Any] = {}
         self.window = self.waiting = ""  # the latter follows the former, and is not yet encoded
-        self.ids: list[int] = []  # those of the window
+        self.ids = array(self.code)  # those of the window
         self.written = 0  # how many of them an earlier window has covered
         file.seek(HEADER)
 
-    def encode(self, text: str) -> "list[int]":
+    def encode(self, text: str) -> "array[int]":
         encoding = self.encoded.get(text)
         if encoding is None:
             encoding = self.tokenizer.encode(text, add_special_tokens=False)
-        ids: list[int] = encoding.ids
-        return ids
-
-    def write(self, ids: "list[int]") -> None:
-        self.file.write(struct.pack(f"<{len(ids)}{'H' if self.width == 2 else 'I'}", *ids))
+        return array(self.code, packed_ids(encoding, self.code, self.numpy))
 
     def add(self, batch: "list[Piece]", encoded: "Future[dict[str, Any]]") -> None:
         self.encoded = encoded.result()
@@ -131,7 +146,7 @@ class Writer:
                     and shared[-2 * margin:] == self.ids[-2 * margin:]):
                 ids = self.encode(overlap + text)
                 if ids[:len(shared) - margin] == shared[:-margin]:
-                    self.write(self.ids[self.written:-margin])
+                    self.file.write(self.ids[self.written:-margin])
                     self.window, self.ids, self.written = overlap + text, ids, len(shared) - margin
                     return
             size += size // 2 + 1
@@ -143,7 +158,7 @@ class Writer:
     def end_document(self, separator: "list[int]") -> None:
         if self.waiting:
             self.advance()
-        self.write(self.ids[self.written:] + separator)
+        self.file.write(self.ids[self.written:] + array(self.code, separator))
 
     def finish(self) -> str:
         self.end_document([])
