@@ -99,8 +99,13 @@ struct ImportedRuns {
   std::string energies = {};
 };
 
-/// A line for each of the first of many runs.
-ImportedRuns many_runs(const std::vector<std::filesystem::path>& records) {
+/// A total has a reading at each end of its run, and only a series of samples can have gaps.
+bool has_samples(const importers::OldRun& run) {
+  return run.readings.size() > 2 * run.sources.size();
+}
+
+/// A line for each of the first of many runs. If they may have gaps, all are searched for doubts.
+ImportedRuns many_runs(const std::vector<std::filesystem::path>& records, bool may_have_gaps) {
   ImportedRuns shown;
   terminal::Table table({{.heading = "run", .most = 8},
                          {.heading = "name", .most = 30},
@@ -108,11 +113,12 @@ ImportedRuns many_runs(const std::vector<std::filesystem::path>& records) {
                          {.heading = "ours", .align = terminal::Table::Align::right},
                          {.heading = ""},
                          {.heading = "difference", .align = terminal::Table::Align::right}});
-  for (std::size_t i = 0; i < std::min(records.size(), most_shown); ++i) {
+  for (std::size_t i = 0; i < records.size() && (i < most_shown || may_have_gaps); ++i) {
     const store::Reader record(records[i]);
     const run::Run run = run::load_run(record);
     for (const std::string& doubt : summary::import_doubts(record, run))
       shown.doubts.push_back(fmt::format("{} ({}): {}", record.run().name, record.run().id, doubt));
+    if (i >= most_shown) continue;
     for (const summary::Beside& row : summary::beside(record, run)) {
       if (row.what != "whole run") continue;
       const auto difference = row.difference();
@@ -192,7 +198,9 @@ void import_file(const std::string& file, const ImportArguments& arguments,
         "earlier version, or --profile is another one\n",
         kept.replaced);
   if (records.empty()) return;
-  const ImportedRuns shown = records.size() > 1 ? many_runs(records) : single_run(records.front());
+  const ImportedRuns shown =
+      records.size() > 1 ? many_runs(records, std::ranges::any_of(imported.file.runs, has_samples))
+                         : single_run(records.front());
   tell_first(shown.doubts, "warning: ");
   std::cout << shown.energies;
   tell_first(other_warnings(imported.file.runs, shown.doubts), "");
