@@ -168,7 +168,7 @@ TokenFile text_file(const std::filesystem::path& path, const std::string& field)
   TokenFile found{.path = path, .begin = mark, .count = std::int64_t(file.size() - mark)};
   if (field.empty()) return found;
   const bool json = format.kind == FileKind::json_lines;
-  if (base::has_ending(path.native(), ".jsonl") ||
+  if (base::has_ending(path.native(), ".jsonl") || base::has_ending(path.native(), ".ndjson") ||
       (json && JsonLines(path, mark, field).recognise())) {
     found.field = field;
     index_lines(found);

@@ -233,6 +233,14 @@ TEST_F(Texts, AFewBadDocumentsAreSkippedAndCounted) {
                                          HasSubstr("1.jsonl: line 2 has no string \"text\""))));
 }
 
+TEST_F(Texts, TheEndingTellsJsonLinesWhoseFirstLineIsTorn) {
+  const std::string expected = of_bytes("text", repeated("ab", 20));
+  for (const char* name : {"f.jsonl", "f.ndjson", "F.NDJSON"}) {
+    given["path"] = file(name, "xt\": \"cd\"}\n" + repeated(R"({"text": "ab"})", 20));
+    EXPECT_EQ(samples("text"), expected) << name;
+  }
+}
+
 TEST_F(Texts, ManyBadDocumentsAreRefused) {
   const auto with = [&](int good, int bad) {
     given["path"] = file("f.jsonl", repeated(R"({"text": "ab"})", good) + repeated("{\"te", bad));
