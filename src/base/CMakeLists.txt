@@ -8,11 +8,12 @@ set_source_files_properties(${system} toml_library.cpp PROPERTIES SKIP_UNITY_BUI
 set_property(SOURCE packaged.cpp PROPERTY COMPILE_DEFINITIONS "PARAJOULE_CONDA=\"${PARAJOULE_CONDA}\"")
 part(base SEQUENTIAL
   FILES archive.cpp encoding.cpp environment.cpp error.cpp file_kind.cpp
-    nearest.cpp option_text.cpp plain_file.cpp public_names.cpp settings.cpp shell.cpp text.cpp ${toml} vector.cpp ${system}
+    nearest.cpp option_text.cpp plain_file.cpp public_names.cpp settings.cpp shell.cpp text.cpp ${toml} utf8.cpp
+    vector.cpp ${system}
   FAST host_cast.cpp host_elements.cpp host_operations.cpp loops.cpp seed.cpp
   LINKS ${CMAKE_DL_LIBS}
   TESTS archive_test.cpp encoding_test.cpp error_test.cpp file_kind_test.cpp host_operations_test.cpp narrow_test.cpp
     nearest_test.cpp plain_file_test.cpp quantity_test.cpp seed_test.cpp settings_test.cpp shell_test.cpp text_test.cpp
-    toml_test.cpp vector_test.cpp fnv_test.cpp public_names_test.cpp
+    toml_test.cpp utf8_test.cpp vector_test.cpp fnv_test.cpp public_names_test.cpp
     isolated_test.cpp packaged_test.cpp process_test.cpp shared_library_test.cpp)
 fuzz(settings FILE testing/settings_fuzz.cpp USES base)

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "base/utf8.h"
+
 namespace parajoule::base {
 namespace {
 
@@ -67,27 +69,13 @@ std::string from_windows(std::string_view bytes) {
   return text;
 }
 
-/// Bytes of the sign of UTF-8 that begins at `at`, which is no ASCII; 0: none does.
-std::size_t sign_at(std::string_view bytes, std::size_t at) {
-  const auto byte = [&](std::size_t i) { return static_cast<unsigned char>(bytes[at + i]); };
-  const std::size_t length = byte(0) < 0xC2   ? 0
-                             : byte(0) < 0xE0 ? 2
-                             : byte(0) < 0xF0 ? 3
-                             : byte(0) < 0xF5 ? 4
-                                              : 0;
-  if (at + length > bytes.size()) return 0;
-  for (std::size_t i = 1; i < length; ++i)
-    if ((byte(i) & 0xC0) != 0x80) return 0;
-  return length;
-}
-
 /// Whether signs beyond ASCII are there and none of them is UTF-8.
 bool is_of_single_bytes(std::string_view bytes) {
   const auto beyond = [](char c) { return static_cast<unsigned char>(c) >= 0x80; };
   bool any = false;
   for (auto at = std::ranges::find_if(bytes, beyond); at != bytes.end();
        at = std::find_if(at + 1, bytes.end(), beyond)) {
-    if (sign_at(bytes, std::size_t(at - bytes.begin())) > 0) return false;
+    if (first_sign({at, bytes.end()}).code) return false;
     any = true;
   }
   return any;

@@ -2,13 +2,12 @@
 
 #include <fmt/format.h>
 
+#include "base/utf8.h"
+
 namespace parajoule::base {
 namespace {
 
 bool is_control(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; }
-
-/// Whether a byte is inside a character of UTF-8, not its first.
-bool goes_on(char c) { return (static_cast<unsigned char>(c) & 0xc0) == 0x80; }
 
 }  // namespace
 
@@ -35,10 +34,15 @@ std::string escaped(std::string_view text) {
 }
 
 std::string shown(std::string_view text, std::size_t most) {
-  if (text.size() <= most) return escaped(text);
-  std::size_t end = most;
-  while (end > 0 && goes_on(text[end])) --end;
-  return escaped(text.substr(0, end)) + "...";
+  std::string line;
+  for (std::size_t end = 0; end < text.size();) {
+    const Sign sign = first_sign(text.substr(end));
+    end += sign.bytes.size();
+    if (end > most) return line + "...";
+    line += sign.code ? escaped(sign.bytes)
+                      : fmt::format("\\x{:02x}", static_cast<unsigned char>(sign.bytes[0]));
+  }
+  return line;
 }
 
 std::string without_controls(std::string_view text) {

@@ -17,8 +17,8 @@ std::string without_controls(std::string_view text);
 /// A message as one line without control characters, whatever it quotes.
 std::string one_line(std::string_view text);
 
-/// Words of an input, fit to be repeated in an error: `escaped`, and of a longer text the first
-/// `most` bytes with "..." behind them.
+/// Words of an input, fit to be repeated in an error: `escaped`, as are bytes that are not UTF-8.
+/// Of a longer text, the first `most` bytes with "..." behind them.
 std::string shown(std::string_view text, std::size_t most = 60);
 
 }  // namespace parajoule::base

@@ -24,6 +24,10 @@ TEST(Text, IsShownUpToALength) {
   EXPECT_EQ(shown("abc", 2), "ab...");
 }
 
+TEST(Text, ShowsBytesThatAreNotUtf8AsEscapes) {
+  EXPECT_EQ(shown("B\xfcro ü \xe2\x82"), R"(B\xfcro ü \xe2\x82)");
+}
+
 TEST(Text, IsNotCutInsideACharacter) { EXPECT_EQ(shown("aü€", 5), "aü..."); }
 
 }  // namespace text_test

@@ -12,7 +12,7 @@
 #include "analysis/importers/sensors.h"
 #include "analysis/statistics/decimal.h"
 #include "base/text.h"
-#include "metering/store/utf8.h"
+#include "base/utf8.h"
 
 namespace parajoule::importers {
 namespace {
@@ -175,7 +175,7 @@ class CodeCarbonReader {
   std::string text(std::string_view name) const {
     const auto place = std::ranges::find(head_, name);
     const auto at = std::size_t(place - head_.begin());
-    return at < cells_.size() ? store::valid_utf8(cells_[at]) : "";
+    return at < cells_.size() ? base::valid_utf8(cells_[at]) : "";
   }
 
   std::optional<double> number(const std::string& name, std::string& wrong) const {

@@ -11,6 +11,7 @@
 #include "base/error.h"
 #include "base/fnv.h"
 #include "base/shell.h"
+#include "base/utf8.h"
 #include "metering/store/file_name.h"
 #include "metering/store/folder.h"
 #include "metering/store/notes.h"
@@ -18,7 +19,6 @@
 #include "metering/store/reader.h"
 #include "metering/store/source_settings.h"
 #include "metering/store/tables.h"
-#include "metering/store/utf8.h"
 
 namespace parajoule::importers {
 namespace {
@@ -103,14 +103,14 @@ void add_theirs(const OldRun& run, const Definition& definition, Settings& setti
 std::vector<store::Note> notes_of(const Imported& imported, const OldRun& run) {
   std::vector<store::Note> notes = run.notes;
   const auto add = [&](base::Seconds at, store::Severity severity, const std::string& text) {
-    notes.push_back({.seconds = at, .severity = severity, .text = store::valid_utf8(text)});
+    notes.push_back({.seconds = at, .severity = severity, .text = base::valid_utf8(text)});
   };
   if (&run == imported.file.runs.data())
     for (const BadLine& line : imported.file.bad)
       add(base::Seconds(0), store::Severity::warning,
           line.line == 0 ? line.what : fmt::format("line {}: {}", line.line, line.what));
   const base::Seconds end = run.readings.empty() ? base::Seconds(0) : run.readings.back().seconds;
-  notes.push_back(store::stamped(store::ending_note(run.state, store::valid_utf8(run.why)), end));
+  notes.push_back(store::stamped(store::ending_note(run.state, base::valid_utf8(run.why)), end));
   return notes;
 }
 
@@ -215,7 +215,7 @@ fs::path Keeper::write(const Imported& imported, const OldRun& run, const std::s
   };
   add("tool", imported.file.definition.tool);
   add("format", std::string(imported.format->name));
-  add("file", store::valid_utf8(file));
+  add("file", base::valid_utf8(file));
   add("identity", own.identity);
   add("content", own.content);
   if (!own.profile.empty()) settings.push_back({"meter_profile", own.profile, "command line"});

@@ -9,8 +9,8 @@
 #include "analysis/importers/sensors.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "base/utf8.h"
 #include "metering/energy/pieces.h"
-#include "metering/store/utf8.h"
 
 namespace parajoule::importers {
 namespace {
@@ -104,7 +104,7 @@ class Training {
     add_readings(run, powers_, start);
     if (!status_.empty() && status_ != "success") {
       run.state = store::State::failed;
-      run.why = "MLPerf has " + store::valid_utf8(base::shown(status_));
+      run.why = "MLPerf has " + base::shown(status_);
     }
     if (efficiency_) set(run, "mlperf.conversion_eff", fmt::format("{}", *efficiency_));
 
@@ -308,7 +308,7 @@ class Inference {
       bad(fmt::format("'{}' is not a power in watts", base::shown(value("Watts"))));
       watts.reset();
     }
-    std::string name = store::valid_utf8(value("Mark"));
+    std::string name = base::valid_utf8(value("Mark"));
     if (name == "notset") name.clear();
     runs_[name].push_back({moment->nanoseconds, watts, lines_.number()});
   }

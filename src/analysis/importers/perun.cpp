@@ -9,9 +9,9 @@
 #include "analysis/importers/sensors.h"
 #include "base/error.h"
 #include "base/file_kind.h"
+#include "base/utf8.h"
 #include "metering/energy/counter.h"
 #include "metering/store/tables.h"
-#include "metering/store/utf8.h"
 
 namespace parajoule::importers {
 namespace {
@@ -144,11 +144,11 @@ class PerunReader {
 
   void add_run(const Hdf5Item& place, const Names& names, const Extras& extras,
                const std::optional<std::int64_t>& begin) {
-    OldRun run{.name = store::valid_utf8(names.application)};
+    OldRun run{.name = base::valid_utf8(names.application)};
     if (names.number == "failed") run.state = store::State::failed;  // perun's name for that round
     if (run.state == store::State::failed) run.why = "perun says that the script failed";
     run.id_key = "perun.run";
-    set(run, run.id_key, store::valid_utf8(names.runs + "/" + names.number));
+    set(run, run.id_key, base::valid_utf8(names.runs + "/" + names.number));
     if (begin) run.started_utc = utc_of(*begin);
     for (const char* own : {"execution_dt", "started_utc"})  // of perun 0.8, and of ours
       if (const auto moment = moment_of(place.text(own).value_or("")))
@@ -157,10 +157,10 @@ class PerunReader {
     each(place, 4, [&](const Hdf5Item& node, const std::string& host) {
       const int number_of_node = int(run.nodes.size());
       const std::size_t before = run.theirs.size();
-      run.nodes.push_back(unknown_node(number_of_node, store::valid_utf8(host)));
+      run.nodes.push_back(unknown_node(number_of_node, base::valid_utf8(host)));
       each(node, 5, [&](const Hdf5Item& devices, const std::string&) {
         each(devices, 6, [&](const Hdf5Item& sensor, const std::string& id) {
-          add_sensor(sensor, store::valid_utf8(id), number_of_node, run, whole);
+          add_sensor(sensor, base::valid_utf8(id), number_of_node, run, whole);
         });
       });
       if (whole.energy && run.theirs.size() > before)
@@ -203,7 +203,7 @@ class PerunReader {
         for (std::size_t i = 0; i + 1 < times->size(); i += 2)
           if ((*times)[i + 1] >= (*times)[i] && std::isfinite((*times)[i + 1] - (*times)[i]))
             run.phases.push_back({.rank = int(*number),
-                                  .name = store::valid_utf8(name),
+                                  .name = base::valid_utf8(name),
                                   .begin = Seconds((*times)[i]),
                                   .end = Seconds((*times)[i + 1])});
       }
@@ -292,10 +292,10 @@ class PerunReader {
   /// `package-0_energy`.
   static void describe_ours(const Hdf5Item& sensor, const std::string& id, store::Source& source) {
     if (const auto covers = sensor.text("covers"); covers && !covers->empty())
-      source.covers = store::valid_utf8(*covers);
-    if (const auto part_of = sensor.text("part_of")) source.part_of = store::valid_utf8(*part_of);
+      source.covers = base::valid_utf8(*covers);
+    if (const auto part_of = sensor.text("part_of")) source.part_of = base::valid_utf8(*part_of);
     if (const auto formula = sensor.text("formula"); formula && !formula->empty())
-      source.formula = store::valid_utf8(*formula);
+      source.formula = base::valid_utf8(*formula);
     const std::string label = sensor.text("label").value_or("measured");
     if (source.formula && label == "modelled") source.label = store::Label::modelled;
     if (source.formula && label == "simulated") source.label = store::Label::simulated;
@@ -307,8 +307,8 @@ class PerunReader {
       source.device = id.substr(0, id.rfind(fmt::format("_{}", store::text_of(source.quantity))));
       return;
     }
-    source.device = store::valid_utf8(*device);
-    source.device_kind = store::valid_utf8(sensor.text("device_kind").value_or("sensor"));
+    source.device = base::valid_utf8(*device);
+    source.device_kind = base::valid_utf8(sensor.text("device_kind").value_or("sensor"));
     source.bias_relative = known ? bias : std::nullopt;
     source.resolution = sound(sensor, "resolution");
     const auto seconds = [&](const char* key) {

@@ -17,7 +17,7 @@
 #include "analysis/importers/sensors.h"
 #include "base/quantity.h"
 #include "base/text.h"
-#include "metering/store/utf8.h"
+#include "base/utf8.h"
 
 namespace parajoule::importers {
 namespace {
@@ -253,7 +253,7 @@ class SacctReader {
 
   std::string text(std::string_view name) const {
     const auto at = std::size_t(std::ranges::find(head_, name) - head_.begin());
-    return at < cells_.size() ? store::valid_utf8(cells_[at]) : "";
+    return at < cells_.size() ? base::valid_utf8(cells_[at]) : "";
   }
 
   void row(std::string_view line) {

@@ -5,8 +5,8 @@
 #include "analysis/importers/readers.h"
 #include "analysis/results/study_csv.h"
 #include "base/error.h"
+#include "base/utf8.h"
 #include "metering/store/tables.h"
-#include "metering/store/utf8.h"
 
 namespace parajoule::importers {
 namespace {
@@ -68,9 +68,9 @@ void name_row(const Point& point, OldRun& run, std::map<std::string, int>& said)
 
 void add_row(const Point& point, std::map<std::string, int>& said, OldFile& file) {
   const std::string where = point.behind.empty() ? "this file" : point.behind.front();
-  OldRun run{.name = store::valid_utf8(point.series)};
+  OldRun run{.name = base::valid_utf8(point.series)};
   run.nodes.push_back(unknown_node(0));
-  set(run, "hardware", store::valid_utf8(point.hardware));
+  set(run, "hardware", base::valid_utf8(point.hardware));
   set(run, "devices", std::to_string(point.devices));
   set_number(run, "devices_per_node", point.devices_per_node);
   set_number(run, "local_batch_size", point.local_batch);
@@ -81,7 +81,7 @@ void add_row(const Point& point, std::map<std::string, int>& said, OldFile& file
   set_number(run, "passes", point.passes);
   set(run, "repeats", std::to_string(point.repeats));
   set(run, "label", point.label);
-  if (!point.seeds.empty()) set(run, "seed", store::valid_utf8(point.seeds.front()));
+  if (!point.seeds.empty()) set(run, "seed", base::valid_utf8(point.seeds.front()));
   set_measured(run, "energy_kwh", point.energy_kwh);
   set_measured(run, "device_hours", point.device_hours);
   set_measured(run, "top1_error_percent", point.error);

@@ -11,7 +11,7 @@
 #include "analysis/importers/sensors.h"
 #include "base/error.h"
 #include "base/text.h"
-#include "metering/store/utf8.h"
+#include "base/utf8.h"
 
 namespace parajoule::importers {
 namespace {
@@ -175,7 +175,7 @@ class ZeusReader {
                   .joules = {}};
     for (std::size_t i = 0; i < more; ++i)
       window.name += "," + std::string(cells_[columns_.name + 1 + i]);
-    window.name = store::valid_utf8(window.name);
+    window.name = base::valid_utf8(window.name);
     for (std::size_t i = 0; i < gpus_.size(); ++i) {
       const auto joules = number_of(cell(columns_.energies[i]));
       if (!joules || *joules < 0 || *joules > 1e18)

@@ -11,7 +11,7 @@
 #include "base/model_config.h"
 #include "base/shell.h"
 #include "base/text.h"
-#include "metering/store/utf8.h"
+#include "base/utf8.h"
 
 namespace parajoule::llm {
 namespace {
@@ -25,7 +25,7 @@ constexpr std::string_view example =
 std::string python(const std::string& text) {
   std::string literal = "\"";
   for (std::string_view rest = text; !rest.empty();) {
-    const store::Sign sign = store::first_sign(rest);
+    const base::Sign sign = base::first_sign(rest);
     const std::string json = base::json_text(nlohmann::json(sign.bytes));
     literal += sign.code ? json.substr(1, json.size() - 2)
                          : fmt::format("\\udc{:02x}", static_cast<unsigned char>(rest.front()));
@@ -168,7 +168,7 @@ std::string program(const Setup& setup, const Given& given, const std::string& t
   std::vector<std::string> targets;
   for (const std::string& name : training.lora_targets) targets.push_back(python(name));
   std::string text(example.substr(0, example.find("# The layout")));
-  text += fmt::format("# {}\n", store::valid_utf8(base::without_controls(title)));
+  text += fmt::format("# {}\n", base::valid_utf8(base::without_controls(title)));
   const auto set = [&](std::string_view name, const auto& value) {
     text += fmt::format("{} = {}\n", name, value);
   };

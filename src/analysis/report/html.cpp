@@ -7,8 +7,8 @@
 #include <fmt/ranges.h>
 
 #include "base/text.h"
+#include "base/utf8.h"
 #include "metering/store/csv.h"
-#include "metering/store/utf8.h"
 
 namespace parajoule::report {
 namespace {
@@ -329,7 +329,7 @@ std::string in_csv(std::string text) {
 }  // namespace
 
 std::string printable(std::string_view text) {
-  std::string valid = store::valid_utf8(base::without_controls(text));
+  std::string valid = base::valid_utf8(base::without_controls(text));
   for (const std::string_view forbidden : {"\uFFFE", "\uFFFF"})  // by XML
     for (auto at = valid.find(forbidden); at != valid.npos; at = valid.find(forbidden, at))
       valid.replace(at, forbidden.size(), "\uFFFD");

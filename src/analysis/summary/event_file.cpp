@@ -6,7 +6,7 @@
 #include <limits>
 #include <string>
 
-#include "metering/store/utf8.h"
+#include "base/utf8.h"
 
 namespace parajoule::summary {
 namespace {
@@ -59,7 +59,7 @@ void EventFile::scalar(std::string_view tag, double value, Moment at) {
   if (!(std::abs(value) <= std::numeric_limits<float>::max())) return;
   constexpr int event_summary = 5, summary_value = 1, value_tag = 1, simple_value = 2;
   const std::string entry =
-      proto_field(value_tag, Wire::bytes, store::valid_utf8(tag)) +
+      proto_field(value_tag, Wire::bytes, base::valid_utf8(tag)) +
       proto_field(simple_value, Wire::fixed32,
                   little_endian(std::bit_cast<std::uint32_t>(float(value)), 4));
   event(at,

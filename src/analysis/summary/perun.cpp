@@ -23,7 +23,7 @@
 #include "analysis/summary/energy_text.h"
 #include "base/error.h"
 #include "base/shared_library.h"
-#include "metering/store/utf8.h"
+#include "base/utf8.h"
 
 namespace parajoule::summary {
 namespace {
@@ -407,11 +407,11 @@ Hdf5Object add_sensor(const Hdf5Object& devices, const std::string& name,
   const energy::Description& description = source.description;
   sensor.group.text("device_type", device_type(description.device_kind));
   sensor.group.text("label", std::string(energy::name_of(description.label)));
-  sensor.group.text("device", store::valid_utf8(description.device));
+  sensor.group.text("device", base::valid_utf8(description.device));
   sensor.group.text("device_kind", description.device_kind);
-  sensor.group.text("covers", store::valid_utf8(description.covers));
-  if (description.part_of) sensor.group.text("part_of", store::valid_utf8(*description.part_of));
-  if (description.formula) sensor.group.text("formula", store::valid_utf8(*description.formula));
+  sensor.group.text("covers", base::valid_utf8(description.covers));
+  if (description.part_of) sensor.group.text("part_of", base::valid_utf8(*description.part_of));
+  if (description.formula) sensor.group.text("formula", base::valid_utf8(*description.formula));
   const auto add_number = [&](const char* key, const std::optional<double>& number) {
     if (number) sensor.group.number(key, *number);
   };
@@ -434,7 +434,7 @@ Hdf5Object add_sensor(const Hdf5Object& devices, const std::string& name,
 class Names {
  public:
   std::string of(const energy::Description& description) {
-    const std::string name = fmt::format("{}_{}", store::valid_utf8(description.device),
+    const std::string name = fmt::format("{}_{}", base::valid_utf8(description.device),
                                          energy::name_of(description.quantity));
     const int number = ++used_[name];
     return number == 1 ? name : fmt::format("{}_{}", name, number);
@@ -446,7 +446,7 @@ class Names {
 
 void add_node(const Hdf5Object& run, const store::Node& machine, const energy::NodeAccount& account,
               RawData& data) {
-  const std::string name = fmt::format("{}_{}", machine.node, store::valid_utf8(machine.host));
+  const std::string name = fmt::format("{}_{}", machine.node, base::valid_utf8(machine.host));
   const std::vector<int>& sources = data.sources[machine.node];
   const Place node(run, name, Kind::node);
   add_measured(node.metrics, account.totals, account.span.length());
@@ -474,8 +474,8 @@ void add_regions(const Hdf5Object& run, RawData& data) {
   const Hdf5Object all = run.group("regions");
   for (const auto& [name, counted] : data.regions) {
     const auto& [ranks, lengths] = counted;
-    const Hdf5Object region = all.group(store::valid_utf8(name));
-    region.text("id", store::valid_utf8(name));
+    const Hdf5Object region = all.group(base::valid_utf8(name));
+    region.text("id", base::valid_utf8(name));
     region.whole("processed", 1);
     region.whole("world_size", std::int64_t(ranks.size()));
     const Hdf5Object raw = region.group("raw_data");
@@ -491,7 +491,7 @@ void add_regions(const Hdf5Object& run, RawData& data) {
 
 void add_application(const Hdf5Object& root, const run::Run& loaded, RawData& data) {
   const store::Run& run = loaded.header;
-  const Place application(root, run.name.empty() ? "parajoule" : store::valid_utf8(run.name),
+  const Place application(root, run.name.empty() ? "parajoule" : base::valid_utf8(run.name),
                           Kind::application);
   const Place multi(application.nodes, run.started_utc, Kind::runs);
   const Place one(multi.nodes, "0", Kind::run);
@@ -499,7 +499,7 @@ void add_application(const Hdf5Object& root, const run::Run& loaded, RawData& da
                                    {"id", run.id},
                                    {"command", run.command},
                                    {"started_utc", run.started_utc}})
-    one.group.text(key, store::valid_utf8(value));
+    one.group.text(key, base::valid_utf8(value));
   add_metadata(application.group, multi.group, run);
   add_measured(one.metrics, loaded.whole.totals, loaded.wall());
   add_over_runs(multi.metrics, loaded.whole.totals, loaded.wall());

@@ -12,9 +12,9 @@
 #include "analysis/run/run.h"
 #include "analysis/summary/event_file.h"
 #include "base/error.h"
+#include "base/utf8.h"
 #include "metering/measure/joined_record.h"
 #include "metering/store/file_name.h"
-#include "metering/store/utf8.h"
 #include "runs/terminal/table.h"
 
 namespace parajoule::summary {
@@ -39,7 +39,7 @@ std::string plain_name(std::string_view name) {
   constexpr std::size_t most_signs = 60, most_bytes = 120;  // two of them fit into NAME_MAX
   std::string plain;
   for (std::size_t signs = 0; signs < most_signs && !name.empty(); ++signs) {
-    const store::Sign sign = store::first_sign(name);
+    const base::Sign sign = base::first_sign(name);
     if (plain.size() + sign.bytes.size() > most_bytes) break;
     const bool stays = sign.code && (*sign.code < 0x80 ? std::isalnum(int(*sign.code)) != 0
                                                        : terminal::shown(sign.bytes) == sign.bytes);

@@ -19,6 +19,7 @@
 #include "base/hub.h"
 #include "base/process.h"
 #include "base/text.h"
+#include "base/utf8.h"
 #include "runs/experiment/pretrained.h"
 #include "runs/launch/run_folder.h"
 #include "runs/terminal/progress.h"
@@ -72,20 +73,25 @@ std::string run_tokenizer(const fs::path& tokenizer, const std::string& action,
 
 constexpr std::size_t bytes_at_once = 1 << 16;
 
-/// The ranges are those of table 3-7 of the Unicode Standard.
 bool is_utf8(const data::OpenFile& file) {
-  int missing = 0, low = 0x80, high = 0xBF;  // the next byte of a character lies between them
-  for (std::uint64_t at = 0; at < file.size(); at += bytes_at_once)
-    for (const char sign :
-         file.text(at, std::min<std::uint64_t>(bytes_at_once, file.size() - at))) {
-      const int byte = std::uint8_t(sign);
-      if (missing == 0 && byte < 0x80) continue;
-      if (missing == 0 ? byte < 0xC2 || byte > 0xF4 : byte < low || byte > high) return false;
-      missing = missing > 0 ? missing - 1 : 1 + int(byte >= 0xE0) + int(byte >= 0xF0);
-      low = byte == 0xE0 ? 0xA0 : byte == 0xF0 ? 0x90 : 0x80;
-      high = byte == 0xED ? 0x9F : byte == 0xF4 ? 0x8F : 0xBF;
+  constexpr std::size_t longest_character = 4;
+  for (std::uint64_t begin = 0; begin < file.size();) {
+    // The last character of a block may reach into the next one.
+    const std::string block = file.text(begin, bytes_at_once + longest_character - 1);
+    if (block.empty()) break;  // The file has become shorter.
+    std::size_t at = 0;
+    while (at < std::min(block.size(), bytes_at_once)) {
+      if (std::uint8_t(block[at]) < 0x80) {
+        ++at;
+        continue;
+      }
+      const base::Sign sign = base::first_sign(std::string_view(block).substr(at));
+      if (!sign.code) return false;
+      at += sign.bytes.size();
     }
-  return missing == 0;
+    begin += at;
+  }
+  return true;
 }
 
 /// The input of the child. It reads only a little ahead, so what is sent counts as progress.

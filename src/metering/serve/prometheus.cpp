@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include "metering/store/utf8.h"
+#include "base/utf8.h"
 
 namespace parajoule::serve {
 namespace {
@@ -18,7 +18,7 @@ using energy::Quantity;
 
 std::string escaped(std::string_view text) {
   std::string result;
-  for (const char c : store::valid_utf8(text)) {
+  for (const char c : base::valid_utf8(text)) {
     if (c == '\n')
       result += "\\n";
     else if (c == '"' || c == '\\')

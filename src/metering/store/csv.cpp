@@ -1,7 +1,7 @@
 #include "metering/store/csv.h"
 
 #include "base/parse.h"
-#include "metering/store/utf8.h"
+#include "base/utf8.h"
 
 namespace parajoule::store {
 namespace {
@@ -19,7 +19,7 @@ bool formula(std::string_view text) {
 }  // namespace
 
 std::string csv_text(std::string_view text) {
-  std::string valid = valid_utf8(text);
+  std::string valid = base::valid_utf8(text);
   if (formula(valid)) valid.insert(0, 1, '\'');
   if (valid.find_first_of(",\"\r\n") == valid.npos) return valid;
   std::string quoted = "\"";

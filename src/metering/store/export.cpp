@@ -12,10 +12,10 @@
 #include "base/error.h"
 #include "base/json.h"
 #include "base/nearest.h"
+#include "base/utf8.h"
 #include "metering/store/csv.h"
 #include "metering/store/schema.h"
 #include "metering/store/tables.h"
-#include "metering/store/utf8.h"
 
 namespace parajoule::store {
 namespace {

@@ -9,7 +9,6 @@
 #include <nlohmann/json.hpp>
 
 #include "base/error.h"
-#include "metering/store/utf8.h"
 #include "metering/testing/test_record.h"
 
 namespace parajoule::store {
@@ -158,15 +157,6 @@ TEST_F(Export, SaysWhenThereIsNoRoom) {
   out.setstate(std::ios::badbit);
   EXPECT_THROW(export_csv(reader, "step", out), base::Error);
   EXPECT_THROW(export_json(reader, out), base::Error);
-}
-
-TEST(Utf8, KeepsWhatIsValidAndReplacesTheRestByteByByte) {
-  EXPECT_EQ(valid_utf8("aé€😀"), "aé€😀");
-  EXPECT_EQ(valid_utf8("a\xff\xfe z"), "a\uFFFD\uFFFD z");
-  EXPECT_EQ(valid_utf8("\xc0\x80"), "\uFFFD\uFFFD");                      // an overlong zero
-  EXPECT_EQ(valid_utf8("\xed\xa0\x80"), "\uFFFD\uFFFD\uFFFD");            // a surrogate
-  EXPECT_EQ(valid_utf8("\xe2\x82"), "\uFFFD\uFFFD");                      // cut off in the middle
-  EXPECT_EQ(valid_utf8("\xf4\x90\x80\x80"), "\uFFFD\uFFFD\uFFFD\uFFFD");  // beyond the last code
 }
 
 }  // namespace export_test

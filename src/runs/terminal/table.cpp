@@ -6,14 +6,14 @@
 #include <optional>
 #include <span>
 
-#include "metering/store/utf8.h"
+#include "base/utf8.h"
 #include "runs/terminal/terminal.h"
 
 namespace parajoule::terminal {
 namespace {
 
-using store::first_sign;
-using store::Sign;
+using base::first_sign;
+using base::Sign;
 
 constexpr std::string_view gap = "  ";
 constexpr std::string_view unknown_sign = "\uFFFD";

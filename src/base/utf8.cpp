@@ -1,8 +1,8 @@
-#include "metering/store/utf8.h"
+#include "base/utf8.h"
 
 #include <cstddef>
 
-namespace parajoule::store {
+namespace parajoule::base {
 namespace {
 
 // Bytes of the sign that begins with `lead`; none begins with other bytes.
@@ -43,4 +43,4 @@ std::string valid_utf8(std::string_view text) {
   return valid;
 }
 
-}  // namespace parajoule::store
+}  // namespace parajoule::base
