@@ -1,7 +1,8 @@
 #pragma once
 
 // JSON as text. The library's parser and serializer take seconds to compile, so only json.cpp
-// instantiates them.
+// instantiates them. The linker would also take another file's parser for all, even one that is
+// compiled without optimisation.
 
 #include <string>
 #include <string_view>
@@ -15,6 +16,10 @@ nlohmann::json parse_json(std::string_view text);
 
 /// The same, but it throws the library's `parse_error`, which says where the text is wrong.
 nlohmann::json parse_json_or_throw(std::string_view text);
+
+/// The same, but the text may have comments, and `on_event` sees each part as it is read.
+nlohmann::json parse_commented_json(std::string_view text,
+                                    const nlohmann::json::parser_callback_t& on_event);
 
 /// The text of `value`, on one line unless `indent` is given. Bytes that are not UTF-8, which names
 /// of files and devices may have, are replaced by U+FFFD.

@@ -17,6 +17,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/error.h"
+#include "base/json.h"
 #include "base/nearest.h"
 #include "base/plain_file.h"
 #include "base/text.h"
@@ -134,9 +135,8 @@ json json_in(std::string_view text, std::string_view name) {
       fail(name, fmt::format("{} is given twice; keep one of them", shown(value)));
     return true;
   };
-  constexpr bool throws = true, comments = true;
   try {
-    return json::parse(text, once, throws, comments);
+    return base::parse_commented_json(text, once);
   } catch (const json::parse_error& error) {
     fail(name,
          fmt::format("not JSON at {}; `parajoule trace --example` prints a file to begin with",
