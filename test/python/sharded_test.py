@@ -102,7 +102,7 @@ class Case(TestCase):
     def check_slow_rank(self, **ways):
         found = self.check(Program(**ways, steps=16, nap=0.2))
         self.assertEqual(found.slowest_rank, 1, found.text)
-        self.assertIn("give rank 1 less work", found.text)
+        self.assertRegex(found.text, r"time at differential/sharded.py.* on rank 1, work outside all phases")
 
 
 class ByHand(Case):

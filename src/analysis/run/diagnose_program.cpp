@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "analysis/run/checks.h"
+#include "analysis/run/wording.h"
 #include "metering/meter/model.h"
 #include "runs/terminal/numbers.h"
 
@@ -442,10 +443,14 @@ void name_costliest_line(const Run& run, Finding& finding) {
     return;
   }
   const bool is_between = lines[0].activity == Activity::between_steps;
-  const std::vector<int> ranks = is_between ? finding.ranks : std::vector<int>();
-  finding =
+  Finding of_line =
       line_finding(run, lines[0], is_between ? part_of_finding(lines[0].cost.time) : lines[0].cost);
-  finding.ranks = ranks;
+  if (is_between && !finding.ranks.empty()) {
+    of_line.ranks = finding.ranks;
+    of_line.evidence = fmt::format("on average over the ranks, {}; on {}, {}", of_line.evidence,
+                                   numbered("rank", finding.ranks), finding.evidence);
+  }
+  finding = std::move(of_line);
 }
 
 }  // namespace parajoule::run

@@ -78,6 +78,22 @@ TEST(ProgramLines, TheCostliestLineIsNamedWithItsOwnSaving) {
   EXPECT_NEAR(finding.saving->measured.value, 2 * 14 * 100, 1);
 }
 
+TEST(ProgramLines, ALineThatDelaysOneRankNamesIt) {
+  const Finding finding = only_finding(
+      {.step = {{"forward", 0.1}, {"backward", 0.2}, {"exposed_communication", 0.201}},
+       .facts = {{"stack.0", "20 other t.py:9:main"}},
+       .steps_of_ranks =
+           {{1,
+             {{"", 0.2}, {"forward", 0.1}, {"backward", 0.2}, {"exposed_communication", 0.001}}}},
+       .ranks = 2});
+  EXPECT_EQ(finding.title, "time at t.py:9");
+  EXPECT_EQ(finding.ranks, std::vector{1});
+  // The first of the 100 pauses belongs to the start.
+  EXPECT_THAT(finding.evidence,
+              testing::StartsWith("on average over the ranks, it took 99 ms per step; on rank 1, "
+                                  "work outside all phases took 198 ms per step"));
+}
+
 TEST(ProgramLines, LinesThatAreCostlyOnlyTogetherAreNamedTogether) {
   const Finding finding = only_finding(
       {.step = step_after("", 0.03),

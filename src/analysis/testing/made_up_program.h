@@ -22,6 +22,7 @@ struct MadeUpProgram {
   Phases step = {{"forward", 0.1}, {"backward", 0.2}};
   std::map<std::string, std::string> facts = {};
   std::map<int, Phases> before_steps = {};
+  std::map<int, Phases> steps_of_ranks = {};  ///< instead of `step`
   int steps = 100, ranks = 1, samples = 32;
   double start_seconds = 0;
   double gpu_utilisation = 0;  ///< 0: It trains on processors.
@@ -47,10 +48,11 @@ struct MadeUpProgram {
   }
 
   base::Seconds add_steps(store::Record& record, int rank) const {
+    const Phases& own_step = steps_of_ranks.contains(rank) ? steps_of_ranks.at(rank) : step;
     base::Seconds now{start_seconds};
     for (int number = 0; number < steps; ++number) {
       Phases phases = before_steps.contains(number) ? before_steps.at(number) : Phases();
-      phases.insert(phases.end(), step.begin(), step.end());
+      phases.insert(phases.end(), own_step.begin(), own_step.end());
       base::Seconds waited{0};
       for (const auto& [name, seconds] : phases) {
         if (!name.empty()) record.add(store::Phase{rank, name, now, now + base::Seconds(seconds)});
