@@ -5,6 +5,7 @@ name of the `separator`, then a `part` of a text file or the `end` of a document
 result or the error."""
 
 import codecs
+import functools
 import io
 import os
 import signal
@@ -75,15 +76,16 @@ def encode_ahead(tokenizer: Any, batch: "list[Piece]") -> "dict[str, Any]":
     return dict(zip(texts, encode(texts, add_special_tokens=False)))
 
 
-def packed_ids(encoding: Any, code: str, numpy: Any) -> bytes:
+def packed_ids(encoding: Any, code: str) -> bytes:
     """The library encodes faster than Python packs its lists. From version 1 on, NumPy can take the
     tokens without a list, but the library does not install it."""
-    if numpy and hasattr(encoding, "ids_dlpack"):
+    if hasattr(encoding, "ids_dlpack") and (numpy := numpy_with_dlpack()):
         return bytes(numpy.from_dlpack(encoding.ids_dlpack).astype("<" + code).data)
     ids = encoding.ids
     return struct.pack(f"<{len(ids)}{code}", *ids)
 
 
+@functools.lru_cache(None)
 def numpy_with_dlpack() -> Any:
     try:
         import numpy
@@ -100,7 +102,6 @@ class Writer:
         self.separator = tokenizer.token_to_id(separator) if separator else None
         self.vocabulary = max(tokenizer.get_vocab().values()) + 1
         self.code, self.width = ("H", 2) if self.vocabulary <= 1 << 16 else ("I", 4)
-        self.numpy = numpy_with_dlpack()
         self.documents = 0
         self.encoded: dict[str, Any] = {}
         self.window = self.waiting = ""  # the latter follows the former, and is not yet encoded
@@ -112,7 +113,7 @@ class Writer:
         encoding = self.encoded.get(text)
         if encoding is None:
             encoding = self.tokenizer.encode(text, add_special_tokens=False)
-        return array(self.code, packed_ids(encoding, self.code, self.numpy))
+        return array(self.code, packed_ids(encoding, self.code))
 
     def add(self, batch: "list[Piece]", encoded: "Future[dict[str, Any]]") -> None:
         self.encoded = encoded.result()
