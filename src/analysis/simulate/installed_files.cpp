@@ -12,6 +12,7 @@
 #include "analysis/simulate/profile_file.h"
 #include "base/error.h"
 #include "base/nearest.h"
+#include "base/parse.h"
 #include "base/shell.h"
 #include "base/text.h"
 #include "base/toml_table.h"
