@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import resource
+import shlex
 import shutil
 import sqlite3
 import sys
@@ -78,8 +79,13 @@ def tmpdir(bench):
 
 def full_disks(bench):
     """Records and all folders for temporary files are full: the table is there, from memory."""
-    script = ("for f in full /tmp /var/tmp; do mount -t tmpfs -o size=64k none $f; "
-              "head -c 100k /dev/zero >$f/fill 2>/dev/null; done; true")
+    # The build may lie in one of the covered folders, so it is mounted again.
+    build = shlex.quote(str(pathlib.Path(bench.program).parents[1]))
+    script = (f"exec 9<{build}; "
+              "for f in full /tmp /var/tmp; do mount -t tmpfs -o size=64k none $f; "
+              "head -c 100k /dev/zero >$f/fill 2>/dev/null; done; "
+              f"mkdir -p {build} && mount --no-canonicalize --rbind /proc/self/fd/9 {build} "
+              "&& exec 9<&-")
     (bench.folder / "full").mkdir()
     command = [SHELL, "-c", "sleep 0.3; exit 5"]
     words = unshared(script, bench.words(command, ["--records", "full", "--json", "out.json"]))
