@@ -34,7 +34,10 @@ exec env -i PATH="$PATH" LD_LIBRARY_PATH="$LD_LIBRARY_PATH" OPENBLAS_CORETYPE=Pr
 class TwoHosts(Cluster):
     def __init__(self, program: str, folder: pathlib.Path) -> None:
         super().__init__(program, folder)
-        os.environ.pop("OMPI_MCA_hwloc_base_binding_policy", None)
+        # ./check sets these for ranks that share a machine. With the second, Open MPI 5 fills the
+        # first host's cores, whatever its slots.
+        for policy in ("OMPI_MCA_hwloc_base_binding_policy", "PRTE_MCA_rmaps_default_mapping_policy"):
+            os.environ.pop(policy, None)
         (self.folder / "hosts").write_text("a slots=1\nb slots=1\n")
         (self.folder / "agent").write_text(SSH)
         (self.folder / "agent").chmod(0o755)
