@@ -103,6 +103,9 @@ class Case(TestCase):
         found = self.check(Program(**ways, steps=16, nap=0.2))
         self.assertEqual(found.slowest_rank, 1, found.text)
         self.assertRegex(found.text, r"time at differential/sharded.py.* on rank 1, work outside all phases")
+        found = self.check(Program(**ways, steps=16, slowness=0.2))
+        self.assertEqual(found.slowest_rank, 1, found.text)
+        self.assertIn("give rank 1 less work", found.text)
 
 
 class ByHand(Case):

@@ -47,6 +47,7 @@ class Program:
     microbatches: int = 1
     steps: int = 3
     nap: float = 0  # seconds that the last rank sleeps in each step
+    slowness: float = 0  # seconds that each of its backward passes takes longer
 
     @property
     def sizes(self):
@@ -257,6 +258,8 @@ def train(program):
             y = model(x)
             if "gathered_for_log" in program.extras and program.data:
                 axes["data"].all_gather(y.detach())
+            if program.slowness and dist.get_rank() == program.ranks - 1:
+                y.register_hook(lambda _: time.sleep(program.slowness))
             y.mean().backward()
         for parameter in model.parameters() if program.data == "all_reduce" else ():
             axes["data"].all_reduce(getattr(parameter.grad, "_local_tensor", parameter.grad))
