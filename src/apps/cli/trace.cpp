@@ -14,6 +14,7 @@
 #include "parallel/trace/virtual.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/launch.h"
+#include "runs/launch/mpirun_output.h"
 #include "runs/launch/process.h"
 #include "runs/launch/surroundings.h"
 #include "runs/terminal/number_range.h"
@@ -63,8 +64,8 @@ int over_processes(const Tracing& tracing, const TraceWords& words, bool mpi) {
   if (launch::place_in(base::environment)) launch::become({.words = program});
   const launch::LaunchFacts facts{.ranks = tracing.ranks(), .ranks_on_node = tracing.ranks()};
   const launch::Result result =
-      launch::run(mpi && launch::has_mpirun() ? launch::mpirun_starter(facts, program)
-                                              : launch::starter(facts, program));
+      launch::run_starter(mpi && launch::has_mpirun() ? launch::mpirun_starter(facts, program)
+                                                      : launch::starter(facts, program));
   std::cout << result.output;
   return result.exit.signal ? 128 + *result.exit.signal : result.exit.code;
 }

@@ -23,6 +23,7 @@
 #include "metering/store/process.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/launch.h"
+#include "runs/launch/mpirun_output.h"
 #include "runs/launch/surroundings.h"
 #include "runs/terminal/numbers.h"
 #include "runs/terminal/output_file.h"
@@ -293,7 +294,7 @@ int measure_machine(const MachineWords& words, const cli::OtherMeters& meters) {
       .ranks_on_node = ranks,
       .node_cores = cores,
       .environment = {{"OPENBLAS_NUM_THREADS", threads}, {"OMP_NUM_THREADS", threads}}};
-  const launch::Result result = launch::run(launch::starter(facts, words.again));
+  const launch::Result result = launch::run_starter(launch::starter(facts, words.again));
   std::cout << result.output;
   return result.exit.signal ? 128 + *result.exit.signal : result.exit.code;
 }

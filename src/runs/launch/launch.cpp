@@ -22,6 +22,7 @@
 #include "base/parse.h"
 #include "metering/meter/kernel_file.h"
 #include "metering/meter/machine.h"
+#include "runs/launch/mpirun_output.h"
 #include "runs/launch/spawn.h"
 #include "runs/terminal/fields.h"
 
@@ -38,23 +39,6 @@ constexpr const char* quiet_variable = "OMPI_MCA_orte_execute_quiet";
 constexpr int tell_again_milliseconds = 250;
 constexpr std::chrono::seconds time_to_leave{5};
 
-/// Hands on the whole lines of a stream.
-class Lines {
- public:
-  template <class Sink>
-  void add(std::string_view text, Sink&& sink) {
-    rest_ += text;
-    std::size_t begin = 0;
-    for (std::size_t end; (end = rest_.find('\n', begin)) != rest_.npos; begin = end + 1) {
-      sink(std::string_view(rest_).substr(begin, end - begin));
-    }
-    rest_.erase(0, begin);
-  }
-
- private:
-  std::string rest_;
-};
-
 /// The ranks under way.
 class Running {
  public:
@@ -64,7 +48,7 @@ class Running {
         listening_(seat.listening),
         over_(seat.over),
         child_(command),
-        under_mpirun_(command.words[0].ends_with(mpirun)) {}
+        under_mpirun_(is_mpirun(command)) {}
 
   Ended to_the_end() {
     while (!child_.ended()) {
@@ -77,9 +61,9 @@ class Running {
       end_stragglers();
     }
     relay();
-    release_frame();
+    mpirun_errors_.release_frame();
     live_.finish();
-    return {*child_.ended(), killed_, stopping_, mpirun_explained_};
+    return {*child_.ended(), killed_, stopping_, mpirun_explained_ || mpirun_errors_.has_message()};
   }
 
  private:
@@ -136,34 +120,9 @@ class Running {
     }
   }
 
-  /// mpirun frames its messages with lines of dashes.
-  static bool is_frame(std::string_view line) { return line.starts_with("--------"); }
-
-  /// Some releases of Open MPI 5 report a rank's exit status even when told to be quiet. That
-  /// message is dropped, because our verdict names the rank and its cause.
-  void hand_on_from_mpirun(std::string_view line) {
-    if (in_dropped_message_) {
-      in_dropped_message_ = !is_frame(line);
-    } else if (!held_frame_.empty() && line.ends_with("processes exited with non-zero status,")) {
-      held_frame_.clear();
-      in_dropped_message_ = true;
-    } else {
-      release_frame();
-      if (!is_frame(line)) return tell_person(line);
-      held_frame_ = line;
-    }
-  }
-
-  void release_frame() {
-    if (held_frame_.empty()) return;
-    tell_person(held_frame_);
-    held_frame_.clear();
-    mpirun_explained_ = true;
-  }
-
   void hand_on(Child::Stream stream, std::string_view line) {
     if (stream == Child::errors)
-      return under_mpirun_ ? hand_on_from_mpirun(line) : tell_person(line);
+      return under_mpirun_ ? mpirun_errors_.add(line) : tell_person(line);
     if (under_mpirun_ && is_frame(line)) mpirun_explained_ = true;
     if (const auto standing = terminal::parse_standing(line)) return live_.show(*standing);
     live_.print(std::string(line) + "\n");
@@ -182,9 +141,8 @@ class Running {
   bool under_mpirun_;
   bool stopping_ = false;
   bool killed_ = false;
-  bool mpirun_explained_ = false;
-  bool in_dropped_message_ = false;
-  std::string held_frame_;  ///< until the next line shows which message it begins
+  bool mpirun_explained_ = false;  ///< on standard output
+  MpirunErrors mpirun_errors_{[this](std::string_view line) { tell_person(line); }};
 };
 
 /// Returns the value of the first of these variables that has one.
@@ -344,7 +302,7 @@ Ended run_ranks(const Command& command, const Seat& seat) {
   try {
     return Running(command, seat).to_the_end();
   } catch (const NotStarted& error) {
-    if (!command.words[0].ends_with(mpirun) || error.code != ENOENT) throw;
+    if (!is_mpirun(command) || error.code != ENOENT) throw;
     throw base::Error(
         error.fault,
         fmt::format(
