@@ -12,6 +12,7 @@ import sys
 import unittest
 
 import programs
+import stores  # noqa: F401
 from parajoule.torch.__main__ import listing
 
 ROOT = pathlib.Path(sys.argv.pop())

@@ -71,9 +71,12 @@ for epoch in range(2):
         evaluation = load.seconds
         for x, y in DataLoader(data, 128, num_workers=1): passes(x, y)
     save((model.state_dict(), Slow()), sys.argv[1])
+# Some versions of PyTorch add a new temporary folder to the path.
+of_torch = getattr(sys.modules.get("torch.distributed.nn.jit.instantiator"),
+                   "INSTANTIATED_TEMPLATE_DIR_PATH", None)
 print(json.dumps({"digest": digest(model), "load": load.seconds, "compute": compute.seconds,
                   "save": save.seconds, "hidden": getattr(sitecustomize, "OWN", None),
-                  "path": sys.path}))
+                  "path": [each for each in sys.path if each != of_torch]}))
 """
 
 RANKS = BEGIN + """

@@ -257,7 +257,8 @@ class _Lent:
 
 
 def _users(tensor: torch.Tensor) -> int:
-    """How many tensors share its memory; 0 before PyTorch 2.1, which does not tell."""
+    """How many tensors share its memory, or 0 if PyTorch does not tell: before 2.1, and in some
+    later builds without CUDA."""
     count = getattr(torch._C, "_storage_Use_Count", None)
     if count is None:
         return 0
