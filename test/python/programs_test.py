@@ -590,7 +590,9 @@ class Loops(Case):
     def test_a_gradient_that_the_program_keeps_is_not_overwritten(self) -> None:
         self.assert_like_ddp(lambda name: self.keeps_a_gradient(name, lambda gradient: gradient))
 
-    if stages.can_test(torch.version.cuda is not None and torch.__version__ >= "2.1",
+    # Builds with CUDA count a storage's users from 2.1 on, and only some of the others do.
+    if stages.can_test(hasattr(torch._C, "_storage_Use_Count")
+                       or (torch.version.cuda is not None and torch.__version__ >= "2.1"),
                        "the warning for a gradient that the program keeps"):
         def test_or_there_is_a_warning(self) -> None:
             self.assert_warned(lambda name: self.keeps_a_gradient(name, torch.Tensor.detach),
