@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import weakref
 import zlib
 from unittest import mock
 
@@ -244,13 +245,18 @@ class Models(Case):
 
     def kept_bytes(self, config):
         """Returns the real and the predicted activations of a token."""
-        model, kept = AutoModelForCausalLM.from_config(config, dtype=torch.bfloat16), {}
+        model = AutoModelForCausalLM.from_config(config, dtype=torch.bfloat16)
+        # A branch whose result is dropped frees its tensors, and later ones may get their addresses.
+        saved = weakref.WeakValueDictionary()
 
         def note(tensor):
-            kept[tensor.untyped_storage().data_ptr()] = tensor.untyped_storage().nbytes()
-            return tensor
+            alias = tensor.detach()
+            saved[id(alias)] = alias
+            return alias
         with torch.autograd.graph.saved_tensors_hooks(note, lambda tensor: tensor):
-            model(torch.zeros(2, 64, dtype=torch.long), use_cache=False)
+            output = model(torch.zeros(2, 64, dtype=torch.long), use_cache=False)
+        kept = {tensor.untyped_storage().data_ptr(): tensor.untyped_storage().nbytes() for tensor in saved.values()}
+        del output
         weights = {parameter.data_ptr() for parameter in model.parameters()}
         row, = self.answer(config.to_json_string(), "--set=master_weights=false", "--set=global_batch_size=8000",
                            "--set=microbatch_size=8000")["ranked"]
