@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.20)
-project(parajoule VERSION 0.5.0 LANGUAGES NONE)
+project(parajoule VERSION 0.6.0 LANGUAGES NONE)
 if(NOT CMAKE_SYSTEM_NAME STREQUAL Linux)
   message(FATAL_ERROR "Parajoule runs on Linux only, not on ${CMAKE_SYSTEM_NAME}; use a Linux machine, a container or WSL")
 endif()
