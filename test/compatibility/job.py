@@ -4,12 +4,14 @@
 
 Each KIND has its own waste. Under `plain`, rank 0 evaluates and saves; under `nodes`, the loader of
 rank 1 is slow. `sharded` uses FSDP2 and tensor parallelism on four ranks. Under `saving`, the speed
-follows the power limit of a simulated GPU.
+follows the power limit of a simulated GPU. `stacks` spends its time in a line between the steps.
+If KILLED_METER names the process of `measure`, the last step kills that and the job.
 """
 
 import io
 import os
 import pathlib
+import signal
 import sys
 import time
 
@@ -52,6 +54,10 @@ def evaluate_and_save(network: nn.Module, tokens: torch.Tensor) -> None:
     torch.save(network.state_dict(), io.BytesIO())
 
 
+def log_weights() -> None:
+    time.sleep(0.15)
+
+
 def main() -> None:
     dist.init_process_group("gloo")
     rank = dist.get_rank()
@@ -70,7 +76,12 @@ def main() -> None:
         optimizer.step()
         if KIND == "plain" and rank == 0 and step % 10 == 5:
             evaluate_and_save(network, tokens)
+        if KIND == "stacks":
+            log_weights()
     dist.barrier()
+    if meter := os.environ.get("KILLED_METER"):
+        os.kill(int(meter), signal.SIGKILL)
+        os._exit(1)
     dist.destroy_process_group()
 
 

@@ -1,6 +1,7 @@
 """The records of `measure --torch` that a release stores, and the predictions from them.
 
-Each job gets the folder jobs/NAME, with its record and the JSON of `measure`. GPUs are simulated.
+Each job gets the folder jobs/NAME, with its record and the JSON of `measure`. A job that was restarted
+has a folder of records instead. GPUs are simulated.
 """
 
 from __future__ import annotations
@@ -10,11 +11,12 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import socket
 import subprocess
 import tempfile
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import trainings
@@ -55,10 +57,11 @@ def free_port() -> str:
         return str(server.getsockname()[1])
 
 
-def measure(start: list[Word], folder: pathlib.Path, words: str, **variables: str) -> None:
+def measure(start: list[Word], folder: pathlib.Path, words: str, status: int = 0,
+            **variables: str) -> None:
     """Runs `measure --torch`. The record keeps the command line, so PATH has to find Python."""
     run([*start, "measure", "--torch", f"--name={folder.name}", "--json=measure.json",
-         *words.split()], folder, PATH=f"{newest_python().parent}:{os.environ['PATH']}",
+         *words.split()], folder, status, PATH=f"{newest_python().parent}:{os.environ['PATH']}",
         OMP_NUM_THREADS="1", PET_MASTER_PORT=free_port(), PYTHONDONTWRITEBYTECODE="1", **variables)
 
 
@@ -71,23 +74,47 @@ def sharded(program: pathlib.Path, folder: pathlib.Path) -> None:
     measure([program], folder, "--peak-flops=1e6 -- torchrun --nproc-per-node=4 job.py sharded 20")
 
 
-def nodes(program: pathlib.Path, folder: pathlib.Path) -> None:
+def on_two_nodes(program: pathlib.Path, folder: pathlib.Path, words: str, status: int = 0,
+                 **variables: str) -> None:
     """Two tasks run as under srun, each with its own boot id, shared memory and GPU."""
     port = free_port()
 
     def task(node: str) -> None:
         (folder / f"boot{node}").write_text(f"00000000-0000-0000-0000-00000000000{node}\n")
+        kill = "KILLED_METER=$$" if status == -signal.SIGKILL else ""
         script = (f"mount --bind boot{node} /proc/sys/kernel/random/boot_id && "
-                  'mount -t tmpfs none /dev/shm && exec "$@"')
+                  f'mount -t tmpfs none /dev/shm && {kill} exec "$@"')
         with simulated_gpus(program) as gpus:
             measure(["unshare", "--map-root-user", "--mount", "sh", "-c", script, "sh", program],
-                    folder, "-- python job.py nodes 30", **gpus | {"CUDA_VISIBLE_DEVICES": node},
+                    folder, words, status, **gpus | variables | {"CUDA_VISIBLE_DEVICES": node},
                     RANK=node, WORLD_SIZE="2", MASTER_ADDR="127.0.0.1", MASTER_PORT=port,
                     SLURM_JOB_ID="4711", SLURM_STEP_ID="0", SLURM_PROCID=node, SLURM_NODEID=node,
                     SLURM_STEP_NUM_TASKS="2", SLURM_STEP_NUM_NODES="2",
                     SLURM_STEP_TASKS_PER_NODE="1(x2)")
     with ThreadPoolExecutor(2) as pool:
         list(pool.map(task, "01"))
+
+
+def nodes(program: pathlib.Path, folder: pathlib.Path) -> None:
+    on_two_nodes(program, folder, "-- python job.py nodes 30")
+
+
+def restarted(program: pathlib.Path, folder: pathlib.Path) -> None:
+    """Slurm requeues the job twice. Nobody merges the nodes' files of an attempt that was killed."""
+    for attempt, status in enumerate((-signal.SIGKILL, 0, 0)):
+        on_two_nodes(program, folder, "--price=0.3 -- python job.py nodes 40", status,
+                     SLURM_RESTART_COUNT=str(attempt))
+
+
+def stacks(program: pathlib.Path, folder: pathlib.Path) -> None:
+    measure([program], folder, "-- torchrun --nproc-per-node=1 job.py stacks 60")
+
+
+def thinned(program: pathlib.Path, folder: pathlib.Path) -> None:
+    """Rows are thinned once they are two minutes old, so this job takes over four."""
+    with simulated_gpus(program) as gpus:
+        measure([program], folder, "--detail-hours=0.005 --rate=2hz "
+                "-- torchrun --nproc-per-node=2 job.py plain 1500", **gpus)
 
 
 def saving(program: pathlib.Path, folder: pathlib.Path) -> None:
@@ -106,18 +133,27 @@ def own_gpus(program: pathlib.Path, folder: pathlib.Path) -> None:
                 PARAJOULE_SAVING_WINDOW="0.2", **gpus)
 
 
-def write_all(program: pathlib.Path, folder: pathlib.Path) -> None:
-    for job in (plain, sharded, nodes, saving, own_gpus):
-        kept = folder / "jobs" / job.__name__
-        kept.mkdir(parents=True)
-        with tempfile.TemporaryDirectory() as scratch:
-            place = pathlib.Path(scratch, job.__name__)
-            place.mkdir()
-            shutil.copy(HERE / "job.py", place)
-            job(program, place)
+def keep(job: Callable[[pathlib.Path, pathlib.Path], None], program: pathlib.Path,
+         folder: pathlib.Path) -> None:
+    kept = folder / "jobs" / job.__name__
+    kept.mkdir(parents=True)
+    with tempfile.TemporaryDirectory() as scratch:
+        place = pathlib.Path(scratch, job.__name__)
+        place.mkdir()
+        shutil.copy(HERE / "job.py", place)
+        job(program, place)
+        if job is restarted:
+            shutil.copytree(place / "records", kept / "records")
+        else:
             record, = place.glob("records/*.db*")
             shutil.copy(record, kept / "record.db")
-            shutil.copy(place / "measure.json", kept)
+        shutil.copy(place / "measure.json", kept)
+
+
+def write_all(program: pathlib.Path, folder: pathlib.Path) -> None:
+    with ThreadPoolExecutor(2) as pool:  # The long job mostly sleeps.
+        list(pool.map(lambda job: keep(job, program, folder),
+                      (thinned, plain, sharded, nodes, restarted, stacks, saving, own_gpus)))
     (folder / "llama").mkdir()
     (folder / "llama/config.json").write_text(json.dumps(LLAMA))
     for name, words in QUESTIONS.items():

@@ -124,7 +124,7 @@ def statuses(program: pathlib.Path) -> Iterator[str]:
             (2, "no such command", [program, "trian"], ""),
             (2, "no such file", [program, "train", "nowhere.toml"], ""),
             (6, "weights that are not numbers", [program, "trace", "wild.json",
-                                                 "--strategy=synchronous"], ""),
+                                                 "--method=synchronous"], ""),
             (4, "a rank died", train, "step=1 kind=kill_forward"),
             (5, "a fault of the program", train, "step=1 kind=throw_forward"),
             (42, "measure: that of the command", [program, "measure", "--quiet", "--", "sh", "-c",

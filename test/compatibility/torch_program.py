@@ -28,7 +28,7 @@ SAMPLES, BATCH, EPOCHS = 30, 4, 3  # four steps an epoch, of which the last is s
 SAVED_AT = 7  # within the second epoch, and within a period
 # A training is called like its method, unless it sets `name`.
 REPEATING: dict[str, dict[str, Any]] = {
-    "synchronous": {"merge_bytes": 64},
+    "synchronous": {"bucket_bytes": 64},
     "local_sgd": {"period": 3},
     "pipe_sgd": {"width": 3},
     "hierarchical_parallel_sgd": {"period": 3},

@@ -6,6 +6,7 @@ import array
 import os
 import pathlib
 import random
+import shutil
 import signal
 import struct
 import subprocess
@@ -26,7 +27,7 @@ DONE, STOPPED = 0, 75
 TORCH_PYTHON = os.environ.get("PARAJOULE_TORCH_PYTHON", "/usr/bin/python3")
 
 # What each method needs to be itself on two ranks that train: none may fall back to another one.
-# A training is called like its method, unless it sets `strategy`. These repeat bit for bit.
+# A training is called like its method, unless it sets `method`. These repeat bit for bit.
 REPEATING: dict[str, dict[str, str]] = {
     "synchronous": {},
     "local_sgd": {"local_sgd.period": "3"},
@@ -48,42 +49,45 @@ REPEATING: dict[str, dict[str, str]] = {
     "dpsgd": {},
     "sgp": {"sgp.late": "2"},
     "noloco": {"noloco.period": "3"},
-    "static_prague": {"strategy": "prague", "prague.generator": "static", "prague.group_size": "2"},
+    "static_prague": {"method": "prague", "prague.generator": "static", "prague.group_size": "2"},
     # With a single rank that trains, an asynchronous server repeats too.
-    "single_asp": {"strategy": "asp", "asp.staleness": "compensated"},
-    "single_easgd": {"strategy": "easgd", "easgd.period": "3"},
-    "ring": {"strategy": "synchronous", "sum": "ring", "merged.merge_bytes": "64",
-             "give_up_seconds": "500"},
-    "elastic": {"strategy": "local_sgd", "local_sgd.period": "3", "elastic": "true",
+    "single_asp": {"method": "asp", "asp.staleness": "compensated"},
+    "single_easgd": {"method": "easgd", "easgd.period": "3"},
+    "ring": {"method": "synchronous", "allreduce": "ring", "merged.bucket_bytes": "64",
+             "timeout_seconds": "500"},
+    "elastic": {"method": "local_sgd", "local_sgd.period": "3", "elastic": "true",
                 "global_batch_size": "18"},
     "diloco": {"diloco.period": "4"},
-    "compressed_diloco": {"strategy": "diloco", "diloco.period": "4", "compression": "powersgd",
+    "compressed_diloco": {"method": "diloco", "diloco.period": "4", "compression": "powersgd",
                           "powersgd.rank": "1"},
     "streaming_diloco": {"streaming_diloco.period": "6", "streaming_diloco.fragments": "2",
                          "streaming_diloco.delay": "2"},
-    "four_bits": {"strategy": "streaming_diloco", "streaming_diloco.period": "6",
+    "four_bits": {"method": "streaming_diloco", "streaming_diloco.period": "6",
                   "streaming_diloco.fragments": "2", "streaming_diloco.delay": "2",
                   "compression": "four_bits"},
-    "half": {"strategy": "synchronous", "compression": "half"},
-    "topk": {"strategy": "synchronous", "compression": "topk", "topk.density": "0.25",
+    "half": {"method": "synchronous", "compression": "half"},
+    "topk": {"method": "synchronous", "compression": "topk", "topk.density": "0.25",
              "topk.momentum": "0.9", "sgd.momentum": "0"},
-    "one_bit": {"strategy": "synchronous", "compression": "one_bit"},
-    "powersgd": {"strategy": "synchronous", "compression": "powersgd", "powersgd.rank": "1"},
+    "one_bit": {"method": "synchronous", "compression": "one_bit"},
+    "powersgd": {"method": "synchronous", "compression": "powersgd", "powersgd.rank": "1"},
     "zero": {"optimizer": "adamw", "clip_norm": "0.5"},
-    "zero1": {"strategy": "zero", "zero.stage": "1"},
-    "zero2": {"strategy": "zero", "zero.stage": "2"},
+    "zero1": {"method": "zero", "zero.stage": "1"},
+    "zero2": {"method": "zero", "zero.stage": "2"},
     "hybrid": {"hybrid.groups": "1"},
     "pipeline": {"pipeline.microbatches": "2"},
-    "interleaved": {"strategy": "pipeline", "pipeline.order": "interleaved",
+    "interleaved": {"method": "pipeline", "pipeline.order": "interleaved",
                     "pipeline.microbatches": "2", "pipeline.recompute": "true",
                     "mlp.hidden": "[2, 4, 4]"},
     "pipelined_backpropagation": {},
     # The last stage of this ResNet gets Winograd's algorithm only with pictures of this size.
-    "winograd": {"strategy": "synchronous", "model": "resnet20", "resnet20.width": "2",
+    "winograd": {"method": "synchronous", "model": "resnet20", "resnet20.width": "2",
                  "idx.folder": "large_pictures", "sgd.momentum": "0"},
-    "gpt2": {"strategy": "synchronous", "model": "gpt2", "gpt2.layers": "1", "gpt2.width": "4",
+    "gpt2": {"method": "synchronous", "model": "gpt2", "gpt2.layers": "1", "gpt2.width": "4",
              "gpt2.heads": "2", "gpt2.context": "4", "data": "text", "text.path": "text.txt",
              "sgd.momentum": "0"},
+    # In virtual time, an asynchronous method repeats too.
+    "simulated_asp": {"method": "asp", "ranks": "3", "simulation.machine": "a100-hdr.toml",
+                      "simulation.pass_seconds": "0.01"},
 }
 # The order of their exchanges depends on timing, so their weights differ from run to run.
 ASYNCHRONOUS: dict[str, dict[str, str]] = {
@@ -95,7 +99,8 @@ ASYNCHRONOUS: dict[str, dict[str, str]] = {
     "adpsgd": {},
     "hierarchical_adpsgd": {"ranks_per_node": "1"},
     "prague": {"prague.group_size": "2"},
-    "free_gossip_push": {"strategy": "gossip_push", "gossip_push.mode": "free"},
+    "balanced_adpsgd": {"method": "adpsgd", "load_balancing": "dynamic"},
+    "free_gossip_push": {"method": "gossip_push", "gossip_push.mode": "free"},
 }
 METHODS = REPEATING | ASYNCHRONOUS
 
@@ -152,6 +157,7 @@ def write_experiment(folder: pathlib.Path) -> None:
     write_pictures(folder / "large_pictures", zoom=6)
     (folder / "text.txt").write_text("".join(f"{n} squared is {n * n}. " for n in range(24)))
     (folder / "small.toml").write_text(EXPERIMENT)
+    shutil.copy(HERE.parents[1] / "machines/a100-hdr.toml", folder)
 
 
 def environment(**more: str) -> dict[str, str]:
@@ -197,7 +203,7 @@ def with_torch(root: pathlib.Path, program: pathlib.Path, *words: Word) -> str:
 
 
 def settings_of(method: str) -> dict[str, str]:
-    return {"name": method, "strategy": method, **METHODS[method]}
+    return {"name": method, "method": method, **METHODS[method]}
 
 
 def words_of(program: pathlib.Path, method: str, *more: str) -> list[Word]:

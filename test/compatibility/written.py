@@ -27,17 +27,40 @@ resume = true
 idle_seconds = 0.2
 
 [set]
-sum = "ring"
-give_up_seconds = 500
-merged.merge_bytes = 64
+allreduce = "ring"
+timeout_seconds = 500
+merged.bucket_bytes = 64
 
 [axes]
 ranks = [1]
-strategy = ["synchronous"]
+method = ["synchronous"]
 
 [cases]
 plain = {{}}
 compressed = {{ optimizer = "adam", compression = "powersgd", powersgd.rank = 1 }}
+"""
+
+# Its finding makes the sweep store a checksum of the plan.
+SIMULATED_STUDY = """
+name = "simulated"
+experiment = "small.toml"
+seeds = [{seeds}]
+
+[set]
+allreduce = "ring"
+precision = "float32"
+simulation.machine = "a100-hdr.toml"
+simulation.pass_seconds = 0.01
+
+[cases]
+plain = {{ merged.bucket_bytes = 64 }}
+local = {{ method = "local_sgd", local_sgd.period = 3 }}
+untrained = {{ train = false, method = "diloco" }}
+
+[[findings]]
+case = "local"
+less = "time"
+than = "plain"
 """
 
 WEATHER = """
@@ -93,7 +116,7 @@ PRICES = """time,price_per_kwh
 """
 # Every limit and every cost, and a batch that cannot be predicted: the answer has all its members.
 PLAN = ("plan small.toml --pilots=pilots.csv --nodes=1..4 --batches=4,8,16 --deadline=2h "
-        "--most-kwh=1 --most-node-hours=10 --largest-global-batch=16 --price=prices.csv "
+        "--max-kwh=1 --max-node-hours=10 --max-global-batch=16 --price=prices.csv "
         "--carbon=300 --start=2026-12-24T00:00Z --json")
 # Questions about the measured files, by the name of the stored answer. Together their answers have
 # every member: a whole run, stages, excluded and approximate methods, and advice for PyTorch.
@@ -215,9 +238,8 @@ def killed(program: pathlib.Path, folder: pathlib.Path) -> None:
 
 
 def rehearsed(program: pathlib.Path, root: pathlib.Path, folder: pathlib.Path) -> None:
-    for file in ("machines/a100-hdr.toml", "models/mlp.toml"):
-        shutil.copy(root / file, folder)
-    run([program, "rehearse", "small.toml", "--machine=a100-hdr.toml", "--profile=mlp.toml",
+    shutil.copy(root / "models/mlp.toml", folder)
+    run([program, "simulate", "small.toml", "--machine=a100-hdr.toml", "--profile=mlp.toml",
          "--set=precision=float32", "--set=name=rehearsed"], folder)
 
 
@@ -235,12 +257,13 @@ def recorded(program: pathlib.Path, root: pathlib.Path, folder: pathlib.Path) ->
 
 
 def studied(program: pathlib.Path, folder: pathlib.Path) -> None:
-    """A study of four runs: two are done, one was interrupted, one has not begun."""
-    study = folder / "study.toml"
-    study.write_text(STUDY.format(seeds="1"))
-    run([program, "sweep", study.name], folder)
-    study.write_text(STUDY.format(seeds="1, 2"))
-    interrupt([program, "sweep", study.name], folder)
+    """A study on real ranks and a simulated one. The runs of the first seed are done, and those of
+    the second were interrupted or have not begun."""
+    for name, text in (("study.toml", STUDY), ("simulated.toml", SIMULATED_STUDY)):
+        (folder / name).write_text(text.format(seeds="1"))
+        run([program, "sweep", name], folder)
+        (folder / name).write_text(text.format(seeds="1, 2"))
+        interrupt([program, "sweep", name], folder)
 
 
 def prepared(program: pathlib.Path, folder: pathlib.Path) -> None:
