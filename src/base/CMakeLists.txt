@@ -17,3 +17,7 @@ part(base SEQUENTIAL
     toml_test.cpp utf8_test.cpp vector_test.cpp fnv_test.cpp public_names_test.cpp
     isolated_test.cpp packaged_test.cpp process_test.cpp secrets_test.cpp shared_library_test.cpp)
 fuzz(settings FILE testing/settings_fuzz.cpp USES base)
+# Each installed program links this. Nothing refers to its code, so an archive would not do.
+add_library(unprivileged OBJECT unprivileged.cpp)
+target_compile_options(unprivileged PRIVATE -Wall -Wextra -Werror)
+set_target_properties(unprivileged PROPERTIES UNITY_BUILD OFF)

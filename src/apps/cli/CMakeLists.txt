@@ -21,7 +21,7 @@ hides_programs(commands_test)
 
 # bin/parajoule: neither torch nor MPI.
 add_executable(parajoule main.cpp)
-target_link_libraries(parajoule commands)
+target_link_libraries(parajoule commands unprivileged)
 usual_headers(parajoule cold)
 light(parajoule)
 set_target_properties(parajoule PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)

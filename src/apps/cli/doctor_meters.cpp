@@ -11,7 +11,6 @@
 #include "base/descriptor.h"
 #include "metering/energy/gpu_use.h"
 #include "metering/meter/amd.h"
-#include "metering/meter/capabilities.h"
 #include "metering/meter/dcmi.h"
 #include "metering/meter/kernel_file.h"
 #include "metering/meter/nvml.h"
@@ -20,7 +19,6 @@
 #include "metering/meter/rapl_perf.h"
 #include "metering/meter/rapl_zones.h"
 #include "metering/meter/varying_limits.h"
-#include "runs/launch/process.h"
 
 namespace parajoule::cli {
 
@@ -71,13 +69,6 @@ void add_failure(const char* about, const meter::Unavailable& source, Findings& 
         {State::worth_knowing, about, source.what + ": " + source.reason, source.remedy});
 }
 
-bool perf_is_closed(const Patient& patient) {
-  meter::Opened opened;
-  meter::perf_candidates(meter_options(patient), opened);
-  return std::ranges::count(opened.unavailable, meter::Unavailable::State::unreadable,
-                            &meter::Unavailable::state) > 0;
-}
-
 /// The counters are opened and watched as in `sensors` and `measure`.
 void look_at_rapl(const Patient& patient, Findings& findings) {
   meter::Opened opened;
@@ -99,28 +90,6 @@ void look_at_rapl(const Patient& patient, Findings& findings) {
         {State::worth_knowing, "RAPL",
          "no powercap energy counters: the energy of processors and memory is modelled",
          "sudo modprobe intel_rapl_msr (virtual machines have no such counters)"});
-}
-
-/// In a container the bounding set often holds more than the process may use.
-void look_at_capabilities(const Patient& patient, Findings& findings) {
-  using enum meter::Capability;
-  const bool counters_closed = powercap(patient) == Access::closed;
-  const bool perf_closed = perf_is_closed(patient);
-  std::string names;
-  const auto idle = [&](bool closed, meter::Capability capability, std::string_view name) {
-    if (!closed || meter::has_capability(patient.proc, "CapEff", capability) ||
-        !meter::has_capability(patient.proc, "CapBnd", capability))
-      return;
-    names += fmt::format("{}{}", names.empty() ? "" : ",", name);
-  };
-  idle(counters_closed, dac_read_search, "cap_dac_read_search");
-  idle(perf_closed, perfmon, "cap_perfmon");
-  if (names.empty()) return;
-  findings.push_back({State::worth_knowing, "capabilities",
-                      fmt::format("this process has {} only in its bounding set (CapBnd), where it "
-                                  "has no effect; it must be in the effective set (CapEff)",
-                                  names),
-                      fmt::format("sudo setcap {}+ep {}", names, launch::own_program())});
 }
 
 void look_at_ipmi(const Patient& patient, Findings& findings) {
@@ -270,31 +239,23 @@ sudo chmod 440 /etc/sudoers.d/parajoule
 
 Findings meter_findings(const Patient& patient) {
   Findings findings;
-  for (const auto look : {look_at_rapl, look_at_capabilities, look_at_ipmi, look_at_nvidia,
-                          look_at_gpus, look_at_saving})
+  for (const auto look : {look_at_rapl, look_at_ipmi, look_at_nvidia, look_at_gpus, look_at_saving})
     look(patient, findings);
   return findings;
 }
 
 std::vector<AdminLine> admin_lines(const Patient& patient) {
   return {
-      {.opens = "RAPL's counters in /sys/class/powercap to everyone, now and after every reboot. "
-                "Linux has closed them since 2020, because a program that reads them often can "
-                "find out what other programs compute (CVE-2020-8694)",
-       .line = R"(echo 'SUBSYSTEM=="powercap", ACTION=="add|change", )"
-               R"(RUN+="/bin/chmod -f a+r /sys%p/energy_uj"' )"
+      {.opens = "RAPL's counters in /sys/class/powercap to the group rapl, now and after every "
+                "reboot. Its members can then find out what other programs compute, by reading "
+                "them often (CVE-2020-8694)",
+       .line = R"(sudo groupadd -f rapl && echo 'SUBSYSTEM=="powercap", ACTION=="add|change", )"
+               R"(TEST=="energy_uj", RUN+="/bin/chgrp rapl /sys%p/energy_uj", )"
+               R"(RUN+="/bin/chmod g+r,o-r /sys%p/energy_uj"' )"
                "| sudo tee /etc/udev/rules.d/60-parajoule.rules && sudo udevadm control --reload "
-               "&& sudo udevadm trigger --subsystem-match=powercap --action=change",
+               "&& sudo udevadm trigger --subsystem-match=powercap --action=change\n"
+               "# For each user, who must then log in again: sudo usermod -aG rapl NAME",
        .needed = powercap(patient) == Access::closed},
-      {.opens = "perf_event for the whole machine, including its energy counters, to everyone",
-       .line = "echo 'kernel.perf_event_paranoid = 0' | sudo tee /etc/sysctl.d/60-parajoule.conf "
-               "&& sudo sysctl -p /etc/sysctl.d/60-parajoule.conf",
-       .needed = perf_is_closed(patient)},
-      {.opens = "both of these to this program only instead of to everyone. Repeat it after each "
-                "installation",
-       .line =
-           fmt::format("sudo setcap cap_dac_read_search,cap_perfmon+ep {}", launch::own_program()),
-       .needed = false},
       {.opens = "the baseboard's meter of the whole node to the group ipmi, whose members can then "
                 "also switch the machine off",
        .line = R"(sudo groupadd -f ipmi && echo 'KERNEL=="ipmi[0-9]*", GROUP="ipmi", MODE="0660"' )"

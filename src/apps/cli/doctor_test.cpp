@@ -311,41 +311,28 @@ TEST(Doctor, AContainerThatHidesItsCountersIsToldWhatToMount) {
   EXPECT_THAT(healthy.only("RAPL").remedy, HasSubstr("/sys/devices/virtual/powercap"));
 }
 
-TEST(Doctor, CountersThatAreClosedAndTheCapabilityThatDoesNotHelp) {
+TEST(Doctor, CountersThatAreClosedAreOpenedToAGroup) {
   Healthy healthy;
   healthy.tree.zone("sys/class/powercap/intel-rapl:0", "package-0", 1);
   healthy.tree.zone("sys/class/powercap/intel-rapl:1", "package-1", 1);
   EXPECT_EQ(healthy.only("RAPL").state, State::ok);
   const auto counter = healthy.tree.root() / "sys/class/powercap/intel-rapl:1/energy_uj";
   ASSERT_EQ(::chmod(counter.c_str(), 0), 0);
-  // CAP_DAC_READ_SEARCH is number 2.
-  healthy.tree.write("proc/self/status", "Name:\tx\nCapEff:\t0\nCapBnd:\t0000000000000004\n");
   const meter::Nobody nobody;
   ASSERT_FALSE(nobody.failed());
   EXPECT_EQ(healthy.only("RAPL").state, State::worth_knowing);
-  EXPECT_THAT(healthy.only("RAPL").remedy, HasSubstr("sudo chmod a+r"));
-  EXPECT_THAT(healthy.only("capabilities").what,
-              HasSubstr("has cap_dac_read_search only in its bounding set"));
+  EXPECT_THAT(healthy.only("RAPL").remedy, HasSubstr("sudo chmod g+r"));
   EXPECT_TRUE(admin_lines(healthy.patient())[0].needed);
 }
 
-TEST(Doctor, PerfIsClosedByParanoiaUnlessACapabilityIsInForce) {
+TEST(Doctor, PerfIsClosedByParanoiaUnlessTheKernelAllowsIt) {
   Healthy healthy;
   healthy.list_perf_event();
   healthy.tree.write("proc/sys/kernel/perf_event_paranoid", "4\n");
   EXPECT_THAT(healthy.only("perf_event").what, HasSubstr("perf_event_paranoid is 4"));
-  EXPECT_THAT(healthy.about("capabilities"), IsEmpty());
-  // CAP_PERFMON is number 38.
-  healthy.tree.write("proc/self/status", "Name:\tx\nCapEff:\t0\nCapBnd:\t0000004000000000\n");
-  EXPECT_THAT(healthy.only("capabilities").what,
-              HasSubstr("has cap_perfmon only in its bounding set"));
-  EXPECT_THAT(healthy.only("capabilities").remedy, HasSubstr("setcap cap_perfmon+ep"));
-  healthy.tree.write("proc/self/status",
-                     "Name:\tx\nCapEff:\t0000004000000000\nCapBnd:\t0000004000000000\n");
+  EXPECT_THAT(healthy.only("perf_event").remedy, HasSubstr("doctor --admin"));
   healthy.perf_error = 0;
   EXPECT_EQ(healthy.only("perf_event").state, State::ok);
-  EXPECT_THAT(healthy.about("capabilities"), IsEmpty());
-  healthy.tree.write("proc/self/status", "Name:\tx\n");
   healthy.tree.write("proc/sys/kernel/perf_event_paranoid", "-1\n");
   EXPECT_EQ(healthy.only("perf_event").state, State::ok);
 }
@@ -491,16 +478,22 @@ TEST(Doctor, TextFitsCountsAndCannotSteerTheTerminal) {
 
 TEST(Doctor, ForAnAdministratorItPrintsAScriptOfWhatIsNeeded) {
   Healthy healthy;
-  healthy.list_perf_event();
-  healthy.tree.write("proc/sys/kernel/perf_event_paranoid", "2\n");
+  healthy.tree.zone("sys/class/powercap/intel-rapl:0", "package-0", 1);
+  const auto counter = healthy.tree.root() / "sys/class/powercap/intel-rapl:0/energy_uj";
+  ASSERT_EQ(::chmod(counter.c_str(), 0), 0);
+  const meter::Nobody nobody;
+  ASSERT_FALSE(nobody.failed());
   const auto lines = admin_lines(healthy.patient());
-  ASSERT_EQ(lines.size(), 5u);
-  EXPECT_FALSE(lines[0].needed);
-  EXPECT_TRUE(lines[1].needed);
+  ASSERT_EQ(lines.size(), 3u);
+  EXPECT_TRUE(lines[0].needed);
+  EXPECT_FALSE(lines[1].needed);
+  for (const AdminLine& each : lines) EXPECT_THAT(each.opens, HasSubstr(" to the group "));
   const std::string text = admin_text(lines);
-  EXPECT_THAT(text, HasSubstr("\necho 'kernel.perf_event_paranoid = 0' | sudo tee"));
-  EXPECT_THAT(text, HasSubstr("\n#   echo 'SUBSYSTEM==\"powercap\""));
-  EXPECT_EQ(nlohmann::json::parse(admin_json(lines)).at("lines").size(), 5u);
+  EXPECT_THAT(text, HasSubstr("\nsudo groupadd -f rapl && echo 'SUBSYSTEM==\"powercap\""));
+  EXPECT_THAT(text, HasSubstr("\n#   sudo groupadd -f ipmi"));
+  for (const char* too_wide : {"setcap", "a+r", "paranoid"})
+    EXPECT_EQ(text.find(too_wide), text.npos) << too_wide;
+  EXPECT_EQ(nlohmann::json::parse(admin_json(lines)).at("lines").size(), 3u);
 }
 
 TEST(Asked, AnAnswerItsEndAndATimeLimit) {

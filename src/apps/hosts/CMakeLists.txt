@@ -4,7 +4,7 @@ if(NOT PARAJOULE_TRAIN)
 endif()
 add_executable(parajoule-hosts agent.cpp host_set.cpp main.cpp
   processes.cpp)
-target_link_libraries(parajoule-hosts cli trainer_contact)
+target_link_libraries(parajoule-hosts cli trainer_contact unprivileged)
 usual_headers(parajoule-hosts cold)
 add_dependencies(parajoule-train parajoule-hosts)
 set_target_properties(parajoule-hosts PROPERTIES

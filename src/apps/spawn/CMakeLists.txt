@@ -3,7 +3,7 @@ if(NOT PARAJOULE_TRAIN AND NOT PARAJOULE_TESTS)
   return()
 endif()
 add_executable(parajoule-spawn main.cpp)
-target_link_libraries(parajoule-spawn launch)
+target_link_libraries(parajoule-spawn launch unprivileged)
 usual_headers(parajoule-spawn cold)
 light(parajoule-spawn)
 set_target_properties(parajoule-spawn PROPERTIES

@@ -20,7 +20,7 @@ if(PARAJOULE_TRAIN)
     identity.cpp inference_run.cpp machine_rank.cpp models.cpp parts.cpp rank.cpp simulated_training.cpp trace_rank.cpp
     trainer.cpp virtual_cluster.cpp)
   target_link_libraries(parajoule-train cli report data regions nn simulate train trainer trainer_contact
-    ${world})
+    unprivileged ${world})
   part_headers(parajoule-train TORCH)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tokenizer.py)
   file(READ tokenizer.py text)

@@ -8,8 +8,8 @@
 
 namespace parajoule::meter {
 
-/// The numbers are those of <linux/capability.h>; the younger ones are not in every header.
-enum class Capability : std::uint8_t { dac_read_search = 2, sys_admin = 21, perfmon = 38 };
+/// The numbers are those of <linux/capability.h>.
+enum class Capability : std::uint8_t { sys_admin = 21 };
 
 /// `set` is `CapEff` or `CapBnd`.
 bool has_capability(const std::filesystem::path& proc, std::string_view set, Capability capability);

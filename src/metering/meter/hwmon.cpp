@@ -177,8 +177,9 @@ void add(Opened& opened, energy::Description description, std::vector<HwmonSourc
     opened.unavailable.push_back(
         {.what = description.covers,
          .reason = failure->text,
-         .remedy = denied ? "the file's owner has to open it: sudo chmod a+r"
-                          : "none known: the driver lists the sensor but cannot read it",
+         .remedy =
+             denied ? "open the file to your group: sudo chgrp $(id -g) FILE && sudo chmod g+r FILE"
+                    : "none known: the driver lists the sensor but cannot read it",
          .state = denied ? Unavailable::State::unreadable : Unavailable::State::dead});
     return;
   }

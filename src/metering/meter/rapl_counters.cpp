@@ -87,9 +87,11 @@ Unavailable unreadable(const Zone& zone, const Failure& failure) {
   const bool denied = failure.code == EACCES || failure.code == EPERM;
   return {.what = titled(zone),
           .reason = fmt::format("{}: {}", zone.folder.string(), failure.text),
-          .remedy = denied
-                        ? fmt::format("sudo chmod a+r {}  (until the next reboot)", files.string())
-                        : "none known: the kernel lists the zone but cannot read it",
+          .remedy =
+              denied ? fmt::format(
+                           "sudo chgrp $(id -g) {0} && sudo chmod g+r {0}  (until the next reboot)",
+                           files.string())
+                     : "none known: the kernel lists the zone but cannot read it",
           .state = Unavailable::State::unreadable};
 }
 

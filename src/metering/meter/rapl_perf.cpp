@@ -120,7 +120,7 @@ Unavailable denied(const Options& options) {
           .reason = fmt::format(
               "kernel.perf_event_paranoid is {}, which forbids counters of a whole processor",
               paranoid.value_or("not known")),
-          .remedy = "sudo sysctl kernel.perf_event_paranoid=0  (until the next reboot)",
+          .remedy = "use the powercap counters, which `parajoule doctor --admin` opens to a group",
           .state = Unavailable::State::unreadable};
 }
 

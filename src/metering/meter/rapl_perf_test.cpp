@@ -122,7 +122,7 @@ TEST(RaplPerf, ARefusalIsToldOnceWithItsRemedy) {
     EXPECT_THAT(opened.sources, IsEmpty());
     ASSERT_THAT(opened.unavailable, SizeIs(2));  // powercap's, and this
     EXPECT_THAT(opened.unavailable[1].reason, HasSubstr("perf_event_paranoid is 4"));
-    EXPECT_THAT(opened.unavailable[1].remedy, HasSubstr("sudo sysctl kernel.perf_event_paranoid"));
+    EXPECT_THAT(opened.unavailable[1].remedy, HasSubstr("doctor --admin"));
     EXPECT_FALSE(opened.unavailable[1].spare());
   }
 }

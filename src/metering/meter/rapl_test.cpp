@@ -233,7 +233,7 @@ TEST(Rapl, UnreadableIsSaidWithItsOneLineRemedyAndIsNeverZero) {
   ASSERT_THAT(opened.unavailable, SizeIs(4));
   EXPECT_THAT(opened.unavailable[0].what, HasSubstr("cpu package 0"));
   EXPECT_THAT(opened.unavailable[0].reason, HasSubstr("Permission denied"));
-  EXPECT_THAT(opened.unavailable[0].remedy, HasSubstr("sudo chmod a+r"));
+  EXPECT_THAT(opened.unavailable[0].remedy, HasSubstr("sudo chmod g+r"));
   EXPECT_THAT(opened.unavailable[0].remedy, HasSubstr("intel-rapl*/energy_uj"));
 }
 
@@ -256,19 +256,24 @@ TEST(Rapl, UnreadableLeavesAModelThatSaysSoAndNoMeasuredEnergy) {
   }
   EXPECT_EQ(devices(opened).count("cores"), 1u);
   EXPECT_FALSE(opened.unavailable.at(0).spare());
-  EXPECT_THAT(opened.unavailable[0].remedy, HasSubstr("sudo chmod a+r"));
+  EXPECT_THAT(opened.unavailable[0].remedy, HasSubstr("sudo chmod g+r"));
 }
 
-TEST(Rapl, TheRemedyOpensEveryZone) {
+TEST(Rapl, TheRemedyOpensEveryZoneToTheGroupAlone) {
   MadeUpTree tree;
   one_package(tree);
-  const fs::path pattern = tree.root() / flat / "intel-rapl*" / "energy_uj";
-  for (const char* zone : {"intel-rapl:0", "intel-rapl:0:0", "intel-rapl:0:1", "intel-rapl:0:2"})
+  const auto zones = {"intel-rapl:0", "intel-rapl:0:0", "intel-rapl:0:1", "intel-rapl:0:2"};
+  for (const char* zone : zones)
     ASSERT_EQ(::chmod((tree.root() / flat / zone / "energy_uj").c_str(), 0), 0);
-  ASSERT_EQ(std::system(fmt::format("chmod a+r {}", pattern.string()).c_str()), 0);
-  const Nobody nobody;
-  ASSERT_FALSE(nobody.failed());
-  EXPECT_THAT(open_rapl(tree.options()).sources, SizeIs(4));
+  const std::string remedy = [&] {
+    const Nobody nobody;
+    return open_rapl(tree.options()).unavailable.at(0).remedy;
+  }();
+  const std::string script = "sudo() { \"$@\"; }; " + remedy.substr(0, remedy.find("  ("));
+  ASSERT_EQ(std::system(script.c_str()), 0) << script;
+  for (const char* zone : zones)
+    EXPECT_EQ(fs::status(tree.root() / flat / zone / "energy_uj").permissions(),
+              fs::perms::group_read);
 }
 
 TEST(Rapl, AFileThatCannotBeReadOrIsNoNumberIsSaid) {
