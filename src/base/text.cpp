@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/secrets.h"
 #include "base/utf8.h"
 
 namespace parajoule::base {
@@ -53,7 +54,8 @@ std::string without_controls(std::string_view text) {
 }
 
 std::string one_line(std::string_view text) {
-  std::string line = without_controls(text);
+  // A message may quote a command line, and ends up in the logs of jobs.
+  std::string line = without_controls(without_secrets(text));
   while (line.ends_with(' ')) line.pop_back();
   return line;
 }

@@ -22,6 +22,7 @@ import time
 
 import caps
 import gpus
+import leaks
 import long_jobs
 import narrow
 import saving
@@ -338,7 +339,7 @@ def unreadable_meter(bench):
     assert b"; no meter" in errors, errors
     text = b" ".join(bench.run([], words=[bench.program, "runs", "show", "last"])[1].split())
     assert b"cpu package 0" in text and b"Permission denied" in text, text
-    assert b"sudo chmod a+r" in text, text
+    assert b"sudo chmod g+r" in text, text
     numbers = json.loads((bench.folder / "out.json").read_text())
     assert numbers["totals"]["measured"] is None, numbers["totals"]
     assert not any(one["device"].startswith("package") for one in numbers["devices"]), numbers
@@ -630,6 +631,7 @@ CASES = {
     "wall": wall,
     **caps.CASES,
     **gpus.CASES,
+    **leaks.CASES,
     **long_jobs.CASES,
     **narrow.CASES,
     **saving.CASES,

@@ -20,6 +20,7 @@
 #include "base/error.h"
 #include "base/nearest.h"
 #include "base/public_names.h"
+#include "base/secrets.h"
 #include "base/text.h"
 #include "runs/experiment/guesses.h"
 #include "runs/launch/cause.h"
@@ -179,7 +180,8 @@ std::optional<int> parse(int count, char** words, Chosen& chosen) {
     return int(launch::done);
   } catch (const CLI::ParseError& error) {
     std::string why = dynamic_cast<const CLI::RequiredError*>(&error) ? missing(app) : "";
-    if (why.empty()) why = base::shown(error.what(), 300) + meant_option(app);
+    if (why.empty())
+      why = base::shown(base::without_secrets(error.what()), 300) + meant_option(app);
     std::cerr << fmt::format("parajoule: {}; see `{} --help`\n", why, command_read(app));
     return int(launch::wrong_usage);
   }

@@ -11,6 +11,7 @@
 #include "apps/cli/plan_options.h"
 #include "base/error.h"
 #include "base/parse.h"
+#include "base/secrets.h"
 #include "base/shell.h"
 #include "metering/measure/job.h"
 #include "metering/measure/joined_record.h"
@@ -258,12 +259,15 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
   NamedMeters named = named_meters(arguments.meters);
   measurement.meter.sources = std::move(named.sources);
   measurement.meter.wall = std::move(named.wall);
-  const std::string program = std::filesystem::path(arguments.command[0]).filename();
-  measurement.meter.record = {.folder = store::records_folder(arguments.records),
-                              .name = arguments.name.empty() ? program : arguments.name,
-                              .kind = store::Kind::measure,
-                              .version = PARAJOULE_VERSION,
-                              .command = base::shell_command(arguments.command)};
+  // Masked here, the command and name also equal those in the record of an earlier attempt.
+  const std::string command = base::without_secrets(base::shell_command(arguments.command));
+  const std::string program = std::filesystem::path(base::shell_words(command)[0]).filename();
+  measurement.meter.record = {
+      .folder = store::records_folder(arguments.records),
+      .name = arguments.name.empty() ? program : base::without_secrets(arguments.name),
+      .kind = store::Kind::measure,
+      .version = PARAJOULE_VERSION,
+      .command = command};
   const auto origin = [](bool given) { return given ? "command line" : "default"; };
   measurement.meter.settings = {{"sampling_hertz", fmt::format("{}", measurement.meter.hertz),
                                  origin(arguments.rate != MeasureArguments().rate)},

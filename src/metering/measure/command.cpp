@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/process.h"
+#include "base/secrets.h"
 #include "metering/measure/hidden_torch.h"
 
 namespace parajoule::measure {
@@ -41,7 +42,8 @@ base::Seconds time_of_children() {
 
 NotStarted::NotStarted(const std::string& program, int code)
     : base::Error(base::Fault::environment,
-                  fmt::format("cannot start '{}': {}", program, std::strerror(code))),
+                  fmt::format("cannot start '{}': {}", base::without_secrets(program),
+                              std::strerror(code))),
       status(status_for(code)) {}
 
 bool NotStarted::for_want_of_room() const { return status == no_environment; }

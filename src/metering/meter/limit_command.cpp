@@ -16,6 +16,7 @@
 
 #include "base/descriptor.h"
 #include "base/process.h"
+#include "base/secrets.h"
 #include "base/shell.h"
 
 namespace parajoule::meter {
@@ -33,7 +34,7 @@ std::optional<int> status_within(pid_t child, std::chrono::seconds time) {
 std::optional<std::string> run_limit_command(LimitCommand command, const std::string& uuid,
                                              base::Watts limit) {
   constexpr std::chrono::seconds patience{10}, grace{1};
-  const std::string name = fmt::format("`{}`", base::shell_command(command));
+  const std::string name = fmt::format("`{}`", base::without_secrets(base::shell_command(command)));
   command.insert(command.end(), {uuid, fmt::format("{:.7g}", limit.value)});
   const base::Descriptor output(memfd_create("output", MFD_CLOEXEC));  // A pipe could fill up.
   const auto prepare = [&] {

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/secrets.h"
 #include "metering/store/database.h"
 #include "metering/store/tables.h"
 
@@ -35,7 +36,20 @@ inline void insert_fact(const Database& database, const NoteFact& fact, const st
   run_with_row(statement, fact);
 }
 
-/// Adds `rows` at the end of their table. A setting that is there already is replaced.
+/// The row without secrets in those fields that may quote a command line.
+template <class Row>
+Row masked(Row row) {
+  const auto mask = [](std::string& text) { text = base::without_secrets(text); };
+  if constexpr (std::is_same_v<Row, Run>) {
+    mask(row.name);
+    mask(row.command);
+  }
+  if constexpr (std::is_same_v<Row, Setting>) mask(row.value);
+  if constexpr (std::is_same_v<Row, Note>) mask(row.text);
+  return row;
+}
+
+/// Adds `rows`, `masked`, at the end of their table. A setting that is there already is replaced.
 template <class Row>
 void insert(const Database& database, std::span<const Row> rows) {
   if (rows.empty()) return;
@@ -45,7 +59,8 @@ void insert(const Database& database, std::span<const Row> rows) {
   Statement statement(database, fmt::format("INSERT {}INTO {}({}) VALUES({})",
                                             std::is_same_v<Row, Setting> ? "OR REPLACE " : "",
                                             Table<Row>::name, columns_of<Row>(), places));
-  for (const Row& row : rows) {
+  for (const Row& given : rows) {
+    const Row row = masked(given);
     run_with_row(statement, row);
     if constexpr (std::is_same_v<Row, Note>)
       if (row.fact) insert_fact(database, *row.fact, row.text);
