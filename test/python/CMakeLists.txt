@@ -42,10 +42,11 @@ torch_test(servers $<TARGET_FILE:parajoule>)
 torch_test(sharded $<TARGET_FILE:parajoule> Random ByHand)
 torch_test(state)
 torch_test(stopped)
+torch_test(torchrun $<TARGET_FILE:parajoule> Readme)
 torch_test(trace $<TARGET_FILE:parajoule>)
 torch_test(unfinished)
 torch_test(waits)
-message(STATUS "left to the stage pytorch: the Python tests of frameworks, pipelines, torchrun and "
+message(STATUS "left to the stage pytorch: the Python tests of frameworks, pipelines and "
   "torch.compile, which need PyTorch 2")
 
 # What stands for a GPU is loaded by the Python above, so it is built with the libtorch of that one.

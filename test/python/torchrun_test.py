@@ -1,4 +1,4 @@
-"""Whole programs under torchrun and `parajoule measure --torch`. Needs PyTorch 2.
+"""Whole programs under torchrun and `parajoule measure --torch`. All but Readme need PyTorch 2.
 
     torchrun_test.py PARAJOULE [CLASS...]     Frameworks needs Lightning, Accelerate, Transformers;
                                               Pipeline the newest PyTorch
@@ -39,6 +39,24 @@ def measured(script: str, ranks: int = 2, *arguments: str) -> tuple[str, dict[st
 
 def last_score(printed: str) -> float:
     return float(re.findall(r"(?:error|loss) ([\d.]+)", printed)[-1])
+
+
+class Readme(unittest.TestCase):
+    def test_the_first_command_counts_the_training_and_finds_its_waste(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            # Debian 12's torchrun takes only underscores, and fails unless output is redirected.
+            done = subprocess.run(
+                [PROGRAM, "measure", "--torch", "--records", folder, "--", sys.executable, "-m",
+                 "torch.distributed.run", "--nproc_per_node=2", "--master_addr=127.0.0.1",
+                 f"--master_port={programs.free_port()}", "--redirects=1", "--tee=1",
+                 "--log_dir=logs", ROOT / "examples/train.py"],
+                cwd=folder, capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertLess(last_score(done.stdout), 20)
+        # Five epochs of 16,384 samples, in batches of 256 on each rank.
+        self.assertIn("160 steps on 2 ranks, 81920 samples", done.stderr)
+        self.assertIn("evaluation on rank 0", done.stderr)
+        self.assertIn("evaluate less often", done.stderr)
 
 
 class Example(unittest.TestCase):
