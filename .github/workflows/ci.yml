@@ -1,14 +1,18 @@
 # Each system runs ./quickstart and ./check. A tag also gets the files of a release, to upload to PyPI.
+# Every week and for tags, the full check and the stage pytorch run, whatever the mark says.
 name: CI
 on:
   pull_request:
   push:
     tags: ["v*"]
+  schedule:
+    - cron: "17 3 * * 1"
 permissions:
   contents: read
 
 jobs:
   build:
+    if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
     timeout-minutes: 150
     strategy:
@@ -34,3 +38,27 @@ jobs:
           name: dist
           path: dist
           if-no-files-found: error
+
+  full:
+    if: github.event_name != 'pull_request'
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        check: ["full", "long pytorch"]
+    container:
+      image: debian:12  # only its formatter and linters count
+      options: --init --privileged --shm-size=4g
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git python3-venv
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - run: git config --global safe.directory "$GITHUB_WORKSPACE"
+      - if: matrix.check == 'long pytorch'
+        uses: mamba-org/setup-micromamba@v2  # for the oldest Python
+        with:
+          init-shell: none
+      - run: ./quickstart build
+      - run: ./check ${{ matrix.check }}
