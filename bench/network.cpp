@@ -172,7 +172,7 @@ class Bench {
     simulate::Rehearsal r;
     r.ranks = world_.size();
     r.ranks_per_node = links_.machine.devices;
-    r.strategy = one.method;
+    r.method = one.method;
     r.options = one.options;
     r.sum = virtual_time::sum_named(one.sum);
     r.machine = links_.machine;

@@ -31,7 +31,7 @@ LEAST_HELD, MOST_PILOT_SECONDS = 17, 600
 EXPERIMENT = """version = 1
 model = "mlp"
 data = "fashion_mnist"
-strategy = "{method}"
+method = "{method}"
 ranks = 1
 ranks_per_node = 1
 threads = 1

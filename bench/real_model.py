@@ -27,21 +27,21 @@ from guess import error_summary, guessed_step_seconds
 HERE = pathlib.Path(__file__).resolve().parent
 QUICKSTART = HERE.parent / "examples/fashion_mnist.toml"
 CASES = [
-    ("strategy=synchronous", "overlap=none"),
-    ("strategy=synchronous", "overlap=layer"),
-    ("strategy=synchronous", "overlap=merged", "merged.merge_bytes=1000000"),
-    ("strategy=pipe_sgd",),
-    ("strategy=cocod_sgd", "cocod_sgd.period=1"),
-    ("strategy=local_sgd", "local_sgd.period=4"),
-    ("strategy=oldsgd", "oldsgd.period=1"),
-    ("strategy=coarse_sparse", "coarse_sparse.sparsity=0.5"),
+    ("method=synchronous", "overlap=none"),
+    ("method=synchronous", "overlap=layer"),
+    ("method=synchronous", "overlap=merged", "merged.bucket_bytes=1000000"),
+    ("method=pipe_sgd",),
+    ("method=cocod_sgd", "cocod_sgd.period=1"),
+    ("method=local_sgd", "local_sgd.period=4"),
+    ("method=oldsgd", "oldsgd.period=1"),
+    ("method=coarse_sparse", "coarse_sparse.sparsity=0.5"),
 ]
 PASS = ("forward", "backward")
 
 
 def label(case):
-    """pipe_sgd width=2, of strategy=pipe_sgd and pipe_sgd.width=2."""
-    return " ".join(re.sub(r"^(strategy=|\w+\.)", "", word) for word in case)
+    """pipe_sgd width=2, of method=pipe_sgd and pipe_sgd.width=2."""
+    return " ".join(re.sub(r"^(method=|\w+\.)", "", word) for word in case)
 
 
 def settings(case):

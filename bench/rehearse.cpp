@@ -31,7 +31,7 @@ using namespace parajoule;
 
 constexpr double infinity = std::numeric_limits<double>::infinity();
 
-simulate::Rehearsal rehearsal(int ranks, std::int64_t steps, const std::string& strategy) {
+simulate::Rehearsal rehearsal(int ranks, std::int64_t steps, const std::string& method) {
   const std::string folder = PARAJOULE_SOURCE;
   const auto profile = simulate::read_profile(folder + "/models/resnet50.toml");
   simulate::Rehearsal r;
@@ -39,12 +39,12 @@ simulate::Rehearsal rehearsal(int ranks, std::int64_t steps, const std::string& 
   r.ranks = ranks;
   r.ranks_per_node = r.machine.devices;
   // NAME, or NAME:OPTION=WORD
-  const std::size_t colon = strategy.find(':'), equals = strategy.find('=');
+  const std::size_t colon = method.find(':'), equals = method.find('=');
   std::map<std::string, base::Value> given;
-  if (colon != strategy.npos)
-    given[strategy.substr(colon + 1, equals - colon - 1)] = strategy.substr(equals + 1);
-  r.strategy = strategy.substr(0, colon);
-  r.options = base::Settings(r.strategy, methods::method(r.strategy).options, given);
+  if (colon != method.npos)
+    given[method.substr(colon + 1, equals - colon - 1)] = method.substr(equals + 1);
+  r.method = method.substr(0, colon);
+  r.options = base::Settings(r.method, methods::method(r.method).options, given);
   r.plan = {.layers = simulate::layer_times(profile, r.machine, "float32", 64),
             .layout = simulate::layout_of(profile),
             .memory_bytes_per_second = *r.machine.device.memory_bytes_per_second,
@@ -63,14 +63,14 @@ void check(const simulate::Outcome& outcome) {
 struct Case {
   int ranks = 1;
   std::int64_t steps = 1;
-  std::string strategy;
+  std::string method;
   double most_seconds = infinity;
   double most_gigabytes = infinity;
 };
 
 void measure(const Case& one) {
   const auto begun = std::chrono::steady_clock::now();
-  const simulate::Outcome outcome = simulate::run(rehearsal(one.ranks, one.steps, one.strategy));
+  const simulate::Outcome outcome = simulate::run(rehearsal(one.ranks, one.steps, one.method));
   const std::chrono::duration<double> wall = std::chrono::steady_clock::now() - begun;
   check(outcome);
   rusage usage;
@@ -83,7 +83,7 @@ void measure(const Case& one) {
   std::cout << fmt::format(
                    "{:>8} ranks x {:>3} steps  {:<12} {:7.2f} s wall {:7.2f} s processor {:6.2f} GB"
                    "   {:.4f} s a step, simulated   {}\n",
-                   one.ranks, one.steps, one.strategy, wall.count(), user, gigabytes,
+                   one.ranks, one.steps, one.method, wall.count(), user, gigabytes,
                    outcome.per_step.count(),
                    !targeted ? ""
                    : met     ? "met"
@@ -105,7 +105,7 @@ void apart(const Case& one) {
 Case case_in(const std::string& line) {
   std::istringstream words(line);
   Case one;
-  words >> one.ranks >> one.steps >> one.strategy;
+  words >> one.ranks >> one.steps >> one.method;
   base::ensure(!words.fail(), "a case is RANKS STEPS STRATEGY [SECONDS GIGABYTES]: " + line);
   words >> one.most_seconds >> one.most_gigabytes;
   return one;
@@ -115,7 +115,7 @@ Case case_in(const std::string& line) {
 
 int main(int count, char** words) {
   if (count == 4) {
-    measure({.ranks = std::atoi(words[1]), .steps = std::atoll(words[2]), .strategy = words[3]});
+    measure({.ranks = std::atoi(words[1]), .steps = std::atoll(words[2]), .method = words[3]});
     return 0;
   }
   std::ifstream file(count == 2 ? words[1] : "");

@@ -132,11 +132,11 @@ class Jobs:
         self.write_study(place, size)
         return [self.program, "sweep", "study.toml", "--dry-run"], place
 
-    def rehearse(self, size: int) -> Prepared:
+    def simulate(self, size: int) -> Prepared:
         """Ranks of a simulated training."""
-        return [self.program, "rehearse", ROOT / "examples" / "imagenet_goyal.toml", "--ranks", size,
+        return [self.program, "simulate", ROOT / "examples" / "imagenet_goyal.toml", "--ranks", size,
                 "--machine", ROOT / "machines" / "a100-hdr.toml", "--steps", 3,
-                "--no-record"], self._place("rehearse", size)
+                "--no-record"], self._place("simulate", size)
 
     @staticmethod
     def write_study(place: pathlib.Path, runs: int) -> None:
@@ -154,7 +154,7 @@ def usual_sizes(jobs: Jobs) -> dict[str, tuple[int, Callable[[int], Prepared]]]:
             "import readings": (10_000, jobs.import_readings),
             "report of jobs": (50, jobs.report_jobs), "report of a table": (50, jobs.report_table),
             "runs list": (50, jobs.list_runs), "runs compare": (50, jobs.compare_runs),
-            "sweep --dry-run": (10, jobs.plan_sweep), "rehearse": (64, jobs.rehearse)}
+            "sweep --dry-run": (10, jobs.plan_sweep), "simulate": (64, jobs.simulate)}
 
 
 def grown_too_fast(name: str, usual: int, job: Callable[[int], Prepared]) -> Iterator[str]:
@@ -184,7 +184,7 @@ def refused_late(jobs: Jobs) -> Iterator[str]:
     (place / "many.json").write_text('{"version": 1, "kind": "none", "start": [0]}',
                                      encoding="ascii")
     for words in (["sweep", "study.toml", "--dry-run"],
-                  ["trace", "many.json", "--ranks", 100_000, "--strategy", "synchronous"]):
+                  ["trace", "many.json", "--ranks", 100_000, "--method", "synchronous"]):
         cost = cost_of([jobs.program, *words], place)
         print(f"{' '.join(map(str, words))}: status {cost.status} after {cost.wall:.2f} s: "
               f"{cost.said.strip()[:150]}")

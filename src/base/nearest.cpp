@@ -14,12 +14,26 @@ namespace {
 
 constexpr std::size_t most_letters = 100;  // of a name: a word may be the whole of a file
 
-/// Usual names whose spelling is no guide to ours: `gpu` is nearest to `cpu`.
-constexpr std::pair<std::string_view, std::string_view> synonyms[] = {{"gpu", "cuda"},
-                                                                      {"bf16", "bfloat16"},
-                                                                      {"fp16", "float16"},
-                                                                      {"fp32", "float32"},
-                                                                      {"fp64", "float64"}};
+/// Names that people know from elsewhere, and whose spelling is no guide to ours: `gpu` is nearest
+/// to `cpu`.
+constexpr std::pair<std::string_view, std::string_view> synonyms[] = {
+    {"gpu", "cuda"},
+    {"bf16", "bfloat16"},
+    {"fp16", "float16"},
+    {"fp32", "float32"},
+    {"fp64", "float64"},
+    {"strategies", "methods"},
+    {"sums", "allreduce"},
+    {"rehearse", "simulate"},
+    {"machine", "calibrate"},
+    {"strategy", "--method"},
+    {"most-kwh", "--max-kwh"},
+    {"most-node-hours", "--max-node-hours"},
+    {"largest-global-batch", "--max-global-batch"},
+    {"strategy", "method"},
+    {"sum", "allreduce"},
+    {"give_up_seconds", "timeout_seconds"},
+    {"merge_bytes", "bucket_bytes"}};
 
 /// Letters to change, add, drop or swap with their neighbour to make `b` out of `a`.
 std::size_t distance(std::string_view a, std::string_view b) {
@@ -52,7 +66,7 @@ std::optional<std::string_view> nearest(std::string_view word,
   std::size_t least = std::max<std::size_t>(1, word.size() / 3) + 1;
   const std::string meant = word.size() < most_letters ? plain(word) : std::string();
   for (const auto& [usual, ours] : synonyms)
-    if (meant == usual && std::ranges::count(names, ours) > 0) return ours;
+    if (meant == plain(usual) && std::ranges::count(names, ours) > 0) return ours;
   for (std::string_view name : names) {
     if (!meant.empty() && meant == plain(name)) return name;
     // Nearer they cannot be than their lengths are: a word may be the whole of a file.

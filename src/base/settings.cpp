@@ -10,7 +10,6 @@
 #include "base/error.h"
 #include "base/nearest.h"
 #include "base/option_text.h"
-#include "base/public_names.h"
 #include "base/text.h"
 
 namespace parajoule::base {
@@ -28,7 +27,7 @@ struct Entry {
 
   [[noreturn]] void refuse(std::string_view value, const std::string& reason) const {
     throw Error(Fault::usage, fmt::format("{}{}{} = {}: {}", table, table.empty() ? "" : ".",
-                                          public_name(option.name), shown(value), reason));
+                                          option.name, shown(value), reason));
   }
 
   [[noreturn]] void refuse_kind(std::string_view value) const {
@@ -172,9 +171,15 @@ Settings::Settings(std::string_view table, std::span<const Option> options,
   }
   for (const auto& [name, value] : given)
     if (!entries_.contains(name))
-      throw Error(Fault::usage, fmt::format("{}{}{} = {}: no such option{}", table,
-                                            table.empty() ? "" : ".", shown(public_name(name)),
-                                            shown(written(value)), key_hint(name, options)));
+      throw Error(Fault::usage,
+                  fmt::format("{}{}{} = {}: no such option{}", table, table.empty() ? "" : ".",
+                              shown(name), shown(written(value)), key_hint(name, options)));
+}
+
+std::string key_hint(std::string_view key, std::span<const Option> options) {
+  std::vector<std::string_view> names;
+  for (const Option& option : options) names.push_back(option.name);
+  return hint(key, names);
 }
 
 std::int64_t Settings::whole(std::string_view name) const { return held<std::int64_t>(name); }

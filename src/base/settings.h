@@ -1,6 +1,6 @@
 #pragma once
 
-// Options of a choice (a strategy, an optimizer, a model, a data set ...): declared once in a
+// Options of a choice (a method, an optimizer, a model, a data set ...): declared once in a
 // table, checked once, read by type. The table prints the help and makes the errors.
 
 #include <cstdint>
@@ -68,5 +68,8 @@ class Settings {
 
 /// `text` as the kind of `option` wants it (for `--set key=value`). Throws Error{usage}.
 Value parse(const Option& option, std::string_view table, std::string_view text);
+
+/// Returns the `hint` (nearest.h) for a key that is none of `options`.
+std::string key_hint(std::string_view key, std::span<const Option> options);
 
 }  // namespace parajoule::base

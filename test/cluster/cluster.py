@@ -27,7 +27,7 @@ import checkpoint
 from running import START_SECONDS, Bench, Record
 
 DONE, USAGE, ENVIRONMENT, RANK_DIED, STOPPED = 0, 2, 3, 4, 75
-ELASTIC = ["strategy=local_sgd", "elastic=true", "checkpoint_every_steps=0"]
+ELASTIC = ["method=local_sgd", "elastic=true", "checkpoint_every_steps=0"]
 MPIRUN = ["mpirun", "--allow-run-as-root", "--oversubscribe", "--bind-to", "none", "-n", "2"]
 BY_MPIRUN = {"OMPI_MCA_orte_default_hostfile": "none"}  # for `parajoule train`
 ENDLESS = "epochs=1000000"
@@ -162,7 +162,7 @@ def same_weights(bench: Cluster) -> None:
 
     (bench.folder / "problem.json").write_text(
         Process(bench, [bench.program, "trace", "--example"], {}).ends(DONE))
-    trace = [bench.program, "trace", "problem.json", "--strategy=local_sgd"]
+    trace = [bench.program, "trace", "problem.json", "--method=local_sgd"]
     first, *others = (task.ends(DONE) for task in by_srun([*trace, "--world=processes"], 4))
     assert first == Process(bench, trace, {}).ends(DONE) != ""
     assert not any(others), others
@@ -237,16 +237,16 @@ def loses_a_rank(kind: str, *settings: str, **variables: str) -> Callable[[Clust
 
 
 def hanging_rank(bench: Cluster) -> None:
-    loses_a_rank("hang_forward", "give_up_seconds=5")(bench)
+    loses_a_rank("hang_forward", "timeout_seconds=5")(bench)
     bench.forget()
-    loses_a_rank("hang_forward", "give_up_seconds=5", **BY_MPIRUN)(bench)
+    loses_a_rank("hang_forward", "timeout_seconds=5", **BY_MPIRUN)(bench)
 
 
 def eight_ranks(bench: Cluster, method: str = "local_sgd") -> None:
     """On four nodes, three are killed at random moments and two join: the error stays."""
     bench.file = TESTS.parent / "examples/mlp.toml"
     steps = 234 * 12
-    settings = [f"strategy={method}", *ELASTIC[1:], "epochs=12", f"steps={steps}",
+    settings = [f"method={method}", *ELASTIC[1:], "epochs=12", f"steps={steps}",
                 "global_batch_size=256", "precision=float32", "schedule=cosine", "threads=1"]
 
     def start() -> list[Process]:

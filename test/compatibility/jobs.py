@@ -1,4 +1,4 @@
-"""The records of `measure --torch` that a release stores, and the predictions from them.
+"""The records of `measure --torch` that a release stores, and questions about them.
 
 Each job gets the folder jobs/NAME, with its record and the JSON of `measure`. A job that was restarted
 has a folder of records instead. GPUs are simulated.
@@ -19,7 +19,6 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-import trainings
 from trainings import HERE, Word, run
 
 LLAMA = {"model_type": "llama", "hidden_size": 2048, "intermediate_size": 8192,
@@ -28,7 +27,6 @@ LLAMA = {"model_type": "llama", "hidden_size": 2048, "intermediate_size": 8192,
 # The machine's file is stored too, because the installed one may be corrected.
 MODEL = ("simulate --model=llama --context=2048 --machine=a100-hdr.toml --ranks=16 --json "
          "--set=global_batch_size=32")
-# These commands are listed by the name of their stored answer.
 QUESTIONS = {"model_best": f"{MODEL} --best --tokens=1B",
              "model_lora": f"{MODEL} --lora=8 --set=tensor_parallel=2",
              "model_measured": f"{MODEL} --measured=jobs/plain/record.db",
@@ -156,5 +154,3 @@ def write_all(program: pathlib.Path, folder: pathlib.Path) -> None:
                       (thinned, plain, sharded, nodes, restarted, stacks, saving, own_gpus)))
     (folder / "llama").mkdir()
     (folder / "llama/config.json").write_text(json.dumps(LLAMA))
-    for name, words in QUESTIONS.items():
-        (folder / f"{name}.json").write_text(trainings.output([program, *words.split()], folder))

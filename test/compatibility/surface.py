@@ -2,14 +2,11 @@
 """The public surface as a list: what programs and scripts may name, a line each.
 
     surface.py ROOT BUILD                  prints it, for the checkout ROOT with its folder BUILD
-    surface.py ROOT BUILD --keeps FILE...  fails if something that a FILE lists is gone; names it
+    surface.py ROOT BUILD --keeps FILE     fails if something that FILE lists is gone; names it
     surface.py --self-test                 shows that what is gone is found, and what is new passes
 
 `(needed)` ends a line of what must be given: later it may be left out, and nothing else may become
 needed. `(always)` ends a line of what an output always has.
-
-An old name need not be listed by the program any more. Each promised command is asked for its own
-help; a flag or key may be listed by its new name, if the program treats both alike: renamed.py.
 """
 
 from __future__ import annotations
@@ -25,21 +22,16 @@ import subprocess
 import sys
 import tarfile
 import tempfile
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import jobs
-import renamed
 import trainings
 import written
 from trainings import Word
 
 NEEDED, ALWAYS = " (needed)", " (always)"
 ANY = "*"  # ends a line of a list that was empty: what its members hold could not be seen
-# The help of earlier releases had "Needs:" or "Excludes:" after these flags, which was read as a value.
-MISREAD = {"parajoule doctor: --set VALUE": "parajoule doctor: --set VALUE ...",
-           **{f"parajoule {flag} VALUE": f"parajoule {flag}" for flag in (
-               "generate: --logits", "pipelines: --svg", "pipelines: --csv", "pipelines: --json")}}
 
 
 def said(words: Sequence[Word], status: int = 0, **more: Any) -> str:
@@ -166,8 +158,7 @@ def keys(program: pathlib.Path) -> Iterator[str]:
             yield from (f"experiment: {choice or 'recipe'} = {table}" for table in tables)
         elif found := re.match(r"Default `\"(\w+)\"`", line):
             yield f"experiment: {choice} is {found[1]} if left out"
-        # Up to 0.2.0, the second column has the type.
-        elif found := (re.match(r"\| `(\w+)` \| (?:[\w ]+ \| )?(?:`(.*?)`)? ?\| (.*) \|$", line)
+        elif found := (re.match(r"\| `(\w+)` \| (?:`(.*?)`)? ?\| (.*) \|$", line)
                        or re.match(r"- `(\w+)=(.*?)`: (.*)$", line)):
             allowed = re.search(r"; one of ([\w, ]+)$", found[3])
             yield from key(found[1], found[2], allowed[1].split(", ") if allowed else [])
@@ -337,46 +328,20 @@ def outputs(program: pathlib.Path, records: pathlib.Path) -> Iterator[str]:
             yield f"Prometheus: {name}"
 
 
-def of(root: pathlib.Path, build: pathlib.Path, archive: pathlib.Path,
-       commands: Iterable[str] = ()) -> list[str]:
-    """All of it, each line once. `archive`: the stored files of the newest release. `commands`:
-    those to look at; without any, all that the help lists."""
+def of(root: pathlib.Path, build: pathlib.Path, archive: pathlib.Path) -> list[str]:
+    """All of it, each line once. `archive`: the stored files of the newest release."""
     program, meter = build / "bin/parajoule", build / "lib/libparajoule_meter.so.1"
     return list(dict.fromkeys([
-        *(line for owner in commands or listed(program) for line in command_line(program, owner)),
+        *(line for owner in listed(program) for line in command_line(program, owner)),
         *statuses(program), *keys(program), *library(meter),
         *python(root / "python/parajoule.py", meter),
         *trainings.with_torch(root, program, "surface").splitlines(), *schemas(root / "docs"),
         *outputs(program, root / "test/records"), *predictions(program, archive)]))
 
 
-def aliases(answers: Iterable[tuple[str, str | None, str | None]]) -> tuple[list[str], list[str]]:
-    """The old names that do what their successors do; and the uses that fail or do otherwise."""
-    alike, wrong = [], []
-    for use, old, new in answers:
-        if old is None:
-            wrong.append(f"fails: {use}")
-        elif old == new:
-            alike += renamed.names_in(use)
-        elif new is not None:
-            wrong.append(f"differs from its new spelling: {use}")
-    return alike, wrong
-
-
-def broken(promised: list[str], today: list[str], alike: Sequence[str] = ()) -> list[str]:
-    """What no longer holds, a line each. The old names `alike` may be listed by their new ones."""
+def broken(promised: list[str], today: list[str]) -> list[str]:
+    """What no longer holds, a line each."""
     have = set(today)
-
-    def as_today(line: str) -> str:
-        if line in MISREAD and line not in have:
-            return MISREAD[line]
-        owner, _, rest = line.partition(": ")
-        names = (renamed.KEYS if owner == "experiment"
-                 else renamed.FLAGS if owner.startswith("parajoule ") else {})
-        if line in have or not set(renamed.names_in(rest)) & set(names) & set(alike):
-            return line
-        return f"{owner}: {renamed.respelled(rest, names)}"
-    promised = [as_today(line) for line in promised]
     empty = {line.removesuffix(ANY) for line in today if line.endswith(ANY)}
     unseen = tuple(place for place in empty
                    if not any(line.startswith(f"{place}.") for line in today))
@@ -408,40 +373,17 @@ def self_test() -> None:
         ["gone: JSON: .list[].c"]
 
 
-def self_test_of_names() -> None:
-    assert set(renamed.names_in(" ".join(renamed.USES))) == set(renamed.NAMES)
-    old = ["parajoule trace: --strategy VALUE", "experiment: sum is auto if left out", "JSON: .sum"]
-    new = ["parajoule trace: --method VALUE", "experiment: allreduce is auto if left out", old[2]]
-    both = ["--strategy", "sum"]
-    assert broken(old, old, both) == broken(old, new, both) == []
-    assert broken(old, new, ["sum"]) == [f"gone: {old[0]}"]
-    assert broken(old, [line.replace("auto", "ring") for line in new], both) == [f"gone: {new[1]}"]
-    assert broken(old, [*new[:2], "JSON: .allreduce"], both) == [f"gone: {old[2]}"]
-    assert aliases([("sum=a", "x", "x"), ("--strategy", "x", None)]) == (["sum"], [])
-    assert aliases([("sum=a", "x", "y"), ("--strategy", None, "x")]) == \
-        ([], ["differs from its new spelling: sum=a", "fails: --strategy"])
-
-
 def main(words: list[str]) -> None:
     if words == ["--self-test"]:
-        self_test()
-        return self_test_of_names()
-    if len(words) != 2 and (len(words) < 4 or words[2] != "--keeps"):
+        return self_test()
+    if len(words) != 2 and (len(words) != 4 or words[2] != "--keeps"):
         sys.exit(__doc__)
     root, build = (pathlib.Path(word).resolve() for word in words[:2])
-    promises = {file: pathlib.Path(file).read_text().splitlines() for file in words[3:]}
-    commands = {line for lines in promises.values() for line in lines
-                if re.fullmatch(r"parajoule( \w+)*", line)}
-    today = of(root, build, max(trainings.HERE.glob("released/*/files.tar.xz")), commands)
+    today = of(root, build, max(trainings.HERE.glob("released/*/files.tar.xz")))
     if len(words) == 2:
         print(*today, sep="\n")
-        return
-    alike, wrong = aliases(renamed.answers(build / "bin/parajoule"))
-    wrong += [f"{file}: {line}" for file, promised in promises.items()
-              for line in broken(promised, today, alike)]
-    if wrong:
-        print("A promise no longer holds; docs/compatibility.md says how a name is changed:",
-              *wrong, sep="\n")
+    elif wrong := broken(pathlib.Path(words[3]).read_text().splitlines(), today):
+        print("A promise of docs/compatibility.md no longer holds:", *wrong, sep="\n")
         sys.exit(1)
 
 

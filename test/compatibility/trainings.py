@@ -1,4 +1,4 @@
-"""One small training of each method, which releases store and are compared by."""
+"""One small training of each method, which releases store."""
 
 from __future__ import annotations
 

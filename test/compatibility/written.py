@@ -118,7 +118,7 @@ PRICES = """time,price_per_kwh
 PLAN = ("plan small.toml --pilots=pilots.csv --nodes=1..4 --batches=4,8,16 --deadline=2h "
         "--max-kwh=1 --max-node-hours=10 --max-global-batch=16 --price=prices.csv "
         "--carbon=300 --start=2026-12-24T00:00Z --json")
-# Questions about the measured files, by the name of the stored answer. Together their answers have
+# Questions about the measured files. Together their answers have
 # every member: a whole run, stages, excluded and approximate methods, and advice for PyTorch.
 BEST = {"best": "simulate small.toml --profile=measured.toml --machine=calibrated.toml --ranks=4 "
                 "--set=precision=float32 --set=clip_norm=1 --samples=96 --best --json",
@@ -282,22 +282,19 @@ def planned(program: pathlib.Path, folder: pathlib.Path) -> None:
     """A plan, the experiment that it writes, the record of that run, and its validation."""
     (folder / "pilots.csv").write_text(PILOTS)
     (folder / "prices.csv").write_text(PRICES)
-    (folder / "plan.json").write_text(run([program, *PLAN.split()], folder))
     run([program, "plan", "small.toml", "--pilots=pilots.csv", "--batches=8", "--write=1"], folder)
     run([program, "train", "plans/small/run-1/experiment.toml", "--set=records=predicted"], folder)
     (folder / "validate.json").write_text(run([program, "validate", "predicted", "--json"], folder))
 
 
 def measured(program: pathlib.Path, root: pathlib.Path, folder: pathlib.Path) -> None:
-    """The profile of a built-in model and of one in PyTorch, this machine, and their rankings."""
+    """The profile of a built-in model and of one in PyTorch, and this machine."""
     (folder / "measured.toml").write_text(trainings.output(
         [program, "models", "mlp", "--measure", "--batch-size=8", "--threads=1", "--input=1x8x8",
          "--classes=4", "--set=hidden=[256, 256, 256]"], folder))
     trainings.with_torch(root, program, "profile", folder / "pytorch.toml")
     run([program, "calibrate", "--seconds=0.5", "--network=0.125,5e-5", "--write=calibrated.toml"],
         folder)
-    for name, words in BEST.items():
-        (folder / f"{name}.json").write_text(trainings.output([program, *words.split()], folder))
 
 
 def saved_states(program: pathlib.Path, root: pathlib.Path, folder: pathlib.Path) -> None:

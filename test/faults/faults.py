@@ -76,7 +76,7 @@ def dead_while_others_wait(bench):
 def hangs(bench):
     """A rank that hangs is named with what it was waited for in, and the run ends."""
     run = bench.start(fault="rank=1 step=15 kind=hang_communication",
-                      settings=["stall_seconds=1", "give_up_seconds=10"])
+                      settings=["stall_seconds=1", "timeout_seconds=10"])
     run.wait_for_mark()
     run.end(10 + DEAD_RANK_SECONDS)
     run.ended_with(RANK_DIED)
@@ -422,7 +422,7 @@ METHODS = {
 
 def of_method(name):
     """The three that every method must end like: a dead rank, no number, a wish to stop."""
-    settings = (f"strategy={name}", *METHODS[name])
+    settings = (f"method={name}", *METHODS[name])
     return {
         f"kill_{name}": kills("forward" if name == "pipeline" else "communication", *settings),
         f"nan_{name}": not_a_number(*settings),
@@ -432,11 +432,11 @@ def of_method(name):
 
 # Each overlap and each sum; gradients of the small net make several sums.
 SUMS_AND_OVERLAPS = [
-    ("overlap=none", "sum=ring"),
-    ("overlap=layer", "sum=halving_doubling"),
-    ("overlap=lazy", "lazy.threshold_bytes=1000", "sum=tree"),
-    ("overlap=merged", "merged.merge_bytes=1000", "sum=binary_blocks"),
-    ("overlap=layer", "sum=hierarchical")]
+    ("overlap=none", "allreduce=ring"),
+    ("overlap=layer", "allreduce=halving_doubling"),
+    ("overlap=lazy", "lazy.threshold_bytes=1000", "allreduce=tree"),
+    ("overlap=merged", "merged.bucket_bytes=1000", "allreduce=binary_blocks"),
+    ("overlap=layer", "allreduce=hierarchical")]
 
 
 CASES = {
@@ -475,7 +475,7 @@ CASES = {
         *(not_a_number(*settings) for settings in SUMS_AND_OVERLAPS)),
     "stop_with_each_overlap_and_sum": all_of(
         *(stops(signal.SIGUSR1, "forward", *settings) for settings in SUMS_AND_OVERLAPS)),
-    "kill_lsgd_server": server_dies("strategy=lsgd", *METHODS["lsgd"]),
+    "kill_lsgd_server": server_dies("method=lsgd", *METHODS["lsgd"]),
     "delayed_pipeline_ends": all_of(kills("forward", "method=pipelined_backpropagation"),
                                     not_a_number("method=pipelined_backpropagation")),
     "full_disk_at_a_checkpoint": full_disk_at_a_checkpoint,

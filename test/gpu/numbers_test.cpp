@@ -71,15 +71,15 @@ class OnGpus : public Train {
     Experiment made = experiment("gpus");
     made.model = choice(nn::model("mlp"), {{"hidden", Wholes{13, 7, 11}}});
     made.data = pictures_;
-    made.strategy = choice(methods::method(method), options);
+    made.method = choice(methods::method(method), options);
     made.precision = "float32";
     made.global_batch_size = made.reference_batch_size = 41;
     made.evaluation_batch_size = 9;
     made.epochs = 2;
     made.steps = 10;
-    made.give_up = base::Seconds(60);
+    made.timeout = base::Seconds(60);
     try {
-      methods::method(method).check_optimizer(made.strategy.settings, 0.9);
+      methods::method(method).check_optimizer(made.method.settings, 0.9);
     } catch (const base::Error&) {
       made.optimizer = choice(optimize::optimizer("sgd"), {{"momentum", 0.0}});
     }
@@ -147,7 +147,7 @@ class OnGpus : public Train {
 
   void expect_like_cpus(const Experiment& made, int ranks, Modes modes = mixed) const {
     std::string name = fmt::format("{} ranks, {}", ranks, made.precision);
-    for (const auto* part : {&made.model, &made.optimizer, &made.strategy}) {
+    for (const auto* part : {&made.model, &made.optimizer, &made.method}) {
       name += ", " + part->name;
       for (const auto& [key, entry] : part->settings.entries())
         if (entry.given) name += fmt::format(" {}={}", key, base::written(entry.value));
@@ -176,14 +176,14 @@ class OnGpus : public Train {
       standin::use_streams(mode);
       trained(made, ranks, "cuda");
       EXPECT_TRUE(agree(weights_of(made), wanted, tolerance))
-          << made.strategy.name << ", " << ranks << " ranks, " << mode;
+          << made.method.name << ", " << ranks << " ranks, " << mode;
     }
   }
 
   /// Servers come in addition. Of ranks that race, it shows only that no wrong values get in.
   void expect_on_gpus(const Experiment& made, int gpus, Modes modes = mixed) const {
-    const int ranks = gpus + int(trainers_among(gpus, made.strategy) < gpus);
-    if (gpus > 1 && races(made.strategy)) return expect_near_cpus(made, ranks, 1e-5);
+    const int ranks = gpus + int(trainers_among(gpus, made.method) < gpus);
+    if (gpus > 1 && races(made.method)) return expect_near_cpus(made, ranks, 1e-5);
     expect_like_cpus(made, ranks, modes);
   }
 
@@ -240,7 +240,7 @@ TEST_P(Method, HasThemWithEveryChoice) {
       Experiment made = small(method.name, given);
       made.precision = "float64";
       if (method.name == "daso") made.ranks_per_node = 1;
-      if (races(made.strategy)) expect_on_gpus(made, 1);
+      if (races(made.method)) expect_on_gpus(made, 1);
       expect_on_gpus(made, 2);
     }
 }
@@ -249,7 +249,7 @@ INSTANTIATE_TEST_SUITE_P(OnGpus, Method, testing::ValuesIn(all_methods()),
                          [](const auto& method) { return std::string(method.param); });
 
 TEST_F(OnGpus, OverlapsAndCompressions) {
-  expect_like_cpus(small("synchronous", {{"merge_bytes", 200L}}), 4);
+  expect_like_cpus(small("synchronous", {{"bucket_bytes", 200L}}), 4);
   expect_like_cpus(small("synchronous", {{"overlap", "lazy"s}, {"threshold_bytes", 200L}}), 4);
   for (const std::string name : {"half", "topk", "one_bit", "powersgd", "four_bits"}) {
     Experiment made = small("synchronous", {{"compression", name}});
@@ -277,7 +277,7 @@ TEST_F(OnGpus, ServersAndServicesWithRunningStatistics) {
   for (const Experiment& other :
        {small("bsp", {{"servers", 2L}}), small("lsgd", {{"ranks_per_group", 2L}}),
         small("backup_workers", {{"backups", 0L}}), small("hierarchical_adpsgd")}) {
-    made.strategy = other.strategy;
+    made.method = other.method;
     expect_like_cpus(made, 4, mixed.first(1));
   }
 }
@@ -325,7 +325,7 @@ TEST_F(OnGpus, TiedWeights) {
        {small("zero"), small("hybrid"),
         small("pipeline",
               {{"replicas", Wholes{1, 1, 2}}, {"recompute", true}, {"microbatches", 3L}})}) {
-    made.strategy = other.strategy;
+    made.method = other.method;
     expect_like_cpus(made, 4);
   }
 }
@@ -339,12 +339,12 @@ TEST_F(OnGpus, BlocksHaveTheGradientsOfAWholePass) {
       SCOPED_TRACE(made.model.name + " " + precision);
       made.precision = precision;
       made.steps = made.model.name == "gpt2" ? 2 : 6;
-      made.strategy = small().strategy;
+      made.method = small().method;
       Numbers wanted = trained(made, 1, "cuda");
       for (const Experiment& other :
            {small("zero"), small("pipeline", {{"recompute", true}, {"microbatches", 1L}})}) {
-        made.strategy = other.strategy;
-        EXPECT_TRUE(agree(trained(made, 1, "cuda"), wanted, 1e-4)) << other.strategy.name;
+        made.method = other.method;
+        EXPECT_TRUE(agree(trained(made, 1, "cuda"), wanted, 1e-4)) << other.method.name;
       }
     }
 }
@@ -355,7 +355,7 @@ TEST_F(OnGpus, FrozenLayers) {
   made.clip_norm = 0.5;
   for (const Experiment& other :
        {small("local_sgd"), small("zero"), small("pipeline", {{"microbatches", 2L}})}) {
-    made.strategy = other.strategy;
+    made.method = other.method;
     expect_like_cpus(made, 3);
   }
 }
@@ -403,12 +403,12 @@ TEST_F(OnGpus, CheckpointsMoveBothWays) {
         small("lsgd"), small("hierarchical_adpsgd")}) {
     made.checkpoint_every_steps = 6;
     for (const auto& [first, second] : {std::pair{"cpu", "cuda"}, {"cuda", "cpu"}}) {
-      SCOPED_TRACE(made.strategy.name + " from " + first);
+      SCOPED_TRACE(made.method.name + " from " + first);
       trained(made, 2, first);
       const Numbers wanted = weights_of(made);
       forget_the_end(made, std::stol(train::weights_in(made.folder, Wanted::last).value().stem()));
       made.device = second;
-      EXPECT_EQ(std::ssize(run(made, 2).steps), 4 * trainers_among(2, made.strategy));
+      EXPECT_EQ(std::ssize(run(made, 2).steps), 4 * trainers_among(2, made.method));
       EXPECT_TRUE(agree(weights_of(made), wanted));
     }
   }

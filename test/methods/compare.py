@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Trains every method of `parajoule strategies` on Fashion-MNIST over MPI, side by side.
+"""Trains every method of `parajoule methods` on Fashion-MNIST over MPI, side by side.
 
     compare.py BIN      every method, sum and optimizer for 50 steps of the quickstart's ResNet-50:
                         each must end with a lower loss than it began
@@ -70,7 +70,7 @@ def train(arguments, settings, ranks):
 def all_methods(arguments):
     """The settings of each method, and of the reference with each compression."""
     program = arguments.bin / "parajoule"
-    chosen = {name: {"strategy": name} for name in names(program, "strategies")}
+    chosen = {name: {"method": name} for name in names(program, "methods")}
     chosen |= {name: {"compression": name} for name in names(program, "compressions")[1:]}
     return {name: settings | OPTIONS.get(name, {}) for name, settings in chosen.items()}
 
@@ -79,7 +79,7 @@ def short(arguments):
     small = {"steps": 50, "global_batch_size": 48, "learning_rate": 0.02, "settling_steps": 0,
              "data_fraction": 0.05}  # enough for the steps; evaluating all would take longer than they
     tried = list(all_methods(arguments).values())
-    tried += [{"sum": name} for name in names(arguments.bin / "parajoule", "sums")]
+    tried += [{"allreduce": name} for name in names(arguments.bin / "parajoule", "allreduce")]
     tried += [{"optimizer": name, "learning_rate": 0.002 if name.startswith("ada") else 0.02}
               for name in names(arguments.bin / "parajoule", "optimizers")]
     failed = 0

@@ -23,7 +23,7 @@ inline Problem layered(Problem problem) {
 /// lazy.
 inline Given overlapped(const std::string& overlap) {
   return {{"overlap", overlap},
-          {"merge_bytes", std::int64_t(64)},
+          {"bucket_bytes", std::int64_t(64)},
           {"threshold_bytes", std::int64_t(64)}};
 }
 

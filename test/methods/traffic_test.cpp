@@ -106,7 +106,7 @@ TEST(Traffic, OfSynchronousIsOneSumAStepOfWhatItsOverlapMakes) {
     return given;
   };
   // At least twenty numbers, and the first sum an eighth of that; more than sixteen.
-  expect_sums("synchronous", of("merged", "merge_bytes", 160), {{16, steps}, {21, steps}});
+  expect_sums("synchronous", of("merged", "bucket_bytes", 160), {{16, steps}, {21, steps}});
   expect_sums("synchronous", of("lazy", "threshold_bytes", 128), {{17, steps}, {20, steps}});
   expect_sums("synchronous", of("lazy", "threshold_bytes", 1000), {{n, steps}});
 }

@@ -97,7 +97,7 @@ def traced(program: str, case: Case) -> dict[tuple[int | None, int], list[float]
         file = pathlib.Path(folder, "problem.json")
         file.write_text(json.dumps(problem(case)))
         said = subprocess.run(
-            [program, "trace", file, "--strategy", case.method, "--steps", str(STEPS),
+            [program, "trace", file, "--method", case.method, "--steps", str(STEPS),
              *(f"--set={key}={value}" for key, value in options.items())],
             check=True, text=True, stdout=subprocess.PIPE).stdout
     lines = [json.loads(line) for line in said.splitlines()]

@@ -27,7 +27,7 @@ def training(bench, method, evaluations, found=(), change="", **shape):
 
     `evaluations` are (epoch, seconds, set, error). Returns the record and its joules."""
     ranks = shape.pop("ranks", 2 if method == "asp" else 3)
-    settings = {"strategy": method, "data": "mnist", "ranks": ranks + (method == "asp"),
+    settings = {"method": method, "data": "mnist", "ranks": ranks + (method == "asp"),
                 **shape.pop("settings", {})}
     shape = {"epochs": 2, "steps": 5, "ripple": 0, "scatter": 0, "begin": 3, **shape}
     file, joules = write(bench.folder / "runs", ranks=ranks, local_batch=60 // ranks,
@@ -83,7 +83,7 @@ def target_first(bench):
     assert "<b>" not in (bench.folder / "page/index.html").read_text()
 
     script = (bench.folder / "page/figures/figures.gnuplot").read_text()
-    drawn = re.findall(r'title "(?:made_up, strategy )?(asp|adpsgd|prague|synchronous)" [^,]*(#\w+)', script)
+    drawn = re.findall(r'title "(?:made_up, method )?(asp|adpsgd|prague|synchronous)" [^,]*(#\w+)', script)
     assert len(drawn) > 24 and len(set(drawn)) == len({colour for _, colour in drawn}) == 4, drawn
     for axis in ("time", "energy"):
         assert f"(figures/learning-{axis}.svg)" in (bench.folder / "page/summary.md").read_text()

@@ -143,13 +143,13 @@ def methods_apart(bench):
     """Runs that differ in a setting alone are no repeats of each other."""
     for number in range(4):
         file, _ = write(bench.folder / "runs", seed=number, number=number,
-                        settings={"strategy": "local_sgd" if number % 2 else "synchronous"})
+                        settings={"method": "local_sgd" if number % 2 else "synchronous"})
         record = sqlite3.connect(file)
         record.executescript(f"UPDATE step SET sent_bytes = {(1 if number % 2 else 8) * 10**7}")
         record.close()
     _, sections = bench.report("runs")
     names = {row["series"] for row in table(sections["inputs"], "behind")}
-    assert names == {"made_up, strategy local_sgd", "made_up, strategy synchronous"}, names
+    assert names == {"made_up, method local_sgd", "made_up, method synchronous"}, names
     methods = table(sections["runs"], "runs")
     sent = sorted((row["run"], row["sent_gigabytes"]) for row in methods)
     assert sent == [("local_sgd", 4), ("synchronous", 32)], sent  # 4 ranks, 100 steps
@@ -281,8 +281,8 @@ def rehearsals(bench):
     for method in ("synchronous", "local_sgd"):
         for ranks in ("8", "256"):
             status, _, errors = bench.run(
-                "rehearse", ROOT / "examples/imagenet_goyal.toml", "--machine",
-                ROOT / "machines/a100-hdr.toml", "--ranks", ranks, "--set", f"strategy={method}",
+                "simulate", ROOT / "examples/imagenet_goyal.toml", "--machine",
+                ROOT / "machines/a100-hdr.toml", "--ranks", ranks, "--set", f"method={method}",
                 "--records", "runs")
             assert status == 0, errors
     page, sections = bench.report("runs")

@@ -29,7 +29,7 @@ def train(folder: pathlib.Path, errors: list[float], step: float = 10, failure: 
     """Writes a record, and returns its id. Each error ends an epoch of 6 s of waiting and three
     steps. The two GPUs draw 100 and 300 W, and their host 600 W."""
     name = "run" + "".join(chr(ord("a") + int(digit)) for digit in f"{next(NUMBERS):05}")
-    settings = {"strategy": "synchronous", "model": "mlp", "data": "fashion_mnist", "ranks": 2,
+    settings = {"method": "synchronous", "model": "mlp", "data": "fashion_mnist", "ranks": 2,
                 "local_batch_size": 8, "global_batch_size": 16, "epochs": len(errors), "seed": 0,
                 "learning_rate": 0.1, "compression": "none", **given}
     facts = {"machine": "big", "rehearsal.trained": "true", "rehearsal.ranks": "2",
@@ -69,11 +69,11 @@ def simulated_ranking(bench: Bench) -> None:
     for seed in (0, 1, 1):  # The third is a copy of the second.
         train(runs, [30, 20, 10], seed=seed)
         train(runs, [30, 20, 10], 22, seed=seed, slow__factor=2)
-        train(runs, [40, 30, 20], 4, seed=seed, strategy="asp")
-        train(runs, [50, 40, 30], 4, seed=seed, strategy="asp", learning_rate=0.01)
-        train(runs, [15], 4, DIVERGED, seed=seed, strategy="asp", learning_rate=1, epochs=3)
-        train(runs, [20 + seed] * 3, 1, seed=seed, strategy="sgp")
-        train(runs, [90], 1, DIVERGED, seed=seed, strategy="easgd", epochs=3)
+        train(runs, [40, 30, 20], 4, seed=seed, method="asp")
+        train(runs, [50, 40, 30], 4, seed=seed, method="asp", learning_rate=0.01)
+        train(runs, [15], 4, DIVERGED, seed=seed, method="asp", learning_rate=1, epochs=3)
+        train(runs, [20 + seed] * 3, 1, seed=seed, method="sgp")
+        train(runs, [90], 1, DIVERGED, seed=seed, method="easgd", epochs=3)
     page, sections = bench.report("runs", "--target-error", "20")
     columns = "method", "place", "energy_kwh", "learning_rate", "runs", "reached", "diverged"
     rows = [[row[key] for key in columns] for row in table(sections["cluster-1"], "ranking-1")]
@@ -97,7 +97,7 @@ def simulated_ranking(bench: Bench) -> None:
 def simulated_ending(bench: Bench) -> None:
     """A method that never exchanges still has to average its replicas once."""
     names = {"study": "mine", "study__regime": "mine, rare"}
-    train(bench.folder / "runs", [20, 10], 4, "", 54, strategy="diloco", **names)
+    train(bench.folder / "runs", [20, 10], 4, "", 54, method="diloco", **names)
     train(bench.folder / "runs", [20, 10], study="mine", study__regime="mine, often")
     section = bench.report("runs", "--target-error", "20")[1]["cluster-1"]
     rows = [(row["method"], row["wall_minutes"], row["energy_kwh"])
@@ -140,7 +140,7 @@ def simulated_labels(bench: Bench) -> None:
 
 def simulated_beside_real(bench: Bench) -> None:
     for method in ("asp", "sgp", "easgd"):
-        train(bench.folder / "simulated", [30, 20], strategy=method)
+        train(bench.folder / "simulated", [30, 20], method=method)
     train(bench.folder / "simulated", [90], failure=DIVERGED)
     write(bench.folder / "real", epochs=1, steps=4)
     alone, together = bench.report("real")[0], bench.report("simulated", "real")[0]

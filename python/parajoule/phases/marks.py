@@ -427,9 +427,7 @@ def _attach_method(module: Any) -> None:
 
     def before(method: Any) -> None:
         recorder.facts["library"] = "parajoule"
-        # The program may use the package of an earlier release.
-        traits = getattr(getattr(method, "_training", None), "traits", None)
-        recorder.facts["period"] = getattr(traits, "period", None)
+        recorder.facts["period"] = method._training.traits.period
         mark = Course.exchange if recorder.has_peers() else Course.update
         recorder.add((monotonic(), get_ident(), mark, id(method)))
 

@@ -12,6 +12,7 @@ from parajoule.torch.copies import on_host
 from parajoule.torch.ranks import throw_first
 from parajoule.torch.state import Parts
 from parajoule.torch.telling import warn
+from parajoule.torch.upgrade import upgraded
 
 
 def gathered(parts: Parts, averaged: Callable[[], ContextManager[None]],
@@ -77,7 +78,7 @@ def load(parts: Parts, saved: Any) -> None:
     ranks = parts.ranks
     parts.training.settle()
     meet_to_load(parts)
-    saved = _unkeyed(saved)
+    saved = upgraded(parts, _unkeyed(saved))
     whole = isinstance(saved, dict) and "states" in saved
     why = _damage(saved) if whole else None
     told = ranks.told((why, [each.get("group") for each in saved["states"]]

@@ -15,11 +15,9 @@ from parajoule.torch.ranks import Ranks, throw_first
 from parajoule.torch.training import Training
 
 VERSION = 2
-_FIELDS_1 = {"method": str, "rank": int, "ranks": int, "steps": int, "epochs": dict,
-             "entries": dict, "tensors": list, "others": dict}
-_FIELDS = {1: _FIELDS_1,
-           2: {**_FIELDS_1, "options": str, "run": str, "steps_per_epoch": int, "entry_sizes": dict,
-               "names": list, "frozen": list, "buffers": dict}}
+_FIELDS = {"method": str, "rank": int, "ranks": int, "steps": int, "epochs": dict, "entries": dict,
+           "tensors": list, "others": dict, "options": str, "run": str, "steps_per_epoch": int,
+           "entry_sizes": dict, "names": list, "frozen": list, "buffers": dict, "optimizer": str}
 
 
 class Parts(NamedTuple):
@@ -109,7 +107,7 @@ def compare(parts: Parts, state: dict[str, Any]) -> None:
     """Throws on all ranks unless their states were saved together."""
     # Where ranks may take different numbers of steps, each state has those of all.
     told = parts.ranks.told((state["steps"], state.get("all_steps") or state["steps"],
-                             state.get("run")))
+                             state["run"]))
     for rank, (steps, of_all, run) in enumerate(told):
         if (of_all, run) != told[0][1:]:
             other = "another run" if of_all == told[0][1] else f"step {steps}"
@@ -153,12 +151,11 @@ def damage(state: Any) -> str | None:
     if "version" not in state:
         return ("the state is not from method.state_dict(); load that of a model or an optimizer "
                 "with their own load_state_dict")
-    if not isinstance(state["version"], int) or state["version"] not in _FIELDS:
+    if not isinstance(state["version"], int) or state["version"] != VERSION:
         return f"a state of version {state['version']}; this release reads up to version {VERSION}"
-    wrong = [name for name, kind in _FIELDS[state["version"]].items()
-             if not isinstance(state.get(name), kind)]
+    wrong = [name for name, kind in _FIELDS.items() if not isinstance(state.get(name), kind)]
     if not wrong:
-        wrong = entries.damaged(state["entries"], state.get("entry_sizes")) + weights.damaged(state)
+        wrong = entries.damaged(state["entries"], state["entry_sizes"]) + weights.damaged(state)
     return f"the state is damaged: {wrong[0]!r} is missing or malformed" if wrong else None
 
 
@@ -166,8 +163,8 @@ def mismatch(parts: Parts, state: dict[str, Any]) -> str | None:
     """Why this is the state of another method, optimizer or model; None if it is not."""
     for what, value in (("method", parts.name),
                         ("optimizer", type(parts.others["optimizer"]).__name__)):
-        if state.get(what, value) != value:  # early states do not name their optimizer
-            return f"the state has {what} = {state.get(what)}, but this run has {value}"
+        if state[what] != value:
+            return f"the state has {what} = {state[what]}, but this run has {value}"
     return weights.mismatch(parts.training.replica.model, state)
 
 
@@ -185,10 +182,10 @@ def _refusal(parts: Parts, state: dict[str, Any]) -> str | None:
     if state["rank"] != parts.ranks.rank:
         return (f"the state of rank {state['rank']} on rank {parts.ranks.rank}; each rank saves "
                 "and loads a state of its own, or rank 0 saves method.checkpoint() for all")
-    if state.get("options", parts.options) != parts.options:  # version 1 has none
+    if state["options"] != parts.options:
         return (f"the state has the options ({state['options'] or 'defaults'}), but this run has "
                 f"({parts.options or 'defaults'}); give Method those that it was saved with")
-    then, now = state.get("steps_per_epoch", 0), _steps_per_epoch(parts)
+    then, now = state["steps_per_epoch"], _steps_per_epoch(parts)
     if then and now and then != now:
         return (f"the state has steps_per_epoch = {then}, but this run has {now}, which would put "
                 "it into another epoch; resume with the same data and batch size")

@@ -15,32 +15,32 @@ from parajoule.torch.model import Model
 def saved(model: Model, frozen: bool) -> dict[str, Any]:
     """Copies on the CPU. Like a state_dict, they leave out buffers that are not persistent. Of
     a sharded model, they are this rank's shards."""
-    buffers = {path: layer._buffers[name] for path, (layer, name) in _places(model).items()}
+    buffers = {path: layer._buffers[name] for path, (layer, name) in buffer_places(model).items()}
     return {"names": _names(model), "tensors": on_host(model.shards),
             "frozen": on_host(list(map(shards.local, model.frozen.values()))) if frozen else [],
             "buffers": on_host({path: each for path, each in buffers.items() if each is not None})}
 
 
 def damaged(state: dict[str, Any]) -> list[str]:
-    members = {"tensors": state["tensors"], "frozen": state.get("frozen", []),
-               "buffers": state.get("buffers", {}).values()}
+    members = {"tensors": state["tensors"], "frozen": state["frozen"],
+               "buffers": state["buffers"].values()}
     return [name for name, values in members.items()
             if not all(isinstance(each, torch.Tensor) for each in values)]
 
 
 def mismatch(model: Model, state: dict[str, Any]) -> str | None:
     """Why these are the weights of another model, in one line; None if they are not."""
-    values, buffers = _members(model, state)
+    values, buffers = [*state["tensors"], *state["frozen"]], state["buffers"]
     if [each.shape for each in values] != [each.shape for each in _parameters(model, state)]:
         return "a state of another model: its parameters have other shapes"
-    if state["version"] > 1 and len(state["tensors"]) != len(model.parameters):
+    if len(state["tensors"]) != len(model.parameters):
         return "a state of another model: other parameters were frozen"
     names = _names(model)
     known = {*names, *map(_plain(model), model.frozen)}
-    for then, now in zip(state.get("names", names), names):  # a layer may have been renamed
+    for then, now in zip(state["names"], names):  # a layer may have been renamed
         if then != now and then in known:
             return f"a state of another model: it trains {then} where this one trains {now}"
-    places = _places(model)
+    places = buffer_places(model)
     for path in sorted(set(buffers) - set(places)):
         return f"a state of another model: it has a buffer {path}"
     for path, (layer, name) in places.items():
@@ -50,8 +50,8 @@ def mismatch(model: Model, state: dict[str, Any]) -> str | None:
 
 
 def load(model: Model, state: dict[str, Any]) -> None:
-    values, buffers = _members(model, state)
-    places = _places(model)
+    values, buffers = [*state["tensors"], *state["frozen"]], state["buffers"]
+    places = buffer_places(model)
     with torch.no_grad():
         for path, value in buffers.items():
             _fitted(*places[path], path, value).copy_(value)
@@ -67,7 +67,7 @@ def are_loaded(model: Model, state: dict[str, Any]) -> bool:
             and all(has_value(shards.local(p), shards.cut(value, p))
                     for p, value in zip(model.parameters, values))
             and all(has_value(layer._buffers[name], buffers[path])
-                    for path, (layer, name) in _places(model).items() if path in buffers))
+                    for path, (layer, name) in buffer_places(model).items() if path in buffers))
 
 
 def has_value(tensor: Any, value: torch.Tensor) -> bool:
@@ -93,7 +93,7 @@ def _fitted(layer: torch.nn.Module, name: str, path: str, value: torch.Tensor) -
     return now
 
 
-def _places(model: Model) -> dict[str, tuple[torch.nn.Module, str]]:
+def buffer_places(model: Model) -> dict[str, tuple[torch.nn.Module, str]]:
     """The layer and name of each persistent buffer, by its plain path."""
     plain = _plain(model)
     return {plain(f"{path}.{name}".lstrip(".")): (layer, name)
@@ -120,18 +120,5 @@ def _plain(model: Model) -> Callable[[str], str]:
 
 
 def _parameters(model: Model, state: dict[str, Any]) -> list[torch.Tensor]:
-    has_frozen = state["version"] == 1 or state["frozen"]
-    return [*model.shards, *map(shards.local, model.frozen.values() if has_frozen else [])]
-
-
-def _members(model: Model, state: dict[str, Any]) -> tuple[list[torch.Tensor], dict[str, Any]]:
-    """The values of `_parameters`, and those of the buffers by their paths."""
-    if state["version"] > 1:
-        return [*state["tensors"], *state["frozen"]], state["buffers"]
-    # Version 1 has one list. It ends with all buffers, of which those that are tied come once.
-    buffers = [*model.buffers, *model.own_buffers]
-    begin = max(0, len(state["tensors"]) - len(buffers))
-    values = {id(buffer.now()): value for buffer, value in zip(buffers, state["tensors"][begin:])}
-    now = {path: id(layer._buffers[name]) for path, (layer, name) in _places(model).items()}
-    return state["tensors"][:begin], {path: values[key] for path, key in now.items()
-                                      if key in values}
+    """The model's tensors for the state's `tensors` and `frozen`."""
+    return [*model.shards, *map(shards.local, model.frozen.values() if state["frozen"] else [])]

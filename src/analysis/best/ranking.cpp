@@ -69,13 +69,12 @@ class Ranker {
       r.plan.steps = proposal.exact && !r.plan.slow.random ? 2 : usual_steps(r, simulation.course);
     const simulate::Outcome outcome = simulate::run(r, simulation.course);
     ++result_.simulations;
-    return {
-        .proposal = proposal,
-        .outcome = outcome,
-        .energy = energy_per_step(r, outcome),
-        .run = whole_run(r, simulation.length, outcome),
-        .limits = limits_of(r, outcome, question_.efficiency),
-        .stages = holding_of(methods::method(r.strategy), r.options, r.plan.layout, at_).stages};
+    return {.proposal = proposal,
+            .outcome = outcome,
+            .energy = energy_per_step(r, outcome),
+            .run = whole_run(r, simulation.length, outcome),
+            .limits = limits_of(r, outcome, question_.efficiency),
+            .stages = holding_of(methods::method(r.method), r.options, r.plan.layout, at_).stages};
   }
 
   /// Keeps the best of each family: the earlier one in a tie, and the smallest if none fits.

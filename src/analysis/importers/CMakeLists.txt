@@ -1,7 +1,7 @@
 part(importers SEQUENTIAL
   FILES code_carbon.cpp formats.cpp hdf5.cpp hdf5_library.cpp keep.cpp mlperf.cpp nvidia_smi.cpp old_run.cpp perun.cpp
         rounds.cpp sacct.cpp sacct_energy.cpp sacct_sharing.cpp sensors.cpp study.cpp zeus.cpp
-        aligned.cpp log_nodes.cpp nvidia_smi_forms.cpp untangle.cpp
+        aligned.cpp log_nodes.cpp nvidia_smi_forms.cpp untangle.cpp upgrade.cpp
   USES base energy meter results statistics store tables
   TESTS aligned_test.cpp code_carbon_test.cpp keep_test.cpp nvidia_smi_forms_test.cpp nvidia_smi_test.cpp
         perun_test.cpp rounds_test.cpp sacct_test.cpp tools_test.cpp untangle_test.cpp)

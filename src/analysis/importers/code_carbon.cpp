@@ -339,6 +339,7 @@ class CodeCarbonReader {
                           .formula = "the file does not say what of it was measured"},
                          0,
                          0};
+    source.title = "processors, GPUs and memory";
     if (last.consumed.value_or(0) > 0)
       return add_total(run, std::move(source), last.duration,
                        Joules{*last.consumed / pue_of_parts(last)});
@@ -359,6 +360,7 @@ class CodeCarbonReader {
                           .bias_relative = part.bias},
                          number,
                          0};
+    source.title = source.covers.substr(0, source.covers.find(';'));
     if (part.formula)
       source.formula = part.formula;
     else

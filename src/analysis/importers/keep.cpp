@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "analysis/importers/upgrade.h"
 #include "base/error.h"
 #include "base/fnv.h"
 #include "base/shell.h"
@@ -267,7 +268,7 @@ void Keeper::keep_run(const Imported& imported, const OldRun& run, const std::st
 Kept Keeper::keep(const Imported& imported, const std::string& file,
                   const std::function<void(std::size_t)>& progress) {
   if (!known_) known_.emplace(keeping_.folder);
-  known_->read(fs::path(file).stem());  // as earlier versions called the runs of some logs
+  known_->read(earlier_run_name(file));
   written_.clear();
   Kept kept;
   std::size_t done = 0;

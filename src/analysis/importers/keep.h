@@ -25,7 +25,7 @@ struct KnownRun {
   std::string started_utc;
   std::string identity;      ///< fingerprint of the file and place in it
   std::string own;           ///< its tool's name for it; empty: it has none
-  std::string content;       ///< as `content_of` gives it; empty: written by version 0.1.0
+  std::string content;       ///< as `content_of` gives it; empty: the record does not say
   std::string profile = {};  ///< whose energy reports take; empty: ours
 };
 

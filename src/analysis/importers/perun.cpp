@@ -7,11 +7,13 @@
 
 #include "analysis/importers/old_run.h"
 #include "analysis/importers/sensors.h"
+#include "analysis/importers/upgrade.h"
 #include "base/error.h"
 #include "base/file_kind.h"
 #include "base/utf8.h"
 #include "metering/energy/counter.h"
 #include "metering/store/tables.h"
+#include "metering/store/upgrade.h"
 
 namespace parajoule::importers {
 namespace {
@@ -168,6 +170,7 @@ class PerunReader {
             base::Watts{extras.overhead} * Seconds(metric(node, "RUNTIME").value_or(0));
     });
     if (run.sources.empty()) return;
+    store::add_facts_in_covers(run.sources);  // Our export has them nowhere else.
     if (whole.energy) whole.energy = *whole.energy * extras.pue;
     if (whole.energy && !std::isfinite(whole.energy->value)) whole.energy.reset();
     if (const auto told = metric(place, "ENERGY")) whole.told = Joules{*told};
@@ -287,9 +290,7 @@ class PerunReader {
     return number && *number >= 0 && *number < 1e12 ? number : std::nullopt;
   }
 
-  /// A file that we wrote says what perun has no place for. Without a device it is of version
-  /// 0.1.0, which wrote neither that nor how exact a sensor is, and called the sensor
-  /// `package-0_energy`.
+  /// A file that we wrote says what perun has no place for.
   static void describe_ours(const Hdf5Item& sensor, const std::string& id, store::Source& source) {
     if (const auto covers = sensor.text("covers"); covers && !covers->empty())
       source.covers = base::valid_utf8(*covers);
@@ -301,15 +302,11 @@ class PerunReader {
     if (source.formula && label == "simulated") source.label = store::Label::simulated;
     const auto bias = sensor.number("bias_relative");
     const bool known = bias && *bias > 0 && *bias < 1e3;
-    const auto device = sensor.text("device");
-    if (!device) {
-      if (known) source.bias_relative = bias;
-      source.device = id.substr(0, id.rfind(fmt::format("_{}", store::text_of(source.quantity))));
-      return;
-    }
-    source.device = base::valid_utf8(*device);
+    if (known) source.bias_relative = bias;
+    if (describe_sensor_without_device(sensor, id, source)) return;
+    if (!known) source.bias_relative.reset();
+    source.device = base::valid_utf8(sensor.text("device").value_or(id));
     source.device_kind = base::valid_utf8(sensor.text("device_kind").value_or("sensor"));
-    source.bias_relative = known ? bias : std::nullopt;
     source.resolution = sound(sensor, "resolution");
     const auto seconds = [&](const char* key) {
       const auto number = sound(sensor, key);

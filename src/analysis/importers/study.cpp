@@ -41,6 +41,7 @@ store::Source source_of(const Point& point, const std::string& where) {
                         .bias_relative = point.bias},
                        0,
                        0};
+  source.title = "what the authors metered, by " + where;
   if (point.energy_kwh && point.energy_kwh->half_unit > 0)
     source.resolution = 2 * point.energy_kwh->half_unit * joules_in_a_kilowatt_hour;
   for (const auto label : {store::Label::modelled, store::Label::simulated})
@@ -86,7 +87,7 @@ void add_row(const Point& point, std::map<std::string, int>& said, OldFile& file
   set_measured(run, "device_hours", point.device_hours);
   set_measured(run, "top1_error_percent", point.error);
   name_row(point, run, said);
-  if (point.gpus) set(run, "device", "GPU");  // behind the name, which earlier versions gave too
+  if (point.gpus) set(run, "device", "GPU");  // after `name_row`, since it is no part of a name
   const Seconds wall(point.device_hours->mean / point.devices * 3600);
   if (point.energy_kwh) {
     const Joules energy{point.energy_kwh->mean * joules_in_a_kilowatt_hour};

@@ -164,7 +164,7 @@ TEST(Answer, SaysWhatItsExperimentCannotSet) {
   EXPECT_THAT(plan::left_to_do(capped, 0),
               testing::ElementsAre("devices limited to 200 W: nvidia-smi -pl 200",
                                    HasSubstr("the method 'synchronous' of the table")));
-  capped.known.methods[0].settings = {{"strategy", "synchronous"}};
+  capped.known.methods[0].settings = {{"method", "synchronous"}};
   EXPECT_EQ(plan::left_to_do(capped, 0).size(), 1);
 }
 

@@ -40,8 +40,8 @@ Unknown unknown(const Gathered& gathered, const Wanted& wanted = {}) {
 }
 
 TEST(Gathered, SomeRunMustHaveTheExperimentsCompression) {
-  const MadeUpRun plain{.settings = {{"strategy", "a"}}};
-  const MadeUpRun compressed{.settings = {{"strategy", "a"}, {"compression", "half"}}};
+  const MadeUpRun plain{.settings = {{"method", "a"}}};
+  const MadeUpRun compressed{.settings = {{"method", "a"}, {"compression", "half"}}};
   EXPECT_THAT(unknown(of({plain}), {.settings = compressed.settings}).why, HasSubstr("= half"));
   EXPECT_THAT(unknown(of({compressed}), {.settings = plain.settings}).why, HasSubstr("= none"));
   EXPECT_EQ(known(of({plain, compressed}), {.settings = plain.settings}).methods.size(), 2);
@@ -49,10 +49,12 @@ TEST(Gathered, SomeRunMustHaveTheExperimentsCompression) {
 
 TEST(Gathered, OtherKeysThatChangeTheWorkAreNamed) {
   const MadeUpRun pilot{
-      .settings = {{"strategy", "a"}, {"sum", "auto"}, {"seed", "1"}, {"epochs", "1"}}};
-  const Wanted wanted{
-      .settings = {
-          {"strategy", "a"}, {"sum", "ring"}, {"seed", "2"}, {"epochs", "9"}, {"clip_norm", "1"}}};
+      .settings = {{"method", "a"}, {"allreduce", "auto"}, {"seed", "1"}, {"epochs", "1"}}};
+  const Wanted wanted{.settings = {{"method", "a"},
+                                   {"allreduce", "ring"},
+                                   {"seed", "2"},
+                                   {"epochs", "9"},
+                                   {"clip_norm", "1"}}};
   EXPECT_THAT(known(of({pilot}), wanted).differing_keys, ElementsAre("allreduce", "clip_norm"));
 }
 
@@ -224,10 +226,10 @@ TEST(PilotTable, GivesNoNegativeTimeIfTwoNodesWereFaster) {
 }
 
 TEST(Gathered, RunsSpeakForTheirOwnMethodAndModel) {
-  const Gathered two = of({{.settings = {{"strategy", "a"}}}, {.settings = {{"strategy", "b"}}}});
-  EXPECT_EQ(known(two, {.settings = {{"strategy", "a"}}}).methods.size(), 2);
+  const Gathered two = of({{.settings = {{"method", "a"}}}, {.settings = {{"method", "b"}}}});
+  EXPECT_EQ(known(two, {.settings = {{"method", "a"}}}).methods.size(), 2);
   EXPECT_EQ(known(two, {.methods = {"b"}}).methods.at(0).name, "b");
-  EXPECT_THAT(unknown(two, {.settings = {{"strategy", "c"}}}).why, HasSubstr("the method c"));
+  EXPECT_THAT(unknown(two, {.settings = {{"method", "c"}}}).why, HasSubstr("the method c"));
   EXPECT_THAT(unknown(two, {.with_servers = {"a", "b"}}).why, HasSubstr("parameter servers"));
   EXPECT_THAT(unknown(of({{.settings = {{"model", "a"}}}, {.settings = {{"model", "b"}}}})).why,
               HasSubstr("different experiments"));
@@ -328,7 +330,7 @@ TEST(PilotTable, KnowsOurMethodsByTheirNames) {
         .pilots = plan::pilots_in(
             "method,local_batch_size,step_seconds,node_watts\n" + method + ",64,1,100\n", "x")};
   };
-  Wanted wanted{.settings = {{"strategy", "synchronous"}},
+  Wanted wanted{.settings = {{"method", "synchronous"}},
                 .strategies = {"synchronous", "local_sgd"}};
   EXPECT_THAT(known(with("ddp"), wanted).methods.at(0).settings, IsEmpty());
   EXPECT_THAT(unknown(with("Local SGD"), wanted).why, HasSubstr("the method synchronous"));
@@ -336,7 +338,7 @@ TEST(PilotTable, KnowsOurMethodsByTheirNames) {
     EXPECT_THAT(unknown(with(method)).why, HasSubstr("parameter servers"));
   wanted.methods = {"local_sgd"};
   EXPECT_THAT(known(with("Local SGD"), wanted).methods.at(0).settings,
-              ElementsAre(testing::Pair("strategy", "local_sgd")));
+              ElementsAre(testing::Pair("method", "local_sgd")));
 }
 
 }  // namespace gather_test

@@ -8,7 +8,6 @@
 
 #include "base/parse.h"
 #include "base/plain_file.h"
-#include "base/public_names.h"
 #include "base/text.h"
 #include "base/toml.h"
 
@@ -64,9 +63,7 @@ void set(toml::table& table, const std::string& key, const std::string& value) {
     place = table.emplace<toml::table>(key.substr(0, dot)).first->second.as_table();
   }
   if (!place) return;
-  // A key that the file has in its old spelling keeps it: both together are an error.
-  place->insert_or_assign(place->contains(last) ? last : base::public_name(last),
-                          *one.get("value"));
+  place->insert_or_assign(last, *one.get("value"));
 }
 
 std::string heading(const Answer& answer, std::size_t row) {
@@ -160,10 +157,9 @@ std::string planned_experiment(const Experiment& experiment, const Answer& answe
     if (now != experiment.settings.end() && now->second == value) continue;
     set(table, key, value);
     // Methods that sum no gradients during the backward pass refuse it.
-    if (key == "strategy" && !settings.contains("overlap")) table.erase("overlap");
+    if (key == "method" && !settings.contains("overlap")) table.erase("overlap");
   }
-  if (settings.contains("strategy") && !settings.contains("compression"))
-    table.erase("compression");
+  if (settings.contains("method") && !settings.contains("compression")) table.erase("compression");
   table.erase("global_batch_size");
   const auto& epochs = answer.question.epochs;
   if (epochs) table.insert_or_assign("epochs", *epochs);

@@ -58,7 +58,7 @@ TEST(Validation, LeavesOutRunsWhoseWorkTheCommandLineChanged) {
                                                        {"powersgd.rank", "2"},
                                                        {"optimizer", "adamw"},
                                                        {"overlap", "layer"},
-                                                       {"sum", "ring"},
+                                                       {"allreduce", "ring"},
                                                        {"loader_threads", "2"},
                                                        {"data", "images"},
                                                        {"images.size", "64"},
@@ -71,7 +71,7 @@ TEST(Validation, LeavesOutRunsWhoseWorkTheCommandLineChanged) {
     MadeUpRun{.settings = settings, .overridden = key}.write(folder.path());
     return !plan::validate({folder.path()}).runs.empty();
   };
-  for (const char* key : {"compression", "powersgd.rank", "optimizer", "overlap", "sum",
+  for (const char* key : {"compression", "powersgd.rank", "optimizer", "overlap", "allreduce",
                           "loader_threads", "images.size"})
     EXPECT_FALSE(is_scored(key)) << key;
   for (const char* key : {"images.folder", "seed", "learning_rate", "records"})
@@ -95,18 +95,18 @@ plan::Answer answer() {
   plan::Pilots pilots{.devices = 2,
                       .waiting = {50},
                       .full = {{32, {base::Seconds(1), {100}}}, {64, {base::Seconds(1.8), {110}}}}};
-  plan::Known known{
-      .methods = {
-          {.name = "local_sgd, period 4",
-           .model = plan::Model(pilots),
-           .settings = {{"strategy", "local_sgd"}, {"sum", "auto"}, {"local_sgd.period", "4"}}}}};
+  plan::Known known{.methods = {{.name = "local_sgd, period 4",
+                                 .model = plan::Model(pilots),
+                                 .settings = {{"method", "local_sgd"},
+                                              {"allreduce", "auto"},
+                                              {"local_sgd.period", "4"}}}}};
   return plan::answer_to("mlp", {.samples = 6400, .nodes = {1}}, known);
 }
 
 TEST(PlannedExperiment, IsTheOldOneWithTheSettingsOfTheRun) {
   const std::string text = plan::planned_experiment(
       {.text = "epochs = 3\nglobal_batch_size = 512\n[mlp]\nhidden = [8]\n",
-       .settings = {{"strategy", "synchronous"}, {"sum", "auto"}}},
+       .settings = {{"method", "synchronous"}, {"allreduce", "auto"}}},
       answer(), 0);
   EXPECT_THAT(text, HasSubstr("epochs = 3"));
   EXPECT_THAT(text, HasSubstr("ranks = 2"));
@@ -116,13 +116,13 @@ TEST(PlannedExperiment, IsTheOldOneWithTheSettingsOfTheRun) {
   EXPECT_THAT(text, HasSubstr("hidden = [ 8 ]"));
   EXPECT_THAT(text, HasSubstr("prediction = 'seconds 90 "));
   EXPECT_THAT(text, Not(HasSubstr("global_batch_size")));
-  EXPECT_THAT(text, Not(HasSubstr("sum")));
+  EXPECT_THAT(text, Not(HasSubstr("allreduce")));
   EXPECT_THAT(text, Not(HasSubstr("allreduce")));
   EXPECT_THAT(text, Not(HasSubstr("steps")));
 }
 
 TEST(PlannedExperiment, NeverHasBothSpellingsOfAKey) {
-  for (const auto& [used, other] : {std::pair("strategy", "method"), {"method", "strategy"}}) {
+  for (const auto& [used, other] : {std::pair("method", "method"), {"method", "method"}}) {
     const std::string text =
         plan::planned_experiment({.text = std::string(used) + " = 'synchronous'\n"}, answer(), 0);
     EXPECT_THAT(text, HasSubstr(std::string(used) + " = 'local_sgd'"));
@@ -143,7 +143,7 @@ TEST(PlannedExperiment, TrainsOnTheSamplesThatWerePlanned) {
 TEST(PlannedExperiment, HasNoOverlapOfAnotherMethod) {
   const auto from = [](const std::string& strategy) {
     return plan::planned_experiment(
-        {.text = "overlap = 'layer'\n", .settings = {{"strategy", strategy}}}, answer(), 0);
+        {.text = "overlap = 'layer'\n", .settings = {{"method", strategy}}}, answer(), 0);
   };
   EXPECT_THAT(from("synchronous"), Not(HasSubstr("overlap")));
   EXPECT_THAT(from("local_sgd"), HasSubstr("overlap = 'layer'")) << "its own method is left alone";

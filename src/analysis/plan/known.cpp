@@ -19,7 +19,6 @@
 #include "analysis/plan/pilot.h"
 #include "base/error.h"
 #include "base/parse.h"
-#include "base/public_names.h"
 #include "base/quantity.h"
 #include "runs/experiment/keys.h"
 
@@ -240,7 +239,7 @@ std::optional<std::string> unlike(const Pilot& pilot,
 void add_differing_keys(const Pilot& pilot, const experiment::Recorded& settings,
                         std::set<std::string>& keys) {
   using enum experiment::Key::Role;
-  const std::set<std::string_view> derived = {"strategy", "compression", "ranks_per_node",
+  const std::set<std::string_view> derived = {"method", "compression", "ranks_per_node",
                                               "evaluate_every_steps"};
   for (const auto& [name, value] : settings) {
     const experiment::Key* const key = experiment::key_of(name);
@@ -248,7 +247,7 @@ void add_differing_keys(const Pilot& pilot, const experiment::Recorded& settings
     if ((key->roles & (step | length | column | describes_file)) != 0) continue;
     const auto own = pilot.settings.find(name);
     if (own == pilot.settings.end() ? experiment::left_out(key->option) : own->second != value)
-      keys.insert(base::public_name(name));
+      keys.insert(name);
   }
 }
 
@@ -267,10 +266,10 @@ bool is_named_after_servers(const Pilot& pilot) {
 /// The settings that make a method, of a run that had them.
 std::map<std::string, std::string> settings_of_method(const Pilot& pilot, const Wanted& wanted) {
   if (pilot.settings.empty() && among(wanted.strategies, pilot))
-    return {{"strategy", method_name(pilot.method)}};
+    return {{"method", method_name(pilot.method)}};
   std::map<std::string, std::string> own;
   for (const auto& [key, value] : pilot.settings)
-    // Older records lack the keys `compression` and `load_balancing`.
+    // A method is named without the additions that it does not use.
     if (is(key, experiment::Key::method, pilot.settings) &&
         (key != "compression" || value != "none") && (key != "load_balancing" || value != "fixed"))
       own.emplace(key, value);
@@ -356,7 +355,7 @@ class Assembly {
 
   std::optional<Unknown> missing_method() const {
     std::vector<std::string> methods = wanted_.methods;
-    const auto own = wanted_.settings.find("strategy");
+    const auto own = wanted_.settings.find("method");
     const bool named = !methods.empty();
     if (!named && own != wanted_.settings.end()) methods = {own->second};
     for (const std::string& method : methods) {
@@ -505,7 +504,7 @@ class Assembly {
       known_.sources.push_back(run->source);
       traffic = std::max(traffic, run->traffic);
       known_.programs = known_.programs || of_program(*run);
-      if (run->settings.contains("strategy"))
+      if (run->settings.contains("method"))
         add_differing_keys(*run, wanted_.settings, known_.differing_keys);
       known_.pretended = known_.pretended || run->settings.contains("ranks_per_node");
     }

@@ -59,13 +59,13 @@ std::string machine_of(const run::Run& run) {
 std::string method_of(const std::vector<store::Setting>& settings) {
   std::string method, compression, options;
   for (const store::Setting& setting : settings) {
-    if (setting.key == "strategy") method = setting.value;
+    if (setting.key == "method") method = setting.value;
     if (setting.key == "compression" && setting.value != "none") compression = setting.value;
   }
   if (!compression.empty()) options = ", compression " + compression;
   for (const store::Setting& setting : settings)
     if ((setting.key.starts_with(method + ".") || setting.key.starts_with(compression + ".")) &&
-        setting.origin != "default")
+        !setting.is_default())
       options +=
           fmt::format(", {} {}", setting.key.substr(setting.key.find('.') + 1), setting.value);
   return method + options;

@@ -84,7 +84,7 @@ TEST(Pilot, KnowsTheRingByItsTraffic) {
 }
 
 TEST(Pilot, NamesTheOptionsOfItsMethod) {
-  const Pilot pilot = told({.settings = {{"strategy", "local_sgd"}, {"local_sgd.period", "16"}}});
+  const Pilot pilot = told({.settings = {{"method", "local_sgd"}, {"local_sgd.period", "16"}}});
   EXPECT_EQ(pilot.method, "local_sgd, period 16");
 }
 

@@ -12,7 +12,6 @@
 #include "analysis/summary/whole_training.h"
 #include "base/error.h"
 #include "base/json.h"
-#include "base/public_names.h"
 #include "metering/measure/joined_record.h"
 #include "metering/store/folder.h"
 #include "runs/experiment/keys.h"
@@ -68,8 +67,8 @@ class Validator {
     const experiment::Recorded recorded = settings_in(record);
     for (const store::Setting& setting : record.rows<store::Setting>())
       if (setting.origin == "command line" && experiment::changes_work(setting.key, recorded))
-        return leave_out(record, base::public_name(setting.key) +
-                                     " was set on the command line, after the prediction");
+        return leave_out(record,
+                         setting.key + " was set on the command line, after the prediction");
     add(record, *prediction);
   }
 

@@ -105,7 +105,7 @@ TEST(Answer, OfSingleRunsSaysThatNobodyKnowsHowSureItIs) {
 }
 
 TEST(Answer, OfMethodsNamesTheBestAgainstTheNextAndTheLast) {
-  auto rows = runs_of({{"net, strategy x", 3}, {"net, strategy y", 1}, {"net, strategy z", 2}});
+  auto rows = runs_of({{"net, method x", 3}, {"net, method y", 1}, {"net, method z", 2}});
   const Page page = page_of(rows);
   EXPECT_THAT(
       page.answer.at(0),

@@ -71,7 +71,7 @@ bool has_model_options(const Rehearsal& simulated, const store::Reader& run) {
   const std::string options = run.setting("model").value_or("") + ".";
   return simulated.settings.contains("rehearsal.profile") ||
          std::ranges::all_of(run.rows<store::Setting>(), [&](const store::Setting& row) {
-           return !row.key.starts_with(options) || row.origin == "default" ||
+           return !row.key.starts_with(options) || row.is_default() ||
                   simulated.settings.contains(row.key);
          });
 }

@@ -72,7 +72,7 @@ void rehearse(const std::filesystem::path& folder, int cores, double seconds_per
                         .command = "none",
                         .file_system = store::local_disk});
   std::map<std::string, std::string> settings = {
-      {"strategy", "made_up"},
+      {"method", "made_up"},
       {"machine", "two-cores"},
       {"prediction", predicted(70)},
       {"rehearsal.ranks", "2"},
@@ -100,8 +100,8 @@ TEST(Predictions, OfRehearsalsAreThoseOfSteps) {
   const store::TemporaryFolder folder;
   MadeUpRun{.step = 2}.write(folder.path());
   rehearse(folder.path(), 4, 1.5);
-  rehearse(folder.path(), 8, 1);                             // of another machine
-  rehearse(folder.path(), 4, 1, {{"strategy", "another"}});  // and of another method
+  rehearse(folder.path(), 8, 1);                           // of another machine
+  rehearse(folder.path(), 4, 1, {{"method", "another"}});  // and of another method
   const ReportInput input = input_of(folder);
   ASSERT_EQ(input.predictions.steps.size(), 1);
   EXPECT_EQ(input.predictions.steps[0].machine, "two-cores");

@@ -124,9 +124,7 @@ Found add_model(const std::vector<Point>& points, const Model& model, const Unit
     if (found) {
       const statistics::Coefficient& c = found->coefficients[i];
       cells[1] = coefficient_cell(unit, c);
-      std::string p = p_cell(c.p);
-      std::erase(p, ' ');  // scripts that read this table's CSV know it as "<0.0001"
-      cells[2] = {p};
+      cells[2] = {p_cell(c.p)};
     }
     cells.push_back({i == 0 ? "-" : factor_text(factors[i])});
     if (i > 0 && factors[i] > tight) inseparable.push_back(without_unit(model.terms[i - 1].name));

@@ -9,7 +9,6 @@
 #include <fmt/ranges.h>
 
 #include "analysis/report/target.h"
-#include "base/public_names.h"
 
 namespace parajoule::report {
 namespace {
@@ -38,7 +37,7 @@ RateRuns without_copies(SimulatedRuns runs) {
 
 std::string method_with_compression(const SimulatedRun& run) {
   const std::string compression = run.setting("compression");
-  return run.setting("strategy") +
+  return run.setting("method") +
          (compression.empty() || compression == "none" ? "" : " with " + compression);
 }
 
@@ -56,7 +55,7 @@ std::string name_among(const SimulatedRun& run, const std::vector<RankedMethod>&
                                            : key.find('.') == std::string::npos;
     };
     if (key != "learning_rate" && std::ranges::any_of(alike, differs))
-      own.push_back(base::public_name(key) + ' ' + setting.second);
+      own.push_back(key + ' ' + setting.second);
   }
   return own.empty() ? name : fmt::format("{} ({})", name, fmt::join(own, ", "));
 }

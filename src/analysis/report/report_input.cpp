@@ -231,7 +231,7 @@ std::map<std::string, std::set<std::string>> differing_keys(const ReportInput& i
     const std::string configuration = anchor_of(row);
     const auto& settings = settings_behind(row, input);
     for (const auto& [key, value] : settings)
-      see(key == "strategy" || key == "compression" ? row.series : configuration, key, value);
+      see(key == "method" || key == "compression" ? row.series : configuration, key, value);
     if (!settings.contains("compression")) see(row.series, "compression", "none");
     see(row.series, "target_error", fmt::to_string(row.target.error.value_or(NAN)));
     see(row.series, "target_loss", fmt::to_string(row.target.loss.value_or(NAN)));
@@ -245,9 +245,9 @@ void add_variants(ReportInput& input) {
   for (Point& row : input.rows) {
     const auto& own = settings_behind(row, input);
     std::set<std::string> keys = differ[row.series];
-    if (keys.erase("compression") > 0 && own.contains("strategy")) {
-      keys.erase("strategy");
-      row.variant += ", strategy " + own.at("strategy");
+    if (keys.erase("compression") > 0 && own.contains("method")) {
+      keys.erase("method");
+      row.variant += ", method " + own.at("method");
       if (own.contains("compression") && own.at("compression") != "none")
         row.variant += " with " + own.at("compression");
     }
@@ -343,7 +343,7 @@ bool is_left_out(const store::Reader& record, ReportInput& input) {
   if (standing != store::Standing::done) {
     input.running += standing == store::Standing::running;
     if (record.is_of_trainer())
-      input.unfinished[who] = record.setting("strategy").value_or(record.run().name);
+      input.unfinished[who] = record.setting("method").value_or(record.run().name);
     why = fmt::format("{}, so it is left out", store::word_for(standing));
     if (is_ours(record)) {
       input.incomplete_records.emplace(record.run().id, record.path());

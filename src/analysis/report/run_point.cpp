@@ -203,7 +203,7 @@ Point point_of(const store::Reader& record, const run::Run& run) {
   if (!run.training || !run.training->is_pipeline)
     point.local_batch = number_in(record, "local_batch_size");
   point.global_batch = number_in(record, "global_batch_size");
-  point.method = record.setting("strategy").value_or("");
+  point.method = record.setting("method").value_or("");
   point.data = record.setting("data").value_or("");
   if (run.is_of_trainer())
     point.target = {run::number_setting(record, "target_error"),

@@ -184,7 +184,7 @@ Relation relation_of(const std::vector<Point>& points) {
 }
 
 std::vector<std::string> short_names(const std::vector<Series>& all) {
-  constexpr std::string_view strategy = "strategy ";
+  constexpr std::string_view method = "method ";
   std::string shared = all.empty() ? "" : all.front().name;
   for (const Series& series : all) {
     const auto apart = std::ranges::mismatch(shared, series.name).in1;
@@ -195,7 +195,7 @@ std::vector<std::string> short_names(const std::vector<Series>& all) {
   std::vector<std::string> names;
   for (const Series& series : all) {
     std::string name = series.name.substr(begin);
-    if (begin > 0 && name.starts_with(strategy)) name.erase(0, strategy.size());
+    if (begin > 0 && name.starts_with(method)) name.erase(0, method.size());
     names.push_back(std::move(name));
   }
   return names;

@@ -32,8 +32,8 @@ struct Relation {
 };
 Relation relation_of(const std::vector<Point>& points);
 
-/// The names of the series without what they all begin with: `x` of `resnet, strategy x` beside
-/// `resnet, strategy y`.
+/// The names of the series without what they all begin with: `x` of `resnet, method x` beside
+/// `resnet, method y`.
 std::vector<std::string> short_names(const std::vector<Series>& all);
 
 /// Two series, or two runs of whatever configuration. Where hardware differs, the interval of an

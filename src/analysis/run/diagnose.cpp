@@ -358,7 +358,7 @@ std::optional<std::string> remedy_by_balancing(const Run& run) {
   const Setup& setup = run.training->setup;
   if (setup.has_speeds) return remedy_for("wrong speeds", run);
   const bool has_no_bound =
-      !setup.unused_speeds_key.empty() || setting(setting("strategy") + ".mode") == "literal";
+      !setup.unused_speeds_key.empty() || setting(setting("method") + ".mode") == "literal";
   if (setting("load_balancing") == "dynamic")
     return remedy_for(setup.unused_speeds_key.empty() ? "bounded staleness" : "last batches", run);
   if (!has_no_bound || setting("elastic") == "true") return {};

@@ -132,7 +132,7 @@ TEST(Diagnose, SpeaksInTheTermsOfTheFramework) {
       first_finding({.cause = "slow_rank",
                      .culprit = 0,
                      .kind = store::Kind::run,
-                     .settings = {{"strategy", "asp", "file"}, {"asp.speeds", "[]", "default"}}})
+                     .settings = {{"method", "asp", "file"}, {"asp.speeds", "[]", "default"}}})
           .remedy,
       "set load_balancing = \"dynamic\"");
 }

@@ -9,54 +9,9 @@
 namespace parajoule::run {
 namespace {
 
-/// Records up to version 0.4 describe a GPU only in `covers`, which begins like
-/// "GPU 0 NVIDIA H100 (GPU-5b0c), whole board, NVML".
-std::optional<energy::GpuFacts> earlier_gpu_facts(const energy::Description& source) {
-  const std::string& covers = source.covers;
-  const std::size_t name = source.device.size() + 1, close = covers.find("), ");
-  const std::size_t open = covers.rfind(" (", close);
-  const auto mentions = [&](std::string_view text) { return covers.find(text) != covers.npos; };
-  if (!covers.starts_with(source.device + ' ') || close == covers.npos || open == covers.npos)
-    return {};
-  energy::GpuFacts facts;
-  if (mentions(", NVML ") || mentions(" of nvidia-smi")) facts.vendor = "nvidia";
-  if (source.device.starts_with("AMD ")) facts.vendor = "amd";
-  if (open > name && !mentions(" nameless (") && !mentions(" of unknown model ("))
-    facts.model = covers.substr(name, open - name);
-  if (mentions(" (GPU-")) facts.uuid = covers.substr(open + 2, close - open - 2);
-  return facts;
-}
-
-/// Returns the module or first die whose sensor includes a GPU of such a record.
-std::string earlier_shared_sensor(const energy::Description& gpu,
-                                  std::span<const energy::Description> sources) {
-  const auto is_later_die = [](const energy::Description& source) {
-    return source.covers.find("), second die of") != std::string::npos ||
-           source.covers.find("), partition of") != std::string::npos;
-  };
-  std::string first_die;
-  for (const energy::Description& source : sources) {
-    if (source.device.starts_with("module ") && source.covers.starts_with(gpu.device + ' '))
-      return source.device;
-    if (source.device != gpu.device) {
-      if (!is_later_die(source)) first_die = source.device;
-    } else if (is_later_die(source)) {
-      return first_die;
-    } else if (source.part_of && source.part_of->starts_with("module ")) {
-      return *source.part_of;
-    }
-  }
-  return {};
-}
-
 std::vector<energy::NodeGpu> recorded_gpus(std::span<const energy::Series> series) {
   std::vector<energy::Description> sources;
   for (const energy::Series& one : series) sources.push_back(one.description);
-  for (energy::Description& source : sources) {
-    if (source.gpu || source.device_kind != "gpu") continue;
-    source.gpu = earlier_gpu_facts(source);
-    if (source.gpu) source.gpu->metered_by = earlier_shared_sensor(source, sources);
-  }
   return energy::gpus_among(sources);
 }
 

@@ -439,9 +439,7 @@ void load_attribution(const RecordRows& rows, Run& run) {
       for (Attribution* costs : {&rank.whole, &rank.settled})
         charge_simulated_computing(*watts, *costs);
     training.whole += rank.whole;
-    // Records up to 0.4.0 lack the fact, and keep the figures that were reported of them.
-    if (run.is_command() && !rows.program[i].fact("passes").empty())
-      training.warm_up += warm_up_of(own, steps[i], rank);
+    if (run.is_command()) training.warm_up += warm_up_of(own, steps[i], rank);
     count_pauses(own, steps[i].times, rank);
     if (training.step_times.empty() && rank.steps >= training.steps)
       training.step_times = step_groups(own, steps[i], waits[i]);

@@ -110,7 +110,7 @@ double evaluated_training_share(const store::Reader& record) {
 }
 
 Setup trainer_setup(const store::Reader& record, const Run& run) {
-  const std::string method = record.setting("strategy").value_or(""), key = method + ".speeds";
+  const std::string method = record.setting("method").value_or(""), key = method + ".speeds";
   // Ranks that exchange in rounds or by a static schedule must take equally many steps.
   const bool in_step = record.setting(method + ".mode") == "rounds" ||
                        record.setting(method + ".generator") == "static";

@@ -18,7 +18,7 @@ struct OtherLoad {
 
 /// `series` are the node's sources. `span` is its whole command, or all that `train` has metered,
 /// because the record has only sums. The result is empty if the load is negligible, or unknown, as
-/// for a killed run or a record of release 0.4.0.
+/// for a killed run.
 std::optional<OtherLoad> other_load_of(const store::Reader& record, int node,
                                        std::span<const energy::Series> series, energy::Span span);
 

@@ -136,7 +136,7 @@ struct Command {
 
 /// What only a record of `parajoule train` has. Memory is by rank.
 struct Trainer {
-  bool on_cpus = false, on_gpus = false;     ///< Records of 0.1.0 say neither.
+  bool on_cpus = false, on_gpus = false;     ///< A record may say neither.
   std::vector<std::string> gpu_models = {};  ///< one for each rank on a GPU
   bool is_elastic = false;
   std::string transport = {};  ///< that carried the tensors

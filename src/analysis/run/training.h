@@ -23,7 +23,7 @@ struct Loader {
 struct Rank {
   int rank = 0;                         ///< in the program
   int process = 0;                      ///< its number in the record's tables
-  std::optional<int> node = {};         ///< Records of 0.2.0 and earlier lack it on several nodes.
+  std::optional<int> node = {};         ///< A record of several nodes may lack it.
   std::string host = {}, network = {};  ///< empty if unknown
   std::optional<int> stage = {};        ///< its first stage in a pipeline
   std::vector<std::string> gpu_uuids = {};

@@ -32,7 +32,7 @@ Outcome simulated(const std::string& method, const std::string& key, const base:
                   double bandwidth, const layout::Profile& profile = linear_layers()) {
   Rehearsal r;
   r.ranks = r.ranks_per_node = 4;
-  r.strategy = method;
+  r.method = method;
   r.options = base::Settings(method, methods::method(method).options, {{key, value}});
   r.sum = virtual_time::Sum::ring;
   r.machine.device.memory_bytes_per_second = infinite;

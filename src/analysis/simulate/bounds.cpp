@@ -85,7 +85,7 @@ void add_exposed(Bounds& bounds, std::span<const Seconds> ends) {
 }
 
 std::optional<NoModel> outside(const Rehearsal& rehearsal) {
-  if (!methods::method(rehearsal.strategy).offers("overlap")) return NoModel{rehearsal.strategy};
+  if (!methods::method(rehearsal.method).offers("overlap")) return NoModel{rehearsal.method};
   if (methods::compresses(rehearsal.options)) return NoModel{"compression"};
   if (!rehearsal.plan.slow.link.nodes.empty()) return NoModel{"slow links"};
   if (rehearsal.plan.slow.any()) return NoModel{"slow devices"};

@@ -36,8 +36,8 @@ Rehearsal rehearsal_of(const std::vector<Layer>& layers,
                        const std::map<std::string, base::Value>& options, double latency = 0) {
   Rehearsal r;
   r.ranks = r.ranks_per_node = ranks;
-  r.strategy = "synchronous";
-  r.options = base::Settings(r.strategy, methods::method(r.strategy).options, options);
+  r.method = "synchronous";
+  r.options = base::Settings(r.method, methods::method(r.method).options, options);
   r.sum = virtual_time::Sum::ring;
   r.machine.device.memory_bytes_per_second = memory;
   r.machine.node = {.latency = Seconds(latency), .bytes_per_second = bandwidth};
@@ -183,7 +183,7 @@ TEST(ARehearsedStep, WithMergedSumsFollowsTheRecurrenceOfTheGroups) {
     auto layers = random_layers(stream, 7);
     for (Layer& layer : layers) layer.parameters = 100'000;
     // The first sum begins early, the others take as many layers as fill 800 kB: two.
-    expect_recurrence(layers, rehearsal_of(layers, {{"merge_bytes", std::int64_t(800'000)}}),
+    expect_recurrence(layers, rehearsal_of(layers, {{"bucket_bytes", std::int64_t(800'000)}}),
                       {1, 2, 2, 2});
   }
 }
@@ -227,7 +227,7 @@ TEST(ARehearsedStep, WaitsForItsBatchAtIdlePower) {
 // loader is then two batches ahead: the passes begin after 0, 1, 2, 4, 6, 8, 10 and 12 s.
 TEST(ARehearsedStep, FindsAtMostTwoBatchesReady) {
   Rehearsal rehearsal = rehearsal_of({{1, 0, 10'000'000}}, {});
-  rehearsal.strategy = "local_sgd";
+  rehearsal.method = "local_sgd";
   rehearsal.options = base::Settings("local_sgd", methods::method("local_sgd").options,
                                      {{"period", std::int64_t(8)}});
   rehearsal.plan.memory_bytes_per_second = 1e30;
@@ -280,8 +280,8 @@ TEST(Bounds, AreOnlyOfWhatTheModelIsFor) {
   slow.plan.slow = {.ranks = {2}, .factor = 4};
   EXPECT_EQ(not_for(slow), "slow devices");
   Rehearsal local = rehearsal_of(layers, {});
-  local.strategy = "local_sgd";
-  local.options = base::Settings(local.strategy, methods::method(local.strategy).options, {});
+  local.method = "local_sgd";
+  local.options = base::Settings(local.method, methods::method(local.method).options, {});
   EXPECT_EQ(not_for(local), "local_sgd");
   EXPECT_EQ(not_for(rehearsal_of(layers, {{"merge_by", std::string("times")}})),
             "sums that are merged by measured times");

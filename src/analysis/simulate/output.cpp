@@ -30,7 +30,7 @@ std::string counted(double count, std::string_view what) {
 /// A method that keeps its ranks within a few steps of each other would gain only those steps.
 bool lacks_load_balancing(const Rehearsal& r, const Outcome& outcome) {
   constexpr double least_share = 0.05;
-  const methods::Traits traits = methods::method(r.strategy).traits(r.options);
+  const methods::Traits traits = methods::method(r.method).traits(r.options);
   const bool has_speeds =
       std::ranges::count(traits.needs, methods::Need::Kind::shares, &methods::Need::kind) > 0;
   return !r.budget_steps && r.plan.slow.any() && allows_load_balancing(traits) && !has_speeds &&
@@ -58,7 +58,7 @@ std::vector<store::Note> notes_of(const Rehearsal& r, const Outcome& outcome) {
   return notes;
 }
 
-/// The table of a simulation's settings. Records of earlier versions lack some of its rows.
+/// The table of a simulation's settings.
 class Details {
  public:
   explicit Details(const std::vector<store::Setting>& settings) {
@@ -185,14 +185,14 @@ std::vector<store::Setting> settings_of(const Simulation& simulation, const Outc
 
 std::string method_text(const Rehearsal& r) {
   const bool compressed =
-      methods::method(r.strategy).offers("compression") && methods::compresses(r.options);
-  return r.strategy + (compressed ? " and " + r.options.word("compression") : "") +
+      methods::method(r.method).offers("compression") && methods::compresses(r.options);
+  return r.method + (compressed ? " and " + r.options.word("compression") : "") +
          (r.group_size > 1 ? fmt::format(" in groups of {}", r.group_size) : "");
 }
 
 std::string cuts_text(const Rehearsal& r) {
   const auto cuts =
-      holding_of(methods::method(r.strategy), r.options, r.plan.layout, {0, r.ranks}).cuts();
+      holding_of(methods::method(r.method), r.options, r.plan.layout, {0, r.ranks}).cuts();
   return cuts.empty() ? "" : ", cuts = " + base::written(cuts);
 }
 
@@ -279,13 +279,13 @@ terminal::Ending ending_of(const Simulation& simulation, const Outcome& outcome,
   return ending;
 }
 
-std::string details_text(const std::vector<store::Setting>& settings, std::string_view version) {
+std::string details_text(const std::vector<store::Setting>& settings) {
   Details table(settings);
   const double step = table["seconds_per_step"], hosts = table["host_joules_per_step"];
   const double trainers = table["training_ranks"];
   table.text =
       fmt::format("{} with {} on {} ranks of {}, {} per node, {} steps\n\n", table.word("model"),
-                  table.word("strategy"), table.word("rehearsal.ranks"), table.word("machine"),
+                  table.word("method"), table.word("rehearsal.ranks"), table.word("machine"),
                   table.word("rehearsal.ranks_per_node"), table.word("rehearsal.steps"));
   table.add("time per step", step, "s", "simulated");
   table.add(
@@ -303,9 +303,10 @@ std::string details_text(const std::vector<store::Setting>& settings, std::strin
   if (table["bytes_at_end"] > 0)
     table.add("traffic at the end", table["bytes_at_end"], "B",
               "simulated: sent per rank once, after the last step");
-  // Releases up to 0.3.0, which all called themselves 0.1.0, recorded a lower bound.
   table.add("memory per device", table["device_memory_bytes"], "B",
-            version == "0.1.0" ? "simulated: at least, without buffers" : "simulated");
+            table.word("rehearsal.memory_is_lower_bound") == "true"
+                ? "simulated: at least, without buffers"
+                : "simulated");
   table.add("energy per device and step", table["device_joules_per_step"], "J", "simulated");
   table.add("energy per device hour", table["device_joules_per_step"] / step, "Wh", "simulated");
   table.add("energy of the hosts", hosts, "J",
@@ -317,7 +318,7 @@ std::string details_text(const std::vector<store::Setting>& settings, std::strin
 }
 
 std::string details_text(const Simulation& simulation, const Outcome& outcome) {
-  std::string text = details_text(settings_of(simulation, outcome), PARAJOULE_VERSION) + '\n';
+  std::string text = details_text(settings_of(simulation, outcome)) + '\n';
   for (const store::Note& note : notes_of(simulation.rehearsal, outcome)) text += note.text + '\n';
   return text;
 }

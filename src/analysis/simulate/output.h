@@ -22,8 +22,8 @@ using terminal::step_time;
 terminal::Ending ending_of(const Simulation& simulation, const Outcome& outcome,
                            std::string details);
 
-/// All numbers of a simulation, from the settings in a record that this `version` wrote.
-std::string details_text(const std::vector<store::Setting>& settings, std::string_view version);
+/// All numbers of a simulation, from the settings of its record.
+std::string details_text(const std::vector<store::Setting>& settings);
 
 /// The same of a simulation that has just been run, with its notes.
 std::string details_text(const Simulation& simulation, const Outcome& outcome);

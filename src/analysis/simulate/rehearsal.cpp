@@ -56,7 +56,7 @@ comm::Nodes nodes_of(int ranks, int per_node) {
 
 /// The steps at each end of a run in which a pipeline with delays is not full; 0 for other methods.
 std::int64_t filling_steps(const Rehearsal& rehearsal) {
-  const methods::Entry& method = methods::method(rehearsal.strategy);
+  const methods::Entry& method = methods::method(rehearsal.method);
   if (!method.traits(rehearsal.options).drains) return 0;
   const methods::Holding held =
       holding_of(method, rehearsal.options, rehearsal.plan.layout, {0, rehearsal.ranks});
@@ -98,7 +98,7 @@ class Run {
       : rehearsal_(rehearsal),
         world_(world),
         outcome_(outcome),
-        method_(methods::method(rehearsal.strategy)),
+        method_(methods::method(rehearsal.method)),
         nodes_(nodes_of(rehearsal.ranks, rehearsal.ranks_per_node)),
         notes_(rehearsal.ranks) {
     methods::refuse_auto_speeds(
@@ -346,7 +346,7 @@ virtual_time::Options options_of(const Rehearsal& rehearsal) {
 Outcome run(const Rehearsal& rehearsal) {
   base::ensure(rehearsal.plan.steps > 0, "a rehearsal has at least one step");
   // A pipeline with too many stages is refused before any rank takes memory.
-  if (const auto& method = methods::method(rehearsal.strategy);
+  if (const auto& method = methods::method(rehearsal.method);
       method.traits(rehearsal.options).stages)
     holding_of(method, rehearsal.options, rehearsal.plan.layout, {0, rehearsal.ranks});
   virtual_time::World world(rehearsal.ranks, options_of(rehearsal));
@@ -400,7 +400,7 @@ std::int64_t round_of(const std::vector<methods::Regime>& stages) {
 }
 
 std::vector<methods::Regime> stages_of(const Rehearsal& rehearsal, const methods::Course& course) {
-  return methods::regimes_of(methods::method(rehearsal.strategy), rehearsal.options, course);
+  return methods::regimes_of(methods::method(rehearsal.method), rehearsal.options, course);
 }
 
 /// The wait for the last batch, and an unfinished round, are about 1 % of these steps. They are
@@ -442,7 +442,7 @@ std::int64_t fewest_steps(const Rehearsal& rehearsal) {
 }
 
 Outcome run(const Rehearsal& rehearsal, const methods::Course& course) {
-  const methods::Entry& method = methods::method(rehearsal.strategy);
+  const methods::Entry& method = methods::method(rehearsal.method);
   const auto stages = stages_of(rehearsal, course);
   std::optional<Outcome> sum;
   base::Seconds begin{0};

@@ -19,8 +19,8 @@ namespace parajoule::simulate {
 struct Rehearsal {
   int ranks = 1;
   int ranks_per_node = 1;
-  std::string strategy;
-  base::Settings options;  ///< of the strategy
+  std::string method;
+  base::Settings options;  ///< of the method
   int group_size = 1;
   virtual_time::Sum sum = virtual_time::Sum::automatic;
   bool expand = false;  ///< sums run their messages

@@ -26,7 +26,7 @@ Rehearsal small(const std::string& strategy, const std::map<std::string, base::V
   Rehearsal r;
   r.ranks = 4;
   r.ranks_per_node = 4;
-  r.strategy = strategy;
+  r.method = strategy;
   r.options = base::Settings(strategy, methods::method(strategy).options, given);
   r.sum = virtual_time::Sum::ring;
   r.machine.device = {
@@ -100,7 +100,7 @@ TEST(Rehearsal, DoesNotCountAServersWaitingAsExposed) {
 TEST(Rehearsal, OfMergedSumsOverlapsThemWithThePass) {
   // A range for each layer: the sum of the last is under way while the first computes.
   const Outcome outcome = run(small(
-      "synchronous", {{"merge_by", std::string("bytes")}, {"merge_bytes", std::int64_t(4000)}}));
+      "synchronous", {{"merge_by", std::string("bytes")}, {"bucket_bytes", std::int64_t(4000)}}));
   EXPECT_NEAR(outcome.per_step.count(), pass + ring(4, 4000) + update, 1e-12);
   EXPECT_NEAR(outcome.exposed.count(), ring(4, 4000), 1e-12);
 }

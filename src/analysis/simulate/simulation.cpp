@@ -13,7 +13,6 @@
 #include "base/error.h"
 #include "base/hub.h"
 #include "base/nearest.h"
-#include "base/public_names.h"
 #include "base/text.h"
 #include "metering/store/folder.h"
 #include "parallel/methods/catalog.h"
@@ -216,7 +215,7 @@ std::set<std::string> ignored(const Simulation& s, const Collected& collected) {
     if (const experiment::Key& key = *experiment::key_of(name);
         key.effect == experiment::Effect::not_simulated &&
         base::written(entry.value) != key.option.fallback)
-      names.insert(base::public_name(name));
+      names.insert(name);
   for (const auto& [table, keys] : collected.tables())
     for (const auto& [key, given] : keys) {
       const bool used =
@@ -256,11 +255,11 @@ std::vector<store::Setting> recorded_settings(const Experiment& e, const Collect
   for (const auto& [key, value, origin] : e.settings)
     if (key == "loader_threads" && !e.top.entries().at(key).given)
       *std::ranges::find(rows, key, &store::Setting::key) = {key, value, origin};
-  add(e.strategy);
+  add(e.method);
   std::set<std::string> left_out{"model", "data"};
-  if (methods::method(e.strategy.name).offers("compression"))
+  if (methods::method(e.method.name).offers("compression"))
     for (const base::Option& option : methods::compression_addon().options)
-      left_out.insert(fmt::format("{}.{}", e.strategy.name, option.name));
+      left_out.insert(fmt::format("{}.{}", e.method.name, option.name));
   std::erase_if(rows, [&](const store::Setting& row) { return left_out.contains(row.key); });
   add(collected.choice("compression"));
   add(collected.choice("optimizer"));
@@ -279,7 +278,9 @@ Inputs::Inputs(Request request, const std::optional<layout::Profile>& own)
       collect(path.empty() ? Given() : experiment::read_wishes(path, request_.experiment.table),
               request_.experiment, vocabulary());
   for (const auto& [table, keys] : collected.tables())
-    for (const auto& [key, said] : keys) given_.push_back({table, key, said.value, said.place});
+    for (const auto& [key, said] : keys)
+      if (said.origin != experiment::Origin::earlier_default)
+        given_.push_back({table, key, said.value, said.place});
   std::int64_t ranks = 1;
   if (collected.table("").contains("ranks")) {
     ranks = std::get<std::int64_t>(collected.table("").at("ranks").value);
@@ -364,7 +365,8 @@ Plan Inputs::plan_of(const Simulation& s, std::int64_t timed_batch) const {
 }
 
 Simulation Inputs::simulation(const Given& given, std::optional<std::int64_t> timed_batch) const {
-  Collected collected = experiment::collect(given, {}, vocabulary());
+  Collected collected =
+      experiment::collect(given, {.defaults = request_.experiment.defaults}, vocabulary());
   collected.add_presets();
   if (const auto precision = simulation_option<std::string>(collected, "precision");
       precision && *precision != "same")
@@ -380,10 +382,10 @@ Simulation Inputs::simulation(const Given& given, std::optional<std::int64_t> ti
   Rehearsal& r = s.rehearsal;
   r = {.ranks = e.ranks,
        .ranks_per_node = e.ranks_per_node.value_or(machine_.devices),
-       .strategy = e.strategy.name,
-       .options = e.strategy.settings,
+       .method = e.method.name,
+       .options = e.method.settings,
        .group_size = e.group_size,
-       .sum = simulated_sum(e.sum),
+       .sum = simulated_sum(e.allreduce),
        .expand = request_.expand,
        .machine = machine_,
        .plan = {},

@@ -13,7 +13,6 @@
 #include "analysis/simulate/output.h"
 #include "analysis/simulate/profile_file.h"
 #include "base/error.h"
-#include "base/public_names.h"
 
 namespace parajoule::simulate {
 namespace simulation_test {
@@ -114,7 +113,7 @@ class Simulations : public testing::Test {
       const Simulation plain = of(set, kind);
       const std::vector<double> before = work(plain);
       Words told = plain.remarks;
-      told.insert(told.begin(), "a simulation ignores " + base::public_name(key.name));
+      told.insert(told.begin(), "a simulation ignores " + std::string(key.name));
       for (const std::string& value : values) try {
           Words more = set;
           more.push_back(fmt::format("{}={}", key.name, value));
@@ -327,8 +326,8 @@ TEST_F(Simulations, CountTheMessagesOfACompressionAndOnAGpuItsTemporaries) {
 }
 
 TEST_F(Simulations, SendEightBytesForEachWeightInFloat64) {
-  EXPECT_EQ(outcome({"precision=float64", "sum=ring"}).bytes_per_step,
-            2 * outcome({"sum=ring"}).bytes_per_step);
+  EXPECT_EQ(outcome({"precision=float64", "allreduce=ring"}).bytes_per_step,
+            2 * outcome({"allreduce=ring"}).bytes_per_step);
 }
 
 }  // namespace simulation_test

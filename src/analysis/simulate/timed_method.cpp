@@ -21,7 +21,7 @@ constexpr virtual_time::Mode timed_mode, free_mode{.is_free = true},
     free_shadow_mode{.is_free = true, .allocates_lengths = true};
 
 bool needs_shadow(const Rehearsal& rehearsal, const Outcome& outcome) {
-  const methods::Entry& method = methods::method(rehearsal.strategy);
+  const methods::Entry& method = methods::method(rehearsal.method);
   const bool has_buckets = std::ranges::any_of(
       method.options, [](const base::Option& option) { return option.name.ends_with("_bytes"); });
   return has_buckets || method.splits() || rehearsal.group_size > 1 || outcome.uses_losses ||
@@ -111,7 +111,7 @@ class MethodTiming::Timed : public methods::Method {
         world_(world),
         group_(group.group(comm::everyone(group))),
         simulated_(world, *group_, rehearsal().plan,
-                   holding_of(methods::method(rehearsal().strategy), rehearsal().options,
+                   holding_of(methods::method(rehearsal().method), rehearsal().options,
                               rehearsal().plan.layout,
                               {group.rank(), group.size(), simulation.experiment.global_batch_size,
                                /*simulated=*/true})) {}
@@ -249,7 +249,7 @@ class MethodTiming::Shadowed final : public Timed {
   }
 
   std::unique_ptr<methods::Method> shadow_ = make_in_groups(
-      methods::method(rehearsal().strategy), *group_, rehearsal().options, rehearsal().group_size);
+      methods::method(rehearsal().method), *group_, rehearsal().options, rehearsal().group_size);
   std::int64_t steps_ = 0;
   bool has_entered_ = false;
 };
@@ -257,7 +257,7 @@ class MethodTiming::Shadowed final : public Timed {
 MethodTiming::MethodTiming(const Simulation& simulation, std::size_t parameters)
     : simulation_(simulation) {
   Rehearsal& rehearsal = simulation_.rehearsal;
-  const methods::Traits traits = methods::method(rehearsal.strategy).traits(rehearsal.options);
+  const methods::Traits traits = methods::method(rehearsal.method).traits(rehearsal.options);
   rehearsal.plan.steps = traits.drains ? usual_steps(rehearsal, simulation.course) : traits.round;
   rehearsal.plan.overheads.evaluation_batch_size = 0;  // Only the real model is evaluated.
   const Outcome trial = run(rehearsal);

@@ -72,7 +72,7 @@ class TimedMethod : public testing::Test {
   static std::pair<double, double> seconds_and_joules(const Simulation& simulated,
                                                       const Rehearsal& real) {
     const MethodTiming timing(simulated, real.plan.layout.parameter_count());
-    const methods::Entry& method = methods::method(real.strategy);
+    const methods::Entry& method = methods::method(real.method);
     virtual_time::World world(real.ranks, timing.world_options());
     base::Seconds end{0};
     std::vector<virtual_time::Account> accounts;

@@ -12,6 +12,7 @@
 #include "analysis/summary/training_json.h"
 #include "metering/meter/source.h"
 #include "metering/store/csv.h"
+#include "metering/store/stored_words.h"
 #include "metering/store/tables.h"
 #include "runs/terminal/json_output.h"
 
@@ -142,9 +143,9 @@ json conversions_of(const run::Run& run) {
 
 json settings_of(const run::Run& run) {
   json settings = json::object();
-  for (const store::Setting& setting : run.settings)
-    if (!setting.key.starts_with(saver::round_key) && !setting.key.starts_with(saver::later_key) &&
-        !setting.key.starts_with(saver::gpus_key))
+  for (const store::Setting& setting : store::in_stored_words(run.settings))
+    if (setting.origin != store::implied_origin && !setting.key.starts_with(saver::round_key) &&
+        !setting.key.starts_with(saver::later_key) && !setting.key.starts_with(saver::gpus_key))
       settings[setting.key] = setting.value;
   return settings;
 }

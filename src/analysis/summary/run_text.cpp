@@ -21,7 +21,6 @@
 #include "analysis/summary/summary.h"
 #include "analysis/summary/told.h"
 #include "analysis/summary/whole_training.h"
-#include "base/public_names.h"
 #include "metering/measure/joined_record.h"
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
@@ -48,14 +47,11 @@ std::string simulation_summary(const store::Reader& record, const run::Run& run,
   std::vector<std::string> notes;
   for (const store::Note& note : run.notes)
     if (note.text != store::word_for(run.standing)) notes.push_back(note.text);
-  store::Run header = run.header;
-  const std::size_t words = header.command.find(' ', header.command.find(' ') + 1);
-  header.command.replace(0, words, base::public_name(header.command.substr(0, words)));
   std::string why;
   std::istringstream lines(record.setting("rehearsal.why").value_or(""));
   for (std::string line; std::getline(lines, line);) why += indented(line);
-  return head_text(header, "simulated: nothing was trained or measured", show_again, look) +
-         section("simulated", simulate::details_text(run.settings, header.version), look) +
+  return head_text(run.header, "simulated: nothing was trained or measured", show_again, look) +
+         section("simulated", simulate::details_text(run.settings), look) +
          section("what bounds a step", why, look) +
          section("energy, simulated", simulated_energies(run).text(look), look) +
          section("how far to trust it", lines_text(notes), look);

@@ -50,7 +50,7 @@ struct MadeUpRun {
                           .version = "1",
                           .command = "none",
                           .file_system = store::local_disk});
-    std::map<std::string, std::string> all = {{"strategy", "made_up"},
+    std::map<std::string, std::string> all = {{"method", "made_up"},
                                               {"ranks", std::to_string(ranks)},
                                               {"local_batch_size", std::to_string(batch)},
                                               {"settling_steps", "5"}};

@@ -19,7 +19,6 @@
 #include "base/environment.h"
 #include "base/error.h"
 #include "base/nearest.h"
-#include "base/public_names.h"
 #include "base/secrets.h"
 #include "base/text.h"
 #include "runs/experiment/guesses.h"
@@ -100,8 +99,8 @@ void add_listings(CLI::App& app, Chosen& chosen) {
       return int(launch::done);
     });
   };
-  add("methods", "strategy", "the methods of parallel training");
-  add("allreduce", "sum", "the all-reduce algorithms");
+  add("methods", "method", "the methods of parallel training");
+  add("allreduce", "allreduce", "the all-reduce algorithms");
   add("compressions", "compression", "the compressions");
   add("optimizers", "optimizer", "the optimizers");
 }
@@ -120,21 +119,6 @@ void add_commands(CLI::App& app, Chosen& chosen, const std::vector<std::string>&
   group("Train", {add_train, add_sweep, add_data, add_evaluate, add_predict, add_generate,
                   add_forecast, add_export});
   group("Look up", {add_listings, add_models, add_pipelines, add_trace});
-}
-
-/// Replaces the old names of a command and of its flags, which the help does not list.
-void use_public_names(const CLI::App& app, std::vector<std::string>& words) {
-  const std::string program = app.get_name() + ' ';
-  words[1] = base::public_name(program + words[1]).substr(program.size());
-  for (const CLI::App* command : app.get_subcommands(nullptr)) {
-    if (command->get_name() != words[1]) continue;
-    for (std::string& word : words) {
-      if (word == "--") return;
-      const std::size_t end = word.find('=');
-      const std::string flag = base::public_name(word.substr(0, end));
-      if (word.starts_with("--") && command->get_option_no_throw(flag)) word.replace(0, end, flag);
-    }
-  }
 }
 
 /// Fills `chosen`, or gives the status to end with at once.
@@ -164,8 +148,7 @@ std::optional<int> parse(int count, char** words, Chosen& chosen) {
     // `measure` starts is to be given the same, so it sees to it itself.
     std::signal(SIGCHLD, SIG_DFL);
   }
-  std::vector<std::string> read = from_home(own, words);
-  use_public_names(app, read);
+  const std::vector<std::string> read = from_home(own, words);
   refuse_unknown_command(app, read[1]);
   std::vector<const char*> given;
   for (const std::string& word : read) given.push_back(word.c_str());

@@ -6,7 +6,6 @@
 
 #include "base/error.h"
 #include "base/nearest.h"
-#include "base/public_names.h"
 #include "runs/experiment/example.h"
 
 namespace parajoule::cli {
@@ -17,7 +16,7 @@ std::string listed(std::string_view command, std::string_view key, const std::st
   if (name.empty()) return list_of(entries);
   std::vector<std::string_view> names;
   for (const experiment::Alternative& entry : entries) {
-    if (entry.name == name) return explained(entry, base::public_name(key));
+    if (entry.name == name) return explained(entry, key);
     names.push_back(entry.name);
   }
   throw base::Error(base::Fault::usage,

@@ -182,7 +182,7 @@ class Pilots {
                                  {"settling_steps", "0"},  // may be more than a pilot run has
                                  {"epochs", fmt::format("{:.0f}", std::max(1.0, epochs))}},
                          .series = {own.name}};
-      if (!cell.method.empty()) point.set.push_back({"strategy", cell.method});
+      if (!cell.method.empty()) point.set.push_back({"method", cell.method});
       points.push_back(std::move(point));
     }
     study::Program program =
@@ -218,7 +218,7 @@ class Pilots {
       const auto is = [&](const char* key, std::int64_t number) {
         return whole_in(run.settings, key, 0) == number;
       };
-      const auto method = run.settings.find("strategy");
+      const auto method = run.settings.find("method");
       const bool same_method = cell.method.empty() || method == run.settings.end() ||
                                method->second.value == cell.method;
       if (!same_method || !is("ranks", devices_ * cell.nodes) ||

@@ -52,7 +52,7 @@ bool is_about_method(const experiment::Wish& wish) {
   static const experiment::Vocabulary all = experiment::vocabulary();
   if (wish.table.empty() && (wish.key == "group_size" || wish.key == "load_balancing")) return true;
   return std::ranges::any_of(all.choices, [&](const experiment::ChoiceKey& choice) {
-    if (choice.key != "strategy" && !methods::methods().front().offers(choice.key)) return false;
+    if (choice.key != "method" && !methods::methods().front().offers(choice.key)) return false;
     return wish.table.empty() ? wish.key == choice.key
                               : std::ranges::count(choice.alternatives, wish.table,
                                                    &experiment::Alternative::name) > 0;
@@ -62,7 +62,7 @@ bool is_about_method(const experiment::Wish& wish) {
 using simulate::Given;
 
 Given with_proposal(Given wishes, const methods::Proposal& proposal) {
-  wishes.push_back({"", "strategy", proposal.method, "--best"});
+  wishes.push_back({"", "method", proposal.method, "--best"});
   for (const auto& [name, value] : proposal.settings) {
     const experiment::Assignment said = experiment::assignment_in(name + "=");
     wishes.push_back({said.table, said.key, value, "--best"});

@@ -15,8 +15,10 @@
 #include "base/toml.h"
 #include "metering/meter/machine.h"
 #include "runs/experiment/keys.h"
+#include "runs/experiment/read.h"
 #include "runs/launch/process.h"
 #include "runs/study/questions.h"
+#include "runs/study/runs.h"
 
 namespace parajoule::cli {
 namespace {
@@ -47,9 +49,11 @@ std::vector<study::Examined> ask(const std::vector<std::string>& question,
 }
 
 /// A plain simulation needs no trainer.
-study::Examined examine_simulation(const study::Study& study, const study::Point& point) {
+study::Examined examine_simulation(const study::Study& study, const study::Point& point,
+                                   const base::SettingTexts& defaults) {
   experiment::Request request{.path = study.experiment,
-                              .table = study.experiment_text.empty() ? "" : "experiment"};
+                              .table = study.experiment_text.empty() ? "" : "experiment",
+                              .defaults = defaults};
   for (const auto* set : {&study.set, &point.set})
     std::ranges::transform(*set, std::back_inserter(request.set), assignment);
   try {
@@ -65,8 +69,10 @@ study::Examined examine_simulation(const study::Study& study, const study::Point
     std::erase_if(settings, [](const auto& one) { return is(one.first, experiment::Key::label); });
     constexpr int ranks_at_once = 65536;  // Each has a stack of 64 KiB.
     return {.settings = settings,
-            .simulated = study::SimulatedStart{
-                std::clamp(ranks_at_once / simulation.rehearsal.ranks, 1, meter::usable_cores())}};
+            .simulated = study::SimulatedStart{std::clamp(
+                ranks_at_once / simulation.rehearsal.ranks, 1, meter::usable_cores())},
+            .defaults = defaults_in(simulation.experiment, experiment::vocabulary()),
+            .earlier_defaults = earlier_defaults_in(simulation.experiment)};
   } catch (const base::Error& error) {
     if (error.fault == base::Fault::bug) throw;
     return {.refused = error.what() == simulate::needs_machine
@@ -128,6 +134,8 @@ std::vector<study::Examined> examined(const study::Study& study,
   std::vector<std::string> question = {libexec_program("parajoule-train")};
   if (!study.experiment_text.empty()) question.emplace_back("--table=experiment");
   for (const study::Assignment& said : study.set) question.push_back("--set=" + assignment(said));
+  const base::SettingTexts defaults = study::defaults_of(study.folder);
+  if (!defaults.empty()) question.push_back("--defaults=" + base::lines_of(defaults));
   const study::Questions questions(points);
   std::vector<const study::Point*> trained;
   std::ranges::copy_if(questions.open(), std::back_inserter(trained), &study::Point::trains);
@@ -139,7 +147,8 @@ std::vector<study::Examined> examined(const study::Study& study,
   }
   auto next = of_trainer.begin();
   for (const study::Point* point : questions.open()) {
-    answers.push_back(point->trains ? std::move(*next++) : examine_simulation(study, *point));
+    answers.push_back(point->trains ? std::move(*next++)
+                                    : examine_simulation(study, *point, defaults));
     add_simulation_files(study, answers.back());
   }
   return questions.all(answers);

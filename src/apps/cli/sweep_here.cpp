@@ -45,7 +45,7 @@ class Sweep {
   /// True if somebody asked for an end.
   bool run(std::size_t i) {
     study::Run& run = runs_[i];
-    if (run.folder.empty()) study::keep(run, study_.folder, experiment_);
+    study::keep(run, study_.folder, experiment_);
     Ran ran{.asked = !ready(i)};
     if (!ran.asked) ran = train_ ? train_(run) : run_for(run, train_command(study_, run), signals_);
     warm_ = true;

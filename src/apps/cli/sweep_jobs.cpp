@@ -35,7 +35,7 @@ study::Job job_of(const study::Study& study, const study::Run& run) {
                  .elastic = is_elastic(run)};
   if (const auto fraction = run.settings.find("data_fraction"); fraction != run.settings.end())
     job.data_fraction = std::stod(fraction->second.value);
-  if (run.settings.contains("strategy"))
+  if (run.settings.contains("method"))
     job.servers = std::int64_t(parameter_servers_in(run.settings));
   if (study.idle > base::Seconds(0)) job.idle = base::shell_command(idle_command(study, run).words);
   return job;
@@ -123,7 +123,7 @@ int submit(const study::Study& study, const std::string& experiment, study::Prog
       ++in_queue;
       continue;
     }
-    if (run.folder.empty()) study::keep(run, study.folder, experiment);
+    study::keep(run, study.folder, experiment);
     forget_idle(run);
     jobs.push_back(job_of(study, run));
   }

@@ -72,7 +72,7 @@ bool RunOutput::show(std::string_view text) {
 }
 
 std::size_t parameter_servers_in(const study::Settings& settings) {
-  const methods::Entry& method = methods::method(settings.at("strategy").value);
+  const methods::Entry& method = methods::method(settings.at("method").value);
   std::map<std::string, base::Value> given;
   if (const auto servers = settings.find(fmt::format("{}.servers", method.name));
       servers != settings.end())
@@ -125,7 +125,7 @@ void tidy(const study::Study& study, const study::Run& run) {
   std::map<std::string, std::string> names = idle_settings(run);
   names["study"] = run.study;
   names["study.regime"] = fmt::format("{}", fmt::join(run.point.series, "; "));
-  names["study.point"] = study::point_name(without_seed);
+  names["study.point"] = study::spoken(without_seed);
   names["study.repeat"] = fmt::format("{}", run.repeat);
   write(*run.record, names);
   forget_idle(run);

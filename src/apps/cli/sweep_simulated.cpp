@@ -131,7 +131,7 @@ class SimulatedSweep {
       study::Run& run = *waiting_.front();
       used += share_of_machine(run);
       if (used > 1 + 1e-9) return;
-      if (run.folder.empty()) study::keep(run, study_.folder, experiment);
+      study::keep(run, study_.folder, experiment);
       running_.emplace_back(study_, run);
     }
   }

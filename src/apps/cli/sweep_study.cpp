@@ -21,7 +21,6 @@
 #include "apps/cli/sweep_simulated.h"
 #include "base/error.h"
 #include "base/plain_file.h"
-#include "base/public_names.h"
 #include "base/toml.h"
 #include "runs/launch/blas.h"
 #include "runs/launch/difference.h"
@@ -117,8 +116,7 @@ std::string configurations_text(const study::Program& program, terminal::Look lo
   const auto keys = keys_of(program);
   std::vector<terminal::Table::Column> columns = {{.heading = "regime", .most = 40}};
   for (const std::string& key : keys)
-    columns.push_back(
-        {.heading = base::public_name(key), .align = terminal::Table::Align::right, .most = 24});
+    columns.push_back({.heading = key, .align = terminal::Table::Align::right, .most = 24});
   columns.push_back({.heading = "runs", .align = terminal::Table::Align::right});
   columns.push_back({.heading = "done", .align = terminal::Table::Align::right});
   terminal::Table table(columns);
@@ -292,6 +290,7 @@ int sweep_study(study::Study study, const SweepRequest& request, const RunStarte
     if (study.slurm) std::cout << scripts_text(study, program);
     return launch::done;
   }
+  study::keep_defaults(study.folder, answers);
   bring_up_to_date(study, program);
   int status = launch::done;
   if (program.runs.front().simulated)

@@ -55,7 +55,7 @@ std::vector<trace::Line> in_virtual_time(const Tracing& tracing) {
 /// written here: mpirun would lose it without a word where it cannot be written.
 int over_processes(const Tracing& tracing, const TraceWords& words, bool mpi) {
   std::vector<std::string> program = {
-      launch::train_program(), "--trace", "--method=" + words.strategy,
+      launch::train_program(), "--trace", "--method=" + words.method,
       fmt::format("--steps={}", words.steps), fmt::format("--ranks={}", tracing.ranks())};
   if (access(program[0].c_str(), X_OK) != 0)  // of which mpirun's status alone would tell
     throw launch::NotStarted(program[0], errno);
@@ -109,7 +109,7 @@ void add_trace(CLI::App& app, Chosen& chosen) {
   auto arguments = std::make_shared<TraceArguments>();
   TraceWords& words = arguments->words;
   add_typed(*command, "problem", words.file, "FILE", "problem file; see --example");
-  add_typed(*command, "--method", words.strategy, "NAME", "method; see `parajoule methods`");
+  add_typed(*command, "--method", words.method, "NAME", "method; see `parajoule methods`");
   add_typed(*command, "--set", words.set, "KEY=VALUE",
             "an option of the method, or allreduce=ring, ranks_per_node=2; may be repeated")
       ->allow_extra_args(false);

@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "base/public_names.h"
 #include "parallel/methods/compression/compressor.h"
 #include "parallel/methods/groups.h"
 #include "runs/experiment/wishes.h"
@@ -41,10 +40,9 @@ struct Options {
 
  private:
   [[noreturn]] void refuse(const experiment::Assignment& assignment) const {
-    throw base::Error(
-        base::Fault::usage,
-        fmt::format("{}.{} = {}: no such option{}", name, base::public_name(assignment.key),
-                    assignment.value, base::key_hint(assignment.key, options)));
+    throw base::Error(base::Fault::usage,
+                      fmt::format("{}.{} = {}: no such option{}", name, assignment.key,
+                                  assignment.value, base::key_hint(assignment.key, options)));
   }
 };
 
@@ -96,7 +94,7 @@ void sort(const std::vector<experiment::Assignment>& assignments, Options& strat
   const bool own_groups = has_own_group_size(methods::method(strategy.name));
   for (const experiment::Assignment& assignment : assignments) {
     const bool bare = assignment.table.empty();
-    if (bare && (assignment.key == "sum" || assignment.key == per_node)) continue;
+    if (bare && (assignment.key == "allreduce" || assignment.key == per_node)) continue;
     if (bare && assignment.key == per_group && !own_groups) continue;
     if (bare && assignment.key == "compression" && !compresses) {
       if (assignment.value == "none") continue;
@@ -113,7 +111,7 @@ void sort(const std::vector<experiment::Assignment>& assignments, Options& strat
           base::Fault::usage,
           fmt::format(
               "--set {}.{}: a trace has only options of its method, {}, and of its all-reduce, {}",
-              assignment.table, base::public_name(assignment.key), strategy.name, sum.name));
+              assignment.table, assignment.key, strategy.name, sum.name));
   }
 }
 
@@ -143,11 +141,11 @@ comm::Nodes nodes(int ranks, std::optional<int> ranks_per_node) {
 
 Tracing::Tracing(const TraceWords& words)
     : problem_(trace::read_problem(words.file)),
-      method_(method_called(words.strategy)),
+      method_(method_called(words.method)),
       steps_(words.steps),
       ranks_(words.ranks.value_or(trace::trainers_in(problem_).value_or(1))) {
   const auto assignments = assignments_in(words.set);
-  sum_ = &comm::sum(top(assignments, "sum").value_or("auto"));
+  sum_ = &comm::sum(top(assignments, "allreduce").value_or("auto"));
   ranks_per_node_ = ranks_in(assignments, per_node);
   if (!has_own_group_size(method_)) group_size_ = ranks_in(assignments, per_group).value_or(1);
   Options strategy{method_.name, method_.options}, sum{sum_->name, sum_->options};

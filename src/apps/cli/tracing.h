@@ -18,7 +18,7 @@ namespace parajoule::cli {
 /// What the command line says.
 struct TraceWords {
   std::string file = {};
-  std::string strategy = {};
+  std::string method = {};
   std::vector<std::string> set = {};  ///< `key=value` or `table.key=value`
   std::int64_t steps = 10;
   std::optional<int> ranks = {};  ///< none: those of the problem, and the servers

@@ -37,7 +37,8 @@ launch::BackendFacts::Line gpus_line() {
 
 launch::BackendFacts::Line experiment_line(const experiment::Request& request) {
   try {
-    const experiment::Experiment experiment = read_experiment(request, vocabulary());
+    const experiment::Experiment experiment =
+        experiment_to_start(request, launch::Begin::resume_if_possible);
     const Start start = start_of(experiment, launch::Begin::resume_if_possible);
     if (!experiment.simulated_machine.empty())
       return {LineState::ok,
@@ -78,7 +79,7 @@ std::string check_real_ranks(const experiment::Experiment& experiment, int on_a_
 
 launch::LaunchFacts check(const RankOptions& options) {
   const experiment::Request& request = options.request;
-  const experiment::Experiment experiment = read_experiment(request, vocabulary());
+  const experiment::Experiment experiment = experiment_to_start(request, options.begin);
   // The one process of a simulated machine checks its data and memory itself.
   const bool simulated = !experiment.simulated_machine.empty();
   const int processes = simulated ? 1 : experiment.ranks;

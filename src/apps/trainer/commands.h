@@ -39,6 +39,11 @@ int run_rank(const RankOptions& options);
 /// what is written where.
 launch::RunIdentity identity_of(const experiment::Experiment& experiment);
 
+/// Reads the experiment with the defaults of the run that it resumes, or else with today's.
+/// `folder` is that of the run, if a launcher has chosen it.
+experiment::Experiment experiment_to_start(experiment::Request request, launch::Begin begin,
+                                           const std::optional<std::filesystem::path>& folder = {});
+
 /// What all ranks of a run must have in common, a line each.
 std::string common_settings(const experiment::Experiment& experiment);
 

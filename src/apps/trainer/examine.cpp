@@ -65,10 +65,13 @@ class Made {
     nn::Net net = once(models_, name_of(experiment.model) + of_data,
                        [&] { return make_model(experiment.model, *data.training); });
     check_pretrained(experiment, net, *data.training);
-    if (methods::method(experiment.strategy.name).splits())
+    if (methods::method(experiment.method.name).splits())
       train::holding_of(experiment, net, train::layout_for(experiment, net, *data.training),
                         *data.training, 0, experiment.ranks);
-    study::Examined examined{.settings = settings_of_run(experiment), .samples = samples};
+    study::Examined examined{.settings = settings_of_run(experiment),
+                             .samples = samples,
+                             .defaults = defaults_in(experiment, vocabulary()),
+                             .earlier_defaults = earlier_defaults_in(experiment)};
     if (!experiment.simulated_machine.empty()) {
       const SimulatedTraining accepted(experiment, request, data, Start::anew);
       const int threads = examined.settings.contains("threads") ? experiment.threads : 1;

@@ -6,11 +6,14 @@
 #include <vector>
 
 #include "apps/trainer/commands.h"
+#include "apps/trainer/parts.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/synchronous/overlap.h"
 #include "runs/experiment/keys.h"
 #include "runs/experiment/method_settings.h"
+#include "runs/experiment/read.h"
 #include "runs/launch/difference.h"
+#include "runs/launch/run_folder.h"
 
 namespace parajoule::trainer {
 namespace {
@@ -36,7 +39,7 @@ std::string settings_text(const experiment::Experiment& experiment,
 
 /// Whether nothing differs but how the model is split, or that it is.
 bool only_another_split(const std::string& now, const std::vector<launch::Difference>& changed) {
-  const auto method = std::ranges::find(changed, "strategy", &launch::Difference::key);
+  const auto method = std::ranges::find(changed, "method", &launch::Difference::key);
   const std::string& then = method == changed.end() ? now : method->here;
   if (!experiment::equals_one_process(then) || !experiment::equals_one_process(now)) return false;
   if (!methods::method(then).splits() && !methods::method(now).splits()) return false;
@@ -44,21 +47,44 @@ bool only_another_split(const std::string& now, const std::vector<launch::Differ
     const std::string table = each.key.substr(0, each.key.find('.'));
     // The method that splits lacks this key.
     if (table == "compression") return each.here == "none" || each.there == "none";
-    return table == "strategy" || table == then || table == now || table == "overlap" ||
+    return table == "method" || table == then || table == now || table == "overlap" ||
            std::ranges::count(methods::overlaps(), table, &methods::Overlap::name) > 0;
   });
+}
+
+/// The experiment with the defaults of `run`, if that makes it the same run and it is unfinished.
+std::optional<experiment::Experiment> as_unfinished_run(experiment::Request request,
+                                                        const experiment::Vocabulary& words,
+                                                        const std::filesystem::path& run) try {
+  if (launch::has_finished(run).value_or(true)) return {};
+  request.defaults = launch::defaults_of(run);
+  experiment::Experiment experiment = read_experiment(request, words);
+  if (!launch::same_run(run, identity_of(experiment))) return {};
+  return experiment;
+} catch (const base::Error& error) {
+  if (error.fault != base::Fault::usage) throw;
+  return {};  // The run began with an experiment that was valid, so this is another one.
 }
 
 }  // namespace
 
 launch::RunIdentity identity_of(const experiment::Experiment& experiment) {
-  const auto usual = [](const experiment::Setting& setting) {
-    return changes_result(setting) && setting.origin == "default";
-  };
   return {.name = experiment.name,
           .settings = settings_text(experiment, changes_result),
-          .usual = settings_text(experiment, usual),
-          .tolerates = std::bind_front(only_another_split, experiment.strategy.name)};
+          .defaults = defaults_in(experiment, vocabulary()),
+          .tolerates = std::bind_front(only_another_split, experiment.method.name)};
+}
+
+experiment::Experiment experiment_to_start(experiment::Request request, launch::Begin begin,
+                                           const std::optional<std::filesystem::path>& folder) {
+  const experiment::Vocabulary words = vocabulary();
+  if (folder) {
+    request.defaults = launch::defaults_of(*folder);
+  } else if (begin == launch::Begin::resume_if_possible) {
+    for (const std::filesystem::path& run : runs_of_same_name(request, words))
+      if (auto resumed = as_unfinished_run(request, words, run)) return *std::move(resumed);
+  }
+  return read_experiment(request, words);
 }
 
 std::string common_settings(const experiment::Experiment& experiment) {

@@ -110,7 +110,7 @@ void check_pretrained(experiment::Experiment experiment, nn::Net net,
 
 void check_settings(const experiment::Experiment& experiment, Start start) {
   comm::check({.stall = experiment.stall,
-               .give_up = experiment.give_up,
+               .give_up = experiment.timeout,
                .ranks_per_node = experiment.ranks_per_node});
   if (experiment.simulated_machine.empty()) train::check_device(experiment);
   if (experiment.target_error &&

@@ -149,7 +149,8 @@ class Rank {
   experiment::Experiment read(int started) const {
     experiment::Request request = options_.request;
     request.started = started;
-    experiment::Experiment experiment = read_experiment(request, vocabulary());
+    experiment::Experiment experiment =
+        experiment_to_start(request, options_.begin, options_.folder);
     experiment.command = options_.command;
     return experiment;
   }
@@ -189,7 +190,7 @@ class Rank {
 
   comm::Options world_options() const {
     return {.stall = experiment_.stall,
-            .give_up = experiment_.give_up,
+            .give_up = experiment_.timeout,
             .on_stall =
                 [this](const std::string& line) {
                   std::cerr << fmt::format("rank {}: {}\n", number_.value_or(rank_), line)
@@ -266,7 +267,7 @@ class Rank {
                             : experiment_.elastic
                                 ? contact_of(place, base::environment)
                                 : contact_of_fixed_ranks(place, base::environment);
-    contact.give_up = experiment_.give_up;
+    contact.give_up = experiment_.timeout;
     contact.elastic = experiment_.elastic;
     contact.settings = common_settings(experiment_);
     contact.stopped = [this] { return stop_.requested(); };
@@ -469,7 +470,8 @@ class Rank {
     describe_network(world);
     if (experiment_.device != "cpu" && !handover_) prepare_nccl(world);
     hardware_.memory = train::memory_limits(neighbours_in(world));
-    comm::Summing summing(world, comm::sum(experiment_.sum.name), experiment_.sum.settings);
+    comm::Summing summing(world, comm::sum(experiment_.allreduce.name),
+                          experiment_.allreduce.settings);
     terminal::Live live(terminal::standard_output());
     Reporting reporting(options_.folder ? to_launcher(STDOUT_FILENO) : to_person(live));
     const train::AskedToStop asked = [this] {

@@ -53,7 +53,7 @@ std::string as_in_training(const TokenizerFiles& tokenizer) {
   return fmt::format("{{{}}}", fmt::join(members, ","));
 }
 
-/// Data that earlier releases prepared do not record an end of text that only config.json gave.
+/// If the tokenizer's files name no end of text, the model's configuration may.
 std::optional<Token> end_of_export(const TokenizerFiles& tokenizer, const json& model) {
   if (auto end = tokenizer.end_of_text()) return end;
   for (const json& added : member(tokenizer.content(), "added_tokens"))

@@ -16,7 +16,7 @@ int trace_rank(const cli::TraceWords& words) {
   std::vector<trace::Line> lines;
   as_rank({.ranks_per_node = tracing.ranks_per_node()}, [&](comm::Communicator& world) {
     const std::string own =
-        fmt::format("--method {} --steps {}{}{}", words.strategy, words.steps,
+        fmt::format("--method {} --steps {}{}{}", words.method, words.steps,
                     words.set.empty() ? "" : " --set ", fmt::join(words.set, " --set "));
     const std::string first = from_first(world, own);
     together(world, [&] {

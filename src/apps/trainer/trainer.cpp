@@ -79,6 +79,9 @@ void declare(CLI::App& app, Words& words) {
   app.add_flag("--backend", words.backend);
   app.add_flag("--check", words.check);
   app.add_option("--point", words.points)->allow_extra_args(false);
+  app.add_option_function<std::string>("--defaults", [&](const std::string& lines) {
+    words.run.request.defaults = base::settings_in_lines(lines);
+  });
   app.add_option("--table", words.run.request.table);
   app.add_flag("--example", words.example);
   app.add_flag("--keys", words.keys);
@@ -109,7 +112,7 @@ void declare(CLI::App& app, Words& words) {
   app.add_flag("--logits", words.inference.logits);
   app.add_flag("--json", words.inference.json);
   app.add_flag("--trace", words.trace);
-  app.add_option("--method", words.trace_words.strategy);
+  app.add_option("--method", words.trace_words.method);
   app.add_option("--steps", words.trace_words.steps);
   app.add_option("--machine", words.machine.seconds);
   app.add_option("--write", words.machine.write);

@@ -20,7 +20,7 @@ VirtualCluster::VirtualCluster(const simulate::Simulation& simulation,
       world_(rehearsal_.ranks, observed(std::move(options))) {
   const std::int64_t batch = simulation.experiment.global_batch_size;
   const methods::Holding held =
-      holding_of(methods::method(rehearsal_.strategy), rehearsal_.options, rehearsal_.plan.layout,
+      holding_of(methods::method(rehearsal_.method), rehearsal_.options, rehearsal_.plan.layout,
                  {0, rehearsal_.ranks, batch, /*simulated=*/true});
   for (const methods::Stage& stage : held.stages)
     microbatch_sizes_.push_back(

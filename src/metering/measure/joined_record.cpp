@@ -108,6 +108,7 @@ struct Part {
       throw unmergeable(file, fmt::format("is a record of {} nodes; merge records of one node each",
                                           nodes.size()));
     node = nodes.front();
+    std::ranges::move(record.contents().settings_for_merging(), std::back_inserter(settings));
     sources = store::with_source_settings(record.rows<store::Source>(), settings);
   }
 
@@ -185,21 +186,9 @@ Seconds shift_between(const Part& part, const Part& first) {
                                  store::seconds_of_utc(first.record.run().started_utc));
 }
 
-/// Returns the processes of a part. Earlier releases tell them and their times only by their rows.
-std::set<int> processes_of(const Part& part, std::vector<TrainingRank>& ranks) {
-  std::set<int> numbers;
+std::set<int> processes_of(const Part& part, const std::vector<TrainingRank>& ranks) {
+  std::set<int> numbers = numbers_in_ranges(store::find(part.settings, processes_key).value_or(""));
   for (const TrainingRank& rank : ranks) numbers.insert(rank.process);
-  if (const auto list = store::find(part.settings, processes_key)) {
-    numbers.merge(numbers_in_ranges(*list));
-    return numbers;
-  }
-  std::map<int, std::optional<Span>> stepped;
-  part.record.each<store::Phase>([&](const store::Phase& row) { numbers.insert(row.rank); });
-  part.record.each<store::Step>([&](const store::Step& row) {
-    numbers.insert(row.rank);
-    widen(stepped[row.rank], Span{row.seconds, row.seconds});
-  });
-  for (TrainingRank& rank : ranks) rank.stepped = stepped[rank.process];
   return numbers;
 }
 

@@ -41,7 +41,7 @@ struct TrainingRank {
   bool counts_samples = true;  ///< false: another rank has the same ones, and counts them
   bool counts_tokens = true;
   bool lacks_samples = false;  ///< Those of some step are unknown, so none count.
-  /// The ends of its first and its latest step. Records up to 0.4.0 do not have them as settings.
+  /// The ends of its first and its latest step.
   std::optional<energy::Span> stepped = {};
   std::optional<base::Seconds> ended = {};  ///< when its process was found gone
   int attempt = 0;

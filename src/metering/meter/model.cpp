@@ -225,6 +225,7 @@ std::vector<std::unique_ptr<Source>> model_cores(const Options& options, const M
   energy::Description energy = cores_energy(machine, model);
   if (metered) {
     energy.part_of = metered;
+    energy.title = energy.brief_covers();
     energy.covers += "; the run's own part on a node where a meter has that of everybody";
   }
   sources.push_back(

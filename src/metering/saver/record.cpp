@@ -12,13 +12,12 @@
 #include "metering/store/settings.h"
 
 namespace parajoule::saving {
-// Records of earlier releases lack `loader_error`, and the members from `resting_seconds` on.
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Ledger::Terms, added, interrupted, delays, variance,
-                                                squared_weights, fourth_weights, loader_error)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger::Terms, added, interrupted, delays, variance,
+                                   squared_weights, fourth_weights, loader_error)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger::Recent, change, variance, references)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Ledger, terms, recent)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Sums, time, measured, gpus, modelled, rounds,
-                                                seconds, nodes, resting_seconds, rests)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Sums, time, measured, gpus, modelled, rounds, seconds, nodes,
+                                   resting_seconds, rests)
 }  // namespace parajoule::saving
 
 namespace parajoule::saver {
@@ -58,11 +57,6 @@ bool is_sound(const saving::NodeWindow& node) {
 bool is_sound(const saving::Window& window) {
   return !window.nodes.empty() && window.depth >= 0 && window.depth <= 1 &&
          std::ranges::all_of(window.nodes, [](const auto& node) { return is_sound(node); });
-}
-
-/// Members that every release has written get no default.
-bool has_members(const nlohmann::json& object, std::initializer_list<const char*> names) {
-  return std::ranges::all_of(names, [&](const char* name) { return object.contains(name); });
 }
 
 bool is_sound(const saving::Sums& sums) {
@@ -107,8 +101,7 @@ void add_later_rounds(const std::vector<store::Setting>& settings, saving::Sums&
   read(later_sums_key, [&](const nlohmann::json& object) {
     const auto later = object.get<saving::Sums>();
     const auto latest = object.at("latest").get<std::vector<WindowPoint>>();
-    if (!has_members(object, {"time", "measured", "gpus", "modelled", "nodes"}) ||
-        !is_sound(later)) {
+    if (!is_sound(later)) {
       ++proof.damaged;
       return;
     }
@@ -186,13 +179,7 @@ store::Setting round_setting(int number, const saving::Round& round) {
 std::optional<saving::Round> round_in(const store::Setting& setting) {
   saving::Round round;
   try {
-    const nlohmann::json windows = base::parse_json(setting.value);
-    for (const nlohmann::json& window : windows)
-      for (const nlohmann::json& node : window.at("nodes"))
-        if (!window.contains("lowered") ||
-            !has_members(node, {"begin", "energy", "settled_energy"}))
-          return {};
-    windows.get_to(round);
+    base::parse_json(setting.value).get_to(round);
   } catch (const nlohmann::json::exception&) {
     round.clear();
   }

@@ -8,10 +8,8 @@
 namespace parajoule::saving {
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Energy, measured, gpus, modelled)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(WindowPlan, depth, follows_switch, begins_round)
-// Records of earlier releases lack the members from `work` and `depth` on.
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(NodeWindow, node, begin, settled, end, steps,
-                                                settled_steps, energy, settled_energy, cut_off,
-                                                interrupted, waits, limits, work, settled_work,
-                                                cycle, burst, data_wait, noise, filled)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(Window, lowered, nodes, depth, rests)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(NodeWindow, node, begin, settled, end, steps, settled_steps,
+                                   energy, settled_energy, cut_off, interrupted, waits, limits,
+                                   work, settled_work, cycle, burst, data_wait, noise, filled)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Window, lowered, nodes, depth, rests)
 }  // namespace parajoule::saving

@@ -31,7 +31,7 @@ double settled_cost(const Window& window, Cost cost, double (*units)(const NodeW
   return rate / speed;
 }
 
-/// Windows count by their work. Those of releases that did not record it count alike.
+/// Windows count by their work. Those without a measure of it count alike.
 double weight_of(const Window& window) {
   return window.nodes.front().work > 0 ? window.nodes.front().settled_work : 1;
 }

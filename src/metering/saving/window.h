@@ -40,8 +40,8 @@ struct NodeWindow {
   double interrupted = 0;  ///< seconds of pauses before it, until its limits were lifted
   std::vector<double> waits = {};   ///< the share of the time in which each GPU waited for others
   std::vector<double> limits = {};  ///< watts of each GPU
-  /// Steps, each weighted by what its size and its place in the cycle predict. Records of releases
-  /// without it have 0, and then every step counts alike.
+  /// Steps, each weighted by what its size and its place in the cycle predict. With 0, every step
+  /// counts alike.
   double work = 0;
   double settled_work = 0;
   std::size_t cycle = 1;  ///< steps; the settled part has whole cycles
@@ -84,7 +84,7 @@ double worst_loss(double depth);
 double noise_of(const Round& round);
 
 /// Whether no limit and no noise explain the round's times, so that its windows must differ in
-/// their work. Rounds of earlier releases have no depth, and are taken as they are.
+/// their work. Rounds without a depth are taken as they are.
 bool has_unequal_work(const Round& round);
 
 }  // namespace parajoule::saving

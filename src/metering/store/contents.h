@@ -35,6 +35,11 @@ class RecordContents {
   /// The files that hold the rows.
   virtual std::vector<std::filesystem::path> files() const = 0;
   virtual const SmallTables& small_tables() const = 0;
+  /// The rows of the table `setting`, for exports.
+  virtual std::vector<Setting> stored_settings() const;
+  /// Further settings about processes, which only merging needs. They may take a pass over the
+  /// rows.
+  virtual std::vector<Setting> settings_for_merging() const { return {}; }
 
   /// These append chunks of about `size` rows.
   virtual void add_chunks(std::int64_t size, Chunks<Reading>& chunks) const = 0;
@@ -96,7 +101,7 @@ Overview with_rows(const RecordContents& record, Overview so_far, TimedChunks ro
 /// Computes the overview from the tables alone, which may have been thinned.
 Overview overview_of_rows(const RecordContents& record);
 
-/// Throws as `Reader`.
+/// Opens a file of any version, with the contents of today's. Throws as `Reader`.
 std::unique_ptr<RecordContents> open_record_file(
     const std::filesystem::path& file,
     const std::function<FileSystem(const std::filesystem::path&)>& on);

@@ -1,5 +1,6 @@
 #include "metering/store/export.h"
 
+#include <algorithm>
 #include <array>
 #include <cmath>
 #include <optional>
@@ -13,8 +14,8 @@
 #include "base/json.h"
 #include "base/nearest.h"
 #include "base/utf8.h"
+#include "metering/store/contents.h"
 #include "metering/store/csv.h"
-#include "metering/store/schema.h"
 #include "metering/store/tables.h"
 
 namespace parajoule::store {
@@ -99,10 +100,18 @@ std::string json_row(const Row& row) {
 }
 
 template <class Row>
+void each_stored(const Reader& record, const std::function<void(const Row&)>& visit) {
+  if constexpr (std::is_same_v<Row, Setting>)
+    std::ranges::for_each(record.contents().stored_settings(), visit);
+  else
+    record.each<Row>(visit);
+}
+
+template <class Row>
 void json_table(const Reader& record, std::ostream& out) {
   out << ",\n\"" << Table<Row>::name << "\": [";
   const char* between = "\n";
-  record.each<Row>([&](const Row& row) {
+  each_stored<Row>(record, [&](const Row& row) {
     out << between << json_row(row);
     between = ",\n";
     require_room(out);
@@ -128,7 +137,7 @@ void export_csv(const Reader& record, std::string_view table, std::ostream& out)
       heading += csv_cell(std::string_view(column)) + ",";
     heading.back() = '\n';
     out << heading;
-    record.each<Row>([&](const Row& row) {
+    each_stored<Row>(record, [&](const Row& row) {
       out << csv_row(row);
       require_room(out);
     });
@@ -140,8 +149,7 @@ void export_csv(const Reader& record, std::string_view table, std::ostream& out)
 }
 
 void export_json(const Reader& record, std::ostream& out) {
-  out << "{\"format\": \"parajoule record\",\n\"version\": " << version
-      << ",\n\"run\": " << json_row(record.run());
+  out << "{\"format\": \"parajoule record\",\n\"version\": 1,\n\"run\": " << json_row(record.run());
   EachTable<JsonTables>::write(record, out);
   out << "\n}\n";
   require_room(out.flush());

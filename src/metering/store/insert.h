@@ -10,6 +10,7 @@
 
 #include "base/secrets.h"
 #include "metering/store/database.h"
+#include "metering/store/stored_words.h"
 #include "metering/store/tables.h"
 
 namespace parajoule::store {
@@ -59,11 +60,15 @@ void insert(const Database& database, std::span<const Row> rows) {
   Statement statement(database, fmt::format("INSERT {}INTO {}({}) VALUES({})",
                                             std::is_same_v<Row, Setting> ? "OR REPLACE " : "",
                                             Table<Row>::name, columns_of<Row>(), places));
-  for (const Row& given : rows) {
-    const Row row = masked(given);
-    run_with_row(statement, row);
-    if constexpr (std::is_same_v<Row, Note>)
-      if (row.fact) insert_fact(database, *row.fact, row.text);
+  if constexpr (std::is_same_v<Row, Setting>) {
+    for (const Setting& row : in_stored_words(rows)) run_with_row(statement, masked(row));
+  } else {
+    for (const Row& given : rows) {
+      const Row row = masked(given);
+      run_with_row(statement, row);
+      if constexpr (std::is_same_v<Row, Note>)
+        if (row.fact) insert_fact(database, *row.fact, row.text);
+    }
   }
 }
 

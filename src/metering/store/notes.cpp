@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "base/parse.h"
 #include "metering/store/tables.h"
 
 namespace parajoule::store {
@@ -18,14 +17,6 @@ Note note_on_part(Topic topic, const std::string& part, const std::string& reaso
   const char* prefix = topic == Topic::modelled ? "modelled, not measured" : "not metered";
   return note_with_fact(Severity::note, fmt::format("{}: {}: {}", prefix, part, reason),
                         {.topic = topic, .part = part, .reason = reason});
-}
-
-NoteFact earlier_fact_on_part(Topic topic, std::string_view text) {
-  const std::size_t colon = text.find(": ");
-  const std::string reason(colon == text.npos ? "" : text.substr(colon + 2));
-  return {.topic = reason.starts_with("nothing here reads them") ? Topic::no_meter : topic,
-          .part = std::string(text.substr(0, colon)),
-          .reason = reason};
 }
 
 }  // namespace
@@ -95,31 +86,6 @@ Note stamped(Note note, base::Seconds moment, std::optional<int> rank) {
   note.seconds = moment;
   note.rank = rank;
   return note;
-}
-
-// These words are those of the stored records, and do not follow changes to the ones above.
-std::optional<NoteFact> fact_of_earlier_note(const Note& note) {
-  std::string_view text = note.text;
-  const auto take = [&](std::string_view prefix) {
-    const bool is_there = text.starts_with(prefix);
-    if (is_there) text.remove_prefix(prefix.size());
-    return is_there;
-  };
-  const auto counted = [&](Topic topic) {
-    return NoteFact{.topic = topic, .amount = base::leading_number<std::int64_t>(text).value_or(0)};
-  };
-  if (take("not metered: ")) return earlier_fact_on_part(Topic::not_metered, text);
-  if (take("modelled, not measured: ")) return earlier_fact_on_part(Topic::modelled, text);
-  if (take("metering took ")) return NoteFact{Topic::metering_cost};
-  if (take("bad sample skipped: ")) return NoteFact{Topic::skipped_sample};
-  if (take("bad sample replaced by sample ")) return NoteFact{Topic::replaced_sample};
-  if (take("damage mended: ")) return counted(Topic::mended_damage);
-  if (take("peak memory: ")) return counted(Topic::peak_memory);
-  if (take("--save-energy has stopped")) return NoteFact{Topic::saving_stopped};
-  if (note.severity == Severity::error && take("failed: ")) return NoteFact{Topic::failure};
-  // The number of a task may come first.
-  if (text.find("the power cap may not have held: ") != text.npos) return NoteFact{Topic::cap_lost};
-  return {};
 }
 
 }  // namespace parajoule::store

@@ -31,7 +31,4 @@ Note ending_note(State state, std::string_view reason);
 /// Returns `note` with its moment and its rank.
 Note stamped(Note note, base::Seconds moment, std::optional<int> rank = {});
 
-/// Records up to 0.4.0 have only the text, from which this recovers the fact.
-std::optional<NoteFact> fact_of_earlier_note(const Note& note);
-
 }  // namespace parajoule::store

@@ -67,7 +67,7 @@ TEST_F(NoteFacts, OfALaterReleaseLeavePlainNotes) {
 }
 
 TEST_F(NoteFacts, ComeFromTheTextInAnEarlierRecord) {
-  EXPECT_EQ(read_after("DROP TABLE note_fact"), one_of_each());
+  EXPECT_EQ(read_after("DROP TABLE note_fact; PRAGMA user_version = 1"), one_of_each());
   amend(record.path(), {.notes = {plain}});
   EXPECT_EQ(Reader(record.path()).rows<Note>().back(), plain);
 }

@@ -45,9 +45,7 @@ std::vector<int> sources_for(std::span<const Source> of_node, const std::string&
     others.insert(gpu.sources.begin(), gpu.sources.end());
     std::istringstream list(uuids);
     for (std::string uuid; std::getline(list, uuid, ',');)
-      // Records up to 0.4.0 have the UUID only in `covers`.
-      if (gpu.has_uuid(uuid) || of_node[gpu.sources.front()].covers.find(uuid) != uuid.npos)
-        own.insert(gpu.sources.begin(), gpu.sources.end());
+      if (gpu.has_uuid(uuid)) own.insert(gpu.sources.begin(), gpu.sources.end());
   }
   std::vector<int> numbers;
   for (std::size_t i = 0; i < of_node.size(); ++i)

@@ -2,7 +2,7 @@
 
 // The overview of a record: what summaries need of its readings, phases and steps, in a size that
 // does not grow with the run. The writer stores it every two minutes, and a reader adds the rows
-// since then. Of an earlier release's record, those are all rows.
+// since then. Without a stored overview, those are all rows.
 
 #include <map>
 #include <span>

@@ -8,6 +8,7 @@
 #include "base/error.h"
 #include "metering/store/contents.h"
 #include "metering/store/live_tables.h"
+#include "metering/store/stored_words.h"
 
 namespace parajoule::store {
 
@@ -50,6 +51,10 @@ Overview with_rows(const RecordContents& record, Overview so_far, TimedChunks ro
   }
   if (open.size() > 0) fold.take(open, OverviewFold::after_all_rows);
   return std::move(fold.overview());
+}
+
+std::vector<Setting> RecordContents::stored_settings() const {
+  return in_stored_words(std::get<std::vector<Setting>>(small_tables()));
 }
 
 base::Seconds RecordContents::age() const {

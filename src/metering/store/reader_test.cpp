@@ -83,7 +83,7 @@ TEST(Reader, ReadsTheFirstVersionForEver) {
 
 TEST(Reader, RefusesALaterVersionNamingBoth) {
   const TemporaryFolder folder;
-  EXPECT_THAT(said_of(changed_record(folder, "PRAGMA user_version = 2; DROP TABLE note")),
+  EXPECT_THAT(said_of(changed_record(folder, "PRAGMA user_version = 3; DROP TABLE note")),
               HasSubstr("is a record of version 2 and this program reads versions up to 1: use"));
 }
 

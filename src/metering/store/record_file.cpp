@@ -10,10 +10,11 @@
 #include "base/error.h"
 #include "metering/store/contents.h"
 #include "metering/store/insert.h"
-#include "metering/store/notes.h"
 #include "metering/store/open_record.h"
 #include "metering/store/process.h"
 #include "metering/store/schema.h"
+#include "metering/store/stored_words.h"
+#include "metering/store/upgrade.h"
 
 namespace parajoule::store {
 
@@ -54,7 +55,8 @@ struct Tables {
   static bool all_in(const Database& database) { return (has_table<Rows>(database) && ...); }
 };
 
-void require_record(const Database& database) {
+/// Returns the version of its format.
+int require_record(const Database& database) {
   const std::filesystem::path& file = database.called();
   const std::int64_t found = database.whole("PRAGMA user_version");
   const bool has_run = has_table<Run>(database);
@@ -68,6 +70,7 @@ void require_record(const Database& database) {
     refuse(file, "is not a record of a run: an SQLite file of another kind");
   if (!EachTable<Tables>::all_in(database))
     refuse(file, "is not a valid record: tables or columns are missing");
+  return int(found);
 }
 
 /// Returns false after the last row.
@@ -122,7 +125,7 @@ struct TableState {
         database.whole(fmt::format("SELECT coalesce(max(rowid), 0) FROM {}", Table<Row>::name));
   }
   void read_open_rows(const Database& database, std::int64_t nodes) {
-    constexpr std::int64_t most_open = 220'000;  // Earlier releases have more, but replace none.
+    constexpr std::int64_t most_open = 220'000;  // A writer that replaces rows has fewer.
     if (settled - summed > most_open * (1 + nodes / 4)) return;
     open = rows_in<Row>(database, Rowids{summed, std::exchange(settled, summed)});
   }
@@ -140,8 +143,8 @@ struct Snapshot {
 };
 
 Snapshot snapshot_of(const Database& database, bool is_written) {
-  Snapshot now{
-      .small = {rows_in<Setting>(database), rows_in<Node>(database), rows_in<Source>(database)}};
+  Snapshot now{.small = {in_our_words(rows_in<Setting>(database)), rows_in<Node>(database),
+                         rows_in<Source>(database)}};
   [&](auto&... tables) { (tables.find_end(database), ...); }(now.readings, now.phases, now.steps,
                                                              now.epochs, now.notes);
   if (has_columns(database, "overview", std::array{"kind", "number", "data"})) {
@@ -160,13 +163,13 @@ Snapshot snapshot_of(const Database& database, bool is_written) {
   return now;
 }
 
-class RecordFile : public RecordContents {
+class RecordFile : public FileContents {
  public:
   RecordFile(const std::filesystem::path& file,
              const std::function<FileSystem(const std::filesystem::path&)>& on)
       : file_(file), record_(file, on) {
     record_.read([&](const Database& database) {
-      require_record(database);
+      version_ = require_record(database);
       const std::vector<Run> runs = rows_in<Run>(database);
       if (runs.size() != 1)
         refuse(file, fmt::format("is not a valid record: it contains {} runs", runs.size()));
@@ -177,6 +180,7 @@ class RecordFile : public RecordContents {
     if (record_.recovering() && RecordFile::standing() == Standing::killed) clear_up();
   }
 
+  int format_version() const override { return version_; }
   const Run& run() const override { return run_; }
   std::vector<std::filesystem::path> files() const override { return {file_}; }
   const SmallTables& small_tables() const override { return snapshot().small; }
@@ -225,7 +229,7 @@ class RecordFile : public RecordContents {
     return extent;
   }
 
-  Overview overview() const override {
+  Overview overview_for(const RecordContents& record) const override {
     const Snapshot& now = snapshot();
     Overview stored = now.overview.value_or(Overview());
     if (now.summed && !now.overview)
@@ -235,7 +239,7 @@ class RecordFile : public RecordContents {
       add_chunks_after(table.summed, table, ChunksInOrder<Row>::chunk_size, chunks);
       return chunks;
     };
-    return with_rows(*this, std::move(stored),
+    return with_rows(record, std::move(stored),
                      {unsummed(now.readings), unsummed(now.phases), unsummed(now.steps)});
   }
 
@@ -262,10 +266,9 @@ class RecordFile : public RecordContents {
     if (!facts_ && has_table<NoteFact>(database) &&
         has_columns(database, Table<NoteFact>::name, std::array{"text"}))
       facts_ = facts_by_text(database);
+    if (!facts_) return;
     for (Note& note : notes)
-      if (!facts_)
-        note.fact = fact_of_earlier_note(note);
-      else if (const auto found = facts_->find(note.text); found != facts_->end())
+      if (const auto found = facts_->find(note.text); found != facts_->end())
         note.fact = found->second;
   }
 
@@ -316,6 +319,7 @@ class RecordFile : public RecordContents {
 
   std::filesystem::path file_;
   mutable OpenRecord record_;
+  int version_ = 0;
   Run run_;
   std::string status_, process_;
   mutable std::optional<Snapshot> snapshot_;
@@ -327,7 +331,7 @@ class RecordFile : public RecordContents {
 std::unique_ptr<RecordContents> open_record_file(
     const std::filesystem::path& file,
     const std::function<FileSystem(const std::filesystem::path&)>& on) {
-  return std::make_unique<RecordFile>(file, on);
+  return upgraded(std::make_unique<RecordFile>(file, on));
 }
 
 }  // namespace parajoule::store

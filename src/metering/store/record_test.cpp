@@ -71,7 +71,7 @@ TEST(Record, HasTheTablesAndColumnsThatArePromised) {
   Record record(options_in(folder));
   record.finish(State::done);
   const Database database(record.path(), {.access = Database::Access::read});
-  EXPECT_EQ(database.whole("PRAGMA user_version"), 1);
+  EXPECT_EQ(database.whole("PRAGMA user_version"), 2);
   std::map<std::string, std::string> found;
   Statement tables(database, "SELECT name FROM sqlite_master WHERE type = 'table'");
   while (tables.next()) {

@@ -30,11 +30,17 @@ struct Run {
   bool operator==(const Run&) const = default;
 };
 
+/// The origin of a setting that is not in the file: it held when the record was written
+/// (upgrade.h).
+inline constexpr std::string_view implied_origin = "implied";
+
 /// One key with the value that held and where it came from: default, file, command line ...
 struct Setting {
   std::string key;  ///< `local_batch_size`, `sgd.momentum`
   std::string value;
   std::string origin;
+
+  bool is_default() const { return origin == "default" || origin == implied_origin; }
   bool operator==(const Setting&) const = default;
 };
 

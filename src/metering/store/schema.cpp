@@ -78,7 +78,7 @@ CREATE TABLE note_fact(
   part TEXT NOT NULL,
   reason TEXT NOT NULL,
   amount INTEGER NOT NULL) WITHOUT ROWID;
-PRAGMA user_version = 1;
+PRAGMA user_version = 2;
 )";
 
 }  // namespace parajoule::store

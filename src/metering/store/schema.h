@@ -5,7 +5,7 @@
 namespace parajoule::store {
 
 /// `PRAGMA user_version` of the records this program writes, and the highest it reads.
-inline constexpr int version = 1;
+inline constexpr int version = 2;
 
 /// Creates all tables and sets the version.
 extern const char* const schema;

@@ -58,12 +58,6 @@ std::optional<GpuFacts> stored_gpu_facts(const SettingValues& values, const Sour
   return facts == GpuFacts() ? std::nullopt : std::optional(facts);
 }
 
-/// Records up to version 0.4 have no titles, but their caveats follow a semicolon.
-std::string earlier_title(const std::string& covers) {
-  const std::size_t end = covers.find(';');
-  return end == std::string::npos ? "" : covers.substr(0, end);
-}
-
 }  // namespace
 
 std::vector<Setting> source_settings(std::span<const Source> sources) {
@@ -100,7 +94,6 @@ std::vector<Source> with_source_settings(std::vector<Source> sources,
   for (Source& source : sources) {
     source.limit = positive_setting(values, source_key(limit_prefix, source));
     source.title = setting_text(values, source_key(title_prefix, source));
-    if (source.title.empty()) source.title = earlier_title(source.covers);
     const auto [gpu, is_first] = gpus.try_emplace({source.node, source.device});
     if (is_first) gpu->second = stored_gpu_facts(values, source);
     source.gpu = gpu->second;

@@ -10,7 +10,6 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "base/public_names.h"
 #include "parallel/methods/compression/compressor.h"
 #include "parallel/methods/period.h"
 #include "parallel/methods/server/parameter_server.h"
@@ -23,8 +22,7 @@ namespace {
 base::Settings settings_of(const methods::Entry& method, const parajoule_setup& given) {
   std::map<std::string, base::Value> values;
   for (int i = 0; i < given.options; ++i) {
-    const std::string key = base::stored_name(given.keys[i]);
-    if (values.contains(key)) refuse(base::set_twice(key));
+    const std::string key = given.keys[i];
     if (key == "compression" && !method.offers(key)) {
       if (given.values[i] == std::string_view("none")) continue;
       refuse("compression: " + methods::why_not_compressed(method.name));
@@ -142,8 +140,7 @@ std::string Setup::options() const {
     const std::string value = base::written(settings.entries().find(option.name)->second.value);
     const auto own = method.own_options();
     if (value != option.fallback || std::ranges::count(own, option.name, &base::Option::name) > 0)
-      text +=
-          fmt::format("{}{}={}", text.empty() ? "" : ", ", base::public_name(option.name), value);
+      text += fmt::format("{}{}={}", text.empty() ? "" : ", ", option.name, value);
   }
   return text;
 }

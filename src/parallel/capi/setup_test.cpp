@@ -76,13 +76,11 @@ TEST(Setup, ShardsTakeOnlyCompressionsThatIgnoreShapes) {
   }
 }
 
-TEST(Setup, TakesAnOptionInEitherSpellingButNotInBoth) {
-  for (const char* key : {"bucket_bytes", "merge_bytes"}) {
-    EXPECT_EQ(refusal({"synchronous", {{key, "8"}}}), "");
-    EXPECT_THAT(refusal({"synchronous", {{key, "0"}}}), HasSubstr("bucket_bytes = 0: must be"));
-  }
-  EXPECT_THAT(refusal({"synchronous", {{"bucket_bytes", "8"}, {"merge_bytes", "8"}}}),
-              HasSubstr("`bucket_bytes` and `merge_bytes` are the same key"));
+TEST(Setup, TakesTheOptionsOfItsOverlap) {
+  EXPECT_EQ(refusal({"synchronous", {{"bucket_bytes", "8"}}}), "");
+  EXPECT_THAT(refusal({"synchronous", {{"bucket_bytes", "0"}}}), HasSubstr("bucket_bytes = 0:"));
+  EXPECT_THAT(refusal({"synchronous", {{"merge_bytes", "8"}}}),
+              HasSubstr("did you mean 'bucket_bytes'?"));
 }
 
 TEST(Setup, EveryMethodRunsOrSaysWhyNot) {

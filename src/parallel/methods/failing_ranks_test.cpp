@@ -131,7 +131,7 @@ TEST_P(AMethod, GoesDownTheMeanObjective) {
 Case synchronous(std::string_view overlap) {
   return {overlap,
           "synchronous",
-          {{"overlap", std::string(overlap)}, {"merge_bytes", std::int64_t(8)}}};
+          {{"overlap", std::string(overlap)}, {"bucket_bytes", std::int64_t(8)}}};
 }
 
 Case compressed(std::string_view name) {

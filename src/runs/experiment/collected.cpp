@@ -7,7 +7,6 @@
 #include <fmt/ranges.h>
 
 #include "base/nearest.h"
-#include "base/public_names.h"
 #include "base/text.h"
 #include "runs/experiment/guesses.h"
 #include "runs/experiment/pretrained.h"
@@ -24,7 +23,7 @@ const base::Option* find_option(const List& options, std::string_view name) {
 
 std::string said(const Wish& wish) {
   return fmt::format("{}: {}{}{} = {}", wish.place, base::shown(wish.table),
-                     wish.table.empty() ? "" : ".", base::shown(base::public_name(wish.key)),
+                     wish.table.empty() ? "" : ".", base::shown(wish.key),
                      base::shown(base::written(wish.value)));
 }
 
@@ -38,6 +37,8 @@ std::string other_batch_size(std::string_view key) {
 
 std::string_view name_of(Origin origin) {
   switch (origin) {
+    case Origin::earlier_default:
+      return "earlier default";
     case Origin::recipe:
       return "recipe";
     case Origin::config:
@@ -112,7 +113,7 @@ void Collected::add(const std::vector<std::string>& assignments) {
     }
   }
   for (Assignment& assignment : others) {
-    const std::string strategy = chosen("strategy");
+    const std::string strategy = chosen("method");
     const bool bare = assignment.table.empty();
     if (bare && find_option(vocabulary_.alternative(strategy)->options, assignment.key)) {
       assignment.table = strategy;
@@ -156,8 +157,26 @@ void Collected::add_option(const std::string& key, std::int64_t value) {
   add({.table = "", .key = key, .value = value, .place = "--" + key}, Origin::command_line);
 }
 
+void Collected::add_earlier_defaults(const base::SettingTexts& defaults) {
+  for (const auto& [key, value] : defaults)
+    if (const auto today = vocabulary_.default_of(key); today && *today != value)
+      assign(assignment_in(key + '=' + value), Origin::earlier_default,
+             "the defaults with which the run began");
+}
+
 void Collected::add_presets() {
+  // Presets replace defaults, also earlier ones.
+  std::map<std::string, Table> defaults;
+  for (auto& [name, given] : tables_)
+    std::erase_if(given, [&, &table = name](const auto& entry) {
+      return entry.second.origin == Origin::earlier_default && defaults[table].insert(entry).second;
+    });
   add_pretrained_options(*this);
+  add_recipe();
+  for (auto& [name, given] : defaults) tables_[name].merge(given);
+}
+
+void Collected::add_recipe() {
   const auto recipe = std::ranges::find(vocabulary_.recipes, chosen("recipe"), &Recipe::name);
   if (recipe == vocabulary_.recipes.end()) return;
   for (const Preset& preset : recipe->presets) {
@@ -189,7 +208,7 @@ std::string Collected::not_chosen_with(std::string_view option) const {
   for (const ChoiceKey& choice : vocabulary_.choices) {
     for (const Alternative& alternative : choice.alternatives) {
       if (find_option(alternative.options, option))
-        found.push_back(fmt::format("{} = {}", base::public_name(choice.key), alternative.name));
+        found.push_back(fmt::format("{} = {}", choice.key, alternative.name));
     }
   }
   return fmt::format("{}", fmt::join(found, ", "));
@@ -201,7 +220,7 @@ base::Error Collected::unknown_key(const Wish& wish) const {
     const Alternative* const known = vocabulary_.alternative(name);
     if (known && find_option(known->options, wish.key)) {
       return wrong(fmt::format("{}: unknown key; it is an option of {}: write {}.{}", said(wish),
-                               name, name, base::public_name(wish.key)));
+                               name, name, wish.key));
     }
   }
   if (const std::string others = not_chosen_with(wish.key);
@@ -219,7 +238,7 @@ base::Error Collected::unknown_key(const Wish& wish) const {
 }
 
 base::Error Collected::unknown_table(const Wish& wish) const {
-  const std::string key = base::stored_name(wish.table);
+  const std::string& key = wish.table;
   if (vocabulary_.choice(key)) {
     const std::string name = chosen(key);
     return wrong(

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/error.h"
+#include "base/setting_texts.h"
 #include "base/settings.h"
 #include "runs/experiment/experiment.h"
 #include "runs/experiment/vocabulary.h"
@@ -17,7 +18,7 @@
 namespace parajoule::experiment {
 
 /// Where a value came from, as the record says it.
-enum class Origin { recipe, config, file, command_line };
+enum class Origin { earlier_default, recipe, config, file, command_line };
 std::string_view name_of(Origin origin);
 
 class Collected {
@@ -40,6 +41,9 @@ class Collected {
   /// An option of the command line that is called like the key it stands for: `--ranks`.
   void add_option(const std::string& key, std::int64_t value);
 
+  /// Call it first. Where a default is another one by now, that of `defaults` takes its place.
+  void add_earlier_defaults(const base::SettingTexts& defaults);
+
   /// What the config.json of `start_from` and the chosen recipe set, and nobody said otherwise.
   void add_presets();
 
@@ -57,6 +61,7 @@ class Collected {
  private:
   const base::Option* top_option(std::string_view key) const;
   const base::Option& option_of(const Wish& wish) const;
+  void add_recipe();
   /// Whether the table may be that of a model or data set, which this program does not know.
   bool is_unchecked(const std::string& table) const;
   void assign(const Assignment& said, Origin origin, const std::string& place);

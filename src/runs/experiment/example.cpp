@@ -9,7 +9,6 @@
 #include <fmt/ranges.h>
 
 #include "base/option_text.h"
-#include "base/public_names.h"
 #include "runs/experiment/collected.h"
 
 namespace parajoule::experiment {
@@ -54,12 +53,7 @@ std::string allowed(const base::Option& option) {
 
 std::string help_of(const base::Option& option) {
   const std::string range = allowed(option);
-  std::istringstream words{std::string(option.help)};
-  std::string help;  // which may name other options; a word without `_` is plain English
-  for (std::string word; words >> word;)
-    help +=
-        (help.empty() ? "" : " ") + (word.find('_') == word.npos ? word : base::public_name(word));
-  return range.empty() ? help : fmt::format("{}; {}", help, range);
+  return range.empty() ? std::string(option.help) : fmt::format("{}; {}", option.help, range);
 }
 
 std::string heading(std::string_view text) { return fmt::format("\n# --- {}\n\n", text); }
@@ -110,8 +104,7 @@ std::string of_choices(const Vocabulary& vocabulary, const Said& said) {
     std::vector<std::string_view> names;
     for (const Alternative& alternative : choice.alternatives) names.push_back(alternative.name);
     text += comment(fmt::format("{}; one of {}", choice.help, fmt::join(names, ", ")));
-    text += fmt::format("{} = \"{}\"\n", base::public_name(choice.key),
-                        said.value(choice.key, choice.fallback));
+    text += fmt::format("{} = \"{}\"\n", choice.key, said.value(choice.key, choice.fallback));
   }
   return text;
 }
@@ -159,8 +152,7 @@ std::string key_sections() {
     for (const Key& key : section.keys) {
       const base::Option& option = key.option;
       const std::string fallback = left_out(option) ? "" : fmt::format("`{}`", value_text(option));
-      text += fmt::format("| `{}` | {} | {} |\n", base::public_name(option.name), fallback,
-                          cell(meaning_of(option)));
+      text += fmt::format("| `{}` | {} | {} |\n", option.name, fallback, cell(meaning_of(option)));
     }
   }
   return text;
@@ -186,8 +178,7 @@ std::string options_text(const Alternative& entry, std::span<const Alternative> 
     const auto first = std::ranges::find_if(earlier, [&](const Alternative& other) {
       return std::ranges::any_of(other.options, std::bind_front(same_meaning, option));
     });
-    const std::string set =
-        fmt::format("`{}={}`", base::public_name(option.name), value_text(option));
+    const std::string set = fmt::format("`{}={}`", option.name, value_text(option));
     if (first == earlier.end())
       own += fmt::format("- {}: {}\n", set, meaning_of(option));
     else
@@ -201,7 +192,7 @@ std::string options_text(const Alternative& entry, std::span<const Alternative> 
 
 /// Neighbours with equal options share a section.
 std::string choice_section(const ChoiceKey& choice) {
-  std::string text = fmt::format("\n## `{}`: {}\n", base::public_name(choice.key), choice.help);
+  std::string text = fmt::format("\n## `{}`: {}\n", choice.key, choice.help);
   text += fmt::format("\nDefault `\"{}\"`.\n", choice.fallback);
   const std::span all(choice.alternatives);
   for (std::size_t begin = 0, end = 1; begin < all.size(); begin = end++) {
@@ -236,7 +227,7 @@ std::string recipe_section(const Vocabulary& vocabulary, const Recipe& recipe) {
   for (const Preset& preset : recipe.presets) {
     if (preset.table != table) text += fmt::format("\n[{}]\n", table = preset.table);
     const std::string_view quote = is_word(vocabulary, preset) ? "\"" : "";
-    text += fmt::format("{} = {}{}{}\n", base::public_name(preset.key), quote, preset.value, quote);
+    text += fmt::format("{} = {}{}{}\n", preset.key, quote, preset.value, quote);
   }
   return text + "```\n";
 }
@@ -244,7 +235,7 @@ std::string recipe_section(const Vocabulary& vocabulary, const Recipe& recipe) {
 }  // namespace
 
 std::string explained(const base::Option& option) {
-  const std::string help = comment(help_of(option)), name = base::public_name(option.name);
+  const std::string help = comment(help_of(option)), name(option.name);
   if (left_out(option)) return fmt::format("{}# {} =\n", help, name);
   return fmt::format("{}{} = {}\n", help, name, value_text(option));
 }
@@ -252,8 +243,7 @@ std::string explained(const base::Option& option) {
 std::string shown_settings(const Experiment& experiment) {
   std::string text;
   for (const Setting& setting : experiment.settings) {
-    text += fmt::format("{:<48}  # {}\n",
-                        fmt::format("{} = {}", base::public_name(setting.key), setting.value),
+    text += fmt::format("{:<48}  # {}\n", fmt::format("{} = {}", setting.key, setting.value),
                         setting.origin);
   }
   return text;

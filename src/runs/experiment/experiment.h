@@ -43,8 +43,8 @@ struct Experiment {
   /// Every key has its default, on one rank with one core. The choices are still empty.
   Experiment();
 
-  Choice model, data, sum, optimizer, schedule;
-  Choice strategy;  ///< Its settings hold those of the overlap and the compression.
+  Choice model, data, allreduce, optimizer, schedule;
+  Choice method;  ///< Its settings hold those of the overlap and the compression.
 
   std::string name, start_from;
   std::vector<std::string> freeze;
@@ -79,7 +79,7 @@ struct Experiment {
   std::int64_t checkpoint_every_steps{};
   std::chrono::duration<double, std::ratio<60>> checkpoint_every{};
   std::string checkpoints;
-  base::Seconds stall{}, give_up{};
+  base::Seconds stall{}, timeout{};
   std::optional<base::Seconds> outage;
   bool check_collectives{};
 

@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "base/public_names.h"
 #include "runs/experiment/keys.h"
 
 namespace parajoule::experiment {
@@ -42,6 +41,7 @@ constexpr auto guesses = std::to_array<Guess>({
     {"network", "model"},
     {"dataset", "data"},
     {"algorithm", "method"},
+    {"strategy", "method"},
     {"opt", "optimizer"},
     {"optim", "optimizer"},
     {"scheduler", "schedule"},
@@ -98,11 +98,10 @@ std::string as_setting(std::string_view option) {
   std::ranges::replace(word, '-', '_');
   if (is_device(word)) return std::string(of_devices);
   const Guess* const meant = guess(word);
-  if (!meant && !key_of(base::stored_name(word))) return "";
+  if (!meant && !key_of(word)) return "";
   const std::string_view value =
       option.find('=') == option.npos ? "VALUE" : option.substr(option.find('=') + 1);
-  std::string set =
-      fmt::format("; write --set {}={}", meant ? meant->key : base::public_name(word), value);
+  std::string set = fmt::format("; write --set {}={}", meant ? meant->key : word, value);
   if (!meant || meant->or_key.empty()) return set;
   return fmt::format("{} or --set {}={}", set, meant->or_key, value);
 }

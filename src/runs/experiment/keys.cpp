@@ -80,7 +80,7 @@ std::vector<Key> choices() {
       word("model", "resnet20", "the model").is(simulated, result | step | step_options),
       word("data", "fashion_mnist", "the data set")
           .is(simulated, result | step | step_options | length),
-      word("strategy", methods::methods().front().name, "the method of parallel training")
+      word("method", methods::methods().front().name, "the method of parallel training")
           .is(simulated, result | method),
       word("overlap", methods::usual_overlap,
            "how sums of gradients overlap with the backward pass, for methods that sum them there")
@@ -88,7 +88,7 @@ std::vector<Key> choices() {
       word("compression", methods::compressions().front().name,
            "how exchanges are compressed, for methods that allow it")
           .is(simulated, result | method),
-      word("sum", comm::sums().front().name, "the all-reduce algorithm")
+      word("allreduce", comm::sums().front().name, "the all-reduce algorithm")
           .is(simulated, result | method),
       word("optimizer", "sgd", "the optimizer").is(simulated, result | step),
       // Some methods communicate less once the learning rate has fallen.
@@ -257,7 +257,7 @@ std::vector<Key> trouble() {
       key("stall_seconds", &E::stall, "60", "a rank that waits this long names the missing ranks")
           .range(0.1)
           .is(none),
-      key("give_up_seconds", &E::give_up, "600", "a rank that waits this long ends the run")
+      key("timeout_seconds", &E::timeout, "600", "a rank that waits this long ends the run")
           .range(0.1)
           .is(none),
       key("outage_seconds", &E::outage, "",

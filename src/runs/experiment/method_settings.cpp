@@ -89,7 +89,7 @@ void check_load_balancing(const Experiment& e) {
   const auto refuse = [](const std::string& why) {
     throw wrong("load_balancing = dynamic: " + why);
   };
-  const methods::Traits traits = methods::method(e.strategy.name).traits(e.strategy.settings);
+  const methods::Traits traits = methods::method(e.method.name).traits(e.method.settings);
   if (!allows_load_balancing(traits)) {
     std::vector<std::string> able;
     for (const methods::Entry& method : methods::methods())
@@ -97,14 +97,14 @@ void check_load_balancing(const Experiment& e) {
     refuse(fmt::format(
         "the ranks of {}{} need each other's steps, so none can take more of them; "
         "leave out `load_balancing`, or choose one of: {}",
-        e.strategy.name,
-        name_for_load_balancing(methods::method(e.strategy.name)).empty() ? ""
-                                                                          : " with these options",
+        e.method.name,
+        name_for_load_balancing(methods::method(e.method.name)).empty() ? ""
+                                                                        : " with these options",
         fmt::join(able, ", ")));
   }
   if (std::ranges::count(traits.needs, methods::Need::Kind::shares, &methods::Need::kind) > 0)
-    refuse(fmt::format("{}.speeds gives each rank a fixed share; leave out `speeds`",
-                       e.strategy.name));
+    refuse(
+        fmt::format("{}.speeds gives each rank a fixed share; leave out `speeds`", e.method.name));
   if (e.elastic)
     refuse(
         "the ranks of an elastic run take equally many steps; leave out `load_balancing` or "
@@ -123,7 +123,8 @@ base::Settings method_settings(const Collected& collected, const std::string& st
     if (method.offers(key)) {
       given[key] = name;
       given.merge(collected.values(name));
-    } else if (name != addon.options.front().fallback) {
+    } else if (name != addon.options.front().fallback &&
+               collected.table("").at(key).origin != Origin::earlier_default) {
       throw base::Error(base::Fault::usage, fmt::format("{0}: {1} = {2}: {3}; leave out `{1}`",
                                                         collected.table("").at(key).place, key,
                                                         name, why_not_offered(key, strategy)));
@@ -133,30 +134,30 @@ base::Settings method_settings(const Collected& collected, const std::string& st
 }
 
 void check_method(const Experiment& e) {
-  check_optimizer(e.strategy.name, e.strategy.settings, e.optimizer.name, e.optimizer.settings);
-  check_group_size(methods::method(e.strategy.name), e.strategy.settings, e.group_size, e.ranks);
+  check_optimizer(e.method.name, e.method.settings, e.optimizer.name, e.optimizer.settings);
+  check_group_size(methods::method(e.method.name), e.method.settings, e.group_size, e.ranks);
   if (e.load_balancing == LoadBalancing::dynamic) check_load_balancing(e);
   if ((e.clip_norm || e.precision == "float16") &&
-      methods::method(e.strategy.name).traits(e.strategy.settings).drains)
+      methods::method(e.method.name).traits(e.method.settings).drains)
     throw wrong(
         fmt::format("{}: needs the gradient of the whole model, but the stages of {} "
                     "update at different times; leave it out",
-                    e.clip_norm ? "clip_norm" : "precision = float16", e.strategy.name));
+                    e.clip_norm ? "clip_norm" : "precision = float16", e.method.name));
 }
 
 void check_trainable(const Experiment& e) {
-  const methods::Traits traits = methods::method(e.strategy.name).traits(e.strategy.settings);
+  const methods::Traits traits = methods::method(e.method.name).traits(e.method.settings);
   if (e.precision == "float16" && traits.serving == methods::Serving::updates)
     throw wrong(
         fmt::format("precision = float16: with {} a server updates the weights, and cannot adapt "
                     "the loss scale of the ranks that train; use bfloat16 or float32",
-                    e.strategy.name));
+                    e.method.name));
   if (e.elastic && e.group_size > 1)
     throw wrong(
         fmt::format("elastic = true: a rank that leaves or joins would break the groups of "
                     "group_size = {}; leave out one of the two keys",
                     e.group_size));
-  if (e.elastic) check_elastic(e.strategy.name, e.strategy.settings, e.ranks);
+  if (e.elastic) check_elastic(e.method.name, e.method.settings, e.ranks);
 }
 
 bool equals_one_process(const std::string& strategy) {

@@ -13,7 +13,7 @@ using testing::ThrowsMessage;
 
 void check(const std::string& name, const std::map<std::string, base::Value>& given) {
   Experiment experiment;
-  experiment.strategy = {name, {name, methods::method(name).options, given}};
+  experiment.method = {name, {name, methods::method(name).options, given}};
   experiment.elastic = true;
   experiment.ranks = 2;
   check_trainable(experiment);

@@ -12,6 +12,7 @@
 #include "parallel/optimize/catalog.h"
 #include "runs/experiment/method_settings.h"
 #include "runs/experiment/simulated_tables.h"
+#include "runs/launch/run_folder.h"
 #include "runs/launch/surroundings.h"
 
 namespace parajoule::experiment {
@@ -28,6 +29,14 @@ Request for_training(Request request) {
     return is_simulated_table(assignment_in(argument).table);
   });
   return request;
+}
+
+/// What the file and --set say, before anything follows from it.
+Collected asked_for(const Request& request, const Vocabulary& vocabulary) {
+  Collected collected(vocabulary);
+  collected.add(for_training(read_wishes(request.path, request.table)));
+  collected.add(for_training(request).set);
+  return collected;
 }
 
 std::string simulated_machine(const std::vector<Wish>& file, const Request& request) {
@@ -99,8 +108,7 @@ void complete_batches(Experiment& e, const Collected& collected) {
     refuse(fmt::format("local_batch_size = {} on {} gives {}; leave out one of the two keys",
                        e.local_batch_size, ranks, e.local_batch_size * training));
   e.local_batch_size = (global - 1) / training + 1;
-  if (const auto& method = methods::method(e.strategy.name);
-      method.traits(method.defaults()).stages)
+  if (const auto& method = methods::method(e.method.name); method.traits(method.defaults()).stages)
     return;
   if (global < training)
     refuse(
@@ -185,12 +193,12 @@ class Origins {
 void note_origins(Experiment& e, const Collected& collected, const Request& request) {
   Origins origins(collected, e);
   origins.add("", e.top);
-  for (const Choice* choice : {&e.model, &e.data, &e.sum, &e.optimizer, &e.schedule}) {
+  for (const Choice* choice : {&e.model, &e.data, &e.allreduce, &e.optimizer, &e.schedule}) {
     origins.add(choice->name, choice->settings);
   }
-  const auto& method = methods::method(e.strategy.name);
-  origins.add(e.strategy.name, base::Settings(e.strategy.name, method.own_options(),
-                                              collected.values(e.strategy.name)));
+  const auto& method = methods::method(e.method.name);
+  origins.add(e.method.name,
+              base::Settings(e.method.name, method.own_options(), collected.values(e.method.name)));
   for (const methods::Addon& addon : methods::methods().front().addons) {
     if (const Choice choice = collected.choice(addon.name); method.offers(addon.name))
       origins.add(choice.name, choice.settings);
@@ -209,13 +217,13 @@ void note_origins(Experiment& e, const Collected& collected, const Request& requ
 }  // namespace
 
 std::int64_t training_ranks(const Experiment& e) {
-  const auto& method = methods::method(e.strategy.name);
+  const auto& method = methods::method(e.method.name);
   comm::Nodes nodes;
   for (int rank = 0; rank < e.ranks; ++rank)
     nodes.node.push_back(rank / e.ranks_per_node.value_or(e.ranks));
   std::int64_t training = 0;
   for (int rank = 0; rank < e.ranks; ++rank)
-    if (method.role(rank, e.ranks, nodes, e.strategy.settings).trains) ++training;
+    if (method.role(rank, e.ranks, nodes, e.method.settings).trains) ++training;
   return training;
 }
 
@@ -227,6 +235,7 @@ std::int64_t evaluation_batch_for_context(std::int64_t context) {
 Collected collect(const std::vector<Wish>& file, const Request& request,
                   const Vocabulary& vocabulary) {
   Collected collected(vocabulary);
+  collected.add_earlier_defaults(request.defaults);
   collected.add(file);
   collected.add(request.set);
   if (request.ranks) collected.add_option("ranks", *request.ranks);
@@ -237,11 +246,15 @@ Experiment resolve(Collected collected, const Request& request) {
   collected.add_presets();
   Experiment e;
   fill_keys(e, collected);
+  if (e.name.empty())
+    throw wrong("name: must not be empty, because the run's record and folder are named after it");
+  if (e.clip_norm == 0.0)
+    throw wrong("clip_norm = 0: must be above 0; leave it out for no clipping");
   e.model = collected.choice("model");
   e.data = collected.choice("data");
-  e.sum = collected.choice("sum");
-  e.strategy.name = collected.chosen("strategy");
-  e.strategy.settings = method_settings(collected, e.strategy.name);
+  e.allreduce = collected.choice("allreduce");
+  e.method.name = collected.chosen("method");
+  e.method.settings = method_settings(collected, e.method.name);
   e.optimizer = collected.choice("optimizer");
   e.schedule = collected.choice("schedule");
   if (request.started && request.ranks && *request.started != *request.ranks) {
@@ -268,10 +281,6 @@ Experiment resolve(const std::vector<Wish>& file, const Request& request,
       simulated_machine(file, request).empty()
           ? resolve(collect(for_training(file), for_training(request), vocabulary), request)
           : resolve_simulated(file, request, vocabulary);
-  if (e.name.empty())
-    throw wrong("name: must not be empty, because the run's record and folder are named after it");
-  if (e.clip_norm == 0.0)
-    throw wrong("clip_norm = 0: must be above 0; leave it out for no clipping");
   check_trainable(e);
   return e;
 }
@@ -299,8 +308,8 @@ bool share_cores(Experiment& experiment, int cores, int sharing) {
 int servers_without_cores(const Experiment& experiment) {
   const auto row = std::ranges::find(experiment.settings, "threads", &Setting::key);
   if (row == experiment.settings.end() || row->origin != from_cores) return 0;
-  return methods::method(experiment.strategy.name)
-      .traits(experiment.strategy.settings)
+  return methods::method(experiment.method.name)
+      .traits(experiment.method.settings)
       .parameter_servers;
 }
 
@@ -328,10 +337,29 @@ void check_samples(const Experiment& experiment, std::int64_t samples) {
                     experiment.ranks, training, samples));
 }
 
+base::SettingTexts defaults_in(const Experiment& experiment, const Vocabulary& vocabulary) {
+  base::SettingTexts defaults = earlier_defaults_in(experiment);
+  for (const Setting& setting : experiment.settings)
+    if (const auto today = vocabulary.default_of(setting.key))
+      defaults.emplace(setting.key, *today);
+  return defaults;
+}
+
+base::SettingTexts earlier_defaults_in(const Experiment& experiment) {
+  base::SettingTexts defaults;
+  for (const Setting& setting : experiment.settings)
+    if (setting.origin == name_of(Origin::earlier_default)) defaults[setting.key] = setting.value;
+  return defaults;
+}
+
+std::vector<std::filesystem::path> runs_of_same_name(const Request& request,
+                                                     const Vocabulary& vocabulary) {
+  const Collected collected = asked_for(request, vocabulary);
+  return launch::runs_of(collected.chosen("name"), collected.chosen("checkpoints"));
+}
+
 std::optional<int> asked_ranks(const Request& request, const Vocabulary& vocabulary) {
-  Collected collected(vocabulary);
-  collected.add(for_training(read_wishes(request.path, request.table)));
-  collected.add(for_training(request).set);
+  const Collected collected = asked_for(request, vocabulary);
   const auto ranks = collected.table("").find("ranks");
   if (ranks == collected.table("").end()) return {};
   return int(std::get<std::int64_t>(ranks->second.value));

@@ -2,6 +2,7 @@
 
 // From an experiment file and the command line to an experiment with nothing unset.
 
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <vector>
@@ -16,12 +17,13 @@ struct Request {
   std::string path = {};              ///< of the experiment file
   std::string table = {};             ///< of that file, if it is more than an experiment: a study
   std::vector<std::string> set = {};  ///< `table.key=value`, or `key=value`: first a key of the top
-                                      ///< of the file, else an option of the chosen strategy
+                                      ///< of the file, else an option of the chosen method
   std::optional<int> ranks = {};      ///< --ranks, the same as `ranks` of the file
   std::optional<int> started = {};    ///< by srun or mpirun: holds against the file
   std::optional<std::string> records = {};  ///< PARAJOULE_RECORDS: holds where no file says more
   int cores = 1;                            ///< that this process may use
   std::optional<int> ranks_per_node = {};   ///< of a simulated machine, unless the file has the key
+  base::SettingTexts defaults = {};         ///< of an unfinished run or study: they replace today's
 };
 
 /// Throws Error{usage} in one line: where it was said, the key, the value, and the choices, the
@@ -37,6 +39,16 @@ Experiment resolve(const std::vector<Wish>& file, const Request& request,
 Collected collect(const std::vector<Wish>& file, const Request& request,
                   const Vocabulary& vocabulary);
 Experiment resolve(Collected collected, const Request& request);
+
+/// Returns the defaults that go with the settings of `experiment`, to be kept with its run.
+base::SettingTexts defaults_in(const Experiment& experiment, const Vocabulary& vocabulary);
+
+/// Returns the settings that have a default of `Request::defaults` which differs from today's.
+base::SettingTexts earlier_defaults_in(const Experiment& experiment);
+
+/// The folders of the runs that have the experiment's name, the latest first.
+std::vector<std::filesystem::path> runs_of_same_name(const Request& request,
+                                                     const Vocabulary& vocabulary);
 
 /// How many ranks take batches. Throws Error{usage} if the method refuses these ranks.
 std::int64_t training_ranks(const Experiment& experiment);

@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "base/error.h"
-#include "base/public_names.h"
+#include "base/upgrade_settings.h"
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/synchronous/overlap.h"
@@ -36,15 +36,15 @@ std::string refusal(std::string_view file, Request request = {}) {
 
 TEST(Experiment, OverlapAndSumAreChoicesOfTheirOwn) {
   const auto e = made(
-      "overlap = \"lazy\"\nsum = \"hierarchical\"\n[lazy]\nthreshold_bytes = 8\n"
+      "overlap = \"lazy\"\nallreduce = \"hierarchical\"\n[lazy]\nthreshold_bytes = 8\n"
       "[hierarchical]\nleaders = \"tree\"");
-  EXPECT_EQ(e.strategy.settings.word("overlap"), "lazy");
-  EXPECT_EQ(e.strategy.settings.whole("threshold_bytes"), 8);
-  EXPECT_EQ(e.sum.name, "hierarchical");
-  EXPECT_EQ(e.sum.settings.word("leaders"), "tree");
+  EXPECT_EQ(e.method.settings.word("overlap"), "lazy");
+  EXPECT_EQ(e.method.settings.whole("threshold_bytes"), 8);
+  EXPECT_EQ(e.allreduce.name, "hierarchical");
+  EXPECT_EQ(e.allreduce.settings.word("leaders"), "tree");
   EXPECT_EQ(origin_of(e, "overlap"), "lazy by file");
   EXPECT_EQ(origin_of(e, "lazy.threshold_bytes"), "8 by file");
-  EXPECT_EQ(origin_of(e, "merged.merge_bytes"), "");
+  EXPECT_EQ(origin_of(e, "merged.bucket_bytes"), "");
   EXPECT_EQ(origin_of(e, "synchronous.overlap"), "");
   EXPECT_EQ(origin_of(e, "hierarchical.leaders"), "tree by file");
 }
@@ -54,7 +54,7 @@ TEST(Experiment, ABareGroupSizeIsTheOptionOfAMethodThatHasOne) {
   for (const char* set : {"group_size=2", "prague.group_size=2"}) {
     const auto e = made("ranks = 4\ngroup_size = 1", {.set = {set, "method=prague"}});
     EXPECT_EQ(e.group_size, 1);
-    EXPECT_EQ(e.strategy.settings.whole("group_size"), 2);
+    EXPECT_EQ(e.method.settings.whole("group_size"), 2);
   }
   const std::string file = "ranks = 4\ngroup_size = 2\n";
   EXPECT_THAT(refusal(file + "method = 'prague'"), EndsWith("write prague.group_size"));
@@ -88,46 +88,53 @@ TEST(Experiment, RanksAreNoMoreThanSamplesOrThanAMachineHolds) {
 }
 
 TEST(Experiment, AnOverlapIsForStrategiesThatSumInThePass) {
-  EXPECT_EQ(refusal("strategy = \"local_sgd\"\noverlap = \"layer\""),
+  EXPECT_EQ(refusal("method = \"local_sgd\"\noverlap = \"layer\""),
             "x.toml:2: overlap = layer: local_sgd does not sum gradients during the backward pass; "
             "leave out `overlap`");
-  const auto e = made("strategy = \"local_sgd\"\noverlap = \"merged\"");  // as in the example
+  const auto e = made("method = \"local_sgd\"\noverlap = \"merged\"");  // as in the example
   EXPECT_EQ(origin_of(e, "overlap"), "");
-  EXPECT_EQ(origin_of(e, "merged.merge_bytes"), "");
+  EXPECT_EQ(origin_of(e, "merged.bucket_bytes"), "");
 }
 
 TEST(Experiment, AServerThatUpdatesTheWeightsCannotScaleTheLoss) {
-  EXPECT_EQ(made("ranks = 2\nstrategy = \"asp\"\nprecision = \"bfloat16\"").precision, "bfloat16");
-  EXPECT_THAT(refusal("ranks = 2\nstrategy = \"asp\"\nprecision = \"float16\""),
+  EXPECT_EQ(made("ranks = 2\nmethod = \"asp\"\nprecision = \"bfloat16\"").precision, "bfloat16");
+  EXPECT_THAT(refusal("ranks = 2\nmethod = \"asp\"\nprecision = \"float16\""),
               HasSubstr("use bfloat16"));
-  EXPECT_EQ(made("ranks = 2\nstrategy = \"easgd\"\nprecision = \"float16\"").precision, "float16");
+  EXPECT_EQ(made("ranks = 2\nmethod = \"easgd\"\nprecision = \"float16\"").precision, "float16");
 }
 
-TEST(Experiment, HasTheSameStoredSettingsInEitherSpelling) {
-  const auto rows = [](std::string_view file, std::vector<std::string> set) {
-    std::string text;
-    for (const Setting& row : made(file, {.set = std::move(set)}).settings)
-      text += row.key + " = " + row.value + "\n";
-    return text;
-  };
-  const std::string old = rows(
-      "strategy = 'synchronous'\nsum = 'ring'\ngive_up_seconds = 7\nmerged.merge_bytes = 9", {});
-  EXPECT_THAT(old, HasSubstr("merged.merge_bytes = 9\n"));
-  EXPECT_EQ(old, rows("method = 'synchronous'\nallreduce = 'ring'\ntimeout_seconds = 7\n"
-                      "merged.bucket_bytes = 9",
-                      {}));
-  EXPECT_EQ(old,
-            rows("strategy = 'asp'\nallreduce = 'tree'",
-                 {"method=synchronous", "sum=ring", "timeout_seconds=7", "merged.bucket_bytes=9"}));
-  EXPECT_EQ(refusal("method = 'asp'\nstrategy = 'asp'"),
-            "x.toml:2: `method` and `strategy` are the same key; remove `strategy`");
+TEST(Experiment, AnEarlierDefaultHoldsUnlessTheKeyIsSet) {
+  const Request request{
+      .defaults = {{"optimizer", "adam"}, {"adam.epsilon", "0.5"}, {"seed", "0"}}};
+  const Experiment resumed = made("", request);
+  EXPECT_EQ(resumed.optimizer.name, "adam");
+  EXPECT_EQ(resumed.optimizer.settings.number("epsilon"), 0.5);
+  EXPECT_EQ(earlier_defaults_in(resumed),
+            (base::SettingTexts{{"optimizer", "adam"}, {"adam.epsilon", "0.5"}}));
+  EXPECT_EQ(made("optimizer = 'lamb'", request).optimizer.name, "lamb");
+  EXPECT_EQ(made("recipe = 'famous'", {.defaults = {{"epochs", "7"}}}).epochs,
+            made("recipe = 'famous'").epochs);
 }
 
-TEST(Experiment, NoOptionIsHiddenByThePublicNameOfAnother) {
-  for (const ChoiceKey& choice : vocabulary().choices)
+TEST(Experiment, ARunKeepsTheDefaultsOfWhatItChoosesButNoNames) {
+  const base::SettingTexts defaults = defaults_in(made("epochs = 3"), small());
+  EXPECT_EQ(defaults.at("epochs"), "1");
+  EXPECT_EQ(defaults.at("sgd.momentum"), "0");
+  for (const char* key : {"name", "records", "adam.epsilon", "clip_norm"})
+    EXPECT_FALSE(defaults.contains(key)) << key;
+}
+
+/// Otherwise an unfinished run of an earlier release would begin anew, because it lacks the key.
+TEST(Experiment, TheUpgradeKnowsWhatHeldBeforeEachKeyExisted) {
+  const Vocabulary all = vocabulary();
+  std::vector<std::string> names;
+  for (const Key& key : keys()) names.emplace_back(key.option.name);
+  for (const ChoiceKey& choice : all.choices)
     for (const Alternative& alternative : choice.alternatives)
       for (const Option& option : alternative.options)
-        EXPECT_EQ(base::stored_name(option.name), option.name) << alternative.name;
+        names.push_back(fmt::format("{}.{}", alternative.name, option.name));
+  for (const std::string& name : names)
+    EXPECT_TRUE(!all.default_of(name) || base::defaults_of_version_1().contains(name)) << name;
 }
 
 TEST(Experiment, WordsFillTheirEnumerations) {
@@ -165,7 +172,7 @@ TEST(Experiment, TakesValuesFromTheTablesOfWhatIsChosen) {
   EXPECT_EQ(e.epochs, 3);
   EXPECT_EQ(e.steps, 100);
   EXPECT_EQ(e.learning_rate, 1);
-  EXPECT_EQ(e.strategy.settings.whole("period"), 4);
+  EXPECT_EQ(e.method.settings.whole("period"), 4);
   EXPECT_EQ(e.model.settings.word("norm"), "group");
   EXPECT_EQ(e.data.settings.numbers("mean"), (std::vector<double>{1, 0.25}));
   EXPECT_EQ(origin_of(e, "local_sgd.period"), "4 by file");
@@ -180,8 +187,8 @@ TEST(Experiment, TheCommandLineHoldsAgainstTheFile) {
 }
 
 TEST(Experiment, ABareKeyMayBeTheStrategysInAnyOrder) {
-  const auto e = made("", {.set = {"period=16", "strategy=local_sgd"}});
-  EXPECT_EQ(e.strategy.settings.whole("period"), 16);
+  const auto e = made("", {.set = {"period=16", "method=local_sgd"}});
+  EXPECT_EQ(e.method.settings.whole("period"), 16);
 }
 
 TEST(Experiment, ARecipeWeighsLessThanFileAndCommandLine) {
@@ -306,7 +313,7 @@ TEST(Experiment, AMissingFileSaysHowToGetOne) {
 
 TEST(Experiment, OptionsOfWhatIsNotChosenAreCheckedAllTheSame) {
   EXPECT_THAT(refusal("[local_sgd]\nperiods = 4"), HasSubstr("did you mean 'period'?"));
-  EXPECT_EQ(made("[local_sgd]\nperiod = 4").strategy.name, "synchronous");
+  EXPECT_EQ(made("[local_sgd]\nperiod = 4").method.name, "synchronous");
 }
 
 TEST(Experiment, TheExampleReadsBackAsTheDefaults) {
@@ -321,12 +328,12 @@ TEST(Experiment, TheExampleReadsBackAsTheDefaults) {
 }
 
 TEST(Experiment, TheExampleHoldsWhatTheCommandLineSays) {
-  const Request request{.set = {"strategy=local_sgd", "period=4", "schedule=step", "epochs=7",
+  const Request request{.set = {"method=local_sgd", "period=4", "schedule=step", "epochs=7",
                                 "set.folder=my pictures", "set.mean=[0.25]"},
                         .ranks = 2};
   const auto from_example = made(example(small(), request));
   for (const auto& [key, value] :
-       std::initializer_list<std::pair<const char*, const char*>>{{"strategy", "local_sgd"},
+       std::initializer_list<std::pair<const char*, const char*>>{{"method", "local_sgd"},
                                                                   {"local_sgd.period", "4"},
                                                                   {"step.milestones", "[30, 60]"},
                                                                   {"epochs", "7"},
@@ -354,7 +361,7 @@ TEST(Experiment, TheExampleAndThePageHoldEveryKey) {
   const std::string text = example(small());
   const std::string markdown = page(small());
   for (const Key& key : keys()) {
-    const std::string name = base::public_name(key.option.name);
+    const std::string name(key.option.name);
     EXPECT_THAT(text, HasSubstr(name + " ="));
     EXPECT_THAT(markdown, HasSubstr(fmt::format("`{}`", name)));
   }

@@ -21,12 +21,12 @@ TEST(Experiment, ThreadsShareTheCoresOfANode) {
 }
 
 TEST(Experiment, ServersGetNoCoresUnlessThreadsAreGiven) {
-  const auto shared = made("ranks = 6\nstrategy = 'asp'\n[asp]\nservers = 2", {.cores = 8});
+  const auto shared = made("ranks = 6\nmethod = 'asp'\n[asp]\nservers = 2", {.cores = 8});
   EXPECT_EQ(servers_without_cores(shared), 2);
   EXPECT_EQ(shared.threads, 2);
-  EXPECT_EQ(servers_without_cores(made("ranks = 3\nstrategy = 'dssp'", {.cores = 8})), 1);
-  EXPECT_EQ(servers_without_cores(made("ranks = 3\nstrategy = 'dssp'\nthreads = 2", {})), 0);
-  EXPECT_EQ(made("ranks = 3\nstrategy = 'lsgd'", {.cores = 8}).threads, 2);
+  EXPECT_EQ(servers_without_cores(made("ranks = 3\nmethod = 'dssp'", {.cores = 8})), 1);
+  EXPECT_EQ(servers_without_cores(made("ranks = 3\nmethod = 'dssp'\nthreads = 2", {})), 0);
+  EXPECT_EQ(made("ranks = 3\nmethod = 'lsgd'", {.cores = 8}).threads, 2);
 }
 
 TEST(Experiment, ThreadsFollowTheCoresThatARankFinds) {

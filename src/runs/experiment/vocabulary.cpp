@@ -96,10 +96,10 @@ Vocabulary vocabulary(std::vector<Alternative> models, std::vector<Alternative> 
     return ChoiceKey{key, option.fallback, option.help, std::move(entries)};
   };
   return {.choices = {with("model", std::move(models)), with("data", std::move(data)),
-                      with("strategy", own_tables_of_methods()),
+                      with("method", own_tables_of_methods()),
                       with("overlap", alternatives(methods::overlaps())),
                       with("compression", alternatives(methods::compressions())),
-                      with("sum", alternatives(comm::sums())),
+                      with("allreduce", alternatives(comm::sums())),
                       with("optimizer", alternatives(optimize::optimizers())),
                       with("schedule", alternatives(optimize::schedules()))},
           .recipes = {study(), goyal()}};
@@ -118,6 +118,25 @@ const Alternative* Vocabulary::alternative(std::string_view name) const {
   const auto tables = simulated_tables();
   const auto found = std::ranges::find(tables, name, &Alternative::name);
   return found == tables.end() ? nullptr : &*found;
+}
+
+std::optional<std::string> Vocabulary::default_of(std::string_view key) const {
+  base::Option option;
+  if (const std::size_t dot = key.rfind('.'); dot != std::string_view::npos) {
+    const Alternative* const table = alternative(key.substr(0, dot));
+    if (table == nullptr) return {};
+    const auto found = std::ranges::find(table->options, key.substr(dot + 1), &base::Option::name);
+    if (found == table->options.end()) return {};
+    option = *found;
+  } else {
+    const Key* const declared = key_of(key);
+    if (declared == nullptr || (declared->roles & (Key::label | Key::describes_file)) != 0)
+      return {};
+    option = declared->option;
+    if (const ChoiceKey* const named = choice(key)) option.fallback = named->fallback;
+  }
+  if (left_out(option)) return {};
+  return base::written(base::Settings("", {&option, 1}, {}).entries().begin()->second.value);
 }
 
 std::vector<base::Option> Vocabulary::top() const {

@@ -2,7 +2,9 @@
 
 // Everything that an experiment can name: the entries of the catalogs, and recipes.
 
+#include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -61,6 +63,9 @@ struct Vocabulary {
   /// The entry or table of that name; names are unique over all choices.
   const Alternative* alternative(std::string_view name) const;
   const ChoiceKey* choice(std::string_view key) const;
+  /// The default of a key or option, as `base::written` gives it. There is none for a key that is
+  /// unknown, is left out by default, or only names the run or its files.
+  std::optional<std::string> default_of(std::string_view key) const;
   /// Without the catalogs of models and data sets, their names and options are taken unchecked.
   bool lacks_models() const { return choice("model")->alternatives.empty(); }
 

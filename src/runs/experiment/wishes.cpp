@@ -7,18 +7,17 @@
 #include <fstream>
 #include <iterator>
 #include <map>
-#include <set>
 
 #include <fmt/format.h>
 
 #include "base/error.h"
 #include "base/option_text.h"
 #include "base/plain_file.h"
-#include "base/public_names.h"
 #include "base/text.h"
 #include "base/toml.h"
 #include "base/toml_string.h"
 #include "runs/experiment/data_sets.h"
+#include "runs/experiment/upgrade.h"
 
 namespace parajoule::experiment {
 namespace {
@@ -68,15 +67,11 @@ class Reader {
                       "or of strings",
                       place, base::shown(table), dot, base::shown(key)));
     }
-    const std::string stored = base::stored_name(key);
-    if (!seen_.emplace(table, stored).second)
-      throw wrong(fmt::format("{}: {}", place, base::set_twice(key)));
-    wishes_.push_back({line, {.table = table, .key = stored, .value = *value, .place = place}});
+    wishes_.push_back({line, {.table = table, .key = key, .value = *value, .place = place}});
   }
 
   const std::string& path_;
   std::vector<At> wishes_;
-  std::set<std::pair<std::string, std::string>> seen_;  ///< table and key
 };
 
 /// TOML has no way to write bytes that are not UTF-8, and toml++ writes others in their place.
@@ -110,7 +105,7 @@ std::vector<Wish> read_wishes(const std::string& path, const std::string& table)
     throw wrong(
         fmt::format("{}; `parajoule train --example > experiment.toml` writes one", error.what()));
   }
-  return wishes_in(text, path, table);
+  return upgraded_wishes(wishes_in(text, path, table), text);
 }
 
 std::string written(const std::vector<Wish>& wishes) {
@@ -124,8 +119,8 @@ std::string written(const std::vector<Wish>& wishes) {
     const auto* word = std::get_if<std::string>(&wish.value);
     if (word && !survives_toml(*word))
       throw wrong(fmt::format("{}: the value is not UTF-8, so an experiment file cannot hold it",
-                              base::public_name(wish.key)));
-    tables[wish.table] += fmt::format("{} = {}\n", name(base::public_name(wish.key)),
+                              wish.key));
+    tables[wish.table] += fmt::format("{} = {}\n", name(wish.key),
                                       word ? base::toml_string(*word) : base::written(wish.value));
   }
   std::string text;
@@ -144,7 +139,7 @@ base::Value model_or_data_value(const Assignment& said) {
 
 Assignment assignment_in(const std::string& argument) {
   const std::size_t equals = argument.find('=');
-  const std::string name = base::stored_name(argument.substr(0, equals));
+  const std::string name = argument.substr(0, equals);
   const std::size_t dot = name.rfind('.');  // tables may lie in tables: slow.random.seed
   if (equals == argument.npos || name.empty() || dot == 0 || dot + 1 == name.size()) {
     throw wrong(fmt::format("--set {}: write --set key=value or --set table.key=value",
@@ -163,7 +158,7 @@ base::Settings settings_of(std::string_view name, std::span<const base::Option> 
     const Assignment said = assignment_in(argument);
     if (!said.table.empty() && said.table != name)
       throw wrong(fmt::format("--set {}: only options of {} can be set here; write --set {}=...",
-                              base::shown(argument), name, base::public_name(said.key)));
+                              base::shown(argument), name, said.key));
     const auto option = std::ranges::find(options, said.key, &base::Option::name);
     // A key that is none is refused below, with the nearest one.
     given[said.key] =

@@ -18,7 +18,7 @@ inline base::Error wrong(const std::string& what) { return {base::Fault::usage, 
 /// One key with its value, and where it was said.
 struct Wish {
   std::string table;  ///< of a choice's options; empty: the top of the file
-  std::string key;    ///< in its stored spelling (base/public_names.h)
+  std::string key;
   base::Value value;
   std::string place;  ///< "experiment.toml:12", begins an error's line
 };

@@ -26,10 +26,6 @@ std::optional<Difference> difference(std::string_view here, std::string_view the
 /// at its end: "--set epochs=3 --set seed=1".
 std::string settings_to_add(const std::vector<Difference>& changed);
 
-/// `settings` as a text that was `stored` earlier would have them: a key that it does not name is
-/// newer, and one that nobody set (a line of `usual`) does what was done before.
-std::string as_stored(std::string_view stored, std::string_view settings, std::string_view usual);
-
 /// "epochs = 3".
 std::string setting_text(const std::string& key, const std::string& value);
 

@@ -23,9 +23,9 @@ TEST(Difference, MayBeAKeyThatOneDoesNotHave) {
 
 TEST(Difference, IsTheChoiceBeforeItsOptions) {
   const auto found =
-      difference("strategy = synchronous\n", "local_sgd.period = 8\nstrategy = local_sgd\n");
+      difference("method = synchronous\n", "local_sgd.period = 8\nmethod = local_sgd\n");
   ASSERT_TRUE(found);
-  EXPECT_EQ(found->key, "strategy");
+  EXPECT_EQ(found->key, "method");
 }
 
 TEST(Difference, OfAllKeysIsOneLineToPaste) {

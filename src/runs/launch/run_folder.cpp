@@ -21,9 +21,9 @@
 
 #include "base/error.h"
 #include "base/plain_file.h"
-#include "base/public_names.h"
 #include "runs/launch/difference.h"
 #include "runs/launch/notes.h"
+#include "runs/launch/upgrade.h"
 
 namespace parajoule::launch {
 namespace {
@@ -37,6 +37,32 @@ base::Error cannot_write(const fs::path& path, const std::string& why) {
   return {base::Fault::environment,
           fmt::format("cannot write {}: {}; name another folder with the key `checkpoints`",
                       path.string(), why)};
+}
+
+// The file of the identity has a line for its version, for each setting and for each default.
+constexpr std::string_view default_prefix = "default ";
+
+std::string identity_text(const RunIdentity& identity) {
+  base::SettingTexts defaults;
+  for (const auto& [key, value] : identity.defaults)
+    defaults[std::string(default_prefix) + key] = value;
+  return fmt::format("version = {}\n{}{}", run_folder_version, identity.settings,
+                     base::lines_of(defaults));
+}
+
+RunIdentity stored_identity(const fs::path& run_folder) {
+  base::SettingTexts lines = base::settings_in_lines(base::text_if_any(run_folder / identity_file));
+  if (lines.empty()) return {};
+  if (lines.erase("version") == 0) return upgraded_identity(lines);
+  RunIdentity identity;
+  base::SettingTexts settings;
+  for (const auto& [key, value] : lines)
+    if (key.starts_with(default_prefix))
+      identity.defaults[key.substr(default_prefix.size())] = value;
+    else
+      settings[key] = value;
+  identity.settings = base::lines_of(settings);
+  return identity;
 }
 
 /// Letters that are safe in a file name on every system; the rest becomes `-`.
@@ -102,7 +128,7 @@ std::string way_back(const fs::path& run, const std::vector<Difference>& changed
       continue;
     was.push_back(setting_text(each.key, each.here));
     is.push_back(setting_text(each.key, each.there));
-    if (each.here.empty()) how.push_back(fmt::format("without `{}`", base::public_name(each.key)));
+    if (each.here.empty()) how.push_back(fmt::format("without `{}`", each.key));
     // With another number of ranks the local one makes another global one.
     if (each.key == "global_batch_size") how.emplace_back("without `local_batch_size`");
   }
@@ -123,7 +149,7 @@ std::string way_back(const fs::path& run, const std::vector<Difference>& changed
 /// changed by mistake, or it has not quite ended.
 std::string left_behind(const fs::path& checkpoints, const RunIdentity& identity) {
   for (const fs::path& run : runs_of(identity.name, checkpoints)) {
-    const bool same = same_run(run, {identity.name, identity.settings, identity.usual});
+    const bool same = same_run(run, {identity.name, identity.settings});
     if (came_to_its_end(run))
       return same ? "training again: this experiment has been trained before, its weights are in " +
                         run.string()
@@ -133,8 +159,7 @@ std::string left_behind(const fs::path& checkpoints, const RunIdentity& identity
                  ? "starting from scratch: the same experiment is still training in " + run.string()
                  : "";
     if (!newest_checkpoint(run)) continue;
-    const std::string stored = base::text_if_any(run / identity_file);
-    const auto changed = differences(stored, as_stored(stored, identity.settings, identity.usual));
+    const auto changed = differences(stored_identity(run).settings, identity.settings);
     return changed.empty() ? "" : way_back(run, changed);
   }
   return "";
@@ -176,7 +201,7 @@ void make_run_folder(const fs::path& folder, const RunIdentity& identity) {
   if (error) throw cannot_write(folder, error.message());
   if (fs::exists(folder / identity_file, error)) return;
   std::ofstream file(folder / identity_file, std::ios::binary);
-  file << identity.settings << std::flush;
+  file << identity_text(identity) << std::flush;
   if (!file) throw cannot_write(folder / identity_file, std::strerror(errno));
 }
 
@@ -199,10 +224,14 @@ RunFolder choose_run_folder(const fs::path& checkpoints, const RunIdentity& iden
 }
 
 bool same_run(const fs::path& run_folder, const RunIdentity& identity) {
-  const std::string stored = base::text_if_any(run_folder / identity_file);
+  const std::string stored = stored_identity(run_folder).settings;
   if (stored.empty()) return false;
-  const std::string now = as_stored(stored, identity.settings, identity.usual);
-  return stored == now || (identity.tolerates && identity.tolerates(differences(stored, now)));
+  const std::vector<Difference> changed = differences(stored, identity.settings);
+  return changed.empty() || (identity.tolerates && identity.tolerates(changed));
+}
+
+base::SettingTexts defaults_of(const fs::path& run_folder) {
+  return stored_identity(run_folder).defaults;
 }
 
 std::optional<bool> has_finished(const fs::path& run_folder) {
@@ -214,9 +243,7 @@ std::optional<bool> has_finished(const fs::path& run_folder) {
 }
 
 std::string setting_of(const fs::path& run_folder, std::string_view key) {
-  for (const Difference& setting : differences(base::text_if_any(run_folder / identity_file), ""))
-    if (setting.key == key) return setting.here;
-  return "";
+  return base::settings_in_lines(stored_identity(run_folder).settings)[std::string(key)];
 }
 
 void remove_if_nothing_began(const fs::path& run_folder) {

@@ -11,15 +11,16 @@
 #include <vector>
 
 #include "base/descriptor.h"
+#include "base/setting_texts.h"
 #include "runs/launch/difference.h"
 
 namespace parajoule::launch {
 
-/// What makes two starts the same run: written into the folder, compared word for word.
+/// What makes two starts the same run: written into the folder.
 struct RunIdentity {
-  std::string name;        ///< of the experiment
-  std::string settings;    ///< all that decides what is computed, a line each
-  std::string usual = {};  ///< those of them that nobody set
+  std::string name;                  ///< of the experiment
+  std::string settings;              ///< all that decides what is computed, a line each
+  base::SettingTexts defaults = {};  ///< With these the run resumes, whatever they become.
   /// Whether a run goes on although these settings differ; `here` are the stored ones.
   std::function<bool(const std::vector<Difference>&)> tolerates = {};
 };
@@ -49,6 +50,9 @@ bool same_run(const std::filesystem::path& run_folder, const RunIdentity& identi
 
 /// Whether the run has come to its end; none if this is not the folder of a run.
 std::optional<bool> has_finished(const std::filesystem::path& run_folder);
+
+/// The defaults with which the run in this folder began; none if this is not the folder of a run.
+base::SettingTexts defaults_of(const std::filesystem::path& run_folder);
 
 /// A setting of the run in this folder; empty if it has none.
 std::string setting_of(const std::filesystem::path& run_folder, std::string_view key);

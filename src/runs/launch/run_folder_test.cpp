@@ -48,15 +48,21 @@ TEST_F(RunFolders, AnotherExperimentDoesNot) {
   EXPECT_NE(choose("seed = 1\n").path, choose("seed = 2\n").path);
 }
 
-TEST_F(RunFolders, AKeyThatALaterReleaseAddedBeginsNothingAnewUnlessItIsSet) {
-  const RunFolder earlier = choose("seed = 1\n");
-  const auto later = [&](const std::string& usual) {
-    return choose_run_folder(
-        root_, {.name = "my run/\xff", .settings = "new = 3\nseed = 1\n", .usual = usual},
-        Begin::resume_if_possible);
-  };
-  EXPECT_EQ(later("new = 3\n").path, earlier.path);
-  EXPECT_NE(later("").path, earlier.path);
+TEST_F(RunFolders, KeepsTheDefaultsWithWhichItBegan) {
+  const base::SettingTexts defaults = {{"sgd.momentum", "0"}, {"start_from", ""}};
+  const RunIdentity identity{.name = "run", .settings = "seed = 1\n", .defaults = defaults};
+  const RunFolder folder = choose_run_folder(root_, identity, Begin::afresh);
+  EXPECT_EQ(defaults_of(folder.path), defaults);
+  EXPECT_TRUE(same_run(folder.path, {.name = "run", .settings = "seed = 1\n"}));
+}
+
+TEST_F(RunFolders, OneOfVersion1HasTodaysKeysAndTheDefaultsOfItsTime) {
+  const RunFolder folder = choose("seed = 1\n");
+  std::ofstream(folder.path / "experiment") << "strategy = local_sgd\nallreduce = ring\n";
+  EXPECT_EQ(setting_of(folder.path, "method"), "local_sgd");
+  EXPECT_EQ(setting_of(folder.path, "allreduce"), "ring");
+  EXPECT_EQ(setting_of(folder.path, "load_balancing"), "fixed");
+  EXPECT_EQ(defaults_of(folder.path).at("device"), "cpu");
 }
 
 TEST_F(RunFolders, OneThatCameToItsEndBeginsAnew) {
@@ -156,11 +162,11 @@ TEST_F(RunFolders, AChangedExperimentIsToldWhatKeepsItFromGoingOn) {
 
 TEST_F(RunFolders, AllThatKeepsAnExperimentFromGoingOnIsTold) {
   const fs::path first = stop(
-      "epochs = 3\nlearning_rate = 0.1\nseed = 1\nset.folder = my files\nstrategy = "
+      "epochs = 3\nlearning_rate = 0.1\nseed = 1\nset.folder = my files\nmethod = "
       "synchronous\n");
   const std::string other =
       "epochs = 4\nlearning_rate = 0.2\nlocal_sgd.period = 8\nseed = 2\nset.folder = "
-      "files\nstrategy = local_sgd\n";
+      "files\nmethod = local_sgd\n";
   const std::string said =
       "the unfinished run in " + first.string() +
       " differs in 5 settings; to resume it, stop this one and start again with --set epochs=3 "

@@ -9,7 +9,6 @@
 
 #include "base/error.h"
 #include "base/option_text.h"
-#include "base/public_names.h"
 #include "base/seed.h"
 #include "base/text.h"
 #include "runs/experiment/keys.h"
@@ -177,11 +176,6 @@ std::vector<Point> points_of(const Study& study) {
   return all;
 }
 
-std::string spoken(std::vector<Assignment> set) {
-  for (Assignment& said : set) said.key = base::public_name(said.key);
-  return point_name(set);
-}
-
 std::string short_name(const Study& study, const Point& point) {
   if (point.of_case.empty()) return spoken(point.set);
   std::vector<Assignment> others = point.set;
@@ -190,7 +184,7 @@ std::string short_name(const Study& study, const Point& point) {
   return others.empty() ? point.of_case : point.of_case + ", " + spoken(others);
 }
 
-std::string point_name(const std::vector<Assignment>& set) {
+std::string spoken(const std::vector<Assignment>& set) {
   if (set.empty()) return "as the experiment says";
   std::string text;
   for (const Assignment& said : set)

@@ -56,9 +56,7 @@ std::optional<double> assumed_value(const Study& study, const Case& of, const st
 std::string role_of(const Study& study, const Case& of, const Variation& variation);
 
 /// "ranks 2, local_batch_size 64".
-std::string spoken(std::vector<Assignment> set);
-/// The same with the keys as they are stored, for records.
-std::string point_name(const std::vector<Assignment>& set);
+std::string spoken(const std::vector<Assignment>& set);
 /// As `spoken`, with the name of the point's case in place of that case's settings.
 std::string short_name(const Study& study, const Point& point);
 

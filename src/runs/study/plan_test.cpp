@@ -31,7 +31,7 @@ TEST(Points, OfAnAxisThatTablesHaveNoColumnForMakeSeriesOfTheirOwn) {
   const Study study{.name = "grid",
                     .folder = {},
                     .experiment = {},
-                    .axes = {{"ranks", {"1"}}, {"strategy", {"synchronous", "local_sgd"}}},
+                    .axes = {{"ranks", {"1"}}, {"method", {"synchronous", "local_sgd"}}},
                     .seeds = {0, 1}};
   const auto points = points_of(study);
   ASSERT_EQ(points.size(), 4u);

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "base/error.h"
-#include "base/public_names.h"
 #include "runs/experiment/vocabulary.h"
 
 namespace parajoule::study {
@@ -50,7 +49,7 @@ std::string no_effect_text(const std::string& option) {
   std::string key = "model or data";
   for (const experiment::ChoiceKey& choice : experiment::vocabulary().choices)
     if (std::ranges::count(choice.alternatives, table, &experiment::Alternative::name) > 0)
-      key = base::public_name(choice.key);
+      key = choice.key;
   return option + " has no effect without " + key + " = " + table;
 }
 
@@ -107,6 +106,7 @@ std::vector<Run> configurations(const Study& study, const std::vector<Point>& po
               .settings = settings,
               .simulated = examined[i].simulated};
       run.set.insert(run.set.end(), points[i].set.begin(), points[i].set.end());
+      for (const auto& [key, value] : examined[i].earlier_defaults) run.set.push_back({key, value});
       places.emplace(text, distinct.size());
       distinct.push_back(std::move(run));
       continue;

@@ -13,6 +13,7 @@
 #include "metering/store/folder.h"
 #include "metering/store/reader.h"
 #include "runs/study/settings.h"
+#include "runs/study/upgrade.h"
 
 namespace parajoule::study {
 namespace {
@@ -35,13 +36,10 @@ std::vector<Assignment> assignments_in(const json& list) {
 }
 
 std::string text_of(const Run& run) {
-  json all = {{"version", 1},
-              {"study", run.study},
-              {"series", run.point.series},
-              {"point", json_of(run.point.set)},
-              {"repeat", run.repeat},
-              {"set", json_of(run.set)},
-              {"settings", json_of(run.settings)}};
+  json all = {
+      {"version", study_version},         {"study", run.study},   {"series", run.point.series},
+      {"point", json_of(run.point.set)},  {"repeat", run.repeat}, {"set", json_of(run.set)},
+      {"settings", json_of(run.settings)}};
   if (!run.point.roles.empty()) all["roles"] = run.point.roles;
   return base::json_text(all, 2) + "\n";
 }
@@ -52,7 +50,7 @@ Run run_in(const fs::path& folder) {
   const bool gone = fs::status(file, none).type() == fs::file_type::not_found;
   const std::string text = gone ? "" : base::plain_text(file, most_of_file);
   try {
-    const json all = base::parse_json_or_throw(text);
+    const json all = upgraded_run(base::parse_json_or_throw(text), file);
     return {.study = all.at("study"),
             .point = {.set = assignments_in(all.at("point")),
                       .series = all.at("series"),
@@ -87,27 +85,60 @@ std::vector<fs::path> folders_in(const fs::path& runs) {
   return folders;
 }
 
-/// It covers the runs that the study asks for, and their experiment.
-std::string checksum_of_plan(const Study& study) {
+/// The runs that the study asks for.
+json plan_of(const Study& study) {
   json plan = json::array({json_of(study.set)});
   for (const Point& point : points_of(study))
     plan.push_back(json::array({point.roles, json_of(point.set), point.trains}));
+  return plan;
+}
+
+std::string checksum_of_plan(const json& plan, const Study& study) {
   const std::string experiment = study.experiment_text.empty()
                                      ? base::plain_text(study.experiment, most_of_file)
                                      : study.experiment_text;
   return fmt::format("{:016x}\n", base::fnv1a(base::json_text(plan) + experiment));
 }
 
+/// A reader finds the former text or the new one, even if we die meanwhile.
+void replace_text(const fs::path& file, const std::string& text) {
+  if (base::text_if_any(file) == text) return;
+  const fs::path begun = file.string() + ".begun";
+  base::write_text(begun, text);
+  std::error_code error;
+  fs::rename(begun, file, error);
+  if (error)
+    throw base::Error(base::Fault::environment,
+                      fmt::format("cannot write {}: {}", file.string(), error.message()));
+}
+
 }  // namespace
 
 void mark_swept(const Study& study) {
-  base::write_text(study.folder / "swept", checksum_of_plan(study));
+  base::write_text(study.folder / "swept", checksum_of_plan(plan_of(study), study));
 }
 
 bool has_changed_since_sweep(const Study& study) {
   const fs::path mark = study.folder / "swept";
   std::error_code none;
-  return fs::exists(mark, none) && base::plain_text(mark, most_of_file) != checksum_of_plan(study);
+  if (!fs::exists(mark, none)) return false;
+  const std::string checksum = base::plain_text(mark, most_of_file);
+  return std::ranges::none_of(spellings_of_plan(plan_of(study)), [&](const json& plan) {
+    return checksum_of_plan(plan, study) == checksum;
+  });
+}
+
+base::SettingTexts defaults_of(const fs::path& folder) {
+  if (std::error_code none; fs::exists(folder / "defaults", none))
+    return base::settings_in_lines(base::plain_text(folder / "defaults", most_of_file));
+  const std::vector<fs::path> runs = folders_in(folder / "runs");
+  return runs.empty() ? base::SettingTexts() : defaults_without_file(runs.front() / "run.json");
+}
+
+void keep_defaults(const fs::path& folder, const std::vector<Examined>& examined) {
+  base::SettingTexts defaults = defaults_of(folder);
+  for (const Examined& one : examined) defaults.insert(one.defaults.begin(), one.defaults.end());
+  replace_text(folder / "defaults", base::lines_of(defaults));
 }
 
 std::optional<fs::path> done_record(const fs::path& run_folder) {
@@ -157,6 +188,7 @@ fs::path next_folder(const fs::path& folder) {
 }
 
 void keep(Run& run, const fs::path& folder, const std::string& experiment) {
+  if (!run.folder.empty()) return replace_text(run.folder / "experiment.toml", experiment);
   const fs::path runs = folder / "runs";
   const fs::path begun = runs / "begun";
   std::error_code error;
@@ -171,16 +203,6 @@ void keep(Run& run, const fs::path& folder, const std::string& experiment) {
                       fmt::format("cannot make {}: {}", run.folder.string(), error.message()));
 }
 
-void keep_again(const Run& run) {
-  const std::string text = text_of(run);
-  if (base::plain_text(run.folder / "run.json", most_of_file) == text) return;
-  const fs::path begun = run.folder / "run.json.begun";
-  base::write_text(begun, text);
-  std::error_code error;
-  fs::rename(begun, run.folder / "run.json", error);
-  if (error)
-    throw base::Error(base::Fault::environment, fmt::format("cannot write {}/run.json: {}",
-                                                            run.folder.string(), error.message()));
-}
+void keep_again(const Run& run) { replace_text(run.folder / "run.json", text_of(run)); }
 
 }  // namespace parajoule::study

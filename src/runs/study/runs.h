@@ -2,8 +2,9 @@
 
 // The runs of a study on disk. Each has a folder of its own below `runs/`, made before it begins:
 //
+//   defaults                    those with which the study began, a line each
 //   runs/0007/run.json          which run it is: settings, repeat, how it is started
-//   runs/0007/experiment.toml   the experiment as it was when the run was planned
+//   runs/0007/experiment.toml   the experiment as it was when the run was started
 //   runs/0007/<start>-<name>-<id>.db   its record, by which it is known to be done
 //   runs/0007/output            what the training said
 //   runs/0007/diverged          marks a simulated run whose loss was not a number
@@ -42,6 +43,12 @@ void mark_diverged(Run& run);
 void mark_swept(const Study& study);
 bool has_changed_since_sweep(const Study& study);
 
+/// The defaults with which the study in `folder` began. Its further runs get them too.
+base::SettingTexts defaults_of(const std::filesystem::path& folder);
+
+/// Adds those that the study needs for the first time.
+void keep_defaults(const std::filesystem::path& folder, const std::vector<Examined>& examined);
+
 /// What `runs/` of `folder` holds, in the order in which the runs were planned. A folder that is
 /// not there has none. Throws Error{input} for one whose run.json is none.
 std::vector<Run> runs_in(const std::filesystem::path& folder);
@@ -57,7 +64,8 @@ std::vector<std::filesystem::path> records_of(const std::filesystem::path& folde
 std::filesystem::path next_folder(const std::filesystem::path& folder);
 
 /// Gives the run the next free folder below `runs/`, with its files, or with none if we die
-/// meanwhile. Throws Error{environment} if it cannot be written.
+/// meanwhile. A run that has its folder gets today's text of the experiment, which has the same
+/// settings. Throws Error{environment} if it cannot be written.
 void keep(Run& run, const std::filesystem::path& folder, const std::string& experiment);
 
 /// Writes run.json anew if it says anything else: the regimes of a run may change. Without any it

@@ -51,6 +51,8 @@ std::string written(const std::vector<Examined>& all) {
   for (const Examined& one : all) {
     list.push_back(one.refused.empty() ? json_of(one.settings) : json{{"refused", one.refused}});
     if (one.samples > 0) list.back()["samples"] = one.samples;
+    list.back()["defaults"] = one.defaults;
+    list.back()["earlier_defaults"] = one.earlier_defaults;
     if (!one.simulated) continue;
     list.back()["at_once"] = one.simulated->at_once;
     list.back()["environment"] = one.simulated->environment;
@@ -68,6 +70,8 @@ std::vector<Examined> examined_in(std::string_view text) {
       else
         examined.settings = settings_in(one);
       examined.samples = one.value("samples", std::int64_t(0));
+      one.at("defaults").get_to(examined.defaults);
+      one.at("earlier_defaults").get_to(examined.earlier_defaults);
       if (one.contains("at_once"))
         examined.simulated = SimulatedStart{one.at("at_once"), one.at("environment")};
       all.push_back(std::move(examined));

@@ -11,6 +11,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include "base/setting_texts.h"
+
 namespace parajoule::study {
 
 /// `usual`: nobody asked for it.
@@ -32,7 +34,7 @@ struct Difference {
 };
 
 /// The first one, if the runs differ. A setting that only one of them knows and that is usual there
-/// makes no difference: a later version of the program has keys that an earlier one had not.
+/// makes no difference: it belongs to a choice or a kind of run that the other does not have.
 std::optional<Difference> difference(const Settings& here, const Settings& there);
 
 /// How a simulated run is started.
@@ -49,6 +51,8 @@ struct Examined {
   Settings settings = {};
   std::int64_t samples = 0;                      ///< of the training set that are used; 0: not told
   std::optional<SimulatedStart> simulated = {};  ///< none: it runs on real ranks
+  base::SettingTexts defaults = {};              ///< of its settings, also of those that are set
+  base::SettingTexts earlier_defaults = {};      ///< those that hold, and differ from today's
   bool operator==(const Examined&) const = default;
 };
 

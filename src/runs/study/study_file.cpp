@@ -17,7 +17,6 @@
 #include "base/nearest.h"
 #include "base/option_text.h"
 #include "base/plain_file.h"
-#include "base/public_names.h"
 #include "base/settings.h"
 #include "base/text.h"
 #include "base/toml.h"
@@ -140,8 +139,6 @@ class Reader {
   std::vector<std::int64_t> distinct(const toml::table& table, const char* key,
                                      const base::Settings& read) const;
 
-  std::string stored_key(const toml::table& table, const std::string& before,
-                         const std::string& key) const;
   void read_experiment(const toml::table& file, Study& study) const;
   void read_set(const toml::table& table, const std::string& before,
                 std::vector<Assignment>& set) const;
@@ -235,14 +232,6 @@ void Reader::read_experiment(const toml::table& file, Study& study) const {
   }
 }
 
-std::string Reader::stored_key(const toml::table& table, const std::string& before,
-                               const std::string& key) const {
-  const std::string stored = base::stored_name(key);
-  if (stored != key && table.contains(stored))
-    throw wrong(*table.get(key), base::set_twice(before + key));
-  return before + stored;
-}
-
 void Reader::read_set(const toml::table& all, const std::string& before,
                       std::vector<Assignment>& set) const {
   for (const auto& [key, node] : in_order(all)) {
@@ -250,7 +239,7 @@ void Reader::read_set(const toml::table& all, const std::string& before,
     if (const toml::table* inner = node->as_table())
       read_set(*inner, name + ".", set);
     else
-      set.push_back({stored_key(all, before, key), base::written(value(*node, name))});
+      set.push_back({name, base::written(value(*node, name))});
   }
 }
 
@@ -279,7 +268,7 @@ void Reader::read_axes(const toml::table& all, const std::string& before, Study&
     if (!values || values->empty())
       throw wrong(*node, fmt::format("{0}: must be a list of the values it takes: {0} = [1, 2]",
                                      base::shown(name)));
-    Axis axis{.key = stored_key(all, before, key), .values = {}};
+    Axis axis{.key = before + key, .values = {}};
     for (const toml::node& each : *values) {
       const std::string text = base::written(value(each, name));
       if (std::ranges::find(axis.values, text) != axis.values.end())
@@ -385,7 +374,7 @@ void Reader::check_axes(const toml::table& file, const Study& study) const {
     check("axes", axis.key);
     if (std::ranges::find(study.set, axis.key, &Assignment::key) != study.set.end())
       throw wrong(*file.get("axes"), fmt::format("axes.{0}: is already set for all runs by set.{0}",
-                                                 base::shown(base::public_name(axis.key))));
+                                                 base::shown(axis.key)));
   }
   if (study.tuning) check("tuning", study.tuning->axis.key);
   for (const Assignment& said : study.set) check("set", said.key);
@@ -395,7 +384,7 @@ void Reader::check_axes(const toml::table& file, const Study& study) const {
       if (std::ranges::find(study.axes, said.key, &Axis::key) != study.axes.end())
         throw wrong(*file["cases"][each.name].node(),
                     fmt::format("cases.{}.{}: is already an axis", base::shown(each.name),
-                                base::shown(base::public_name(said.key))));
+                                base::shown(said.key)));
     }
 }
 

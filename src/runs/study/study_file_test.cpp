@@ -72,30 +72,22 @@ step.milestones = [[1, 2], [3]]
   EXPECT_THAT(study.set,
               ElementsAre(Assignment{"steps", "300"}, Assignment{"sgd.momentum", "0.9"}));
   ASSERT_EQ(study.axes.size(), 3u);
-  EXPECT_EQ(study.axes[0].key, "strategy");
+  EXPECT_EQ(study.axes[0].key, "method");
   EXPECT_THAT(study.axes[1].values, ElementsAre("1", "2"));
   EXPECT_EQ(study.axes[2].key, "step.milestones");
   EXPECT_THAT(study.axes[2].values, ElementsAre("[1, 2]", "[3]"));
 }
 
 TEST(StudyFile, RefusesACaseThatSetsWhatVariesOtherwise) {
-  EXPECT_THAT(refusal("axes.strategy = ['asp']\ncases.a.method = 'bsp'"),
+  EXPECT_THAT(refusal("axes.method = ['asp']\ncases.a.method = 'bsp'"),
               HasSubstr(":3: cases.a.method: is already an axis"));
   EXPECT_THAT(refusal("seeds = [1]\ncases.a.seed = 2"), HasSubstr("already set by seeds"));
   EXPECT_THAT(refusal("cases.a = 2"), HasSubstr("must be a table: [cases.a]"));
   EXPECT_THAT(refusal("cases.'a;b' = {}"), HasSubstr("semicolon"));
 }
 
-TEST(StudyFile, TakesAKeyInEitherSpellingButNotInBoth) {
-  const Study study =
-      read("experiment = 'x.toml'\nset.merged.bucket_bytes = 8\naxes.method = ['asp']");
-  EXPECT_THAT(study.set, ElementsAre(Assignment{"merged.merge_bytes", "8"}));
-  EXPECT_EQ(study.axes.at(0).key, "strategy");
-  EXPECT_THAT(refusal("[set]\nsum = 'ring'\nallreduce = 'tree'"),
-              HasSubstr("small.toml:4: `allreduce` and `sum` are the same key"));
-  EXPECT_THAT(refusal("[axes]\nmethod = ['asp']\nstrategy = ['bsp']"),
-              HasSubstr("`method` and `strategy` are the same key"));
-  EXPECT_THAT(refusal("set.strategy = 'asp'\naxes.method = ['bsp']"),
+TEST(StudyFile, RefusesAnAxisThatIsSetForAllRuns) {
+  EXPECT_THAT(refusal("set.method = 'asp'\naxes.method = ['bsp']"),
               HasSubstr("axes.method: is already set for all runs"));
 }
 

@@ -36,10 +36,10 @@ inline Vocabulary small() {
   }
   return {.choices = {{"model", "net", "the model", {{"net", "a net", "", net_options}}},
                       {"data", "set", "the data set", {{"set", "a set", "", set_options}}},
-                      {"strategy", strategies.front().name, "how ranks train", strategies},
+                      {"method", strategies.front().name, "how ranks train", strategies},
                       {"overlap", "merged", "sums in the pass", alternatives(methods::overlaps())},
                       {"compression", "none", "fewer bytes", alternatives(methods::compressions())},
-                      {"sum", "auto", "the all-reduce algorithm", alternatives(comm::sums())},
+                      {"allreduce", "auto", "the all-reduce algorithm", alternatives(comm::sums())},
                       {"optimizer", "sgd", "the rule", {{"sgd", "plain", "", sgd_options}}},
                       {"schedule",
                        "constant",

@@ -49,7 +49,7 @@ class Train : public testing::Test {
     made.name = name;
     made.model = choice(nn::model("mlp"), {{"hidden", std::vector<std::int64_t>{16}}});
     made.data = choice(data::kind("fashion_mnist"));
-    made.strategy = choice(methods::methods().front());
+    made.method = choice(methods::methods().front());
     made.optimizer = choice(optimize::optimizer("sgd"), {{"momentum", 0.9}});
     made.schedule = choice(optimize::schedule("constant"));
     made.precision = "float64";

@@ -5,13 +5,13 @@ set_source_files_properties(../testing/failing_disk.cpp PROPERTIES SKIP_UNITY_BU
 part(train_state
   FILES agreement.cpp backlog.cpp batch_draw.cpp broadcast.cpp checkpoint.cpp checkpoint_file.cpp energy_saving.cpp fault.cpp handover.cpp
     memory_limits.cpp nan_guard.cpp pace.cpp phase_rows.cpp phases.cpp place.cpp recorder.cpp rows.cpp stop.cpp
-    weights.cpp
+    upgrade.cpp weights.cpp
   USES base comm energy experiment launch layout measure meter methods store LINKS ZLIB::ZLIB
   TESTS agreement_test.cpp batch_draw_test.cpp backlog_test.cpp bad_samples_test.cpp checkpoint_file_test.cpp checkpoint_test.cpp
     earlier_record_test.cpp ../testing/failing_disk.cpp fault_test.cpp merged_phases_test.cpp pace_test.cpp phases_test.cpp
-    place_test.cpp recorder_test.cpp rows_test.cpp stage_passes_test.cpp stop_test.cpp weights_test.cpp
+    place_test.cpp recorder_test.cpp rows_test.cpp stage_passes_test.cpp stop_test.cpp upgrade_test.cpp weights_test.cpp
   NO_THREADS backlog_test.cpp bad_samples_test.cpp checkpoint_file_test.cpp earlier_record_test.cpp fault_test.cpp pace_test.cpp
-    phases_test.cpp stop_test.cpp weights_test.cpp)
+    phases_test.cpp stop_test.cpp upgrade_test.cpp weights_test.cpp)
 fuzz(checkpoint FILE ../testing/checkpoint_fuzz.cpp USES train_state)
 if(PARAJOULE_TRAIN)
   part(train

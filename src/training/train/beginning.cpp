@@ -19,6 +19,7 @@
 #include "training/nn/profile.h"
 #include "training/train/pretrained.h"
 #include "training/train/training.h"
+#include "training/train/upgrade.h"
 
 namespace parajoule::train {
 namespace {
@@ -46,7 +47,7 @@ void take_first_weights(Job& job, Recorder& recorder) {
     recorder.note(store::Severity::warning, line);
 }
 
-/// Earlier releases accepted the same data in both sets, and their runs must still resume.
+/// A run that has begun goes on, because its data cannot be separated without starting anew.
 void check_distinct_sets(const Job& job, bool resumes, Recorder& recorder) try {
   data::need_distinct(*job.training, *job.validation);
 } catch (const base::Error& error) {
@@ -65,7 +66,7 @@ void warn_of_large_batch(const Job& job, Recorder& recorder) {
 
 void tell_of_shards(const Job& job, Recorder& recorder) {
   if (job.group.rank() != 0 || job.experiment.group_size == 1) return;
-  const experiment::Choice& method = job.experiment.strategy;
+  const experiment::Choice& method = job.experiment.method;
   const std::string note = note_on_shards(methods::method(method.name), method.settings);
   if (!note.empty())
     recorder.note(store::Severity::note,
@@ -131,7 +132,7 @@ base::Seconds communication_per_step(Job& job) {
     job.device->drain();
     shortest = std::min(shortest, monotonic_now() - begin);
   }
-  const base::Settings& settings = job.experiment.strategy.settings;
+  const base::Settings& settings = job.experiment.method.settings;
   const std::int64_t period = settings.entries().contains("period") ? settings.whole("period") : 1;
   return base::Seconds(job.together->minimum(shortest.count()) / double(period));
 }
@@ -177,10 +178,11 @@ void begin(Training& run) {
   warn_of_small_passes(job, recorder);
   warn_of_appearance(job, recorder);
   tell_of_shards(job, recorder);
-  const auto restored = run.checkpoints.restore(job.model.wanted_weights());
+  auto restored = run.checkpoints.restore(job.model.wanted_weights());
   check_distinct_sets(job, restored.has_value(), recorder);
   if (!restored) return take_first_weights(job, recorder);
   for (const std::string& line : restored->skipped) recorder.note(store::Severity::warning, line);
+  upgrade(restored->checkpoint, job.experiment.folder);
   for (const std::string& line : take_up(job, run.at, *restored))
     recorder.note(store::Severity::warning, line);
   recorder.note(store::Severity::note,
@@ -206,7 +208,7 @@ bool take_over(Training& run, const Handover& handover) {
 
 void share_by_speed(Training& run) {
   Job& job = run.job;
-  if (!methods::has_auto_speeds(run.experiment.strategy.settings)) return;
+  if (!methods::has_auto_speeds(run.experiment.method.settings)) return;
   const bool resumed = !job.speeds.empty();
   if (!resumed) job.share_by(measure_speeds(run));
   if (run.control.rank() != 0) return;

@@ -9,12 +9,10 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
-#include "base/public_names.h"
 #include "runs/experiment/method_settings.h"
-#include "training/train/convolutions.h"
 #include "training/train/learnt.h"
 #include "training/train/training.h"
-#include "training/train/weights.h"
+#include "training/train/upgrade.h"
 
 namespace parajoule::train {
 namespace {
@@ -25,31 +23,21 @@ constexpr std::string_view training_print = "fingerprint.training",
 
 using Texts = std::map<std::string, std::string>;
 
-/// A choice with its options. Next to `stored` only those that were known when that was written: a
-/// newer one that nobody set does what was done before, and a run with another value has been
-/// refused by the folder's own list of settings.
-std::string text_of(const experiment::Choice& choice, const std::string* stored) {
-  std::string text = choice.name;
-  for (const auto& [name, entry] : choice.settings.entries())
-    if (!stored || stored->find(fmt::format(" {}=", name)) != stored->npos)
-      text += fmt::format(" {}={}", name, base::written(entry.value));
-  return text;
-}
-
 /// What must be equal for a checkpoint to be taken up: changing any of these in the middle would
 /// give a run that is neither the one nor the other.
-Texts identity(const experiment::Experiment& experiment, const base::Archive* shared = nullptr) {
+Texts identity(const experiment::Experiment& experiment) {
   Texts identity{{"seed", fmt::to_string(experiment.seed)},
                  {"data_fraction", fmt::to_string(experiment.data_fraction)},
                  {"precision", experiment.precision},
                  {"global_batch_size", fmt::to_string(experiment.global_batch_size)}};
   const auto add = [&](const std::string& key, const experiment::Choice& choice) {
-    const std::string stored = shared ? shared->text("identity." + key) : "";
-    identity[key] = text_of(choice, shared ? &stored : nullptr);
+    identity[key] = choice.name;
+    for (const auto& [option, entry] : choice.settings.entries())
+      identity[key + '.' + option] = base::written(entry.value);
   };
   add("model", experiment.model);
   add("data", experiment.data);
-  add("strategy", experiment.strategy);
+  add("method", experiment.method);
   add("optimizer", experiment.optimizer);
   add("schedule", experiment.schedule);
   return identity;
@@ -72,7 +60,7 @@ Position load_position(const base::Archive& archive) {
           .loss_sum = archive.number("position.loss_sum"),
           .loss_samples = archive.number("position.loss_samples"),
           .last_loss = archive.number("position.last_loss"),
-          .evaluated_epoch = evaluated_epoch(archive)};
+          .evaluated_epoch = archive.whole("position.evaluated_epoch")};
 }
 
 /// A rank that is ahead keeps the samples and the loss of each further step in its own file.
@@ -122,6 +110,7 @@ base::Archive take_own(base::Archive& all, comm::Communicator& group) {
 /// Adds which run the checkpoint belongs to, and where that stands.
 void label(Checkpoint& checkpoint, const Job& job, const Position& position) {
   checkpoint.number = position.steps + position.epoch;
+  put_version(checkpoint.shared);
   checkpoint.shared.nest("learnt", learnt_by(job.experiment, *job.training));
   checkpoint.shared.nest("convolutions", job.model.convolutions);
   checkpoint.shared.put(samples, job.training->size());
@@ -179,7 +168,7 @@ Checkpoint gather_alone(Job& job, Position position) {
   if (std::ranges::count(job.traits.needs, methods::Need::Kind::rates, &methods::Need::kind) > 0) {
     base::Archive method;
     job.driver.save_alone(method);
-    all.nest("strategy", method);
+    all.nest("method", method);
   }
   all.put("rescue.rank", std::int64_t(job.group.rank()));
   all.put("rescue.ranks", std::int64_t(job.group.size()));
@@ -189,13 +178,28 @@ Checkpoint gather_alone(Job& job, Position position) {
 
 namespace {
 
-/// `method` is a text of `text_of`.
-bool is_exact(const std::string& method) {
-  const bool compresses = method.find(" compression=") != method.find(" compression=none");
-  return !compresses && experiment::equals_one_process(method.substr(0, method.find(' ')));
+/// Whether the method of this identity gives the weights of one process.
+bool is_exact(const Texts& identity) {
+  const auto compression = identity.find("method.compression");
+  return (compression == identity.end() || compression->second == "none") &&
+         experiment::equals_one_process(identity.at("method"));
 }
 
-/// Checkpoints of earlier releases have no fingerprints.
+void compare_settings(const Job& job, const base::Archive& shared, const auto& refuse) {
+  Texts now = identity(job.experiment), then{{"method", shared.text("identity.method")}};
+  if (shared.holds("identity.method.compression"))
+    then["method.compression"] = shared.text("identity.method.compression");
+  if (is_exact(then) && is_exact(now))
+    std::erase_if(now, [](const auto& setting) { return setting.first.starts_with("method"); });
+  for (const auto& [key, value] : now)
+    if (const std::string stored = shared.text("identity." + key); stored != value) {
+      const std::size_t dot = key.find('.');  // Users know an option by the name of its choice.
+      const std::string name = dot == key.npos ? key : now.at(key.substr(0, dot)) + key.substr(dot);
+      refuse(fmt::format("{} was '{}' and is now '{}'", name, stored, value));
+    }
+}
+
+/// Without a fingerprint, no change is known.
 data::Change change_of(const base::Archive& then, std::string_view name,
                        const data::Fingerprint& now) {
   return then.holds(name) ? data::change_between(then.wholes(name), now) : data::Change::none;
@@ -209,13 +213,7 @@ std::vector<std::string> check_identity(const Job& job, const base::Archive& sha
                                   "run another name, or remove the folder to start from scratch",
                                   job.experiment.folder, changed));
   };
-  Texts compared = identity(job.experiment, &shared);
-  if (is_exact(shared.text("identity.strategy")) &&
-      is_exact(text_of(job.experiment.strategy, nullptr)))
-    compared.erase("strategy");
-  for (const auto& [key, value] : compared)
-    if (const std::string stored = shared.text("identity." + key); stored != value)
-      refuse(fmt::format("{} was '{}' and is now '{}'", base::public_name(key), stored, value));
+  compare_settings(job, shared, refuse);
   // The same settings may lead to data that have changed.
   const base::Archive then = shared.part("learnt"), now = learnt_by(job.experiment, *job.training);
   if (const std::string changed = difference(then, now); !changed.empty()) refuse(changed);
@@ -242,13 +240,13 @@ void check_ranks(const Job& job, std::int64_t ranks) {
             "{}: contains a checkpoint of {} ranks, this run has {}, and with {} the ranks take "
             "different numbers of steps, so the epoch cannot be divided anew: start with {} ranks, "
             "give this run another name, or remove the folder to start from scratch",
-            job.experiment.folder, ranks, job.group.size(), job.experiment.strategy.name, ranks));
+            job.experiment.folder, ranks, job.group.size(), job.experiment.method.name, ranks));
 }
 
 std::string take_up_rescued(Job& job, const base::Archive& all) {
   check_ranks(job, all.whole("rescue.ranks"));
   for (const std::string_view name : Job::parts)
-    if (const base::Archive part = all.part(name); name != "strategy" || !part.entries().empty())
+    if (const base::Archive part = all.part(name); name != "method" || !part.entries().empty())
       job.load(name, part);
   return fmt::format(
       "all ranks continue from the weights and the optimizer that rank {} saved alone{}",
@@ -261,7 +259,7 @@ std::string take_up_regrouped(Job& job, const base::Archive& shared, std::int64_
   const std::string differing = shared.text("differing");
   const bool outer = job.traits.outer_optimizer;
   for (const std::string_view part : Job::parts) {
-    if (differing.find(part) == std::string::npos && !(outer && part == "strategy"))
+    if (differing.find(part) == std::string::npos && !(outer && part == "method"))
       job.load(part, shared.part(part));
     else if (part == "model")
       job.load(part, shared.part("evaluated"));
@@ -276,7 +274,7 @@ std::vector<std::string> take_up_state(Job& job, Position& position,
                                        const Checkpoints::Restored& restored) {
   const base::Archive& shared = restored.checkpoint.shared;
   position = load_position(shared);
-  job.model.convolutions = stored_convolutions(shared);
+  job.model.convolutions = shared.part("convolutions").owning();
   if (shared.holds("rescue.rank")) return {take_up_rescued(job, shared)};
   const std::int64_t group_size = shared.holds("group_size") ? shared.whole("group_size") : 1;
   if (group_size != job.experiment.group_size) return {take_up_regrouped(job, shared, group_size)};

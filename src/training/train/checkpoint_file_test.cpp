@@ -70,7 +70,7 @@ Archive made_up(std::uint64_t seed, std::size_t floats = 1000) {
   archive.put("bits", base::Vector(std::span(bits)));
   archive.put("step", std::int64_t(seed));
   archive.put("rate", random.uniform());
-  archive.put("strategy", std::string_view("local_sgd"));
+  archive.put("method", std::string_view("local_sgd"));
   archive.put("empty", base::Vector(std::span(bits).first(0)), {0, 7});
   archive.put("no name is too odd: \xc3\xa4", std::int64_t(-1));
   return archive;

@@ -138,12 +138,6 @@ base::Seconds agreed_time(comm::Communicator& group, const std::function<void()>
   return base::Seconds(group.maximum(best.count()));
 }
 
-base::Archive stored_convolutions(const base::Archive& checkpoint) {
-  base::Archive stored = checkpoint.part("convolutions").owning();
-  if (!stored.holds("key")) stored.put("key", std::string_view("estimated"));
-  return stored;
-}
-
 nn::Convolutions restored_convolutions(nn::Convolutions layers, const base::Archive& stored) {
   if (!stored.holds("algorithms")) return layers;
   const auto known = nn::convolution_algorithms();

@@ -20,9 +20,6 @@ void choose_convolutions(Training& run, const std::vector<MemoryLimit>& limits);
 base::Seconds agreed_time(comm::Communicator& group, const std::function<void()>& pass,
                           const std::function<base::Seconds()>& clock = monotonic_now);
 
-/// Returns the choice that a run resumes with. That of an earlier release is libtorch's.
-base::Archive stored_convolutions(const base::Archive& checkpoint);
-
 /// Returns `layers` with the stored algorithms, if there are any. Throws Error{input} if one is
 /// unknown or does not apply.
 nn::Convolutions restored_convolutions(nn::Convolutions layers, const base::Archive& stored);

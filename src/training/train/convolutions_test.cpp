@@ -69,7 +69,7 @@ class ChosenConvolutions : public Train {
 TEST_F(ChosenConvolutions, ResumeBitForBitWhateverMemoryIsLeft) {
   for (const std::string method : {"synchronous", "zero"}) {
     Experiment whole = small("whole_" + method), parts = small("parts_" + method);
-    whole.strategy = parts.strategy = choice(methods::method(method));
+    whole.method = parts.method = choice(methods::method(method));
     const Result wanted = run(whole, 2);
     ASSERT_THAT(used(wanted.outcome), HasSubstr("=winograd"));
     leg(parts, 2);
@@ -105,7 +105,7 @@ TEST_F(ChosenConvolutions, AreMeasuredBesideAServerWithoutChangingTheTraining) {
   std::vector<Result> results;
   for (const char* key : {"measured", "libtorch"}) {
     Experiment made = small(key, key);
-    made.strategy = choice(methods::method("bsp"));
+    made.method = choice(methods::method("bsp"));
     made.precision = "float64";
     made.steps = 1;
     run(made, 3);
@@ -176,7 +176,7 @@ TEST_F(ChosenConvolutions, CountInTheMemoryEstimateWithTheBatchOfOnePass) {
   EXPECT_THAT(tight.text(), Not(HasSubstr("workspace")));
   made.convolutions = "libtorch";
   EXPECT_THAT(plan().text(), Not(HasSubstr("workspace")));
-  made.strategy = choice(methods::method("pipeline"), {{"microbatches", std::int64_t(3)}});
+  made.method = choice(methods::method("pipeline"), {{"microbatches", std::int64_t(3)}});
   EXPECT_EQ(plan().batch_of_pass(), 11);
 }
 

@@ -15,18 +15,18 @@ namespace {
 
 std::string why_only_cpus(const experiment::Experiment& experiment) {
   if (experiment.elastic) return "ranks on GPUs cannot leave or join; set elastic = false";
-  if (!experiment.sum.name.empty() && experiment.sum.name != comm::sums().front().name)
+  if (!experiment.allreduce.name.empty() && experiment.allreduce.name != comm::sums().front().name)
     return fmt::format(
         "NCCL has its own all-reduce algorithms; leave out allreduce = \"{}\", and "
         "choose one with NCCL_ALGO",
-        experiment.sum.name);
+        experiment.allreduce.name);
   return {};
 }
 
 /// Servers stay on CPUs.
 bool needs_gpu(const experiment::Experiment& experiment, int rank, const comm::Nodes& nodes) {
-  const methods::Entry& method = methods::method(experiment.strategy.name);
-  const base::Settings& settings = experiment.strategy.settings;
+  const methods::Entry& method = methods::method(experiment.method.name);
+  const base::Settings& settings = experiment.method.settings;
   return method.traits(settings).serving == methods::Serving::none ||
          method.role(rank, int(nodes.node.size()), nodes, settings).trains.has_value();
 }

@@ -78,7 +78,7 @@ class Freeze : public Train {
         {"pipeline",
          {{"replicas", Wholes{2, 1, 1}}, {"microbatches", std::int64_t(2)}, {"recompute", true}}}};
     for (const auto& [method, options] : splits) {
-      made.strategy = choice(methods::method(method), options);
+      made.method = choice(methods::method(method), options);
       EXPECT_LT(largest_difference(alone.weights, fresh(made, 4).weights), 1e-9)
           << method << base::written(made.freeze);
     }
@@ -91,13 +91,13 @@ TEST_F(Freeze, EveryMethodKeepsFrozenValuesAndResumes) {
     SCOPED_TRACE(method.name);
     const methods::Traits traits = method.traits(method.defaults());
     experiment::Experiment made = common;
-    made.strategy = choice(method);
+    made.method = choice(method);
     if (method.name == "pipeline")
-      made.strategy = choice(method, {{"microbatches", std::int64_t(2)}});
+      made.method = choice(method, {{"microbatches", std::int64_t(2)}});
     if (method.name == "backup_workers")
-      made.strategy = choice(method, {{"backups", std::int64_t(0)}});
+      made.method = choice(method, {{"backups", std::int64_t(0)}});
     if (method.name == "local_sgd" || method.name == "diloco")
-      made.strategy = choice(method, {{"period", std::int64_t(2)}});
+      made.method = choice(method, {{"period", std::int64_t(2)}});
     try {
       method.check_optimizer(method.defaults(), {});
     } catch (const base::Error&) {
@@ -120,7 +120,7 @@ TEST_F(Freeze, EveryMethodKeepsFrozenValuesAndResumes) {
 
 TEST_F(Freeze, RoundedTransfersAndBestWeightsKeepThem) {
   experiment::Experiment made = fine_tuning();
-  made.strategy = choice(methods::method("zero"), {{"transfer", std::string("bfloat16")}});
+  made.method = choice(methods::method("zero"), {{"transfer", std::string("bfloat16")}});
   made.keep_best = true;
   fresh(made, 2);
   ASSERT_TRUE(fs::exists(fs::path(made.folder) / "best.ckpt"));
@@ -132,7 +132,7 @@ TEST_F(Freeze, EveryCompressionKeepsThem) {
   made.steps = 12;
   for (const auto& compression : methods::compressions()) {
     SCOPED_TRACE(compression.name);
-    made.strategy =
+    made.method =
         choice(methods::method("synchronous"), {{"compression", std::string(compression.name)}});
     fresh(made, 2);
     expect_frozen(made);
@@ -141,7 +141,7 @@ TEST_F(Freeze, EveryCompressionKeepsThem) {
 
 TEST_F(Freeze, ARankThatJoinsGetsThem) {
   experiment::Experiment made = fine_tuning();
-  made.strategy = choice(methods::method("local_sgd"));
+  made.method = choice(methods::method("local_sgd"));
   made.elastic = true;
   std::vector<Handover> kept(2, Handover([] { return true; }));
   for (const int ranks : {1, 2}) {
@@ -175,7 +175,7 @@ TEST_F(Freeze, TheyAreNeitherSentNorOptimized) {
   experiment::Experiment made = small({"*", "!layer5"});
   constexpr std::int64_t trained = 9 * 4 + 4;
   for (const experiment::Choice& method : {zero(2), choice(methods::method("synchronous"))}) {
-    made.strategy = method;
+    made.method = method;
     EXPECT_LE(fresh(made, 2).steps.back().sent_bytes, 2 * trained * 8) << method.name;
   }
   const base::Archive last = read_archive(train::weights_in(made.folder, Wanted::last).value());
@@ -204,7 +204,7 @@ TEST_F(Freeze, Stage3HoldsAShardAndTwoBlocksOfThemAsEstimated) {
   made.ranks = 4;
   constexpr std::size_t first = 65 * 32, other = 33 * 32, all = first + 11 * other;
   for (const std::int64_t stage : {2, 3}) {
-    made.strategy = zero(stage);
+    made.method = zero(stage);
     comm::Threads(made.ranks).run([&](comm::Communicator& world) {
       Job job(made, world);
       EXPECT_EQ(frozen_elements(job), stage == 2 ? all : all / 4 + first + other);
@@ -230,11 +230,11 @@ TEST_F(Freeze, ShardsOfThemResumeUnderOtherRanksAndMethods) {
                                       {choice(methods::method("synchronous")), 2},
                                       {zero(3), 1},
                                       {zero(2), 2}}) {
-    made.strategy = method;
+    made.method = method;
     const Result result = run(made, ranks, [] { return true; });
     EXPECT_EQ(result.steps.at(0).step, std::exchange(steps, result.outcome.steps));
   }
-  made.strategy = zero(3);
+  made.method = zero(3);
   const Result last = run(made, 3);
   EXPECT_LT(largest_difference(expected, stored(made)), 1e-9);
   ASSERT_EQ(last.metrics.size(), alone.metrics.size());

@@ -153,11 +153,11 @@ class Gpu final : public Device {
   Gpu(int gpu, const experiment::Experiment& experiment, comm::Communicator& host)
       : gpu_(gpu), rank_(host.rank()) {
     const methods::GpuRoute route =
-        gpu_route(methods::method(experiment.strategy.name).traits(experiment.strategy.settings));
+        gpu_route(methods::method(experiment.method.name).traits(experiment.method.settings));
     const auto zeros = std::bind_front(&Gpu::allocate, this);
     if (route != methods::GpuRoute::host)
       nccl_ = std::make_unique<comm::Nccl>(
-          host, comm::Nccl::Options{.gpu = gpu, .allocate = zeros, .give_up = experiment.give_up});
+          host, comm::Nccl::Options{.gpu = gpu, .allocate = zeros, .give_up = experiment.timeout});
     if (route == methods::GpuRoute::nccl) return;
     const auto run_on = [gpu, &experiment](const comm::cuda::Stream& stream, const auto& body) {
       const auto guard = stream_guard(gpu, stream);
@@ -257,7 +257,7 @@ void explaining_gpu_errors(const experiment::Experiment& experiment,
                       "evaluation_batch_size ({}), {}{}or split the model over more ranks",
                       experiment.local_batch_size, experiment.evaluation_batch_size,
                       experiment.precision.ends_with("16") ? "" : "use precision = \"bfloat16\", ",
-                      keeps_residual(experiment.strategy)
+                      keeps_residual(experiment.method)
                           ? "use a compression without error feedback, "
                           : ""));
     for (const std::string_view lead :

@@ -10,7 +10,7 @@ class InGroups : public Train {
  protected:
   experiment::Experiment grouped(std::string_view name, int size) const {
     experiment::Experiment made = experiment(name);
-    made.strategy = choice(methods::method("diloco"), {{"period", 3L}});
+    made.method = choice(methods::method("diloco"), {{"period", 3L}});
     made.data = small_pictures();
     made.global_batch_size = made.reference_batch_size = 12;
     made.group_size = size;
@@ -35,8 +35,7 @@ TEST_F(InGroups, ClipTheGradientOfTheWholeGroup) {
 TEST_F(InGroups, SayThatFourBitsDependOnTheShards) {
   const auto trained = [&](const std::string& compression, int size) {
     experiment::Experiment made = grouped(compression + std::to_string(size), size);
-    made.strategy =
-        choice(methods::method("diloco"), {{"period", 3L}, {"compression", compression}});
+    made.method = choice(methods::method("diloco"), {{"period", 3L}, {"compression", compression}});
     made.steps = 3;
     return run(made, 2 * size);
   };
@@ -56,7 +55,7 @@ TEST_F(InGroups, SayThatFourBitsDependOnTheShards) {
 TEST_F(InGroups, StopWhenOneRankIsAskedAndResumeBitForBit) {
   experiment::Experiment whole = grouped("whole", 2), parts = grouped("parts", 2);
   for (experiment::Experiment* made : {&whole, &parts}) {
-    made->strategy = streaming();
+    made->method = streaming();
     made->model = choice(nn::model("resnet20"), {{"width", 2L}});
     made->optimizer = choice(optimize::optimizer("adam"));
     made->steps = 10;
@@ -91,7 +90,7 @@ TEST_F(InGroups, ResumeWithAnotherSizeFromTheMeanWithoutTheOuterMomentum) {
 TEST_F(InGroups, ResumeAnExchangeWithAnotherNumberOfGroups) {
   for (const int size : {1, 2}) {
     experiment::Experiment made = grouped(std::to_string(size), size);
-    made.strategy = streaming();
+    made.method = streaming();
     made.checkpoint_every_steps = 14;
     run(made, 3 * size);
     forget_the_end(made, 21);

@@ -63,8 +63,8 @@ struct Classified {
 /// Throws Error{usage} if the experiment's model does not classify images.
 void need_classifier(const experiment::Experiment& experiment);
 
-/// The `top` classes of each file. Opens the data set only for weights of earlier versions. Throws
-/// as `evaluate` does.
+/// The `top` classes of each file. Opens the data set only if the weights do not describe
+/// their images. Throws as `evaluate` does.
 std::vector<Classified> classify(Inference inference,
                                  const std::vector<std::filesystem::path>& files, std::int64_t top);
 

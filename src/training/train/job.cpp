@@ -39,11 +39,11 @@ class TimedTransfer final : public comm::Request::Transfer {
 
 std::vector<methods::Role> roles_of(const experiment::Experiment& experiment,
                                     const comm::Communicator& group) {
-  const methods::Entry& method = methods::method(experiment.strategy.name);
+  const methods::Entry& method = methods::method(experiment.method.name);
   const comm::Nodes nodes = group.nodes();
   std::vector<methods::Role> roles;
   for (int rank = 0; rank < group.size(); ++rank)
-    roles.push_back(method.role(rank, group.size(), nodes, experiment.strategy.settings));
+    roles.push_back(method.role(rank, group.size(), nodes, experiment.method.settings));
   return roles;
 }
 
@@ -117,7 +117,7 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world,
       phases(std::bind_front(&Device::when_done, device.get())),
       fault(InjectedFault::of_environment(world.rank())),
       group(*device, phases, fault),
-      traits(methods::method(experiment.strategy.name).traits(experiment.strategy.settings)),
+      traits(methods::method(experiment.method.name).traits(experiment.method.settings)),
       part(roles_of(experiment, world)[std::size_t(world.rank())]),
       rounds(methods::rounds_of(roles_of(experiment, world))),
       trainers(trainers_of(roles_of(experiment, world))),
@@ -153,13 +153,13 @@ Job::Job(const experiment::Experiment& experiment, comm::Communicator& world,
 }
 
 std::unique_ptr<methods::Method> Job::make_method(comm::Communicator& world) {
-  auto method = make_in_groups(methods::method(experiment.strategy.name), group,
-                               experiment.strategy.settings, experiment.group_size);
+  auto method = make_in_groups(methods::method(experiment.method.name), group,
+                               experiment.method.settings, experiment.group_size);
   return simulated ? simulated->timed(std::move(method), world) : std::move(method);
 }
 
 bool Job::one_pace() const {
-  return rounds.length == 1 && !methods::has_auto_speeds(experiment.strategy.settings);
+  return rounds.length == 1 && !methods::has_auto_speeds(experiment.method.settings);
 }
 
 void Job::share_by(std::vector<double> measured) {
@@ -230,7 +230,7 @@ void Job::finish() {
 
 void Job::save(base::Archive& archive, Saving saving) {
   model.save(archive);
-  if (saving == Saving::together) archive.nest("strategy", lent_state(driver));
+  if (saving == Saving::together) archive.nest("method", lent_state(driver));
   archive.nest("schedule", lent_state(rate));
   archive.nest("loss_scale", lent_state(model.loss_scale));
   base::Archive samples = lent_state(worker);
@@ -245,11 +245,11 @@ void Job::load(std::string_view part, const base::Archive& archive) {
   if (part == "model")
     model.load(nn::flat_weights(archive, model.layout, model.net.order(), model.element), archive);
   if (part == "optimizer") model.load_optimizer(archive);
-  if (part == "strategy") driver.load(archive);
+  if (part == "method") driver.load(archive);
   if (part == "schedule") rate.load(archive);
   if (part == "loss_scale") model.loss_scale.load(archive);
   if (part == "samples") worker.load(archive);
-  if (part == "samples" && methods::has_auto_speeds(experiment.strategy.settings))
+  if (part == "samples" && methods::has_auto_speeds(experiment.method.settings))
     load_speeds(archive);
 }
 

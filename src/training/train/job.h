@@ -109,9 +109,9 @@ class Job {
   void finish();
 
   /// Everything that changes in training but the position in it, under the names of its parts.
-  static constexpr std::string_view parts[] = {"model",    "optimizer",  "strategy",
+  static constexpr std::string_view parts[] = {"model",    "optimizer",  "method",
                                                "schedule", "loss_scale", "samples"};
-  /// Saving `alone` leaves out "strategy", the only part that needs the other ranks.
+  /// Saving `alone` leaves out "method", the only part that needs the other ranks.
   enum class Saving : std::uint8_t { together, alone };
   /// Large entries are lent, not copied. `ModelState::save_shard` has what is divided among ranks.
   void save(base::Archive& archive, Saving saving);

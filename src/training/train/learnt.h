@@ -56,10 +56,10 @@ base::Archive learnt_by(const experiment::Experiment& experiment, const data::Da
 base::Archive learnt_by(const experiment::Choice& model);
 
 /// What has another meaning now: "fourcastnet.target was tendency and is now direct". Empty where
-/// nothing has, or where nothing was kept, as by earlier versions.
+/// nothing has, or where nothing was kept.
 std::string difference(const base::Archive& then, const base::Archive& now);
 
-/// Whether all that was kept `then` is the same `now`. Earlier versions kept less.
+/// Whether all that was kept `then` is the same `now`.
 bool unchanged(const base::Archive& then, const base::Archive& now);
 
 /// What a classifier takes and gives.
@@ -70,7 +70,7 @@ struct LearntImages {
   std::map<std::string, std::string> preprocessing;  ///< options of the data set, as written
 };
 
-/// None for weather, and for weights of earlier versions.
+/// None for weather, and for weights that do not describe their images.
 std::optional<LearntImages> learnt_images(const base::Archive& then);
 
 /// What a language model takes and gives.

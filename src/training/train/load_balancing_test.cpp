@@ -18,7 +18,7 @@ class LoadBalancing : public Train {
   /// Two epochs of 13 steps. The weights stay as they are, so a loss identifies its samples.
   experiment::Experiment balanced(std::string_view method, const Given& given = {}) const {
     experiment::Experiment made = experiment(method);
-    made.strategy = choice(methods::method(method), given);
+    made.method = choice(methods::method(method), given);
     made.load_balancing = experiment::LoadBalancing::dynamic;
     made.data = small_pictures();
     made.global_batch_size = 20;

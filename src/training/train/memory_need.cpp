@@ -75,7 +75,7 @@ MemoryNeed MemoryPlan::expected(const experiment::Choice& method, int rank, int 
 }
 
 std::int64_t MemoryPlan::batch_of_pass() const {
-  const methods::Holding held = holding(experiment_.strategy, 0, experiment_.ranks);
+  const methods::Holding held = holding(experiment_.method, 0, experiment_.ranks);
   if (held.stages.empty()) return (batch_ + held.microbatches - 1) / held.microbatches;
   int replicas = experiment_.ranks;
   for (const methods::Stage& stage : held.stages)
@@ -85,7 +85,7 @@ std::int64_t MemoryPlan::batch_of_pass() const {
 }
 
 nn::WorkspaceLimit MemoryPlan::workspace_limit(const std::vector<MemoryLimit>& limits, int rank) {
-  return {.bytes = memory_left(limits, expected(experiment_.strategy, rank, experiment_.ranks)),
+  return {.bytes = memory_left(limits, expected(experiment_.method, rank, experiment_.ranks)),
           .element = nn::element_of(nn::precision(experiment_.precision)),
           .threads = experiment_.threads,
           .evaluation_batch = std::min(experiment_.evaluation_batch_size, validation_samples_)};
@@ -105,14 +105,14 @@ double MemoryPlan::workspace(int rank) {
 /// One rank of each stage of a pipeline; none for other methods.
 std::vector<int> MemoryPlan::distinct_ranks() const {
   std::set<int> ranks;
-  const methods::Holding held = holding(experiment_.strategy, 0, experiment_.ranks);
+  const methods::Holding held = holding(experiment_.method, 0, experiment_.ranks);
   for (const methods::Stage& stage : held.stages) ranks.insert(stage.ranks[0]);
   return {ranks.begin(), ranks.end()};
 }
 
 int MemoryPlan::fullest_rank() {
   const auto total = [&](int rank) {
-    return expected(experiment_.strategy, rank, experiment_.ranks).total();
+    return expected(experiment_.method, rank, experiment_.ranks).total();
   };
   int fullest = 0;
   for (const int rank : distinct_ranks())
@@ -121,7 +121,7 @@ int MemoryPlan::fullest_rank() {
 }
 
 const MemoryLimit* MemoryPlan::exceeded_limit() {
-  const MemoryNeed need = expected(experiment_.strategy, fullest_rank(), experiment_.ranks);
+  const MemoryNeed need = expected(experiment_.method, fullest_rank(), experiment_.ranks);
   for (const MemoryLimit& limit : limits_)
     if (limit.counted(need) > limit.bytes) return &limit;
   return nullptr;
@@ -129,7 +129,7 @@ const MemoryLimit* MemoryPlan::exceeded_limit() {
 
 std::string MemoryPlan::text() {
   const int ranks = experiment_.ranks, fullest = fullest_rank();
-  MemoryNeed need = expected(experiment_.strategy, fullest, ranks);
+  MemoryNeed need = expected(experiment_.method, fullest, ranks);
   need.workspace = workspace(fullest);
   const std::string who =
       distinct_ranks().empty() ? "each rank" : fmt::format("the fullest rank, {},", fullest);
@@ -150,7 +150,7 @@ std::string MemoryPlan::text() {
   if (const double order = (experiment_.data_fraction < 1 ? 16 : 8) * double(training_samples_);
       order >= 1e6)
     line += fmt::format(", and {} of main memory for the order of samples", bytes_text(order));
-  const experiment::Choice& method = experiment_.strategy;
+  const experiment::Choice& method = experiment_.method;
   const methods::Holding held = holding(method, 0, ranks);
   if (const auto cuts = held.cuts(); !cuts.empty())
     line += fmt::format("; {}.cuts = {} of {} blocks", method.name, cuts, layout_.blocks.size());
@@ -175,9 +175,9 @@ void MemoryPlan::require_fit(const DeviceChoice& device, Neighbours neighbours, 
 void MemoryPlan::require_fit(const std::vector<MemoryLimit>& limits, int ranks_on_node) {
   limits_ = limits;
   // The last rank has the smallest shard.
-  MemoryNeed least = certain(experiment_.strategy, experiment_.ranks - 1, experiment_.ranks);
+  MemoryNeed least = certain(experiment_.method, experiment_.ranks - 1, experiment_.ranks);
   for (const int rank : distinct_ranks())
-    least = std::ranges::min(least, certain(experiment_.strategy, rank, experiment_.ranks), {},
+    least = std::ranges::min(least, certain(experiment_.method, rank, experiment_.ranks), {},
                              &MemoryNeed::total);
   for (const MemoryLimit& limit : limits) {
     if (limit.counted(least) <= limit.bytes) continue;
@@ -185,7 +185,7 @@ void MemoryPlan::require_fit(const std::vector<MemoryLimit>& limits, int ranks_o
         base::Fault::environment,
         fmt::format("the model does not fit: with method = {}, each rank needs at least {}, but {} "
                     "leaves it {}; {}",
-                    experiment_.strategy.name, bytes_text(limit.counted(least)), limit.name,
+                    experiment_.method.name, bytes_text(limit.counted(least)), limit.name,
                     bytes_text(limit.bytes), remedy(limits, ranks_on_node)));
   }
 }
@@ -193,7 +193,7 @@ void MemoryPlan::require_fit(const std::vector<MemoryLimit>& limits, int ranks_o
 /// Ranks take their passes one after the other, unless they split the model. The estimate decides
 /// here, because a process that takes all memory of a node harms the others on it.
 std::string MemoryPlan::require_fit_together(const std::vector<MemoryLimit>& limits) {
-  const experiment::Choice& method = experiment_.strategy;
+  const experiment::Choice& method = experiment_.method;
   const int ranks = experiment_.ranks;
   const MemoryNeed need = expected(method, fullest_rank(), ranks);
   const nn::Input& input = net_.input();
@@ -242,7 +242,7 @@ std::string MemoryPlan::remedy(const std::vector<MemoryLimit>& limits, int ranks
       if (!fits(certain(method, 0, ranks)) || !fits(expected(method, 0, ranks))) continue;
       return fmt::format(
           "method = {}{} would fit with ranks = {}{}{}{}", entry.name,
-          entry.name == experiment_.strategy.name ? " with its default options" : "", ranks,
+          entry.name == experiment_.method.name ? " with its default options" : "", ranks,
           ranks > ranks_on_node ? fmt::format(", {} on each node", ranks_on_node) : "",
           experiment_.global_batch_size % ranks != 0 ? ", and a global_batch_size that they divide"
                                                      : "",

@@ -29,14 +29,14 @@ class EveryMethod : public Train, public testing::WithParamInterface<std::string
   experiment::Experiment experiment_of(std::string_view name) const {
     const methods::Entry& method = methods::method(GetParam());
     experiment::Experiment made = experiment(name);
-    made.strategy = choice(method);
+    made.method = choice(method);
     if (traits().stages) {
       made.model = choice(nn::model("mlp"), {{"hidden", std::vector<std::int64_t>{32, 32, 32}}});
-      if (!traits().drains) made.strategy = choice(method, {{"microbatches", std::int64_t(2)}});
+      if (!traits().drains) made.method = choice(method, {{"microbatches", std::int64_t(2)}});
     }
     // Which gradients are dropped depends on time.
     if (method.name == "backup_workers")
-      made.strategy = choice(method, {{"backups", std::int64_t(0)}});
+      made.method = choice(method, {{"backups", std::int64_t(0)}});
     try {
       method.check_optimizer(method.defaults(), 0.9);
     } catch (const base::Error&) {
@@ -82,10 +82,9 @@ TEST_P(EveryMethod, ResumesBitForBitWithTheSameRanks) {
 TEST_P(EveryMethod, GoesOnFromWhatARankSavedWhenAnotherWasLost) {
   experiment::Experiment made = quick("lost");
   if (GetParam() == "biased_local_sgd")
-    made.strategy =
-        choice(methods::method(GetParam()), {{"slow_ranks", std::vector<std::int64_t>{1}},
-                                             {"slow_steps", std::int64_t(1)},
-                                             {"fast_steps", std::int64_t(3)}});
+    made.method = choice(methods::method(GetParam()), {{"slow_ranks", std::vector<std::int64_t>{1}},
+                                                       {"slow_steps", std::int64_t(1)},
+                                                       {"fast_steps", std::int64_t(3)}});
   made.evaluate_every_steps = 2;  // All ranks meet, so none falls far behind.
   if (methods::method(GetParam()).splits()) made.checkpoint_every_steps = 2;  // It has no rescue.
   int questions = 0;
@@ -194,7 +193,7 @@ class RanksApart : public Train {
   /// One epoch of 125 steps.
   experiment::Experiment long_epoch(std::string_view name, experiment::Choice method) const {
     experiment::Experiment made = experiment(name);
-    made.strategy = std::move(method);
+    made.method = std::move(method);
     made.data = small_pictures();
     made.global_batch_size = made.reference_batch_size = 2;
     made.learning_rate = 0.001;
@@ -244,7 +243,7 @@ TEST_F(RanksApart, GoOnFromTheSlowestWithOtherRanks) {
 
 TEST_F(Train, ALossThatIsNoNumberIsNamedWhileTheServerIsAtACheckpoint) {
   experiment::Experiment made = experiment("asp");
-  made.strategy = choice(methods::method("asp"));
+  made.method = choice(methods::method("asp"));
   made.data = small_pictures();
   made.checkpoint_every_steps = 2;
   setenv("PARAJOULE_FAULT", "rank=1 step=1 kind=nan", 1);
@@ -256,7 +255,7 @@ TEST_F(Train, ALossThatIsNoNumberIsNamedWhileTheServerIsAtACheckpoint) {
 TEST_F(Train, GossipFinishesWithoutARankWhoseLossIsNoNumberAndThenFails) {
   for (const char* name : {"adpsgd", "dpsgd", "prague"}) {
     experiment::Experiment made = experiment(name);
-    made.strategy = choice(methods::method(name));
+    made.method = choice(methods::method(name));
     made.data = small_pictures();
     made.epochs = 10;
     made.steps.reset();
@@ -283,7 +282,7 @@ TEST_F(Train, GossipFinishesWithoutARankWhoseLossIsNoNumberAndThenFails) {
 TEST_F(Train, RecordsTheStalenessOfEachRank) {
   const auto recorded = [&](const char* name, const Given& given) {
     experiment::Experiment made = experiment(name);
-    made.strategy = choice(methods::method(name), given);
+    made.method = choice(methods::method(name), given);
     made.data = small_pictures();
     std::map<std::string, double> found;
     for (const auto& row : store::Reader(run(made, 3).outcome.record).rows<store::Setting>())

@@ -82,7 +82,7 @@ std::string_view why_no_chain(nn::Net& net, const data::Dataset& dataset) {
 layout::Layout layout_for(const experiment::Experiment& experiment, nn::Net& net,
                           const data::Dataset& dataset) {
   nn::freeze(net, experiment.freeze);
-  const experiment::Choice& method = experiment.strategy;
+  const experiment::Choice& method = experiment.method;
   if (!traits_of(method).stages && !traits_of(method).shapes) return nn::layout_of(net);
   require_chain(method.name, net, dataset);
   layout::Layout layout = nn::profiled_layout_of(net);
@@ -93,8 +93,8 @@ layout::Layout layout_for(const experiment::Experiment& experiment, nn::Net& net
 methods::Holding holding_of(const experiment::Experiment& experiment, nn::Net& net,
                             const layout::Layout& layout, const data::Dataset& dataset, int rank,
                             int ranks) {
-  const methods::Entry& method = methods::method(experiment.strategy.name);
-  methods::Holding holding = methods::holding_of(method, experiment.strategy.settings, layout,
+  const methods::Entry& method = methods::method(experiment.method.name);
+  methods::Holding holding = methods::holding_of(method, experiment.method.settings, layout,
                                                  {rank, ranks, experiment.global_batch_size});
   if (holding.kind == methods::Holding::Kind::shard) require_chain(method.name, net, dataset);
   if (holding.splits_backward)
@@ -125,7 +125,7 @@ ModelState::ModelState(const experiment::Experiment& experiment, const data::Dat
       frozen{.weights = held.own.frozen,
              .buffers = group.allocate(element, frozen_layout.buffer_count())},
       replica(bound(net, held, group.allocate(element, layout.buffer_count()))),
-      copies{.weights = traits_of(experiment.strategy).one_model
+      copies{.weights = traits_of(experiment.method).one_model
                             ? replica.weights
                             : group.allocate(element, replica.weights.count()),
              .gradients = {},

@@ -92,7 +92,7 @@ TEST_F(Train, ResumesBitForBitFromACheckpointAtTheEndOfAnEpoch) {
   for (const char* method : {"local_sgd", "pipe_sgd", "bsp"}) {
     experiment::Experiment made = experiment(method);
     made.data = small_pictures();
-    made.strategy = choice(methods::method(method));
+    made.method = choice(methods::method(method));
     made.epochs = 3;  // of five steps
     const Result uninterrupted = run(made, 3);
     made.folder += "-saved";
@@ -124,7 +124,7 @@ TEST_F(Train, GoesOnWithAnyRanksFromASynchronousCheckpoint) {
 // Replicas that differ have no successors among other ranks: the weights that are evaluated go on.
 TEST_F(Train, GoesOnWithOtherRanksFromTheMeanOfReplicasThatDiffer) {
   experiment::Experiment made = experiment("apart");
-  made.strategy = choice(methods::method("local_sgd"), {{"period", std::int64_t(7)}});
+  made.method = choice(methods::method("local_sgd"), {{"period", std::int64_t(7)}});
   made.checkpoint_every_steps = 9;  // two steps after the last mean
   run(made, 2);
   forget_the_end(made, 21);

@@ -29,7 +29,7 @@ class Shares : public Train {
   experiment::Experiment unequal(std::string_view name, bool biased = false) const {
     experiment::Experiment made = experiment(name);
     made.data = small_pictures();
-    made.strategy =
+    made.method =
         choice(methods::method("biased_local_sgd"), {{"slow_ranks", std::vector<std::int64_t>{1}},
                                                      {"slow_steps", std::int64_t(1)},
                                                      {"fast_steps", std::int64_t(5)},

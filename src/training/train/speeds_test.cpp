@@ -23,7 +23,7 @@ class Speeds : public Train {
   experiment::Experiment measuring(const char* method, Given given = {}) const {
     experiment::Experiment made = experiment(method);
     given["speeds"] = std::string("auto");
-    made.strategy = choice(methods::method(method), given);
+    made.method = choice(methods::method(method), given);
     made.data = small_pictures();
     made.global_batch_size = 6;
     made.epochs = 1;
@@ -96,14 +96,14 @@ TEST_F(Speeds, MeasuringChangesNeitherWeightsNorRunningStatistics) {
   EXPECT_THAT([&] { run(made, 2); },
               testing::ThrowsMessage<base::Error>(testing::HasSubstr("start with ranks = 1")));
   made.folder += "-plain";
-  made.strategy = choice(methods::method("adpsgd"));
+  made.method = choice(methods::method("adpsgd"));
   ASSERT_FALSE(measured.weights.empty());
   EXPECT_TRUE(run(made, 1).weights == measured.weights);
 }
 
 TEST_F(Speeds, EachGradientOfBackupWorkersIsAppliedOrRecordedAsDropped) {
   experiment::Experiment made = experiment("backup_workers");
-  made.strategy = choice(methods::method("backup_workers"));
+  made.method = choice(methods::method("backup_workers"));
   made.data = small_pictures();
   made.steps = 4;
   slow_down(1);

@@ -68,7 +68,7 @@ class Split : public Train {
     for (const std::int64_t option : options) {
       SCOPED_TRACE(fmt::format("{} {} on {}, {}, {}", method, option, ranks, made.optimizer.name,
                                made.precision));
-      made.strategy = choice(entry, {{std::string(entry.options[0].name), option}});
+      made.method = choice(entry, {{std::string(entry.options[0].name), option}});
       expect_same(fresh(made, ranks), wanted, tolerance);
     }
   }
@@ -86,14 +86,14 @@ class Split : public Train {
 
   Result piped(experiment::Experiment made, const Wholes& replicas, Given options) const {
     if (!options.contains("placement")) options["replicas"] = replicas;
-    made.strategy = choice(methods::method("pipeline"), options);
+    made.method = choice(methods::method("pipeline"), options);
     return fresh(made, int(std::reduce(replicas.begin(), replicas.end())));
   }
 
   Result accumulated(experiment::Experiment made, std::int64_t stage, int ranks,
                      std::int64_t microbatches = 2) const {
-    made.strategy = choice(methods::method("zero"),
-                           {{"stage", stage}, {"microbatches", microbatches}, {"recompute", true}});
+    made.method = choice(methods::method("zero"),
+                         {{"stage", stage}, {"microbatches", microbatches}, {"recompute", true}});
     return fresh(made, ranks);
   }
 
@@ -241,7 +241,7 @@ TEST_F(Split, AllRanksSkipAStepThatOverflowsInOneShard) {
   made.freeze = {"layer2"};
   const Result frozen = fresh(made, 4);
   expect_equal(frozen, made, 4, "zero", {3}, 1e-6);
-  made.strategy = choice(methods::method("local_sgd"));
+  made.method = choice(methods::method("local_sgd"));
   made.group_size = 4;  // One group trains synchronously.
   expect_same(fresh(made, 4), frozen, 1e-6);
 }
@@ -263,7 +263,7 @@ TEST_F(Split, RunsFourCastNetOrSaysWhyNot) {
   expect_same(piped(weather("direct", 1), {1, 2}, {}), fresh(weather("direct", 1), 1), 1e-12);
   for (experiment::Experiment made : {weather("tendency", 1), weather("direct", 2)}) {
     expect_equal(fresh(made, 1), made, 3, "zero", {1}, 1e-12);
-    made.strategy = choice(methods::method("zero"));
+    made.method = choice(methods::method("zero"));
     EXPECT_THAT([&] { fresh(made, 1); },
                 testing::ThrowsMessage<base::Error>(HasSubstr("use zero with stage = 1")));
   }
@@ -296,7 +296,7 @@ TEST_F(Clipping, LimitsTheStepOfEveryMethod) {
   made.steps = 3;
   for (const methods::Entry& method : methods::methods()) {
     if (method.traits(method.defaults()).drains) continue;  // It refuses clip_norm.
-    made.strategy = choice(method);
+    made.method = choice(method);
     EXPECT_LT(distance(fresh(made, 3), start), 3 * 3 * step) << method.name;
   }
 }

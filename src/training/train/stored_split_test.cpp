@@ -27,7 +27,7 @@ class StoredSplit : public Train {
  protected:
   experiment::Experiment small(std::string_view name, const experiment::Choice& method) const {
     experiment::Experiment made = experiment(name);
-    made.strategy = method;
+    made.method = method;
     made.model = choice(nn::model("mlp"), {{"hidden", std::vector<std::int64_t>{3, 4}}});
     made.data = small_pictures();
     made.optimizer = choice(optimize::optimizer("adamw"));
@@ -46,7 +46,7 @@ class StoredSplit : public Train {
 
   /// Trains until it is stopped, which takes a step or two.
   Result leg(experiment::Experiment made, const experiment::Choice& method, int ranks) const {
-    made.strategy = method;
+    made.method = method;
     return run(made, ranks, [] { return true; });
   }
 
@@ -150,8 +150,8 @@ TEST_F(StoredSplit, ResumesWithoutASharedFolder) {
 TEST_F(StoredSplit, NamesAMissingOrDamagedShardAndTakesTheCheckpointBefore) {
   for (const bool missing : {true, false}) {
     const auto made = small(missing ? "missing" : "damaged", missing ? zero(3) : hybrid(1));
-    const std::int64_t before = leg(made, made.strategy, 3).outcome.steps;
-    leg(made, made.strategy, 3);
+    const std::int64_t before = leg(made, made.method, 3).outcome.steps;
+    leg(made, made.method, 3);
     const fs::path shard = last_of(made).replace_extension("rank2.ckpt");
     fs::resize_file(shard, 100);
     if (missing) fs::remove(shard);

@@ -25,7 +25,7 @@ TEST_F(Train, EvaluatesWithinEpochsWithoutChangingTheWeights) {
   for (const char* method : {"local_sgd", "pipe_sgd", "bsp"}) {
     experiment::Experiment made = experiment(method);
     made.data = small_pictures();
-    made.strategy = choice(methods::method(method));
+    made.method = choice(methods::method(method));
     made.epochs = 2;
     const Result plain = run(made, 3);
     made.folder += "-often";
@@ -41,7 +41,7 @@ TEST_F(Train, EvaluatesWithinEpochsWithoutChangingTheWeights) {
 TEST_F(Train, EndsAtTheFirstEvaluationThatReachesATarget) {
   experiment::Experiment made = experiment("never");
   made.data = small_pictures();
-  made.strategy = choice(methods::method("bsp"));
+  made.method = choice(methods::method("bsp"));
   made.epochs = 2;
   made.target_loss = 0;
   EXPECT_EQ(run(made, 3).outcome.steps, 10);

@@ -491,7 +491,7 @@ std::unique_ptr<Job> make_job(const experiment::Experiment& experiment, comm::Co
   if (world.rank() == 0 && !choice.remark.empty())
     recorder.note(store::Severity::note, choice.remark);
   if (!choice.gpu) return std::make_unique<Job>(experiment, world, choice);
-  const experiment::Choice& method = experiment.strategy;
+  const experiment::Choice& method = experiment.method;
   if (world.rank() == 0 && world.size() > 1 &&
       gpu_route(methods::method(method.name).traits(method.settings)) != methods::GpuRoute::host)
     for (const std::string& line : comm::nccl::warnings(world.nodes().count()))
@@ -521,7 +521,7 @@ void save_energy(Training& run, const DeviceChoice& choice, const Hardware& hard
   run.recorder.save_energy(
       experiment, hardware,
       {.gpu = choice.gpu->uuid,
-       .period = methods::period_of(run.job.traits, experiment.strategy.settings),
+       .period = methods::period_of(run.job.traits, experiment.method.settings),
        .pipeline = run.job.traits.stages});
 }
 

@@ -160,7 +160,7 @@ TEST_F(Train, EvaluatesTheStatisticsAndViewsThatWereAskedFor) {
   made.steps = 3;
   const auto trained = [&](experiment::Buffers buffers, bool augmented) {
     made.folder =
-        (folder_ / (made.strategy.name + std::to_string(2 * int(buffers) + augmented))).string();
+        (folder_ / (made.method.name + std::to_string(2 * int(buffers) + augmented))).string();
     made.buffers = buffers;
     made.augment_validation = augmented;
     return run(made, 2);
@@ -172,7 +172,7 @@ TEST_F(Train, EvaluatesTheStatisticsAndViewsThatWereAskedFor) {
   EXPECT_NE(loss(experiment::Buffers::first, false), usual);
   EXPECT_NE(loss(experiment::Buffers::mean, true), usual);
   // A method that evaluates the mean of its replicas has no say in it.
-  made.strategy = choice(methods::method("local_sgd"));
+  made.method = choice(methods::method("local_sgd"));
   const Result first = trained(experiment::Buffers::first, false);
   const Result mean = trained(experiment::Buffers::mean, false);
   EXPECT_NE(first.metrics.front().numerator, mean.metrics.front().numerator);

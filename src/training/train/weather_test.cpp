@@ -83,7 +83,7 @@ TEST_F(Weather, UnusedParametersNeitherHangNorSkewMethods) {
                                       {"local_sgd", {{"period", std::int64_t(1)}}}}) {
     experiment::Experiment made = weather(method);
     const auto& entry = methods::method(method);
-    made.strategy = {.name = method, .settings = base::Settings(method, entry.options, given)};
+    made.method = {.name = method, .settings = base::Settings(method, entry.options, given)};
     made.optimizer = choice(optimize::optimizer("sgd"), {{"momentum", 0.0}});
     made.folder = (folder_ / method).string();
     experiment::Experiment single = made;

@@ -12,6 +12,7 @@
 #include "runs/launch/run_folder.h"
 #include "training/train/broadcast.h"
 #include "training/train/checkpoint_file.h"
+#include "training/train/upgrade.h"
 
 namespace parajoule::train {
 namespace {
@@ -21,6 +22,7 @@ namespace fs = std::filesystem;
 constexpr std::string_view best_name = "best.ckpt";
 
 void put_best(base::Archive& archive, const Weights& weights, double loss, std::int64_t epoch) {
+  put_version(archive);
   archive.nest("model", weights.values);
   archive.nest("learnt", weights.learnt);
   archive.nest("convolutions", weights.convolutions);
@@ -43,20 +45,14 @@ std::optional<fs::path> weights_in(const fs::path& run_folder, Wanted wanted) {
   return launch::newest_checkpoint(run_folder);
 }
 
-std::int64_t evaluated_epoch(const base::Archive& checkpoint) {
-  for (const std::string_view name : {"epoch", "position.evaluated_epoch"})
-    if (checkpoint.holds(name)) return checkpoint.whole(name);
-  // Earlier versions kept only the epoch under way.
-  if (!checkpoint.holds("position.epoch")) return 0;
-  return std::max<std::int64_t>(checkpoint.whole("position.epoch"), 1) - 1;
-}
-
 Weights read_weights(const fs::path& file) {
-  const base::Archive all = open_archive(file).content;
+  base::Archive all = open_archive(file).content;
+  upgrade(all, file);
+  const char* const epoch = all.holds("epoch") ? "epoch" : "position.evaluated_epoch";
   // Where ranks differ, the weights that are evaluated are none of theirs.
   Weights weights{.values = all.part("evaluated"),
                   .learnt = all.part("learnt").owning(),
-                  .epoch = evaluated_epoch(all),
+                  .epoch = all.holds(epoch) ? all.whole(epoch) : 0,
                   .split = is_split(all),
                   .convolutions = all.part("convolutions").owning()};
   if (weights.values.entries().empty()) weights.values = all.part("model");

@@ -23,16 +23,13 @@ std::optional<std::filesystem::path> weights_in(const std::filesystem::path& run
                                                 Wanted wanted);
 
 struct Weights {
-  base::Archive values;  ///< with running statistics, as nn/archived.h stores them
-  base::Archive learnt;  ///< what they were trained to do (learnt.h); of earlier versions: nothing
-  std::int64_t epoch = 0;           ///< of their last evaluation, from 0
-  bool split = false;               ///< No rank of their training held all of them.
+  base::Archive values;    ///< with running statistics, as nn/archived.h stores them
+  base::Archive learnt;    ///< what they were trained to do (learnt.h), as far as it was kept
+  std::int64_t epoch = 0;  ///< of their last evaluation, from 0
+  bool split = false;      ///< No rank of their training held all of them.
   base::Archive convolutions = {};  ///< the algorithms of their training (convolutions.h)
   bool pretrained = false;  ///< `values` are named and shaped by another library (pretrained.h).
 };
-
-/// The last epoch that was evaluated before a checkpoint was written; 0 if none was.
-std::int64_t evaluated_epoch(const base::Archive& checkpoint);
 
 /// Those that were evaluated; the entries refer to the files. Throws as `read_archive` and
 /// `open_rank_files`, and Error{input} if the file holds none.

@@ -43,10 +43,8 @@ void FirstDecay::save(base::Archive& archive) const {
   archive.put("decayed", std::int64_t(decayed_));
 }
 
-/// Checkpoints of version 0.1.0 have the last rate alone.
 void FirstDecay::load(const base::Archive& archive) {
-  last_ = highest_ = archive.number("last_rate");
-  if (!archive.holds("highest_rate")) return;
+  last_ = archive.number("last_rate");
   highest_ = archive.number("highest_rate");
   held_ = archive.whole("rate_held") != 0;
   decayed_ = archive.whole("decayed") != 0;

@@ -32,10 +32,10 @@ std::vector<Overlap> made_overlaps() {
            {{.name = "merge_by",
              .kind = Option::Kind::word,
              .fallback = "bytes",
-             .help = "bytes: merge until merge_bytes is reached; times: merge where measured "
+             .help = "bytes: merge until bucket_bytes is reached; times: merge where measured "
                      "backward and all-reduce times show a gain (MG-WFBP)",
              .choices = {"bytes", "times"}},
-            {.name = "merge_bytes",
+            {.name = "bucket_bytes",
              .kind = Option::Kind::whole,
              .fallback = "4194304",
              .help = "least size of a bucket",
@@ -138,7 +138,7 @@ Cut::Cut(const base::Settings& settings) {
   if (name == "layer") kind = Kind::layer;
   if (name == "merged") {
     kind = settings.word("merge_by") == "bytes" ? Kind::by_bytes : Kind::by_times;
-    bytes = std::size_t(settings.whole("merge_bytes"));
+    bytes = std::size_t(settings.whole("bucket_bytes"));
   }
   if (name == "lazy") {
     kind = Kind::lazy;
@@ -176,10 +176,6 @@ void OverlappedSum::compute_gradients(Worker& worker, double factor) {
   }
   if (!ranges_) decide(worker);
   if (!ranges_) return compute_measured(worker, factor);
-  // Buckets from a stored state may end early: PyTorch programs of release 0.2 had a shorter
-  // vector.
-  if (cut_.kind == Cut::Kind::by_times && !ranges_->empty())
-    ranges_->front().end = worker.gradients().count();
   MergedSum sum(*ranges_, [&](std::size_t bucket) {
     return compressor_->start(worker, worker.gradients(), (*ranges_)[bucket], factor);
   });

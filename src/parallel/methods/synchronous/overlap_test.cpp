@@ -27,7 +27,7 @@ std::vector<Given> every_overlap() {
   std::vector<Given> all{{{"overlap", std::string("layer")}},
                          {{"overlap", std::string("merged")}, {"merge_by", std::string("times")}}};
   for (std::int64_t bytes : {1, 8, 24, 100, 1000000}) {
-    all.push_back({{"overlap", std::string("merged")}, {"merge_bytes", bytes}});
+    all.push_back({{"overlap", std::string("merged")}, {"bucket_bytes", bytes}});
     all.push_back({{"overlap", std::string("lazy")}, {"threshold_bytes", bytes - 1}});
   }
   return all;
