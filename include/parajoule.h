@@ -44,7 +44,7 @@ enum {
   PARAJOULE_BUG = 5          /* a bug in this library */
 };
 
-/* `parajoule 0.5.0` */
+/* `parajoule 0.6.0` */
 PARAJOULE_PUBLIC const char* parajoule_version(void);
 
 /* One-line message of the last failed call in this thread. Valid until the next failed call. */

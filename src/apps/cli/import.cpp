@@ -194,8 +194,8 @@ void import_file(const std::string& file, const ImportArguments& arguments,
     std::cout << fmt::format("{} run(s) of it had been imported before\n", kept.there);
   if (kept.replaced > 0)
     std::cout << fmt::format(
-        "{} of them replaced earlier records: the file has grown since, was read otherwise by an "
-        "earlier version, or --profile is another one\n",
+        "{} of them replaced earlier records: the file has grown since, is read otherwise by "
+        "now, or --profile is another one\n",
         kept.replaced);
   if (records.empty()) return;
   const ImportedRuns shown =
