@@ -2,6 +2,8 @@
 # environment.yml. For pip, pinned.cmake has set the variables that are searched for here.
 
 find_package(Threads REQUIRED)
+# glibc has iconv, but in a conda environment the header of libiconv may hide it.
+find_package(Iconv REQUIRED)
 
 # The libraries for other programs do with headers that pip has fetched.
 set(from_pip "")

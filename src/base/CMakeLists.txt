@@ -11,7 +11,7 @@ part(base SEQUENTIAL
     nearest.cpp option_text.cpp plain_file.cpp settings.cpp shell.cpp text.cpp ${toml} utf8.cpp
     vector.cpp ${system}
   FAST host_cast.cpp host_elements.cpp host_operations.cpp loops.cpp seed.cpp
-  LINKS ${CMAKE_DL_LIBS}
+  LINKS ${CMAKE_DL_LIBS} Iconv::Iconv
   TESTS archive_test.cpp encoding_test.cpp error_test.cpp file_kind_test.cpp host_operations_test.cpp narrow_test.cpp
     nearest_test.cpp plain_file_test.cpp quantity_test.cpp seed_test.cpp settings_test.cpp shell_test.cpp text_test.cpp
     toml_test.cpp utf8_test.cpp vector_test.cpp fnv_test.cpp upgrade_settings_test.cpp

@@ -8,10 +8,10 @@
 
 namespace parajoule::base {
 
-/// `bytes` without a byte order mark if they are UTF-8. Otherwise the text is written to `own`,
-/// which the result then points into: UTF-16 in both orders, Windows-1252 for what is neither, and
-/// line feeds where a text ends its lines with carriage returns alone. A text of UTF-8 with a few
-/// broken bytes stays as it is.
+/// `bytes` as UTF-8 without a byte order mark. A text with such a mark is in the encoding that it
+/// names; any other is UTF-8 or, if that is not valid, Windows-1252. Lines that all end with
+/// carriage returns alone get line feeds. A text that had to change is written to `own`, which the
+/// result then points into. Throws Error{environment} if iconv lacks the encoding.
 std::string_view as_utf8(std::string_view bytes, std::string& own);
 
 }  // namespace parajoule::base

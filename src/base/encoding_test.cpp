@@ -25,14 +25,20 @@ TEST(Encoding, TextOfEachIsUtf8) {
   EXPECT_EQ(read("\xFF\xFE\x3D\xD8\x00\xDE"sv), "\U0001F600");
 }
 
-TEST(Encoding, Utf16WithoutItsMarkIsKnownByItsZeros) {
-  EXPECT_EQ(read("t\0i\0m\0e\0,\0w\0\n\0"sv), "time,w\n");
-  EXPECT_EQ(read("\0t\0i\0m\0e\0,\0w\0\n"sv), "time,w\n");
+TEST(Encoding, WhatStandsForNoCharacterIsReplaced) {
+  EXPECT_EQ(read("\x81\x80\x81"), "\uFFFD€\uFFFD");
+  EXPECT_EQ(read("\xFF\xFE\x3D\xD8x\0\0\xDE"sv), "\uFFFDx\uFFFD");
+  EXPECT_EQ(read("\xFE\xFF\xD8\x3D\0x"sv), "\uFFFDx");
 }
 
-TEST(Encoding, Utf8IsNotCopiedAndKeepsABrokenByte) {
+TEST(Encoding, HalfACharacterAtTheEndIsLeftOut) {
+  EXPECT_EQ(read("\xFF\xFEx\0y"sv), "x");
+  EXPECT_EQ(read("\xFF\xFEx\0\x3D\xD8"sv), "x");
+}
+
+TEST(Encoding, Utf8IsNotCopied) {
   std::string own;
-  const std::string_view text = "Büro,\xFF\n";
+  const std::string_view text = "Büro,€\n";
   EXPECT_EQ(as_utf8(text, own).data(), text.data());
   EXPECT_TRUE(own.empty());
 }

@@ -1,5 +1,7 @@
 #include "base/tables/text.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "base/encoding.h"
@@ -23,6 +25,11 @@ Text::Text(std::string_view bytes, const std::string& file,
           : format.obstacle;
   if (!disguise.empty())
     throw base::Error(base::Fault::input, fmt::format("'{}' {}", file, disguise));
+  if (std::ranges::count(bytes.substr(0, 2), '\0') == 1)
+    throw base::Error(base::Fault::input,
+                      fmt::format("'{}' has zero bytes, as UTF-16 without a byte order mark has: "
+                                  "save it as UTF-8",
+                                  file));
   view_ = base::as_utf8(bytes, own_);
 }
 

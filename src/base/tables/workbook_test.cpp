@@ -107,6 +107,13 @@ TEST(Workbook, TheSheetWithTheTableIsRead) {
   EXPECT_TRUE(text.notation({}).typed);
 }
 
+TEST(Text, Utf16WithoutAByteOrderMarkIsRefused) {
+  using namespace std::string_view_literals;
+  for (const std::string_view bytes : {"t\0,\0w\0\n\0"sv, "\0t\0,\0w\0\n"sv})
+    EXPECT_THAT([&] { return Text(bytes, "x.csv", nullptr).view().size(); },
+                testing::ThrowsMessage<base::Error>(HasSubstr("without a byte order mark")));
+}
+
 TEST(Workbook, WhatIsDamagedOrUnpacksWithoutEndIsRefused) {
   const auto refusal = [](const std::string& bytes) -> std::string {
     try {
