@@ -9,7 +9,7 @@ set_property(SOURCE packaged.cpp PROPERTY COMPILE_DEFINITIONS "PARAJOULE_CONDA=\
 part(base SEQUENTIAL
   FILES archive.cpp encoding.cpp environment.cpp error.cpp file_kind.cpp
     nearest.cpp option_text.cpp plain_file.cpp settings.cpp shell.cpp text.cpp ${toml} utf8.cpp
-    vector.cpp ${system}
+    time_format.cpp vector.cpp ${system}
   FAST host_cast.cpp host_elements.cpp host_operations.cpp loops.cpp seed.cpp
   LINKS ${CMAKE_DL_LIBS} Iconv::Iconv
   TESTS archive_test.cpp encoding_test.cpp error_test.cpp file_kind_test.cpp host_operations_test.cpp narrow_test.cpp

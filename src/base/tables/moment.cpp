@@ -1,49 +1,18 @@
 #include "base/tables/moment.h"
 
+#include <algorithm>
+#include <array>
 #include <chrono>
 
 #include "base/parse.h"
 #include "base/text.h"
+#include "base/time_format.h"
 
 namespace parajoule::tables {
 namespace {
 
 constexpr std::int64_t second = 1'000'000'000;
 constexpr std::int64_t last_second = 9'000'000'000;  // in 2255: its nanoseconds still fit
-
-/// Takes a number of `digits` digits from the front.
-bool take(std::string_view& text, std::size_t digits, int& number) {
-  if (text.size() < digits) return false;
-  number = 0;
-  for (std::size_t i = 0; i < digits; ++i) {
-    if (text[i] < '0' || text[i] > '9') return false;
-    number = 10 * number + (text[i] - '0');
-  }
-  text.remove_prefix(digits);
-  return true;
-}
-
-bool take(std::string_view& text, std::string_view any) {
-  if (text.empty() || any.find(text[0]) == any.npos) return false;
-  text.remove_prefix(1);
-  return true;
-}
-
-/// `2025-11-30`, `2025/11/30`, `11-30-2025`: days since 1970.
-std::optional<std::int64_t> take_day(std::string_view& text) {
-  int year = 0, month = 0, day = 0;
-  const bool year_first = text.size() > 4 && (text[4] == '-' || text[4] == '/');
-  const bool taken = year_first ? take(text, 4, year) && take(text, "-/") && take(text, 2, month) &&
-                                      take(text, "-/") && take(text, 2, day)
-                                : take(text, 2, month) && take(text, "-") && take(text, 2, day) &&
-                                      take(text, "-") && take(text, 4, year);
-  if (!taken) return {};
-  const std::chrono::year_month_day date{std::chrono::year(year),
-                                         std::chrono::month(unsigned(month)),
-                                         std::chrono::day(unsigned(day))};
-  if (!date.ok()) return {};
-  return std::chrono::sys_days(date).time_since_epoch().count();
-}
 
 /// The digits behind a point.
 std::int64_t take_fraction(std::string_view& text) {
@@ -59,21 +28,28 @@ std::int64_t take_fraction(std::string_view& text) {
 }  // namespace
 
 std::optional<Moment> moment_of(std::string_view text) {
-  const auto day = take_day(text);
-  int hour = 0, minute = 0, seconds = 0;
-  if (!day || !take(text, "T ") || !take(text, 2, hour) || !take(text, ":") ||
-      !take(text, 2, minute) || !take(text, ":") || !take(text, 2, seconds))
-    return {};
-  if (hour > 23 || minute > 59 || seconds > 60) return {};
+  constexpr std::size_t length = std::string_view("2025-11-30 10:11:12").size();
+  if (text.size() < length) return {};
+  std::array<char, length> uniform{};
+  std::ranges::replace_copy(text.substr(0, length), uniform.begin(), '/', '-');
+  std::ranges::replace(uniform, 'T', ' ');
+  std::string_view front(uniform.data(), length);
+  const auto time =
+      base::take_time(front, {text[2] == '-' ? "%m-%d-%Y %H:%M:%S" : "%Y-%m-%d %H:%M:%S"});
+  if (!time || !front.empty() || text[length - 3] != ':') return {};
+  text.remove_prefix(length);
   std::int64_t fraction = 0;
-  if (take(text, ".")) fraction = take_fraction(text);
+  if (text.starts_with('.')) {
+    text.remove_prefix(1);
+    fraction = take_fraction(text);
+  }
   std::int64_t east = 0;
   if (!text.empty()) {
     const auto zone = zone_of(base::trimmed(text));
     if (!zone) return {};
     east = std::int64_t(*zone);
   }
-  const std::int64_t whole = *day * 86'400 + hour * 3'600 + minute * 60 + seconds - east;
+  const std::int64_t whole = time->time_since_epoch().count() - east;
   if (whole < 0 || whole > last_second) return {};
   return Moment{whole * second + fraction, !text.empty()};
 }
@@ -93,13 +69,13 @@ std::optional<std::int64_t> nanoseconds_of(std::string_view seconds) {
 std::optional<double> zone_of(std::string_view text) {
   if (text == "Z" || text == "z" || text == "UTC" || text == "GMT") return 0;
   if (text.starts_with("UTC") || text.starts_with("GMT")) text.remove_prefix(3);
-  const bool east = text.starts_with('+');
-  int hours = 0, minutes = 0;
-  if (!take(text, "+-") || (!take(text, 2, hours) && !take(text, 1, hours)) || hours > 14)
-    return {};
-  take(text, ":");
-  if (!text.empty() && (!take(text, 2, minutes) || minutes > 59 || !text.empty())) return {};
-  return (east ? 1 : -1) * (hours * 3600.0 + minutes * 60.0);
+  if (!text.starts_with('+') && !text.starts_with('-')) return {};
+  const double sign = text[0] == '+' ? 1 : -1;
+  text.remove_prefix(1);
+  if (text.size() == 3 || (text.size() == 4 && text[2] == ':')) return {};  // `130`, `01:3`
+  const auto offset = base::take_time(text, {text.size() < 3 ? "%H" : "%H:%M", "%H%M"});
+  if (!offset || !text.empty() || offset->time_since_epoch() >= std::chrono::hours(15)) return {};
+  return sign * double(offset->time_since_epoch().count());
 }
 
 }  // namespace parajoule::tables

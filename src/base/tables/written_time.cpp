@@ -10,174 +10,10 @@
 #include "base/tables/moment.h"
 #include "base/tables/number.h"
 #include "base/text.h"
+#include "base/time_format.h"
 
 namespace parajoule::tables {
 namespace {
-
-/// A part of a date: 30, 2025, Nov.
-struct Part {
-  int number = 0;
-  std::size_t digits = 0;  ///< 0: a month's name
-};
-
-/// Of "Nov", "november"; 0: none.
-int month_named(std::string_view word) {
-  constexpr std::string_view names[] = {"january",   "february", "march",    "april",
-                                        "may",       "june",     "july",     "august",
-                                        "september", "october",  "november", "december"};
-  for (int i = 0; i < 12; ++i)
-    for (const std::string_view name : {names[i], names[i].substr(0, 3)})
-      if (std::ranges::equal(word, name, {}, small_letter)) return i + 1;
-  return 0;
-}
-
-class TimeReader {
- public:
-  TimeReader(std::string_view text, DateOrder order) : rest_(text), order_(order) {}
-
-  std::optional<WrittenTime> read() {
-    skip_weekday();
-    if (!date()) return {};
-    WrittenTime time{.clock = has_clock_, .seconds = has_seconds_};
-    if (!has_clock_ && !rest_.empty()) {
-      if (!clock()) return {};
-      time = {.clock = true, .seconds = has_seconds_};
-    }
-    const std::chrono::year_month_day day{std::chrono::year(year_),
-                                          std::chrono::month(unsigned(month_)),
-                                          std::chrono::day(unsigned(day_))};
-    if (!day.ok() || hour_ > 23 || minute_ > 59 || second_ > 60) return {};
-    const std::string_view zone = base::trimmed(rest_);
-    if (!zone.empty() && (!time.clock || !zone_of(zone))) return {};
-    time.text = fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}{}{}{}", year_, month_, day_, hour_,
-                            minute_, second_, fraction_.empty() ? "" : ".", fraction_, zone);
-    return time;
-  }
-
- private:
-  std::string_view take_while(bool (*fits)(char)) {
-    const auto end = std::ranges::find_if_not(rest_, fits);
-    const std::string_view taken(rest_.begin(), end);
-    rest_.remove_prefix(taken.size());
-    return taken;
-  }
-
-  bool take(char sign) {
-    if (!rest_.starts_with(sign)) return false;
-    rest_.remove_prefix(1);
-    return true;
-  }
-
-  void skip_blanks() {
-    while (take(' ')) {
-    }
-  }
-
-  void skip_weekday() {
-    const std::string_view before = rest_, word = take_while(is_letter);
-    if (word.empty() || month_named(word) != 0) {
-      rest_ = before;
-      return;
-    }
-    take(',') || take('.');
-    skip_blanks();
-  }
-
-  std::optional<Part> part() {
-    if (const std::string_view word = take_while(is_letter); !word.empty()) {
-      const int month = month_named(word);
-      return month == 0 ? std::nullopt : std::optional(Part{month, 0});
-    }
-    const std::string_view digits = take_while(is_digit);
-    Part part{.digits = digits.size()};
-    if (digits.empty() || digits.size() > 4) return {};
-    std::from_chars(digits.begin(), digits.end(), part.number);
-    return part;
-  }
-
-  /// What stands between two parts: `-`, `/`, `.`, blanks, or `, `.
-  char between() {
-    const char sign = rest_.empty() ? '\0' : rest_[0];
-    if (sign != '\0' && std::string_view("-/.,").find(sign) != std::string_view::npos) take(sign);
-    skip_blanks();
-    return sign;
-  }
-
-  bool date() {
-    const auto first = part();
-    if (!first) return false;
-    const char sign = between();
-    const auto second = part();
-    if (!second) return false;
-    between();
-    if (const std::size_t colon = rest_.find(':'); colon < 3 && !clock()) return false;  // date(1)
-    if (has_clock_) skip_blanks();
-    const auto third = part();
-    if (!third || (!rest_.empty() && is_digit(rest_[0]))) return false;
-    return put_in_order(*first, *second, *third, sign);
-  }
-
-  bool put_in_order(Part first, Part second, Part third, char sign) {
-    if (first.digits == 4 && third.digits <= 2 && third.digits > 0) {
-      year_ = first.number, month_ = second.number, day_ = third.number;
-      return second.digits <= 2;
-    }
-    if (third.digits != 4 || first.digits > 2 || second.digits > 2) return false;
-    year_ = third.number;
-    const bool named = first.digits == 0 || second.digits == 0;
-    if (named && first.digits == second.digits) return false;
-    // Where dates have points the day stands first (Unicode CLDR, short dates of all locales).
-    const bool day_first = named         ? second.digits == 0
-                           : sign == '.' ? true
-                                         : order_ == DateOrder::day_first;
-    if (!named && sign != '.' && order_ == DateOrder::unknown) return false;
-    day_ = day_first ? first.number : second.number;
-    month_ = day_first ? second.number : first.number;
-    return true;
-  }
-
-  /// Of at least so many digits, and at most two.
-  bool take_number(int& number, std::size_t fewest) {
-    const std::string_view digits = take_while(is_digit);
-    std::from_chars(digits.begin(), digits.end(), number);
-    return digits.size() >= fewest && digits.size() <= 2;
-  }
-
-  bool clock() {
-    take(',');
-    if (!take('T')) skip_blanks();
-    if (!take_number(hour_, 1) || !take(':') || !take_number(minute_, 2)) return false;
-    has_clock_ = true;
-    has_seconds_ = take(':');
-    if (has_seconds_ && !take_number(second_, 2)) return false;
-    if (has_seconds_ && (take('.') || take(','))) fraction_ = take_while(is_digit);
-    return half_of_the_day();
-  }
-
-  /// AM, p.m.
-  bool half_of_the_day() {
-    const std::string_view before = rest_;
-    skip_blanks();
-    const char half = rest_.empty() ? '\0' : char(rest_[0] | 0x20);
-    if (half != 'a' && half != 'p') {
-      rest_ = before;
-      return true;
-    }
-    rest_.remove_prefix(1);
-    take('.');
-    if (!take('m') && !take('M')) return false;
-    take('.');
-    if (hour_ < 1 || hour_ > 12) return false;
-    hour_ = hour_ % 12 + (half == 'p' ? 12 : 0);
-    return true;
-  }
-
-  std::string_view rest_;
-  const DateOrder order_;
-  int year_ = 0, month_ = 0, day_ = 0, hour_ = 0, minute_ = 0, second_ = 0;
-  bool has_clock_ = false, has_seconds_ = false;
-  std::string_view fraction_;
-};
 
 std::string utc_text(std::int64_t seconds, std::string_view fraction, std::string_view zone) {
   using namespace std::chrono;
@@ -189,6 +25,87 @@ std::string utc_text(std::int64_t seconds, std::string_view fraction, std::strin
                      unsigned(day.month()), unsigned(day.day()), clock.hours().count(),
                      clock.minutes().count(), clock.seconds().count(), fraction.empty() ? "" : ".",
                      fraction, zone);
+}
+
+using std::chrono::sys_seconds;
+
+constexpr std::string_view date_separators = "-/., ";
+
+/// `30-Nov-2025` of `30. Nov. 2025,`, so that a format stands for all separators.
+std::string with_hyphens(std::string_view date) {
+  std::string joined;
+  for (const char sign : date)
+    if (date_separators.find(sign) == date_separators.npos)
+      joined += sign;
+    else if (!joined.ends_with('-'))
+      joined += '-';
+  if (joined.ends_with('-') || joined.ends_with('T')) joined.pop_back();
+  return joined;
+}
+
+/// The beginning of the day that is all of `text`.
+std::optional<sys_seconds> written_day(std::string_view text, DateOrder order) {
+  // Where dates have points the day stands first (Unicode CLDR, short dates of all locales).
+  if (text.substr(std::min(text.find_first_of(date_separators), text.size())).starts_with('.'))
+    order = DateOrder::day_first;
+  const std::string joined = with_hyphens(text);
+  std::string_view rest = joined;
+  const char* ordered = order == DateOrder::day_first     ? "%d-%m-%Y"
+                        : order == DateOrder::month_first ? "%m-%d-%Y"
+                                                          : "%Y-%m-%d";
+  const auto day = std::ranges::any_of(joined, is_letter)
+                       ? base::take_time(rest, {"%d-%b-%Y", "%b-%d-%Y", "%Y-%b-%d", "%d%b%Y"})
+                       : base::take_time(rest, {ordered, "%Y-%m-%d"});
+  constexpr std::chrono::sys_days first_of_four_digits = std::chrono::year(1000) / 1 / 1;
+  return day && rest.empty() && *day >= first_of_four_digits ? day : std::nullopt;
+}
+
+/// Whether minutes and seconds have both digits; strptime would take a time that is cut short.
+bool has_whole_fields(std::string_view clock) {
+  for (std::size_t at = clock.find(':'); at != clock.npos; at = clock.find(':', at + 1))
+    if (at + 2 >= clock.size() || !is_digit(clock[at + 1]) || !is_digit(clock[at + 2]))
+      return false;
+  return true;
+}
+
+/// `day` at `10:11:12,5 p.m. +01:00`.
+std::optional<WrittenTime> at_clock(sys_seconds day, std::string clock) {
+  std::string fraction;  // strptime reads none
+  if (const std::size_t mark = clock.find_first_of(".,");
+      mark != clock.npos && mark > 0 && is_digit(clock[mark - 1])) {
+    const std::size_t end = std::min(clock.find_first_not_of("0123456789", mark + 1), clock.size());
+    fraction = clock.substr(mark + 1, end - mark - 1);
+    clock.erase(mark, end - mark);
+  }
+  std::erase(clock, '.');
+  std::string_view rest = clock;
+  auto time = base::take_time(rest, {"%I:%M:%S %p", "%H:%M:%S"});
+  const bool has_seconds = time.has_value();
+  if (!time && fraction.empty()) time = base::take_time(rest, {"%I:%M %p", "%H:%M"});
+  const std::string_view zone = base::trimmed(rest);
+  if (!time || !has_whole_fields(clock) || (!zone.empty() && !zone_of(zone))) return {};
+  const std::chrono::seconds since_1970 = day.time_since_epoch() + time->time_since_epoch();
+  return WrittenTime{.text = utc_text(since_1970.count(), fraction, zone), .seconds = has_seconds};
+}
+
+/// A date, perhaps with a time of day.
+std::optional<WrittenTime> calendar_time(std::string_view text, DateOrder order) {
+  const std::size_t colon = text.find(':');
+  // npos + 1 is 0: a time of day alone has an empty date.
+  const std::size_t hour =
+      colon == text.npos ? text.size() : text.substr(0, colon).find_last_not_of("0123456789") + 1;
+  std::string date(text.substr(0, hour)), clock(text.substr(hour));
+  // date(1) and ctime(3) write the year last.
+  if (const std::size_t blank = clock.rfind(' ');
+      blank != clock.npos && is_digit(clock[blank + 1])) {
+    date += clock.substr(blank);
+    clock.erase(blank);
+  }
+  const auto day = written_day(date, order);
+  if (!day) return {};
+  if (!clock.empty()) return at_clock(*day, std::move(clock));
+  return WrittenTime{
+      .text = utc_text(day->time_since_epoch().count(), "", ""), .clock = false, .seconds = false};
 }
 
 /// Five digits of a day are 0.9 s; fewer would be minutes. Multiples of 90 minutes need no more
@@ -259,7 +176,12 @@ std::optional<WrittenTime> written_time(std::string_view text, DateOrder order) 
   if (digits > 4 && (text[digits] == '.' || text[digits] == ',') &&
       std::ranges::all_of(behind, is_digit))
     return counted_time(text.substr(0, digits), behind);
-  return TimeReader(text, order).read();
+  if (auto time = calendar_time(text, order)) return time;
+  // A word in front that is no month is the day of the week, in any language.
+  const std::string_view weekday(text.begin(), std::ranges::find_if_not(text, is_letter));
+  const std::size_t date = text.find_first_not_of(",. ", weekday.size());
+  if (weekday.empty() || date == text.npos) return {};
+  return calendar_time(text.substr(date), order);
 }
 
 }  // namespace parajoule::tables

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
-#include <charconv>
 #include <cmath>
 
 #include <fmt/format.h>
@@ -11,6 +9,7 @@
 #include "base/error.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "base/time_format.h"
 
 namespace parajoule::weather {
 
@@ -21,9 +20,6 @@ using std::chrono::sys_days;
 using std::chrono::sys_seconds;
 using std::chrono::year_month_day;
 
-/// Year, month, day, hour, minute, second as written; no calendar has looked at them.
-using Written = std::array<int, 6>;
-
 /// What may stand behind a time without moving it.
 bool is_utc(std::string_view rest) {
   constexpr std::array<std::string_view, 9> names = {"",    "Z",      "UTC",   "GMT",  "0:00",
@@ -31,52 +27,32 @@ bool is_utc(std::string_view rest) {
   return std::ranges::find(names, base::trimmed(rest)) != names.end();
 }
 
-std::optional<Written> numbers_in(std::string_view text) {
-  Written found = {0, 1, 1, 0, 0, 0};
-  text = base::trimmed(text);
-  std::size_t count = 0;
-  for (; count < found.size() && !text.empty(); ++count) {
-    if (!std::isdigit(static_cast<unsigned char>(text[0]))) break;
-    const auto [end, failed] = std::from_chars(text.begin(), text.end(), found[count]);
-    if (failed != std::errc{}) return std::nullopt;
-    text.remove_prefix(std::size_t(end - text.begin()));
-    constexpr std::array<std::string_view, 6> separators = {"-/ ", "-/ ", "T ", ":", ":", "."};
-    if (text.empty() || separators[count].find(text[0]) == std::string_view::npos) {
-      ++count;
-      break;
-    }
-    text.remove_prefix(1);
-    if (count + 1 == found.size())  // parts of a second
-      text.remove_prefix(std::min(text.find_first_not_of("0123456789"), text.size()));
-  }
-  if (count == 0 || !is_utc(text)) return std::nullopt;
-  return found;
+/// Cuts a time of day off the front of `text`; midnight if there is none.
+std::chrono::seconds take_clock(std::string_view& text) {
+  if (!text.starts_with('T') && !text.starts_with(' ')) return {};
+  text.remove_prefix(1);
+  if (base::take_time(text, {"24:00:00", "24:00"})) return days(1);
+  const auto clock = base::take_time(text, {"%H:%M:%S"});
+  if (clock && text.starts_with('.'))  // parts of a second
+    text.remove_prefix(std::min(text.find_first_not_of("0123456789", 1), text.size()));
+  return (clock ? clock : base::take_time(text, {"%H:%M", "%H"}))
+      .value_or(sys_seconds())
+      .time_since_epoch();
 }
 
-std::optional<std::chrono::seconds> clock_of(const Written& written) {
-  const auto [year, month, day, hour, minute, second] = written;
-  if (hour > 24 || minute > 59 || second > 60 || (hour == 24 && minute + second > 0))
-    return std::nullopt;
-  return std::chrono::hours(hour) + std::chrono::minutes(minute) + std::chrono::seconds(second);
-}
-
-std::optional<sys_days> gregorian(const Written& written) {
-  const auto [year, month, day, hour, minute, second] = written;
-  if (year > 9999 || month > 12 || day > 31) return std::nullopt;  // the types below would wrap
-  const year_month_day date{std::chrono::year(year), std::chrono::month(unsigned(month)),
-                            std::chrono::day(unsigned(day))};
-  if (!date.ok()) return std::nullopt;
-  return sys_days(date);
-}
-
-/// A date of the Julian calendar, by its Julian day number (Fliegel and van Flandern, 1968).
-sys_days julian(const Written& written) {
-  const auto [year, month, day, hour, minute, second] = written;
+/// The time that the Julian calendar writes as the Gregorian one writes `time`, by its Julian day
+/// number (Fliegel and van Flandern, 1968).
+sys_seconds julian(sys_seconds time) {
+  const sys_days midnight = std::chrono::floor<days>(time);
+  const year_month_day date(midnight);
+  const int year = int(date.year()), month = int(unsigned(date.month()));
+  const int day = int(unsigned(date.day()));
   const int late = (14 - month) / 12;  // January and February belong to the year before
   const int y = year + 4800 - late;
   const int m = month + 12 * late - 3;
   constexpr int epoch = 2440588;  // 1 January 1970
-  return sys_days(days(day + (153 * m + 2) / 5 + 365 * y + y / 4 - 32083 - epoch));
+  return sys_days(days(day + (153 * m + 2) / 5 + 365 * y + y / 4 - 32083 - epoch)) +
+         (time - midnight);
 }
 
 struct Unit {
@@ -100,12 +76,18 @@ constexpr std::string_view of_dates = "day as %Y%m%d";
 }  // namespace
 
 std::optional<sys_seconds> time_in(std::string_view text) {
-  const auto numbers = numbers_in(text);
-  if (!numbers) return std::nullopt;
-  const auto date = gregorian(*numbers);
-  const auto clock = clock_of(*numbers);
-  if (!date || !clock) return std::nullopt;
-  return *date + *clock;
+  text = base::trimmed(text);
+  std::string with_hyphens(text);
+  std::ranges::replace_if(
+      with_hyphens, [](char sign) { return sign == '/' || sign == ' '; }, '-');
+  std::string_view rest = with_hyphens;
+  auto time = base::take_time(rest, {"%Y-%m-%d"});
+  const bool has_day = time.has_value();
+  if (!has_day) time = base::take_time(rest, {"%Y-%m", "%Y"});
+  if (!time) return std::nullopt;
+  text.remove_prefix(text.size() - rest.size());
+  if (has_day) *time += take_clock(text);
+  return is_utc(text) ? time : std::nullopt;
 }
 
 std::string written(sys_seconds time) {
@@ -149,15 +131,13 @@ TimeUnit::TimeUnit(std::string_view text, std::string_view calendar)
   const auto* const unit = std::ranges::find_if(units, [&](const Unit& known) {
     return !name.empty() && std::ranges::find(known.names, name) != known.names.end();
   });
-  const auto numbers = numbers_in(told.substr(std::min(since + between.size(), told.size())));
-  const auto date = numbers ? gregorian(*numbers) : std::nullopt;
-  const auto clock = numbers ? clock_of(*numbers) : std::nullopt;
-  if (unit == std::end(units) || !date || !clock)
+  const auto origin = time_in(told.substr(std::min(since + between.size(), told.size())));
+  if (unit == std::end(units) || !origin)
     refuse_time(
         fmt::format("'{}' is not a unit of time; write it like \"hours since 1900-01-01 00:00\"",
                     base::shown(text)));
-  const bool old = *date < sys_days(std::chrono::year(1582) / 10 / 15);
-  origin_ = (old && reckoning != "proleptic_gregorian" ? julian(*numbers) : *date) + *clock;
+  const bool old = *origin < sys_days(std::chrono::year(1582) / 10 / 15);
+  origin_ = old && reckoning != "proleptic_gregorian" ? julian(*origin) : *origin;
   seconds_ = unit->seconds;
   months_ = unit->months;
 }
@@ -166,9 +146,8 @@ sys_seconds TimeUnit::time(double value) const {
   if (dates_) {
     const double date = std::floor(value);
     const int number = date >= 10101 && date <= 99991231 ? int(date) : 0;
-    const auto day = gregorian({number / 10000, number / 100 % 100, number % 100, 0, 0, 0});
-    if (number != 0 && day)
-      return *day + std::chrono::seconds(std::llround((value - date) * 86400));
+    const auto day = std::chrono::year(number / 10000) / (number / 100 % 100) / (number % 100);
+    if (day.ok()) return sys_days(day) + std::chrono::seconds(std::llround((value - date) * 86400));
     refuse_time(fmt::format("{} is not a date like 20000131.25", value));
   }
   constexpr double most = 4e11;  // seconds in 12 000 years

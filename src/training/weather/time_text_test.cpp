@@ -16,8 +16,9 @@ TEST(TimeText, IsReadInTheFormsThatFilesHave) {
                            "1996-01-05T06:00:00Z", "1996-01-05 06:00:00 UTC"})
     EXPECT_EQ(time_in(text), at(1996, 1, 5, 6)) << text;
   EXPECT_EQ(time_in("2016"), at(2016, 1, 1));
+  EXPECT_EQ(time_in("1996-01-05 24:00"), at(1996, 1, 6));
   for (const char* text : {"", "soon", "1996-13-01", "1997-02-29", "1996-02-30", "1996-01-05 24:30",
-                           "1996-01-05 06:00 +02:00"})
+                           "1996-01-05 06:00 +02:00", "1996-01-45", "1996 25 06", "19960105"})
     EXPECT_EQ(time_in(text), std::nullopt) << text;
 }
 
