@@ -12,7 +12,7 @@ option(PARAJOULE_TESTS "build the tests" ON)
 option(PARAJOULE_BENCH "build the benchmarks" OFF)
 option(PARAJOULE_FUZZ "build the fuzz targets (clang)" OFF)
 set(PARAJOULE_SANITIZE "" CACHE STRING "sanitizers to build with: address,undefined or thread")
-# Data sets need JPEG, PNG, NetCDF and HDF5. Only the trainer reads them; `parajoule` starts it.
+# Data sets need JPEG, PNG, matio, NetCDF and HDF5. Only the trainer reads them; `parajoule` starts it.
 if(PARAJOULE_TRAIN OR PARAJOULE_TESTS OR PARAJOULE_BENCH OR PARAJOULE_FUZZ)
   set(PARAJOULE_DATA ON)
 endif()

@@ -24,6 +24,7 @@ dependencies:
   - expat
   - libnetcdf
   - hdf5=1.14
+  - libmatio
   - tomlplusplus=3.3
   - cli11=2.3
   - fmt

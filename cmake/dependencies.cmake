@@ -140,6 +140,13 @@ if(PARAJOULE_DATA)
   find_package(JPEG REQUIRED)
   find_package(PNG REQUIRED)
 
+  # The table of classes in ImageNet's devkit, for data/.
+  find_path(MATIO_INCLUDE matio.h REQUIRED)
+  find_library(MATIO_LIBRARY matio REQUIRED)
+  add_library(matlab_files INTERFACE)
+  target_include_directories(matlab_files SYSTEM INTERFACE ${MATIO_INCLUDE})
+  target_link_libraries(matlab_files INTERFACE ${MATIO_LIBRARY})
+
   # Weather, for data/: Debian keeps HDF5's headers apart from those of its parallel builds.
   find_path(NETCDF_INCLUDE netcdf.h REQUIRED)
   find_library(NETCDF_LIBRARY netcdf REQUIRED)

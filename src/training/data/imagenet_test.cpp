@@ -9,7 +9,6 @@
 #include "base/error.h"
 #include "training/data/catalog.h"
 #include "training/data/devkit.h"
-#include "training/data/matlab.h"
 #include "training/testing/made_pictures.h"
 
 namespace parajoule::data {
@@ -185,12 +184,12 @@ TEST_F(Imagenet, TheDevkitNumbersTheClasses) {
   EXPECT_EQ(numbered_classes(folder_ / "kit"),
             (std::map<std::int64_t, std::string>{
                 {1, "n02119789"}, {2, "n02100735"}, {1001, "n09226869"}}));
-  weather::made::write(folder_ / "kit/meta.mat", meta_mat().substr(0, 300));
-  EXPECT_THAT(refusal([&] { numbered_classes(folder_ / "kit"); }),
-              HasSubstr("kit/meta.mat: a MATLAB file that is cut short"));
-  weather::made::write(folder_ / "kit/meta.mat", "words");
-  EXPECT_THAT(refusal([&] { numbered_classes(folder_ / "kit"); }),
-              HasSubstr("kit/meta.mat: not a little-endian MATLAB 5 file"));
+  for (const std::string& damaged :
+       {meta_mat().substr(0, 300), meta_mat().substr(0, 400), std::string("words")}) {
+    weather::made::write(folder_ / "kit/meta.mat", damaged);
+    EXPECT_THAT(refusal([&] { numbered_classes(folder_ / "kit"); }),
+                HasSubstr("kit/meta.mat: is damaged"));
+  }
 }
 
 }  // namespace imagenet_test

@@ -1,4 +1,4 @@
-// Any bytes may be a tar, MATLAB's table or a kept list: they are refused, or hold what they say.
+// Any bytes may be a tar or a kept list: they are refused, or hold what they say.
 
 #include <cstdint>
 #include <span>
@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/error.h"
-#include "training/data/matlab.h"
 #include "training/data/picture_list.h"
 #include "training/data/tar.h"
 
@@ -51,7 +50,6 @@ void list(std::span<const std::uint8_t> bytes) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t count) {
   const std::span all(bytes, count);
   refused_or([&] { list(all); });
-  refused_or([&] { data::matlab_table(all, "synsets"); });
   data::PictureList::of({reinterpret_cast<const char*>(bytes), count});
   return 0;
 }
