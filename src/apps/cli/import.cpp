@@ -1,7 +1,6 @@
 // parajoule import: files of other tools as records, with both energies beside each other.
 
 #include <algorithm>
-#include <chrono>
 #include <iostream>
 #include <memory>
 
@@ -20,6 +19,7 @@
 #include "base/text.h"
 #include "metering/store/folder.h"
 #include "runs/launch/exit_status.h"
+#include "runs/terminal/progress.h"
 
 namespace parajoule::cli {
 namespace {
@@ -64,34 +64,6 @@ void tell_bad(const std::string& file, const std::vector<importers::BadLine>& ba
         "parajoule: {}: {} more line{} could not be read; the run's record lists all of them\n",
         base::one_line(file), bad.size() - most_told, bad.size() - most_told == 1 ? "" : "s");
 }
-
-/// A line in a terminal that says how far a long import is.
-class ImportProgress {
- public:
-  ImportProgress(std::string file, std::size_t runs) : file_(std::move(file)), runs_(runs) {}
-  ~ImportProgress() {
-    if (is_shown_) std::cerr << "\r\033[K" << std::flush;
-  }
-  ImportProgress(const ImportProgress&) = delete;
-  ImportProgress& operator=(const ImportProgress&) = delete;
-
-  void show(std::size_t done) {
-    const auto now = std::chrono::steady_clock::now();
-    if (!is_terminal_ || now - last_ < between_frames) return;
-    last_ = now;
-    is_shown_ = true;
-    std::cerr << fmt::format("\r\033[K{}: {} of {} runs", base::one_line(file_), done, runs_)
-              << std::flush;
-  }
-
- private:
-  static constexpr std::chrono::milliseconds between_frames{200};
-  std::string file_;
-  std::size_t runs_;
-  bool is_terminal_ = isatty(STDERR_FILENO) == 1;
-  bool is_shown_ = false;
-  std::chrono::steady_clock::time_point last_ = std::chrono::steady_clock::now();
-};
 
 /// What is shown of the records of a file.
 struct ImportedRuns {
@@ -184,8 +156,10 @@ void import_file(const std::string& file, const ImportArguments& arguments,
   tell_bad(file, imported.file.bad);
   importers::Kept kept;
   {
-    ImportProgress progress(file, imported.file.runs.size());
-    kept = keeper.keep(imported, file, [&](std::size_t done) { progress.show(done); });
+    terminal::Progress progress(terminal::standard_error(), "importing",
+                                std::ssize(imported.file.runs), terminal::Progress::Unit::runs);
+    kept = keeper.keep(imported, file,
+                       [&](std::size_t done) { progress.advance_to(std::int64_t(done)); });
   }
   const std::vector<std::filesystem::path>& records = kept.records;
   std::cout << fmt::format("{}: {}, {} run(s)\n", base::one_line(file), imported.format->what,

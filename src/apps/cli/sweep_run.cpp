@@ -7,12 +7,10 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <unistd.h>
 
 #include "analysis/run/run.h"
 #include "apps/cli/sweep_ask.h"
 #include "apps/cli/sweep_rest.h"
-#include "base/descriptor.h"
 #include "base/text.h"
 #include "metering/store/amend.h"
 #include "metering/store/reader.h"
@@ -43,11 +41,7 @@ void write(const std::filesystem::path& file, const std::map<std::string, std::s
 
 RunOutput::RunOutput(const study::Run& run)
     : file_(run.folder / "output", std::ios::binary | std::ios::app),
-      columns_(terminal::standard_output().columns()) {}
-
-RunOutput::~RunOutput() {
-  if (drawn_) base::write_all(STDOUT_FILENO, "\r\x1b[K");
-}
+      line_(terminal::standard_output()) {}
 
 terminal::Screen RunOutput::screen() {
   return {.write = [this](std::string_view text) { return show(text); },
@@ -62,12 +56,7 @@ terminal::Screen RunOutput::screen() {
 
 bool RunOutput::show(std::string_view text) {
   file_ << text << std::flush;
-  const std::string line =
-      terminal::cut(terminal::shown(base::trimmed(text)), columns_.value_or(1) - 1);
-  if (columns_ && !line.empty()) {
-    base::write_all(STDOUT_FILENO, "\r\x1b[K" + line);
-    drawn_ = true;
-  }
+  line_.show(base::trimmed(text));
   return true;
 }
 

@@ -16,6 +16,7 @@
 #include "runs/study/runs.h"
 #include "runs/study/study.h"
 #include "runs/terminal/live.h"
+#include "runs/terminal/progress.h"
 
 namespace parajoule::cli {
 
@@ -30,7 +31,6 @@ bool is_elastic(const study::Run& run);
 class RunOutput {
  public:
   explicit RunOutput(const study::Run& run);
-  ~RunOutput();
   RunOutput(const RunOutput&) = delete;
   RunOutput& operator=(const RunOutput&) = delete;
 
@@ -40,9 +40,8 @@ class RunOutput {
 
  private:
   std::ofstream file_;
-  std::optional<std::size_t> columns_;
+  terminal::StatusLine line_;
   std::string last_warning_;
-  bool drawn_ = false;
 };
 
 struct Ran {

@@ -133,7 +133,7 @@ class DocumentStream {
   bool open_ = true;  ///< until the child has ended
   std::string held_;
   std::int64_t unshown_ = 0;
-  terminal::ByteProgress progress_;
+  terminal::Progress progress_;
 };
 
 }  // namespace
