@@ -39,7 +39,7 @@ struct Layout {
   char remark = '\0';    ///< lines that begin with it are the reader's, not rows
   bool units = false;    ///< the reader knows the units behind numbers
   bool grows = false;    ///< a log, whose last line may be half of one
-  /// Version 0.1.0 read such tables with any separator, and `1.012 kWh` with a point.
+  /// An amount such as `1.012` that nothing else decides has a decimal point, with a message.
   bool points = false;
 };
 

@@ -15,9 +15,9 @@
 
 #include "base/error.h"
 #include "base/nearest.h"
+#include "base/parse.h"
 #include "base/plain_file.h"
 #include "base/tables/clean.h"
-#include "base/tables/digits.h"
 #include "base/tables/head.h"
 #include "base/tables/lines.h"
 #include "base/tables/moment.h"
@@ -120,31 +120,25 @@ std::string misspelt(std::string_view key) {
 }
 
 /// Adds what the line states; lines without a known name and a colon are remarks. Throws
-/// Error{input} that begins with `place` for a value that is none. Version 0.1.0 knew five names,
-/// in small letters, and passed over all other lines: of a line that only looks like one of ours,
-/// and of a name that is nearly a known one, returns why it is passed over.
+/// Error{input} that begins with `place` for a value that is none. Of a name that is nearly a known
+/// one, returns why the line is passed over.
 std::string state(std::string_view line, const std::string& place, Stated& stated) {
-  constexpr std::string_view always[] = {"zone", "clock", "outlet", "accuracy", "feeds"};
-  constexpr std::string_view later[] = {"dates", "decimal"};
   line = bare(line);
   const std::size_t colon = line.find(':');
   if (colon == line.npos) return {};
-  const std::string_view written = bare(line.substr(0, colon));
-  std::string key(written);
-  std::ranges::transform(key, key.begin(), tables::small_letter);
-  const auto is = [&](std::string_view name) { return name == key; };
-  std::string why;
-  if (std::ranges::any_of(always, is) || std::ranges::any_of(later, is)) try {
-      take(key, bare(line.substr(colon + 1)), stated);
-    } catch (const Wrong& wrong) {
-      why = wrong.why;
-    }
-  else
-    why = misspelt(key);
-  if (why.empty()) return {};
-  if (std::ranges::find(always, written) != std::end(always))
-    throw base::Error(base::Fault::input, fmt::format("{}: {}", place, why));
-  return fmt::format("{}: was skipped: {}", place, why);
+  const std::string key = base::lower_case(bare(line.substr(0, colon)));
+  constexpr std::string_view known[] = {"zone",  "clock", "outlet", "accuracy",
+                                        "feeds", "dates", "decimal"};
+  if (std::ranges::find(known, key) == std::end(known)) {
+    const std::string why = misspelt(key);
+    return why.empty() ? "" : fmt::format("{}: was skipped: {}", place, why);
+  }
+  try {
+    take(key, bare(line.substr(colon + 1)), stated);
+  } catch (const Wrong& wrong) {
+    throw base::Error(base::Fault::input, fmt::format("{}: {}", place, wrong.why));
+  }
+  return {};
 }
 
 // What a counter showed as a run began and ended, of which only readings before and after are

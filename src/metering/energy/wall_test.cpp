@@ -217,11 +217,19 @@ TEST(Wall, StatesInAnyLetterCaseHowManyNodesItFeeds) {
   }
 }
 
-TEST(Wall, PassesOverLinesThatOnlyLookLikeOurs) {
+TEST(Wall, RefusesAWrongValueInAnyLetterCase) {
   const std::pair<const char*, const char*> lines[] = {
-      {"# Zone: Rack 4", "'Rack 4' is not a time zone"},
+      {"# Zone: Rack 4", "line 1: 'Rack 4' is not a time zone"},
       {"# Clock: synchronised by NTP", "is not a valid number for clock"},
-      {"# dates: 2025-11-30 to 2025-12-02", "is neither day-first nor month-first"},
+      {"# dates: 2025-11-30 to 2025-12-02", "is neither day-first nor month-first"}};
+  for (const auto& [line, why] : lines) {
+    const std::string text = fmt::format("{}\ntime,watts\n{},62\n", line, start);
+    EXPECT_THAT([&] { read(text); }, testing::ThrowsMessage<base::Error>(HasSubstr(why)));
+  }
+}
+
+TEST(Wall, PassesOverNamesThatAreNearlyOurs) {
+  const std::pair<const char*, const char*> lines[] = {
       {"# block: 3", "did you mean 'clock'?"},
       {"# feed: 2", "'feed' is not known; did you mean 'feeds'?"}};
   for (const auto& [line, why] : lines) {
