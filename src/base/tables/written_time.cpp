@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cmath>
 
+#include <fmt/compile.h>
 #include <fmt/format.h>
 
 #include "base/parse.h"
@@ -21,7 +22,8 @@ std::string utc_text(std::int64_t seconds, std::string_view fraction, std::strin
   const auto date = floor<days>(time);
   const year_month_day day(date);
   const hh_mm_ss clock(time - date);
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}{}{}{}", int(day.year()),
+  // A log may have a million times, so the format is compiled.
+  return fmt::format(FMT_COMPILE("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}{}{}{}"), int(day.year()),
                      unsigned(day.month()), unsigned(day.day()), clock.hours().count(),
                      clock.minutes().count(), clock.seconds().count(), fraction.empty() ? "" : ".",
                      fraction, zone);
@@ -29,13 +31,15 @@ std::string utc_text(std::int64_t seconds, std::string_view fraction, std::strin
 
 using std::chrono::sys_seconds;
 
-constexpr std::string_view date_separators = "-/., ";
+bool separates(char sign) {
+  return sign == '-' || sign == '/' || sign == '.' || sign == ',' || sign == ' ';
+}
 
 /// `30-Nov-2025` of `30. Nov. 2025,`, so that a format stands for all separators.
 std::string with_hyphens(std::string_view date) {
   std::string joined;
   for (const char sign : date)
-    if (date_separators.find(sign) == date_separators.npos)
+    if (!separates(sign))
       joined += sign;
     else if (!joined.ends_with('-'))
       joined += '-';
@@ -46,7 +50,8 @@ std::string with_hyphens(std::string_view date) {
 /// The beginning of the day that is all of `text`.
 std::optional<sys_seconds> written_day(std::string_view text, DateOrder order) {
   // Where dates have points the day stands first (Unicode CLDR, short dates of all locales).
-  if (text.substr(std::min(text.find_first_of(date_separators), text.size())).starts_with('.'))
+  if (const auto* first = std::ranges::find_if(text, separates);
+      first != text.end() && *first == '.')
     order = DateOrder::day_first;
   const std::string joined = with_hyphens(text);
   std::string_view rest = joined;
@@ -71,7 +76,7 @@ bool has_whole_fields(std::string_view clock) {
 /// `day` at `10:11:12,5 p.m. +01:00`.
 std::optional<WrittenTime> at_clock(sys_seconds day, std::string clock) {
   std::string fraction;  // strptime reads none
-  if (const std::size_t mark = clock.find_first_of(".,");
+  if (const std::size_t mark = std::min(clock.find('.'), clock.find(','));
       mark != clock.npos && mark > 0 && is_digit(clock[mark - 1])) {
     const std::size_t end = std::min(clock.find_first_not_of("0123456789", mark + 1), clock.size());
     fraction = clock.substr(mark + 1, end - mark - 1);
