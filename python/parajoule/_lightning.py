@@ -1,4 +1,4 @@
-"""The base of our callbacks. Lightning comes under two names, and the Trainer of its earlier
+"""The base of our callbacks. Lightning comes under two names, and the Trainer of its older
 versions refuses a callback of the other one."""
 
 from __future__ import annotations

@@ -58,13 +58,11 @@ TEST(StudyCsv, ReadsWhatSpreadsheetsWriteWhereNumbersHaveCommas) {
   }
 }
 
-TEST(StudyCsv, ReadsAmountsWithAPointBetweenSemicolons) {
-  const auto found = read("series;gpus;energy_kwh;device_hours\na;4;2.512;8.125\n");
-  ASSERT_EQ(found.rows.size(), 1u);
-  EXPECT_EQ(found.rows[0].energy_kwh->mean, 2.512);
-  EXPECT_EQ(found.rows[0].device_hours->mean, 8.125);
-  EXPECT_THAT(found.missing, ElementsAre("x.csv line 2: '2.512' is read as 2.512; if it means "
-                                         "2512, add --decimal comma"));
+TEST(StudyCsv, AsksWhetherAPointBetweenSemicolonsIsThatOfThousands) {
+  EXPECT_THAT([] { read("series;gpus;energy_kwh;device_hours\na;4;2.512;8.125\n"); },
+              testing::ThrowsMessage<base::Error>(testing::HasSubstr("may be 2512 or 2.512")));
+  const auto found = read("series;gpus;energy_kwh;device_hours\na;4;2.512;8.12\n");
+  EXPECT_EQ(found.rows.at(0).energy_kwh->mean, 2.512);
 }
 
 TEST(StudyCsv, TellsNumbersThatNoRunCanHave) {

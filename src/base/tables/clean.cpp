@@ -105,7 +105,7 @@ class Surveyor {
   Survey result() {
     found_.decimal = mark(notation_.decimal);
     // `1.012` is a thousand then, which no reader of a format knows.
-    if (found_.decimal == DecimalMark::comma && (either_point_ || either_count_))
+    if (found_.decimal == DecimalMark::comma && either_point_)
       found_.clean = false;
     found_.dates = order(notation_.dates);
     if (no_seconds_ && !any_seconds_)
@@ -205,7 +205,7 @@ class Surveyor {
   void number(const Column& column, std::string_view cell) {
     if (layout_.units && !is_sheet() && cell.ends_with(column.unit))
       cell = base::trimmed(cell.substr(0, cell.size() - column.unit.size()));
-    if (is_plain(cell)) return plain_number(column, cell);
+    if (is_plain(cell)) return plain_number(cell);
     const auto comma = written_number(cell, DecimalMark::comma, column.unit);
     const auto point = written_number(cell, DecimalMark::point, column.unit);
     if (!comma && !point) return;
@@ -217,19 +217,18 @@ class Surveyor {
   }
 
   /// `1.012` may be a thousand; nothing else with a point may.
-  void plain_number(const Column& column, std::string_view cell) {
+  void plain_number(std::string_view cell) {
     const std::size_t point = cell.find('.');
-    Seen& seen = column.unit.empty() ? either_count_ : either_point_;
-    if (point == cell.npos || (point_ && seen)) return;
+    if (point == cell.npos || (point_ && either_point_)) return;
     const std::size_t sign = cell.starts_with('-') ? 1 : 0;
     const std::string_view whole = cell.substr(sign, point - sign);
     const bool either = cell.size() == point + 4 && !whole.empty() && whole.size() <= 3 &&
                         whole[0] != '0' && cell.find_first_of("eE") == cell.npos;
     if (!either) return keep_first(point_, line_, cell);
-    if (seen) return;
+    if (either_point_) return;
     std::string thousand(cell);
     thousand.erase(point, 1);
-    seen = {line_, std::string(cell), thousand, std::string(cell)};
+    either_point_ = {line_, std::string(cell), thousand, std::string(cell)};
   }
 
   void time(const Column& column, std::string_view cell) {
@@ -283,14 +282,8 @@ class Surveyor {
     const bool by_program = !found_.typed && (head_.separator == ',' || point_in_time_);
     if (comma_ && !point_) return DecimalMark::comma;
     if (!comma_ && (point_ || (by_program && !either_))) return DecimalMark::point;
-    const Seen& open = either_ ? either_ : either_count_ ? either_count_ : either_point_;
+    const Seen& open = either_ ? either_ : either_point_;
     if (!open) return DecimalMark::unknown;
-    if (layout_.points && !comma_ && &open == &either_point_) {
-      found_.passed.push_back(
-          {open.line, fmt::format("'{0}' is read as {0}; if it means {1}, add --decimal comma",
-                                  base::shown(open.cell), open.one)});
-      return DecimalMark::point;
-    }
     throw wrong(open.line,
                 fmt::format("'{}' may be {} or {}: add --decimal comma or --decimal point",
                             base::shown(open.cell), open.one, open.other));
@@ -322,7 +315,7 @@ class Surveyor {
   std::size_t line_ = 0;
   std::string_view before_;
   Seen comma_, point_, either_;
-  Seen either_point_, either_count_;  ///< `1.012` with a unit, and without one
+  Seen either_point_;  ///< `1.012`
   bool point_in_time_ = false;
   Seen day_first_, month_first_, either_date_, no_seconds_;
   bool any_seconds_ = false;

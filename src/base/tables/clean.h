@@ -39,8 +39,6 @@ struct Layout {
   char remark = '\0';    ///< lines that begin with it are the reader's, not rows
   bool units = false;    ///< the reader knows the units behind numbers
   bool grows = false;    ///< a log, whose last line may be half of one
-  /// An amount such as `1.012` that nothing else decides has a decimal point, with a message.
-  bool points = false;
 };
 
 /// A line that is not handed on, or not as it was.

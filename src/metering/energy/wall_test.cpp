@@ -168,20 +168,12 @@ TEST(Wall, ReadsCommasForPointsWhereNoneSeparate) {
   EXPECT_EQ(std::get<double>(wall.series[0].rows[1].reading), 1300.5);
 }
 
-TEST(Wall, ReadsThreeDigitsBehindAPointWhateverSeparates) {
+TEST(Wall, ThreeDigitsBehindAPointNeedAnotherNumberToDecide) {
   for (const char* text :
-       {"time;watts\n1764497472.25;412.125\n1764497473.25;413.250\n",
-        "time\twatts\n1764497472.25\t412.125\n", "time;watts\n1764497472;412.125\n",
-        "time\tkilowatt_hours\n1764497472\t17.001\n1764497473\t17.001\n"}) {
-    const Wall wall = read(text);
-    EXPECT_THAT(wall.series, SizeIs(1)) << text;
-    const bool settled = std::string_view(text).find(".25") != std::string_view::npos;
-    EXPECT_THAT(wall.remarks, SizeIs(settled ? 0 : 1)) << text;
-  }
-  const Wall wall = read("time;watts\n1764497472;412.125\n");
-  EXPECT_EQ(std::get<double>(wall.series.at(0).rows.at(0).reading), 412.125);
-  EXPECT_THAT(wall.remarks, ElementsAre("wall.csv, line 2: '412.125' is read as 412.125; if it "
-                                        "means 412125, add --decimal comma"));
+       {"time;watts\n1764497472.25;412.125\n", "time\twatts\n1764497472.25\t412.125\n"})
+    EXPECT_EQ(std::get<double>(read(text).series.at(0).rows.at(0).reading), 412.125) << text;
+  EXPECT_THAT(refusal("time;watts\n1764497472;412.125\n"),
+              HasSubstr("'412.125' may be 412125 or 412.125"));
 }
 
 TEST(Wall, ARowOfMoreCellsThanColumnsIsNoNumberCutShort) {
