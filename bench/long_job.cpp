@@ -11,7 +11,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "analysis/summary/measure_fields.h"
+#include "analysis/show/exports/measure_fields.h"
 #include "analysis/testing/made_up_days.h"
 
 namespace {
@@ -47,7 +47,7 @@ void write_days(const std::vector<std::string>& words) {
 int main(int count, char** arguments) try {
   const std::vector<std::string> words(arguments + 1, arguments + count);
   if (words.size() == 2 && words[0] == "read")
-    std::cout << summary::run_json(run::load_run(store::Reader(words[1]), run::Basis::every_row));
+    std::cout << exports::run_json(run::load_run(store::Reader(words[1]), run::Basis::every_row));
   else if (words.size() == 6)
     write_days(words);
   else

@@ -11,8 +11,8 @@
 
 #include <fmt/format.h>
 
-#include "analysis/simulate/links.h"
-#include "analysis/simulate/machine.h"
+#include "analysis/hardware/machine.h"
+#include "analysis/predict/simulate/links.h"
 #include "base/error.h"
 #include "bench/spread.h"
 #include "parallel/comm/communicator.h"
@@ -67,7 +67,7 @@ class MeasuredLinks {
   /// The machine as a file that `parajoule rehearse` reads. Its watts are none, its rate of
   /// computing is a placeholder: a rehearsal on it is given the measured seconds of a pass.
   void write(const std::string& path) const {
-    simulate::Machine whole = machine;
+    hardware::Machine whole = machine;
     whole.name = "measured";
     whole.source = "links as bench_network has fitted them";
     whole.device_kind = "cpu";
@@ -75,12 +75,12 @@ class MeasuredLinks {
     whole.memory_bytes = 1e12;
     whole.cores = machine.devices;
     std::ofstream file(path);
-    file << simulate::written(whole);
+    file << hardware::written(whole);
     file.close();
     if (!file) throw base::Error(base::Fault::environment, path + " cannot be written");
   }
 
-  simulate::Machine machine;
+  hardware::Machine machine;
 
  private:
   const simulate::LinkTimes& times() const { return links_.times(); }

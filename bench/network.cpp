@@ -22,8 +22,8 @@
 
 #include <fmt/format.h>
 
-#include "analysis/simulate/profile_file.h"
-#include "analysis/simulate/rehearsal.h"
+#include "analysis/predict/simulate/profile_file.h"
+#include "analysis/predict/simulate/rehearsal.h"
 #include "base/error.h"
 #include "bench/measured_links.h"
 #include "bench/network_cases.h"
@@ -96,7 +96,7 @@ class Bench {
   std::size_t count() const { return std::size_t(profile_.total().parameters); }
 
   simulate::Plan plan(base::Seconds pass) const {
-    simulate::Machine machine;
+    hardware::Machine machine;
     machine.flops_per_second["float32"] = 1e12;
     machine.device.memory_bytes_per_second = 1e11;
     simulate::Plan plan{.layers = simulate::layer_times(profile_, machine, "float32", 1),

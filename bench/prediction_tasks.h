@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "analysis/plan/model.h"
+#include "analysis/predict/plan/model.h"
 
 namespace parajoule::bench {
 

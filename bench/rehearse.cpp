@@ -19,8 +19,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "analysis/simulate/profile_file.h"
-#include "analysis/simulate/rehearsal.h"
+#include "analysis/predict/simulate/profile_file.h"
+#include "analysis/predict/simulate/rehearsal.h"
 #include "base/error.h"
 #include "parallel/methods/catalog.h"
 #include "where/PARAJOULE_SOURCE.h"
@@ -35,7 +35,7 @@ simulate::Rehearsal rehearsal(int ranks, std::int64_t steps, const std::string& 
   const std::string folder = PARAJOULE_SOURCE;
   const auto profile = simulate::read_profile(folder + "/models/resnet50.toml");
   simulate::Rehearsal r;
-  r.machine = simulate::read_machine(folder + "/machines/a100-hdr.toml");
+  r.machine = hardware::read_machine(folder + "/machines/a100-hdr.toml");
   r.ranks = ranks;
   r.ranks_per_node = r.machine.devices;
   // NAME, or NAME:OPTION=WORD

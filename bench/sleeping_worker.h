@@ -5,7 +5,7 @@
 #include <chrono>
 #include <thread>
 
-#include "analysis/simulate/plan.h"
+#include "analysis/predict/simulate/plan.h"
 #include "parallel/comm/communicator.h"
 #include "parallel/methods/worker.h"
 

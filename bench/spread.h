@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include "analysis/simulate/rounds.h"
+#include "analysis/predict/simulate/rounds.h"
 
 namespace parajoule::bench {
 

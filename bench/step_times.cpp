@@ -11,9 +11,9 @@
 #include <iostream>
 #include <map>
 
-#include "analysis/llm/request.h"
-#include "analysis/simulate/gpu_families.h"
-#include "analysis/simulate/gpu_table.h"
+#include "analysis/hardware/gpu_families.h"
+#include "analysis/hardware/gpu_table.h"
+#include "analysis/predict/llm/request.h"
 #include "base/error.h"
 #include "base/json.h"
 
@@ -21,12 +21,12 @@ namespace parajoule::llm {
 namespace {
 
 using Json = nlohmann::json;
-using simulate::Kernels;
+using hardware::Kernels;
 
 struct Run {
   Question question;
   Layout layout;
-  simulate::Machine machine;
+  hardware::Machine machine;
   std::string family;
 };
 
@@ -36,9 +36,9 @@ Run run_of(const Json& json) {
   const Training training = training_of(model, given);
   const Request request{
       .model = "", .machine = json.at("gpu"), .network = json.at("network").get<std::string>()};
-  const auto gpu = simulate::find_gpu(request.machine);
+  const auto gpu = hardware::find_gpu(request.machine);
   if (!gpu) throw base::Error(base::Fault::input, "unknown GPU");
-  const simulate::Machine machine = machine_of(request, training.ranks);
+  const hardware::Machine machine = machine_of(request, training.ranks);
   Run run{{model, training, Cluster(machine, training)},
           layout_of(model, training, given),
           machine,
@@ -84,11 +84,11 @@ double& constant_named(const std::string& name, Kernels& kernels, Tuning& tuning
 }
 
 Cluster cluster_with(const Run& run, const std::map<std::string, double>& constants) {
-  simulate::Machine machine = run.machine;
+  hardware::Machine machine = run.machine;
   Kernels kernels = machine.kernels.value_or(Kernels());
   kernels.checked = true;  // No interval gets the allowance for a GPU that was not compared.
   const auto family =
-      *std::ranges::find(simulate::gpu_families, run.family, &simulate::GpuFamily::name);
+      *std::ranges::find(hardware::gpu_families, run.family, &hardware::GpuFamily::name);
   Tuning tuning;
   for (const auto& [key, value] : constants) {
     const std::string name = key.substr(0, key.find(':'));

@@ -30,9 +30,9 @@ def main() -> None:
     """Prints what holds of the progress line."""
     for jobs in (200, 2000, 20000):
         shown = shown_in_terminal(jobs)
-        if counts := [int(n) for n in re.findall(rf"many\.txt: (\d+) of {jobs} runs", shown)]:
-            print("counts up:", counts == sorted(set(counts)) and counts[-1] <= jobs)
-            print("erased at the end:", " runs\r\033[K" in shown[shown.rindex(f"of {jobs} runs"):])
+        if percents := [int(n) for n in re.findall(rf"importing: (\d+) % of {jobs} runs", shown)]:
+            print("counts up:", percents == sorted(percents) and percents[-1] <= 100)
+            print("erased at the end:", " left\r\033[K" in shown[shown.rindex(f"of {jobs} runs"):])
             return
     print("no progress line")
 

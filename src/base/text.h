@@ -14,7 +14,7 @@ std::string escaped(std::string_view text);
 /// `text` with a blank in place of each control character.
 std::string without_controls(std::string_view text);
 
-/// A message as one line without control characters, whatever it quotes.
+/// A message as one line without control characters, whatever it quotes, and with secrets masked.
 std::string one_line(std::string_view text);
 
 /// Words of an input, fit to be repeated in an error: `escaped`, as are bytes that are not UTF-8.

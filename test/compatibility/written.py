@@ -207,8 +207,9 @@ def trained(program: pathlib.Path, folder: pathlib.Path) -> None:
             interrupt_elastic(program, folder)
         else:
             interrupt(words_of(program, method), folder)
-        # No undisturbed run is like one that has lost a rank, or has drained its pipeline to stop.
-        if method in ("elastic", "pipelined_backpropagation"):
+        # No undisturbed run is like one that has lost a rank, or whose pipeline or asynchronous
+        # ranks have come to rest to stop.
+        if method in ("elastic", "pipelined_backpropagation", "simulated_asp"):
             last = resumed(program, method, folder)
         else:
             last = undisturbed(program, method, folder.parent / "undisturbed")

@@ -6,11 +6,13 @@
 """
 
 import contextlib
+import json
 import math
 import os
 import pathlib
 import re
 import sqlite3
+import struct
 import sys
 from xml.etree import ElementTree
 
@@ -132,8 +134,44 @@ def interrupted(bench: Bench) -> None:
     assert bench.report(*whole, "trial")[0]["answer"][0].endswith("less energy per sample than trial (interrupted).")
 
 
+def last_in_tensorboard(folder: pathlib.Path, tag: str) -> float:
+    """In an event, the value follows its tag and one byte that names its field."""
+    events = b"".join(file.read_bytes() for file in sorted(folder.rglob("*tfevents*")))
+    return float(struct.unpack_from("<f", events, events.rindex(tag.encode()) + len(tag) + 1)[0])
+
+
+def restarted_twice(bench: Bench) -> None:
+    """A command and a training, whose readings lie 0.1 s apart at first and 7 s later on."""
+    thinned = "DELETE FROM reading WHERE seconds > 20 AND round(10 * seconds) % 70 != 0;"
+    ranks = {f"process.{rank}.rank": rank for rank in range(2)}
+    for name, change, settings in (("command", as_command("python a.py"), ranks), ("training", "", {})):
+        ids: list[str] = []
+        for attempt, steps in enumerate((60, 45, 30)):
+            state = "UPDATE run SET state = 'stopped';" if attempt < 2 else ""
+            ids.append(job(bench, name, change + thinned + state, steps=steps, number=600 * attempt,
+                           settings={**settings, **({"continues": ids[-1]} if ids else {})}))
+        shown = [json.loads(bench.run("runs", "show", each, "--json")[1]) for each in ids]
+        joules = sum(each["totals"]["measured"]["energy_joules"] for each in shown)
+        assert math.isclose(shown[-1]["job"]["totals"]["measured"]["energy_joules"], joules)
+
+        terminal = bench.run("runs", "show", name)[1]
+        assert re.search(rf"(?m)^ *(energy|together) .*\b{joules / 3600:.2f} ", terminal), terminal
+
+        assert bench.run("runs", "export", name, "--tensorboard", f"board/{name}")[0] == 0
+        assert math.isclose(last_in_tensorboard(bench.folder / "board" / name, "energy/measured_joules"), joules,
+                            rel_tol=1e-6)
+
+        _, sections = bench.report(name)
+        row, = table(sections["runs"], "runs")
+        assert math.isclose(row["energy_kwh"] * 3.6e6, joules, rel_tol=1e-4), row
+        assert math.isclose(numbers_after("- Energy of the whole run:", bench)[0] * 3600, joules, rel_tol=1e-3)
+        power, = table(sections["power-over-time"], "profiles")
+        under_curve = power["mean_watts"] * row["device_hours"] / 1000
+        assert math.isclose(under_curve, row["gpu_kwh"], rel_tol=3e-3), (under_curve, row)
+
+
 CASES = {function.__name__: function for function in (
-    first_screen, many_ranks, two_versions, unequal_length, unrelated, interrupted)}
+    first_screen, many_ranks, two_versions, unequal_length, unrelated, interrupted, restarted_twice)}
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@
 
 #include "metering/measure/merge.h"
 #include "metering/measure/series.h"
+#include "metering/store/database.h"
 #include "metering/store/source_settings.h"
 #include "metering/testing/test_record.h"
 
@@ -74,6 +75,14 @@ class LoadGpus : public testing::Test {
     courses.clear();
     record.finish(store::State::done);
     return record.path();
+  }
+
+  /// Version 1 had the facts of a GPU only in its sources' texts.
+  std::filesystem::path write_version_1() {
+    const auto file = write();
+    store::Database(file, {.access = store::Database::Access::write})
+        .run("PRAGMA user_version = 1");
+    return file;
   }
 
   std::vector<GpuUser> load(const std::filesystem::path& file) {
@@ -179,7 +188,7 @@ TEST_F(LoadGpus, AnEarlierRecordMayNotNameAllGpusOfARank) {
         fmt::format("{} Tesla (X) 2 ({}), whole board, NVML power", power.device, power.gpu->uuid);
     power.gpu = {};
   }
-  ASSERT_THAT(load(write()), ElementsAre(job, unknown, others, nobody, unknown));
+  ASSERT_THAT(load(write_version_1()), ElementsAre(job, unknown, others, nobody, unknown));
   EXPECT_EQ(gpus[1].model, "Tesla (X) 2");
   EXPECT_TRUE(gpus[1].is_nvidia);
 }
@@ -191,7 +200,7 @@ TEST_F(LoadGpus, ARankOnASecondAmdDieKeepsTheFirstDiesSensor) {
   add("AMD GPU 0", Quantity::utilisation, "fraction", never);
   add("AMD GPU 1", Quantity::utilisation, "fraction", soon).covers =
       "AMD GPU 1 MI250X (GPU-0123456789abcdef), second die of its package";
-  ASSERT_THAT(load(write()), ElementsAre(nobody, job));
+  ASSERT_THAT(load(write_version_1()), ElementsAre(nobody, job));
   EXPECT_TRUE(gpus[0].inseparable);
   EXPECT_DOUBLE_EQ(watts(), 500);
 }

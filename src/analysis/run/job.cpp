@@ -1,31 +1,133 @@
 #include "analysis/run/job.h"
 
-#include "analysis/run/earlier_records.h"
+#include <algorithm>
+#include <set>
+
 #include "analysis/run/run.h"
+#include "base/error.h"
+#include "metering/store/folder.h"
 
 namespace parajoule::run {
+namespace {
+
+template <class Value>
+void add_known(std::optional<Value>& sum, const std::optional<Value>& part) {
+  if (part) sum = sum.value_or(Value{}) + *part;
+}
+
+}  // namespace
+
+std::optional<LabelTotal> total_of(const energy::Totals& totals, energy::Label label) {
+  const auto of = [](const auto& total) -> std::optional<LabelTotal> {
+    if (!total) return {};
+    return LabelTotal{total->energy(), total->uncertainty()};
+  };
+  if (label == energy::Label::measured) return of(totals.measured);
+  return label == energy::Label::modelled ? of(totals.modelled) : of(totals.simulated);
+}
+
+std::optional<energy::Label> label_of(const energy::Totals& totals) {
+  for (const energy::Label label : labels)
+    if (total_of(totals, label)) return label;
+  return {};
+}
+
+Cost cost_of(base::Seconds time, const energy::Totals& totals) {
+  Cost cost{.time = time};
+  for (const energy::Label label : labels)
+    if (const auto total = total_of(totals, label)) cost.energy(label) = total->energy;
+  return cost;
+}
+
+Usage& Usage::operator+=(const Usage& other) {
+  wall += other.wall;
+  device_time += other.device_time;
+  totals += other.totals;
+  for (const auto& [label, kinds] : other.device_kinds)
+    for (const auto& [kind, energy] : kinds) device_kinds[label][kind] += energy;
+  rest_of_nodes += other.rest_of_nodes;
+  lacks_whole_nodes |= other.lacks_whole_nodes;
+  activities += other.activities;
+  has_steps |= other.has_steps;
+  for (const auto count : {&Usage::samples, &Usage::tokens, &Usage::passes, &Usage::sent_bytes})
+    add_known(this->*count, other.*count);
+  add_known(waiting, other.waiting);
+  add_known(start_up, other.start_up);
+  peak_bytes = std::max(peak_bytes, other.peak_bytes);
+  return *this;
+}
 
 void Job::prepend(const Job& earlier) {
   attempts.insert(attempts.begin(), earlier.attempts.begin(), earlier.attempts.end());
-  records += earlier.records;
-  totals += earlier.totals;
+  records.insert(records.begin(), earlier.records.begin(), earlier.records.end());
   missing = earlier.missing;
 }
 
-Job earlier_attempts(const store::Reader& record) {
+Usage Job::usage_before(std::size_t record) const {
+  Usage sum;
+  for (std::size_t i = 0; i < record; ++i) sum += records[i].usage;
+  return sum;
+}
+
+std::int64_t Job::known_sum(std::int64_t Attempt::*count) const {
+  const auto lacks_it = [&](const Attempt& attempt) {
+    return attempt.steps > 0 && attempt.*count == 0;
+  };
+  return std::ranges::any_of(attempts, lacks_it) ? 0 : sum(count);
+}
+
+std::optional<double> Job::per_kilowatt_hour(Factor factor, std::size_t record) const {
+  const Conversions& own = records[record].conversions;
+  const Conversions& given = own.*factor ? own : records.back().conversions;
+  if (!(given.*factor)) return {};
+  return *(given.*factor) * (factor == &Conversions::pue ? 1 : given.pue.value_or(1));
+}
+
+std::optional<double> Job::amount_before(std::size_t record, Factor factor,
+                                         energy::Label label) const {
+  double amount = 0;
+  for (std::size_t i = 0; i < record; ++i) {
+    const auto rate = per_kilowatt_hour(factor, i);
+    if (!rate) return {};
+    amount += *rate * base::kilowatt_hours(records[i].usage.cost().energy(label));
+  }
+  return amount;
+}
+
+Job earlier_attempts(const RunFacts& run, const std::function<void(const Run&)>& visit) {
+  const auto folder = run.file.has_parent_path() ? run.file.parent_path() : ".";
+  std::set<std::string> seen = {run.header.id};
   Job job;
-  const auto missing = visit_earlier_records(
-      record, [&](const store::Reader& earlier) { job.prepend(load_run(earlier).job); });
-  job.missing = missing;
+  for (auto id = run.configuration.continues; id && seen.insert(*id).second;) {
+    Run earlier{};
+    try {
+      earlier = load_run(store::find_record(folder, *id));
+    } catch (const base::Error&) {
+      job.missing = id;
+      break;
+    }
+    // Simulated times and real ones have no sum.
+    if (earlier.header.kind != run.header.kind) {
+      job.missing = id;
+      break;
+    }
+    if (visit) visit(earlier);
+    job.prepend(earlier.job);
+    id = earlier.configuration.continues;
+  }
   // A run on another machine has ended, since it was continued.
-  for (Attempt& attempt : job.attempts)
-    if (attempt.standing == store::Standing::unknown) attempt.standing = store::Standing::killed;
+  const auto mark_as_ended = [](store::Standing& standing) {
+    if (standing == store::Standing::unknown) standing = store::Standing::killed;
+  };
+  for (Attempt& attempt : job.attempts) mark_as_ended(attempt.standing);
+  for (JobRecord& record : job.records) mark_as_ended(record.standing);
   return job;
 }
 
-Run load_job(const store::Reader& record) {
-  const Job earlier = earlier_attempts(record);
-  Run run = load_run(record);
+Run load_job(const std::filesystem::path& file, const std::function<void(const Run&)>& visit) {
+  // The earlier records come first, so that only one whole run is in memory at a time.
+  const Job earlier = earlier_attempts(load_facts(file), visit);
+  Run run = load_run(file);
   run.job.prepend(earlier);
   return run;
 }

@@ -1,9 +1,12 @@
 #pragma once
 
-// A job and its attempts. torchrun's restarts share a record; a requeue or `--continues` has its
-// own.
+// A job and its attempts. torchrun's restarts share a record; a requeue, `--continues` or a resumed
+// training has its own. No other code adds up attempts.
 
+#include <array>
 #include <cstdint>
+#include <filesystem>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -13,6 +16,19 @@
 #include "metering/store/reader.h"
 
 namespace parajoule::run {
+
+/// Energies of different labels are never added. The most trusted comes first.
+inline constexpr std::array labels = {energy::Label::measured, energy::Label::modelled,
+                                      energy::Label::simulated};
+
+struct LabelTotal {
+  base::Joules energy;
+  energy::Uncertainty uncertainty;
+};
+std::optional<LabelTotal> total_of(const energy::Totals& totals, energy::Label label);
+/// Returns the most trusted label that has a total.
+std::optional<energy::Label> label_of(const energy::Totals& totals);
+Cost cost_of(base::Seconds time, const energy::Totals& totals);
 
 /// The factors that the user gave. No energy includes them.
 struct Conversions {
@@ -36,7 +52,6 @@ struct Attempt {
   std::vector<int> processes = {};  ///< one for each rank
   std::int64_t steps = 0, samples = 0, tokens = 0;
   Cost cost = {};
-  Conversions conversions = {};
   Cost in_steps = {};
   Cost start_up = {};  ///< until the last rank's first phase
 
@@ -56,13 +71,61 @@ struct Attempt {
   bool has_finished() const { return !has_died() && !store::may_be_running(standing); }
 };
 
-struct Job {
-  std::vector<Attempt> attempts = {};
-  int records = 0;
+/// What one record, or several, have taken and done. A number is missing if none of them has it.
+struct Usage {
+  base::Seconds wall{0};
+  base::Seconds device_time{0};  ///< the wall time times the devices
   energy::Totals totals = {};
+  std::map<energy::Label, std::map<std::string, base::Joules>> device_kinds = {};  ///< of `totals`
+  base::Joules rest_of_nodes = {};  ///< what the meters of whole nodes have beyond `totals`
+  bool lacks_whole_nodes = false;   ///< Some node has no such meter.
+  Attribution activities = {};      ///< A record without training is all `Activity::start`.
+  bool has_steps = false;
+  std::optional<double> samples = {}, tokens = {}, passes = {};
+  std::optional<double> sent_bytes = {};       ///< with those of servers
+  std::optional<base::Seconds> waiting = {};   ///< the part of `device_time` spent on other ranks
+  std::optional<base::Seconds> start_up = {};  ///< of a mean rank, before its first batch
+  std::optional<double> peak_bytes = {};       ///< the resident memory of the largest rank
+
+  Cost cost() const { return cost_of(wall, totals); }
+  Usage& operator+=(const Usage& other);
+};
+
+struct JobRecord {
+  std::string id;
+  std::filesystem::path file;
+  store::Standing standing;
+  std::optional<double> ranks = {};  ///< as configured, with servers
+  int devices = 0;                   ///< the ranks that trained, or a measured command's GPUs
+  Conversions conversions = {};
+  Usage usage = {};
+};
+
+struct Job {
+  using Factor = std::optional<double> Conversions::*;
+
+  std::vector<Attempt> attempts = {};
+  std::vector<JobRecord> records = {};      ///< from the first on
   std::optional<std::string> missing = {};  ///< the id of an earlier record that cannot be read
 
   void prepend(const Job& earlier);
+  /// Whether its last record continues another one, which may be `missing`.
+  bool is_continued() const { return records.size() > 1 || missing; }
+
+  Usage usage() const { return usage_before(records.size()); }
+  /// `record` is a place in `records`, here and below.
+  Usage usage_before(std::size_t record) const;
+
+  /// Returns the factor of a record, times its PUE. A record without it takes the last one's.
+  std::optional<double> per_kilowatt_hour(Factor factor, std::size_t record) const;
+  /// Returns the cost, the grams of CO2, or the kWh with the PUE; none if the factor is unknown.
+  std::optional<double> amount(Factor factor, energy::Label label) const {
+    return amount_before(records.size(), factor, label);
+  }
+  std::optional<double> amount_before(std::size_t record, Factor factor, energy::Label label) const;
+
+  /// Returns the samples or tokens of all attempts, or 0 if one with steps does not know them.
+  std::int64_t known_sum(std::int64_t Attempt::*count) const;
 
   template <class Value>
   Value sum(Value Attempt::*member) const {
@@ -71,8 +134,5 @@ struct Job {
     return all;
   }
 };
-
-/// Returns the attempts in the records that `record` continues.
-Job earlier_attempts(const store::Reader& record);
 
 }  // namespace parajoule::run

@@ -5,6 +5,7 @@
 
 #include "analysis/run/global_steps.h"
 #include "analysis/run/loading.h"
+#include "metering/measure/joined_record.h"
 
 namespace parajoule::run {
 namespace {
@@ -87,7 +88,7 @@ std::optional<Period> settled_period(const RecordRows& rows, const Run& run) {
 std::optional<energy::StudyAccount> study_account_of(const store::Reader& record, const Run& run) {
   if (run.simulation) return {};  // The rules of the study are about meters.
   const std::int64_t batch = count_setting(record, "local_batch_size");
-  if (record.setting("meter_profile") != "study" || run.whole.ranks == 0 || batch == 0) return {};
+  if (run.configuration.meter_profile != "study" || run.whole.ranks == 0 || batch == 0) return {};
   std::vector<std::vector<energy::Series>> series;
   for (const Node& node : run.nodes)
     if (!node.series.empty()) series.push_back(node.series);
@@ -131,12 +132,8 @@ std::optional<MedianStep> median_step_of(const RecordRows& rows, const Run& run)
 }
 
 RecordRows load_until_totals(const store::Reader& record, Basis basis, Run& run) {
-  run.file = record.path();
-  run.header = record.run();
-  run.standing = record.standing();
-  run.settings = record.rows<store::Setting>();
-  load_notes(record, run);
-  load_facts(record, run);
+  static_cast<RunFacts&>(run) = load_facts(record);
+  load_outcome(record, run);
   RecordRows rows = load_rows(record, run, basis);
   run.without_samples = rows.without_samples;
   load_ranks(rows, run);
@@ -162,8 +159,17 @@ Run load_run(const store::Reader& record, Basis basis) {
   run.settled = settled_period(rows, run);
   run.study = study_account_of(record, run);
   load_attempts(rows, run);
+  run.job.records = {job_record_of(run)};
   run.median_step = median_step_of(rows, run);
   return run;
+}
+
+Run load_totals(const std::filesystem::path& file, Basis basis) {
+  return load_totals(measure::open_record(file), basis);
+}
+
+Run load_run(const std::filesystem::path& file, Basis basis) {
+  return load_run(measure::open_record(file), basis);
 }
 
 }  // namespace parajoule::run

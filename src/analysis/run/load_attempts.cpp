@@ -33,7 +33,8 @@ void add_start_up_and_unsaved_work(std::span<const ProcessSums* const> ranks, co
   attempt.start_up = run.cost_within({attempt.span.begin, begun});
   if (attempt.has_finished()) return;
   // A trainer that fails still saves its weights, and an elastic one hands them on.
-  if (!run.is_command() && (run.trainer.is_elastic || attempt.standing == store::Standing::failed))
+  if (!run.is_command() &&
+      (run.configuration.is_elastic || attempt.standing == store::Standing::failed))
     return;
   const ProcessSums& saver =
       *std::ranges::max(ranks, {}, [](const auto* sums) { return sums->last_checkpoint.at; });
@@ -48,8 +49,7 @@ Attempt analyse_attempt(RecordRows& rows, Run& run, store::Standing standing) {
   Attempt attempt{.run_id = run.header.id,
                   .standing = standing,
                   .span = rows.within_attempt(run.whole.span),
-                  .cost = run.cost_within(rows.attempt_span),
-                  .conversions = run.conversions};
+                  .cost = run.cost_within(rows.attempt_span)};
   if (!run.training) {
     if (run.command.expects_training || !run.is_command()) attempt.start_up = attempt.cost;
     return attempt;
@@ -197,7 +197,6 @@ void load_several_attempts(RecordRows& rows, Run& run) {
 }  // namespace
 
 void load_attempts(RecordRows& rows, Run& run) {
-  run.job = {.records = 1, .totals = run.whole.totals};
   if (!rows.program.empty() && rows.program.back().attempt > 0)
     return load_several_attempts(rows, run);
   if (run.training) run.training->windows = windows_of(run, run.training->ranks.size());

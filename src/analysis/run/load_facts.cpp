@@ -1,160 +1,103 @@
-// What the settings, notes and evaluations of a record say, as members of its `Run`.
+// A record's header and settings as `RunFacts`.
 
 #include <algorithm>
 #include <cmath>
-#include <set>
+#include <sstream>
 
 #include <fmt/format.h>
 
 #include "analysis/run/loading.h"
 #include "base/parse.h"
+#include "metering/measure/joined_record.h"
+#include "metering/measure/requeue.h"
 #include "metering/saver/record.h"
-#include "metering/store/settings.h"
 
 namespace parajoule::run {
 namespace {
 
-constexpr std::string_view pue_key = "pue";
-constexpr std::string_view carbon_key = "carbon_grams_per_kilowatt_hour";
-constexpr std::string_view price_key = "price_per_kilowatt_hour";
-
-/// A run holds so many notes on bad samples, and so many others of each severity.
-constexpr std::size_t most_loaded_notes = 1000;
-
-/// Nodes that are alike say the same.
-template <class Line>
-void add_once(std::vector<Line>& lines, Line line) {
-  if (std::ranges::find(lines, line) == lines.end()) lines.push_back(std::move(line));
+std::optional<double> positive_setting(const store::Reader& record, std::string_view key) {
+  const auto number = number_setting(record, key);
+  return number > 0.0 ? number : std::nullopt;
 }
 
-/// Returns whether the note is shown apart from the others.
-bool take_fact(const store::Note& note, const store::NoteFact& fact, Run& run) {
-  using store::Topic;
-  BadSamples& bad = run.trainer.bad_samples;
-  const std::string explanation = fact.part + (fact.reason.empty() ? "" : ": ") + fact.reason;
-  switch (fact.topic) {
-    case Topic::not_metered:
-    case Topic::no_meter:
-      add_once(run.unmetered, {fact.part, explanation, fact.topic == Topic::no_meter});
-      return true;
-    case Topic::modelled:
-      add_once(run.unmeasured, explanation);
-      return true;
-    case Topic::metering_cost:
-      run.metering_cost.push_back(note.text);
-      return true;
-    case Topic::skipped_sample:
-    case Topic::replaced_sample:
-      // A note with an amount stands for so many samples.
-      (fact.topic == Topic::skipped_sample ? bad.skipped : bad.replaced) +=
-          std::max<std::int64_t>(1, fact.amount);
-      if (bad.notes.size() < most_loaded_notes) bad.notes.push_back(note);
-      return true;
-    case Topic::mended_damage:
-      bad.mended += fact.amount;
-      if (bad.notes.size() < most_loaded_notes) bad.notes.push_back(note);
-      return true;
-    case Topic::peak_memory:
-      if (note.rank) run.trainer.peak_bytes[*note.rank] = fact.amount;
-      break;
-    case Topic::cap_lost:
-      run.command.power_cap_lost = note.text;
-      break;
-    case Topic::saving_stopped:
-      run.saving_stopped = note.text;
-      break;
-    case Topic::failure:
-      run.failure = note.text;
-      run.has_diverged = note.text.find("lower the learning rate") != std::string::npos;
-      break;
+Configuration configuration_in(const store::Reader& record) {
+  const auto text = [&](std::string_view key) { return record.setting(key).value_or(""); };
+  return {.method = text("method"),
+          .model = text("model"),
+          .data = text("data"),
+          .seed = record.setting("seed"),
+          .ranks = positive_setting(record, "ranks"),
+          .ranks_per_node = positive_setting(record, "ranks_per_node"),
+          .epochs = positive_setting(record, "epochs"),
+          .local_batch_size = positive_setting(record, "local_batch_size"),
+          .global_batch_size = positive_setting(record, "global_batch_size"),
+          .target_error = number_setting(record, "target_error"),
+          .target_loss = number_setting(record, "target_loss"),
+          .is_elastic = text("elastic") == "true",
+          .is_language_model = record.setting("tokens_per_sample").has_value(),
+          .hardware = record.setting("hardware").value_or(text("machine")),
+          .meter_profile = text("meter_profile"),
+          .allowed_slowdown_percent = number_setting(record, saver::allowed_key),
+          .tasks = std::max(1, int(count_setting(record, "tasks", 1e9))),
+          .slurm_job = text("slurm.job_id"),
+          .slurm_gpu_frequency = text("slurm.gpu_freq"),
+          .continues = record.setting(measure::continues_key),
+          .run_folder = record.setting("run_folder"),
+          .prediction = text("prediction")};
+}
+
+Sweep sweep_in(const store::Reader& record) {
+  Sweep sweep;
+  if (const auto names = record.setting("study.regime")) {
+    sweep.series.emplace();
+    std::istringstream words(*names);
+    for (std::string word; std::getline(words >> std::ws, word, ';');)
+      sweep.series->push_back(word);
+    // A record names its study before its case.
+    const std::string prefix = record.setting("study").value_or("") + ", ";
+    sweep.case_name = names->substr(names->starts_with(prefix) ? prefix.size() : 0);
   }
-  return false;
+  for (const energy::Label label : {energy::Label::measured, energy::Label::modelled})
+    if (const auto watts =
+            number_setting(record, fmt::format("study.idle_watts.{}", energy::name_of(label))))
+      sweep.idle_power[label] = base::Watts{*watts};
+  return sweep;
 }
 
-// The last evaluation of every set gives its scores.
-std::vector<Score> last_scores(const std::vector<store::Epoch>& rows) {
-  std::vector<Score> scores;
-  for (const store::Epoch& row : rows) {
-    const Score score{row.epoch, row.set, row.metric, row.numerator / row.denominator};
-    const auto same = std::ranges::find_if(scores, [&](const Score& each) {
-      return each.set == row.set && each.metric == row.metric;
-    });
-    if (same == scores.end())
-      scores.push_back(score);
-    else if (same->epoch <= row.epoch)
-      *same = score;
-  }
-  return scores;
+Import::ToolEnergy tool_energy_in(const store::Reader& record, const std::string& prefix) {
+  const auto joules = [&](const char* name) -> std::optional<base::Joules> {
+    const auto number = number_setting(record, prefix + name);
+    return number ? std::optional(base::Joules{*number}) : std::nullopt;
+  };
+  return {.computed = joules("joules"), .stated = joules("told_joules")};
 }
 
-void add_scores(const store::Reader& record, Run& run) {
-  std::vector<store::Epoch> rows = record.rows<store::Epoch>();
-  // An evaluation within an epoch is no result of it.
-  std::erase_if(rows, [](const store::Epoch& row) { return row.set == "interim"; });
-  std::set<std::int64_t> epochs;
-  for (const store::Epoch& row : rows) epochs.insert(row.epoch);
-  run.epochs = std::ssize(epochs);
-  run.scores = last_scores(rows);
-}
-
-std::map<int, std::int64_t> gpu_peaks_in(const store::Reader& record) {
-  // Other records have the peaks from before the first step.
-  const store::Standing standing = record.standing();
-  if (standing != store::Standing::done && standing != store::Standing::stopped) return {};
-  std::map<int, std::int64_t> peaks;
-  for (const auto& [key, value, origin] : record.rows<store::Setting>()) {
-    if (!key.starts_with("rank.") || !key.ends_with(".gpu_peak_bytes")) continue;
-    const std::size_t begin = key.find('.') + 1;
-    const auto rank = base::parse_number<int>(key.substr(begin, key.rfind('.') - begin));
-    if (const auto bytes = number_setting(record, key); rank && bytes)
-      peaks[*rank] = std::int64_t(std::clamp(*bytes, 0.0, 1e18));
-  }
-  return peaks;
-}
-
-std::vector<RankStaleness> staleness_in(const store::Reader& record) {
-  constexpr std::string_view prefix = "staleness.";
-  std::set<int> numbers;
-  for (const auto& [key, value, origin] : record.rows<store::Setting>())
-    if (key.starts_with(prefix))
-      if (const auto rank = base::leading_number<int>(key.substr(prefix.size())))
-        numbers.insert(*rank);
-  std::vector<RankStaleness> ranks;
-  for (const int rank : numbers) {
-    const auto number = [&](std::string_view name) {
-      return number_setting(record, fmt::format("{}{}.{}", prefix, rank, name));
-    };
-    ranks.push_back({rank, number("mean"), number("max"), number("lead"), number("dropped")});
-  }
-  return ranks;
-}
-
-void add_trainer_facts(const store::Reader& record, Run& run) {
-  Trainer& trainer = run.trainer;
-  trainer.on_cpus = record.setting("device_used") == "cpu";
-  trainer.on_gpus = record.setting("device_used") == "cuda";
-  for (const auto& [key, value, origin] : run.settings)
-    if (key.starts_with("rank.") && key.ends_with(".gpu_name")) trainer.gpu_models.push_back(value);
-  trainer.is_elastic = record.setting("elastic") == "true";
-  trainer.transport = record.setting("transport_used").value_or("");
-  // Beside NCCL, `transport_used` carries only the control messages.
-  if (!trainer.transport.empty() && trainer.on_gpus && record.setting("gpu_messages") != "host")
-    trainer.transport = "NCCL";
-  trainer.settling_steps = count_setting(record, "settling_steps");
-  trainer.gpu_peak_bytes = gpu_peaks_in(record);
-  trainer.staleness = staleness_in(record);
-}
-
-void add_command_facts(const store::Reader& record, Run& run) {
-  Command& command = run.command;
-  run.expected_nodes = store::number_in<int>(run.settings, "nodes").value_or(1);
-  command.status = store::number_in<int>(run.settings, "status");
-  command.signal = store::number_in<int>(run.settings, "signal");
-  command.expects_training = record.setting("torch").has_value();
-  if (const auto watts = number_setting(record, "power_cap_watts"))
-    command.power_cap = base::Watts{*watts};
-  if (const auto joules = number_setting(record, "slurm.consumed_energy_joules"))
-    command.slurm_energy = base::Joules{*joules};
+Import import_in(const store::Reader& record) {
+  const auto spread = [&](const std::string& key) {
+    return Import::Spread{.half_unit = positive_setting(record, key + "_half_unit").value_or(0),
+                          .deviation = positive_setting(record, key + "_sample_std")};
+  };
+  Import imported{.tool = record.setting("import.tool"),
+                  .identity = record.setting("import.identity"),
+                  .doubt = record.setting("import.doubt"),
+                  .definition = record.setting("theirs.counts"),
+                  .difference = record.setting("theirs.differs"),
+                  .is_of_scheduler = record.setting("import.scope").has_value(),
+                  .is_of_whole_nodes = record.setting("import.scope") == "nodes",
+                  .has_gpus = record.setting("import.format") != "published" ||
+                              record.setting("device") == "GPU",
+                  .length = record.last_seconds(),
+                  .devices_per_node = positive_setting(record, "devices_per_node"),
+                  .data_set_samples = positive_setting(record, "dataset_samples"),
+                  .repeats = int(std::min(positive_setting(record, "repeats").value_or(1), 1e9)),
+                  .energy_kwh = spread("energy_kwh"),
+                  .device_hours = spread("device_hours"),
+                  .top1_error_percent = spread("top1_error_percent"),
+                  .whole = tool_energy_in(record, "theirs.")};
+  for (const store::Source& source : record.rows<store::Source>())
+    imported.sources[source.source] =
+        tool_energy_in(record, fmt::format("theirs.{}.", source.source));
+  return imported;
 }
 
 }  // namespace
@@ -169,52 +112,21 @@ std::int64_t count_setting(const store::Reader& record, std::string_view key, do
   return number > 0 && number <= most ? std::int64_t(number) : 0;
 }
 
-std::vector<store::Setting> settings_of(const Conversions& conversions) {
-  std::vector<store::Setting> settings;
-  const auto add = [&](std::string_view key, const std::optional<double>& value) {
-    if (value) settings.push_back({std::string(key), fmt::format("{}", *value), "command line"});
-  };
-  add(pue_key, conversions.pue);
-  add(carbon_key, conversions.carbon);
-  add(price_key, conversions.price);
-  return settings;
+RunFacts load_facts(const store::Reader& record) {
+  RunFacts facts{.file = record.path(),
+                 .header = record.run(),
+                 .standing = record.standing(),
+                 .configuration = configuration_in(record),
+                 .sweep = sweep_in(record),
+                 .simulation = simulation_in(record),
+                 .settings = record.rows<store::Setting>()};
+  if (facts.header.kind == store::Kind::import) facts.imported = import_in(record);
+  for (const store::Node& node : record.rows<store::Node>()) facts.node_cpus.insert(node.cpus);
+  return facts;
 }
 
-void load_notes(const store::Reader& record, Run& run) {
-  std::map<store::Severity, std::size_t> seen;
-  std::int64_t left_out = 0;
-  bool last_is_extra = false;  // The last note always stays, because it says how the run ended.
-  record.each<store::Note>([&](const store::Note& note) {
-    if (note.fact && take_fact(note, *note.fact, run)) return;
-    if (last_is_extra) {
-      run.notes.pop_back();
-      ++left_out;
-    }
-    run.notes.push_back(note);
-    last_is_extra = ++seen[note.severity] > most_loaded_notes;
-  });
-  if (left_out == 0) return;
-  run.notes.insert(
-      run.notes.end() - 1,
-      {.seconds = run.notes.back().seconds,
-       .severity = store::Severity::warning,
-       .text = fmt::format("{} more notes are only in the table `note` of the record", left_out)});
-}
-
-void load_facts(const store::Reader& record, Run& run) {
-  run.simulation = simulation_in(record);
-  if (run.is_command())
-    add_command_facts(record, run);
-  else
-    add_trainer_facts(record, run);
-  add_scores(record, run);
-  run.conversions = {number_setting(record, pue_key), number_setting(record, carbon_key),
-                     number_setting(record, price_key)};
-  run.saves_energy = record.setting(saver::allowed_key).has_value();
-  const auto profile = record.setting("meter_profile");
-  const auto joules = number_setting(record, "theirs.joules");
-  if (joules && profile && profile == record.setting("import.format"))
-    run.tool_energy = base::Joules{*joules};
+RunFacts load_facts(const std::filesystem::path& file) {
+  return load_facts(measure::open_record(file));
 }
 
 }  // namespace parajoule::run

@@ -83,15 +83,6 @@ void widen(std::optional<Span>& span, Span part) {
   span = span ? Span{std::min(span->begin, part.begin), std::max(span->end, part.end)} : part;
 }
 
-/// Returns the span from the first reading to the last; none without any.
-std::optional<Span> span_of_readings(std::span<const Node> nodes) {
-  std::optional<Span> span;
-  for (const Node& node : nodes)
-    for (const energy::Series& series : node.series)
-      for (const energy::Row& row : series.rows) widen(span, {row.at, row.at});
-  return span;
-}
-
 void set_command_spans(Run& run) {
   Seconds longest{0};
   std::optional<Span> all;
@@ -167,6 +158,14 @@ void add_up_nodes(Run& run) {
 }
 
 }  // namespace
+
+std::optional<Span> span_of_readings(std::span<const Node> nodes) {
+  std::optional<Span> span;
+  for (const Node& node : nodes)
+    for (const energy::Series& series : node.series)
+      for (const energy::Row& row : series.rows) widen(span, {row.at, row.at});
+  return span;
+}
 
 energy::NodeAccount above_idle(const energy::NodeAccount& command, const energy::NodeAccount& idle,
                                const std::map<std::string, std::string>& used) {

@@ -151,7 +151,7 @@ Training trainer_training(const RecordRows& rows, std::span<const store::Node> n
     (trained ? training.ranks : training.ranks_without_steps).push_back(std::move(rank));
   }
   // Servers are the last ranks. An elastic run has none, but may lose a rank before its first step.
-  if (numbers.empty() || run.trainer.is_elastic || !rows.stages.empty()) return training;
+  if (numbers.empty() || run.configuration.is_elastic || !rows.stages.empty()) return training;
   const std::int64_t ranks = count_setting(record, "ranks", most_ranks);
   for (auto number = std::int64_t(std::max(*numbers.rbegin(), 0)) + 1; number < ranks; ++number) {
     Rank& server = training.servers.emplace_back(trainer_rank(record, nodes, int(number)));

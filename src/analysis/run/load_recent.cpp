@@ -3,6 +3,8 @@
 
 #include "analysis/run/recent.h"
 #include "metering/energy/condense.h"
+#include "metering/measure/joined_record.h"
+#include "metering/store/contents.h"
 #include "metering/store/overview.h"
 
 namespace parajoule::run {
@@ -96,8 +98,6 @@ void add_recent_speed(const store::Reader& record, const Run& run, Recent& recen
   }
 }
 
-}  // namespace
-
 Recent load_recent(const store::Reader& record, const Run& run) {
   Recent recent{.now = record.metered().second};
   const std::map<int, double> values = latest_values(record, run, recent.now);
@@ -117,6 +117,16 @@ Recent load_recent(const store::Reader& record, const Run& run) {
   add_recent_phases(record, attempt, recent);
   add_recent_speed(record, run, recent);
   return recent;
+}
+
+}  // namespace
+
+LiveRun load_live_run(const std::filesystem::path& file) {
+  const store::Reader record = measure::open_record(file);
+  LiveRun live{.age = record.contents().age()};
+  live.run = load_run(record, Basis::overview);
+  live.recent = load_recent(record, live.run);
+  return live;
 }
 
 }  // namespace parajoule::run

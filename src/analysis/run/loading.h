@@ -62,11 +62,14 @@ struct RecordRows {
   const ProcessRows& of(const Rank& rank) const { return processes.at(rank.process); }
 };
 
+/// Returns a setting that is a finite number.
+std::optional<double> number_setting(const store::Reader& record, std::string_view key);
 /// Returns a setting that is a whole number up to `most`, or else 0.
 std::int64_t count_setting(const store::Reader& record, std::string_view key, double most = 1e18);
 
-void load_notes(const store::Reader& record, Run& run);                          // load_facts.cpp
-void load_facts(const store::Reader& record, Run& run);                          // load_facts.cpp
+RunFacts load_facts(const store::Reader& record);  // load_facts.cpp
+/// Adds the notes, the evaluations, and what the trainer or `measure` has found.
+void load_outcome(const store::Reader& record, Run& run);                        // load_outcome.cpp
 RecordRows load_rows(const store::Reader& record, const Run& run, Basis basis);  // load_rows.cpp
 /// Makes `run.training` with its ranks and counts, if any rank trained.
 void load_ranks(const RecordRows& rows, Run& run);  // load_ranks.cpp
@@ -81,8 +84,11 @@ void load_regions(const RecordRows& rows, Run& run);  // load_regions.cpp
 energy::NodeAccount above_idle(const energy::NodeAccount& command, const energy::NodeAccount& idle,
                                const std::map<std::string, std::string>& used = {});
 
-/// Sets `run.job`, and calls the rest for each attempt.
+/// Sets the attempts of `run.job`, and calls the rest for each attempt.
 void load_attempts(RecordRows& rows, Run& run);  // load_attempts.cpp
+
+/// `run` is complete apart from this.
+JobRecord job_record_of(const Run& run);  // load_usage.cpp
 
 // The rest needs a training.
 

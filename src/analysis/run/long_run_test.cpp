@@ -5,6 +5,7 @@
 
 #include "analysis/run/diagnose.h"
 #include "analysis/run/global_steps.h"
+#include "analysis/run/loading.h"
 #include "analysis/run/recent.h"
 #include "analysis/testing/made_up_days.h"
 #include "metering/measure/joined_record.h"
@@ -229,9 +230,7 @@ TEST_F(LongRun, TheLastMinutesShowAHang) {
   train(job, 4);
   job.hang(120);
   job.record().write();
-  const Reader record(job.record().path());
-  const run::Run run = load_run(record);
-  const Recent recent = load_recent(record, run);
+  const auto [run, recent, age] = load_live_run(job.record().path());
   EXPECT_NEAR(run.job.attempts[0].hang.time.count(), 120, 0.5);
   EXPECT_NEAR(recent.shares.at(Activity::end), 0.5, 0.01);
   EXPECT_NEAR(recent.steps_per_second, 0.5, 0.02);

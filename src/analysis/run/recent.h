@@ -28,7 +28,14 @@ struct Recent {
   double steps_per_second = 0, samples_per_second = 0;
 };
 
-/// The result points into `run`.
-Recent load_recent(const store::Reader& record, const Run& run);
+/// A run at one moment, computed from its overview.
+struct LiveRun {
+  Run run = {};
+  Recent recent = {};    ///< It points into the nodes of `run`.
+  base::Seconds age{0};  ///< the time since the record was written
+};
+
+/// Throws as `load_facts` does.
+LiveRun load_live_run(const std::filesystem::path& file);
 
 }  // namespace parajoule::run

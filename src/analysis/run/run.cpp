@@ -57,23 +57,11 @@ Cost Node::cost_of(const Gpu& gpu) const {
   return cost;
 }
 
-bool Run::has(energy::Label label) const {
-  if (label == energy::Label::measured) return whole.totals.measured.has_value();
-  if (label == energy::Label::modelled) return whole.totals.modelled.has_value();
-  return whole.totals.simulated.has_value();
-}
+bool Run::has(energy::Label label) const { return total_of(whole.totals, label).has_value(); }
 
-std::optional<energy::Label> Run::label() const {
-  for (const energy::Label label : labels)
-    if (has(label)) return label;
-  return {};
-}
+std::optional<energy::Label> Run::label() const { return label_of(whole.totals); }
 
-Cost Run::cost() const {
-  const auto energy = [](const auto& total) { return total ? total->energy() : base::Joules{}; };
-  const energy::Totals& totals = whole.totals;
-  return {wall(), energy(totals.measured), energy(totals.modelled), energy(totals.simulated)};
-}
+Cost Run::cost() const { return run::cost_of(wall(), whole.totals); }
 
 Cost Run::cost_of(energy::Span span) const {
   Cost cost;

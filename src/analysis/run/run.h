@@ -1,7 +1,7 @@
 #pragma once
 
 // A run as its record tells it. Summaries, pages, exports and predictions all begin here, and do
-// not read steps or phases themselves.
+// not read the record themselves.
 
 #include <cstdint>
 #include <filesystem>
@@ -13,11 +13,11 @@
 #include <string_view>
 #include <vector>
 
+#include "analysis/run/facts.h"
 #include "analysis/run/gpus.h"
 #include "analysis/run/job.h"
 #include "analysis/run/other_load.h"
 #include "analysis/run/power.h"
-#include "analysis/run/simulation.h"
 #include "analysis/run/training.h"
 #include "metering/energy/account.h"
 #include "metering/energy/figures.h"
@@ -25,10 +25,6 @@
 #include "metering/store/reader.h"
 
 namespace parajoule::run {
-
-/// Energies of different labels are never added. The most trusted comes first.
-inline constexpr std::array labels = {energy::Label::measured, energy::Label::modelled,
-                                      energy::Label::simulated};
 
 struct Node {
   store::Node machine;
@@ -50,6 +46,9 @@ struct Node {
   /// The energy of one of `gpus` in the whole run, whether it counts or not.
   Cost cost_of(const Gpu& gpu) const;
 };
+
+/// Returns the span from the first reading to the last; none without any.
+std::optional<energy::Span> span_of_readings(std::span<const Node> nodes);
 
 /// Work and energy between two moments.
 struct Period {
@@ -138,8 +137,7 @@ struct Command {
 struct Trainer {
   bool on_cpus = false, on_gpus = false;     ///< A record may say neither.
   std::vector<std::string> gpu_models = {};  ///< one for each rank on a GPU
-  bool is_elastic = false;
-  std::string transport = {};  ///< that carried the tensors
+  std::string transport = {};                ///< that carried the tensors
   std::int64_t settling_steps = 0;
   std::map<int, std::int64_t> peak_bytes = {};
   std::map<int, std::int64_t> gpu_peak_bytes = {};  ///< only of a run that is done or stopped
@@ -147,13 +145,10 @@ struct Trainer {
   BadSamples bad_samples = {};
 };
 
-struct Run {
-  std::filesystem::path file;
-  store::Run header;
-  store::Standing standing;
+/// A run need not have energy or steps.
+struct Run : RunFacts {
   std::optional<std::string> failure = {};  ///< "failed: " and why
   bool has_diverged = false;  ///< It failed because its numbers became NaN or infinite.
-  std::optional<Simulation> simulation = {};  ///< none for a real run
 
   std::vector<Node> nodes = {};
   int expected_nodes = 1;
@@ -170,26 +165,21 @@ struct Run {
   std::optional<energy::Span> stepped = {};  ///< from the end of the first step to that of the last
   std::set<int> without_samples = {};  ///< processes whose samples do not count, whatever rows say
   Job job = {};  ///< It has the attempts of earlier records only after `load_job`.
+  std::vector<store::Epoch> evaluations = {};  ///< with those within epochs
   std::vector<Score> scores = {};
   std::vector<Region> regions = {};
   Command command = {};
   Trainer trainer = {};
   Conversions conversions = {};
-  bool saves_energy = false;                       ///< It had `--save-energy`.
   std::optional<std::string> saving_stopped = {};  ///< why the limits were restored early
 
   std::vector<std::string> unmeasured = {};  ///< what is modelled, and why it was not measured
   std::vector<Unmetered> unmetered = {};
   std::vector<std::string> metering_cost = {};  ///< of each node; none if it was killed
   std::vector<store::Note> notes = {};          ///< all others
-  /// The settings as stored, for exports and for comparing configurations.
-  std::vector<store::Setting> settings = {};
 
-  bool is_command() const { return header.kind == store::Kind::measure; }
-  /// Whether it is from `parajoule train`, on real ranks or on a simulated machine.
-  bool is_of_trainer() const {
-    return simulation ? simulation->has_trained : header.kind == store::Kind::run;
-  }
+  /// Whether it had `--save-energy`.
+  bool saves_energy() const { return configuration.allowed_slowdown_percent.has_value(); }
   base::Seconds wall() const { return whole.span.length(); }
   bool has(energy::Label label) const;
   /// The label by which findings are ranked and pictures drawn: the first that it has.
@@ -217,14 +207,21 @@ enum class Basis : std::uint8_t {
   every_row,
 };
 
-/// Throws Error{input} as `store::Reader` does.
+// These throw as `load_facts` does.
+
+Run load_run(const std::filesystem::path& file, Basis basis = Basis::by_size);
+/// Loads only the facts, the notes and evaluations, the accounts of the nodes, and the span and
+/// totals of `whole`.
+Run load_totals(const std::filesystem::path& file, Basis basis = Basis::by_size);
+
+/// These two are for raw exports, whose rows must be of the same moment as the run.
 Run load_run(const store::Reader& record, Basis basis = Basis::by_size);
-/// The same, and its job includes the records that it continues.
-Run load_job(const store::Reader& record);
-/// Loads only the facts, the accounts of the nodes, and the span and totals of `whole`.
 Run load_totals(const store::Reader& record, Basis basis = Basis::by_size);
 
-/// Returns a setting that is a finite number, such as a key of an experiment or of an import.
-std::optional<double> number_setting(const store::Reader& record, std::string_view key);
+/// Returns the records that `run` continues, which lie in its folder. `visit` sees each one's run,
+/// from the latest to the first.
+Job earlier_attempts(const RunFacts& run, const std::function<void(const Run&)>& visit = {});
+/// Returns the run of `load_run`, with the `earlier_attempts` in its job.
+Run load_job(const std::filesystem::path& file, const std::function<void(const Run&)>& visit = {});
 
 }  // namespace parajoule::run

@@ -17,6 +17,7 @@ struct Simulation {
     Cost step = {};
     double samples_per_step = 0;
     std::optional<Cost> whole_run = {};
+    std::string bounds = {};  ///< lines that say what bounds a step
     bool fits_memory = true;
   };
 
@@ -27,6 +28,10 @@ struct Simulation {
   bool has_trained = false;                  ///< It is from `train --machine`: its errors are real.
   bool has_gpus = false;
   int ranks = 0;  ///< with servers. In a training, the source of a rank's device has its number.
+  int ranks_per_node = 0;
+  bool has_cpu_devices = false, has_slow_devices = false;
+  std::optional<std::string> profile = {};  ///< the file of the model's costs, if one was given
+  std::optional<double> samples = {};       ///< of all ranks, though only the first has steps
   std::optional<double> device_bytes = {};  ///< of the fullest device
   Prediction prediction = {};               ///< only if it has not trained
 

@@ -144,8 +144,9 @@ Training in_step(int count, const std::function<Work(int rank, int step)>& work_
   for (const store::Phase& phase : phases) all.processes[phase.rank].phases.push_back(phase);
   for (const store::Step& step : rows) all.processes[step.rank].steps.push_back({step});
   for (auto& [number, process] : all.processes) process.sort_and_sum();
-  run::Run run{
-      .file = {}, .header = record.run(), .standing = {}, .whole = {{Seconds(0), clocks[0]}}};
+  run::Run run{};
+  run.header = record.run();
+  run.whole = {{Seconds(0), clocks[0]}};
   load_ranks(all, run);
   load_attribution(all, run);
   return *run.training;
@@ -166,9 +167,9 @@ TEST(Waiting, OfASlowLinkIsNotBlamedOnOtherRanks) {
 
 std::vector<std::string> titles_of(const Training& training) {
   std::vector<std::string> titles;
-  for (const Finding& finding :
-       diagnose({.file = {}, .header = {}, .standing = {}, .training = training}))
-    titles.push_back(finding.title);
+  run::Run run{};
+  run.training = training;
+  for (const Finding& finding : diagnose(run)) titles.push_back(finding.title);
   return titles;
 }
 

@@ -108,7 +108,7 @@ std::string numbered(std::string_view noun, std::span<const int> ascending) {
 
 terminal::EnergyUnit unit_of(const Run& run) {
   if (run.is_of_trainer()) return {"Wh", 3600};  // as in the trainer's progress line
-  const Cost cost = run.job.records > 1 ? run.job.sum(&Attempt::cost) : run.cost();
+  const Cost cost = run.job.records.size() > 1 ? run.job.usage().cost() : run.cost();
   return terminal::unit_for(std::max({cost.measured, cost.modelled, cost.simulated}));
 }
 
@@ -237,7 +237,7 @@ std::vector<std::string> warnings_about(const Run& run) {
     doubts.push_back(fmt::format(
         "the job's total lacks the run {}, which cannot be read in this folder", *run.job.missing));
   if (store::number_in<int>(run.settings, "slurm.restart_count") > 0 &&
-      !store::find(run.settings, "continues"))
+      !run.configuration.continues)
     doubts.emplace_back("the job was requeued, but this folder has no earlier run of the command");
   const auto shared = run.gpus([](const Gpu& gpu) { return gpu.counts() && gpu.shared; });
   if (!shared.empty())

@@ -4,8 +4,8 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "analysis/llm/parts.h"
-#include "analysis/llm/passes.h"
+#include "analysis/predict/llm/parts.h"
+#include "analysis/predict/llm/passes.h"
 #include "base/error.h"
 
 using namespace parajoule;

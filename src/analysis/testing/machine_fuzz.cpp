@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "analysis/simulate/machine.h"
-#include "analysis/simulate/profile_file.h"
+#include "analysis/hardware/machine.h"
+#include "analysis/predict/simulate/profile_file.h"
 #include "base/error.h"
 
 using namespace parajoule;
@@ -26,7 +26,7 @@ void check(const Read& read, const std::string& text) {
 
 extern "C" int LLVMFuzzerTestOneInput(const char* letters, std::size_t count) {
   const std::string text(letters, count);
-  check(simulate::machine_in, text);
+  check(hardware::machine_in, text);
   check(simulate::profile_in, text);
   return 0;
 }

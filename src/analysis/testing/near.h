@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "analysis/plan/value.h"
+#include "analysis/predict/plan/value.h"
 
 namespace parajoule::plan {
 

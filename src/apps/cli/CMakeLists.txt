@@ -3,7 +3,7 @@ part(cli
   COLD listing.cpp other_meters.cpp sweep_ask.cpp sweep_here.cpp sweep_jobs.cpp
     sweep_rest.cpp sweep_run.cpp sweep_simulated.cpp sweep_study.cpp tracing.cpp
   USES base comm energy experiment launch measure meter methods optimize run simulate store study
-    summary terminal trace)
+    summary terminal trace tuning)
 
 # The commands of `parajoule`. Every translation unit that uses CLI11 compiles all of it, so they are one.
 part(commands
@@ -11,9 +11,9 @@ part(commands
     doctor_programs.cpp forecast.cpp help.cpp help_pages.cpp
     import.cpp inference.cpp machine.cpp measure.cpp
     measure_options.cpp measure_output.cpp models.cpp notation.cpp patient.cpp pipelines.cpp plan.cpp
-    plan_options.cpp rehearse.cpp report.cpp runs.cpp runs_watch.cpp sensed.cpp sensors.cpp
-    sensors_text.cpp serve.cpp simulate_model.cpp sweep.cpp trace.cpp train.cpp
-  USES best cli importers llm plan report schedule serve simulate tables
+    plan_options.cpp rehearse.cpp report.cpp runs.cpp runs_export.cpp runs_watch.cpp
+    sensed.cpp sensors.cpp sensors_text.cpp serve.cpp simulate_model.cpp sweep.cpp trace.cpp train.cpp
+  USES best cli exports hardware importers llm plan report schedule serve simulate tables
   TESTS doctor_test.cpp measure_test.cpp other_meters_test.cpp runs_test.cpp sensors_test.cpp
     sweep_test.cpp)
 set_target_properties(commands_cold PROPERTIES UNITY_BUILD_BATCH_SIZE 0)

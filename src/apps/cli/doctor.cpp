@@ -11,7 +11,7 @@
 #include <fmt/ranges.h>
 #include <unistd.h>
 
-#include "analysis/summary/energy_text.h"
+#include "analysis/show/summary/energy_text.h"
 #include "apps/cli/commands.h"
 #include "base/text.h"
 #include "metering/saver/options.h"

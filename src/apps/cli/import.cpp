@@ -10,8 +10,8 @@
 #include "analysis/importers/formats.h"
 #include "analysis/importers/keep.h"
 #include "analysis/importers/old_run.h"
-#include "analysis/summary/beside.h"
-#include "analysis/summary/energy_text.h"
+#include "analysis/show/summary/beside.h"
+#include "analysis/show/summary/energy_text.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
 #include "base/error.h"
@@ -86,15 +86,14 @@ ImportedRuns many_runs(const std::vector<std::filesystem::path>& records, bool m
                          {.heading = ""},
                          {.heading = "difference", .align = terminal::Table::Align::right}});
   for (std::size_t i = 0; i < records.size() && (i < most_shown || may_have_gaps); ++i) {
-    const store::Reader record(records[i]);
-    const run::Run run = run::load_run(record);
-    for (const std::string& doubt : summary::import_doubts(record, run))
-      shown.doubts.push_back(fmt::format("{} ({}): {}", record.run().name, record.run().id, doubt));
+    const run::Run run = run::load_run(records[i]);
+    for (const std::string& doubt : summary::import_doubts(run))
+      shown.doubts.push_back(fmt::format("{} ({}): {}", run.header.name, run.header.id, doubt));
     if (i >= most_shown) continue;
-    for (const summary::Beside& row : summary::beside(record, run)) {
+    for (const summary::Beside& row : summary::beside(run)) {
       if (row.what != "whole run") continue;
       const auto difference = row.difference();
-      table.add({record.run().id, record.run().name,
+      table.add({run.header.id, run.header.name,
                  row.theirs ? summary::joules_text(*row.theirs) : "-",
                  row.ours ? summary::joules_text(*row.ours) : "-", std::string(row.label),
                  difference ? fmt::format("{:+.4f} %", 100 * *difference) : "-"});
@@ -105,18 +104,17 @@ ImportedRuns many_runs(const std::vector<std::filesystem::path>& records, bool m
     more =
         fmt::format("and {} more: `parajoule runs list` shows all\n", records.size() - most_shown);
   shown.energies = table.text(terminal::look_of(STDOUT_FILENO)) + more +
-                   summary::definitions_text(store::Reader(records.front()));
+                   summary::definitions_text(run::load_facts(records.front()).imported.value());
   return shown;
 }
 
 /// The energies of a single one.
 ImportedRuns single_run(const std::filesystem::path& file) {
-  const store::Reader record(file);
-  const run::Run run = run::load_run(record);
-  return {summary::import_doubts(record, run),
-          fmt::format("run {} ({}): {}\n", base::one_line(record.run().name), record.run().id,
+  const run::Run run = run::load_run(file);
+  return {summary::import_doubts(run),
+          fmt::format("run {} ({}): {}\n", base::one_line(run.header.name), run.header.id,
                       file.string()) +
-              summary::beside_text(record, run, terminal::look_of(STDOUT_FILENO))};
+              summary::beside_text(run, terminal::look_of(STDOUT_FILENO))};
 }
 
 /// Prints the first of `remarks`, and how many more there are.

@@ -5,8 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "analysis/plan/kept.h"
-#include "analysis/summary/measure_parts.h"
+#include "analysis/predict/plan/kept.h"
+#include "analysis/run/facts.h"
+#include "analysis/show/summary/measure_parts.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/plan_options.h"
 #include "base/error.h"
@@ -14,7 +15,6 @@
 #include "base/secrets.h"
 #include "base/shell.h"
 #include "metering/measure/job.h"
-#include "metering/measure/joined_record.h"
 #include "metering/measure/requeue.h"
 #include "metering/saver/record.h"
 #include "metering/store/folder.h"
@@ -136,10 +136,10 @@ void add_earlier_run(const std::string& wanted, measure::NodeMeter::Options& met
     const std::string name = store::find_record(meter.record.folder, wanted).stem();
     id = name.substr(name.rfind('-') + 1);
     // Readers will look for it by its id, in the same folder.
-    const store::Reader earlier = measure::open_record(store::find_record(meter.record.folder, id));
-    if (earlier.run().kind != store::Kind::measure)
+    const run::RunFacts earlier = run::load_facts(store::find_record(meter.record.folder, id));
+    if (!earlier.is_command())
       throw base::Error(base::Fault::usage, "that is no record of `parajoule measure`");
-    if (earlier.standing() == store::Standing::running && !measure::task_in(base::environment))
+    if (earlier.standing == store::Standing::running && !measure::task_in(base::environment))
       say(fmt::format("the run {} is still going on, so the job's total counts this node twice",
                       id));
   } catch (const base::Error& error) {
@@ -246,8 +246,8 @@ measure::Measurement options_of(const MeasureArguments& arguments) {
   const tables::Notation notation = notation_of(arguments.notation);
   const run::Conversions conversions{
       .pue = arguments.pue,
-      .carbon = plan::factor_of(plan::Tariff::Of::carbon, arguments.tariffs, notation),
-      .price = plan::factor_of(plan::Tariff::Of::price, arguments.tariffs, notation)};
+      .carbon = hardware::factor_of(hardware::Tariff::Of::carbon, arguments.tariffs, notation),
+      .price = hardware::factor_of(hardware::Tariff::Of::price, arguments.tariffs, notation)};
   require_files_of_their_own(arguments.outputs);
   measure::Measurement measurement{.command = arguments.command};
   measurement.idle = duration_in(arguments.idle);

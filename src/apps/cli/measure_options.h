@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "analysis/plan/tariff.h"
+#include "analysis/hardware/tariff.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_output.h"
 #include "apps/cli/notation.h"
@@ -42,7 +42,7 @@ struct MeasureArguments {
   std::optional<double> peak_flops = {};
   std::string prediction = {};  ///< a file of `plan --write`
   std::optional<double> pue = {};
-  plan::TariffOptions tariffs;
+  hardware::TariffOptions tariffs;
   NotationArguments notation;  ///< of their tables
   OtherMeters meters = {};
   saver::SavingOptions saving = {};

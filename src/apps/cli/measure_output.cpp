@@ -11,14 +11,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "analysis/plan/tariff.h"
+#include "analysis/hardware/tariff.h"
 #include "analysis/run/run.h"
-#include "analysis/summary/endings.h"
-#include "analysis/summary/energy_text.h"
-#include "analysis/summary/measure_fields.h"
-#include "analysis/summary/measure_parts.h"
-#include "analysis/summary/summary.h"
-#include "analysis/summary/told.h"
+#include "analysis/show/exports/measure_fields.h"
+#include "analysis/show/summary/endings.h"
+#include "analysis/show/summary/energy_text.h"
+#include "analysis/show/summary/measure_parts.h"
+#include "analysis/show/summary/summary.h"
+#include "analysis/show/summary/told.h"
 #include "apps/cli/measure_options.h"
 #include "base/descriptor.h"
 #include "base/error.h"
@@ -33,13 +33,13 @@ namespace {
 /// What has to stand between the rows of others and ours: the names of the columns in a new file,
 /// an end of the line where a writer was killed within one. Rows of other columns are refused.
 std::string before_rows(const std::string& name, int file) {
-  if (terminal::given_open(name)) return summary::measure_csv_head();
+  if (terminal::given_open(name)) return exports::measure_csv_head();
   struct stat status {};
   if (fstat(file, &status) != 0) return "";
-  if (status.st_size == 0) return summary::measure_csv_head();
+  if (status.st_size == 0) return exports::measure_csv_head();
   std::ifstream there(name, std::ios::binary);
   if (!there) return "";  // who may write need not be allowed to read
-  const std::string head = summary::measure_csv_head();
+  const std::string head = exports::measure_csv_head();
   std::string first(head.size(), '\0');
   there.read(first.data(), std::streamsize(first.size()));
   if (first != head)
@@ -58,7 +58,7 @@ void export_text(const std::string& file, const Measured& measured) {
 }
 
 void export_json(const std::string& file, const Measured& measured) {
-  terminal::write_file(file, summary::run_json(measured.run));
+  terminal::write_file(file, exports::run_json(measured.run));
 }
 
 void export_csv(const std::string& file, const Measured& measured) {
@@ -91,14 +91,15 @@ using Attempt = std::function<void(const std::function<void()>&)>;
 /// The factors for this run. Those of tables are only known now: they are added to its record.
 run::Conversions kept_conversions(const std::filesystem::path& record,
                                   const MeasureArguments& arguments, const Attempt& attempt) {
-  using Of = plan::Tariff::Of;
+  using Of = hardware::Tariff::Of;
   run::Conversions all{.pue = arguments.pue};
   if (arguments.tariffs.carbon.empty() && arguments.tariffs.price.empty()) return all;
   attempt([&] {
-    const store::Reader run = measure::open_record(record);
+    const run::Run run = run::load_run(record);
     const tables::Notation notation = notation_of(arguments.notation);
-    attempt([&] { all.carbon = plan::factor_of(Of::carbon, arguments.tariffs, notation, &run); });
-    attempt([&] { all.price = plan::factor_of(Of::price, arguments.tariffs, notation, &run); });
+    attempt(
+        [&] { all.carbon = hardware::factor_of(Of::carbon, arguments.tariffs, notation, &run); });
+    attempt([&] { all.price = hardware::factor_of(Of::price, arguments.tariffs, notation, &run); });
   });
   attempt([&] { measure::add_settings(record, run::settings_of(all)); });
   return all;
@@ -112,7 +113,7 @@ void append_rows(const std::string& name, const run::Run& run) {
   terminal::OutputFile output(name, terminal::OutputFile::Way::appended);
   while (flock(output.file(), LOCK_EX) != 0 && errno == EINTR) {
   }
-  output.text() << before_rows(name, output.file()) + summary::measure_csv_rows(run);
+  output.text() << before_rows(name, output.file()) + exports::measure_csv_rows(run);
   output.end();
 }
 
@@ -128,7 +129,7 @@ std::vector<std::string> tell_measurement(const std::filesystem::path& record,
   };
   attempt([&] {
     const run::Conversions conversions = kept_conversions(record, arguments, attempt);
-    Measured measured{run::load_job(measure::open_record(record)), ""};
+    Measured measured{run::load_job(record), ""};
     measured.run.conversions = conversions;  // also if the record could not take them
     measured.show_again =
         summary::show_command(record, measured.run.header.id, store::records_folder(""));
@@ -137,7 +138,7 @@ std::vector<std::string> tell_measurement(const std::filesystem::path& record,
       print_summary(measured);
     for (const Output& output : arguments.outputs)
       attempt([&] { output.exporter.write(output.file, measured); });
-    attempt([&] { summary::keep_told(record, measured.run.accounts()); });
+    attempt([&] { summary::keep_told(measured.run); });
   });
   return troubles;
 }

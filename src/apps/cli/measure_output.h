@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "analysis/run/run.h"
-#include "analysis/summary/measure_text.h"
+#include "analysis/show/summary/measure_text.h"
 
 namespace parajoule::cli {
 

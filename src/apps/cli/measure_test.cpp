@@ -13,10 +13,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "analysis/summary/endings.h"
-#include "analysis/summary/measure_fields.h"
-#include "analysis/summary/measure_parts.h"
-#include "analysis/summary/measure_text.h"
+#include "analysis/show/exports/measure_fields.h"
+#include "analysis/show/summary/endings.h"
+#include "analysis/show/summary/measure_parts.h"
+#include "analysis/show/summary/measure_text.h"
 #include "apps/cli/measure_options.h"
 #include "apps/cli/measure_output.h"
 #include "base/error.h"
@@ -53,16 +53,16 @@ energy::SourceAccount source(const std::string& device, Label label, std::option
 }
 
 run::Run account_with(std::vector<energy::SourceAccount> sources) {
-  run::Run run{.file = "/r.db",
-               .header = {.id = "abcdefgh",
-                          .name = "a, \"b\"\n€",
-                          .kind = store::Kind::measure,
-                          .state = store::State::done,
-                          .started_utc = "2025-11-30T10:11:12.123Z",
-                          .version = "0.1.0",
-                          .command = "train '\xff\n'"},
-               .standing = store::Standing::done,
-               .nodes = {}};
+  run::Run run{};
+  run.file = "/r.db";
+  run.header = {.id = "abcdefgh",
+                .name = "a, \"b\"\n€",
+                .kind = store::Kind::measure,
+                .state = store::State::done,
+                .started_utc = "2025-11-30T10:11:12.123Z",
+                .version = "0.1.0",
+                .command = "train '\xff\n'"};
+  run.standing = store::Standing::done;
   const energy::Span span{Seconds(0), Seconds(10)};
   run.whole.span = span;
   run.command.status = 0;
@@ -258,7 +258,7 @@ TEST(MeasureJson, SaysWhichNumbersMakeASum) {
   run::Run run = account_with(
       {source("package-0", Label::measured, 1234), source("package-1", Label::measured, 500),
        source("psys", Label::measured, {}), source("memory", Label::modelled, 321)});
-  const auto all = nlohmann::json::parse(summary::run_json(run));
+  const auto all = nlohmann::json::parse(exports::run_json(run));
   std::map<std::string, double> sums;
   for (const auto& device : all.at("devices"))
     if (device.at("counted")) sums[device.at("label")] += device.at("energy_joules").get<double>();
@@ -271,7 +271,7 @@ TEST(MeasureJson, MarksAPartialTotalAsTheTextDoes) {
   energy::SourceAccount failing = source("package-0", Label::measured, 150);
   failing.covered = Seconds(5);
   const auto run = account_with({failing, source("package-1", Label::measured, 300)});
-  const auto all = nlohmann::json::parse(summary::run_json(run));
+  const auto all = nlohmann::json::parse(exports::run_json(run));
   const auto& total = all.at("totals").at("measured");
   EXPECT_EQ(total.at("energy_joules"), 450);
   EXPECT_EQ(total.at("partial").dump(), R"(["package-0: 5.00 s of 10.00 s"])");
@@ -281,7 +281,7 @@ TEST(MeasureJson, MarksAPartialTotalAsTheTextDoes) {
 TEST(MeasureJson, HasWhatEnergiesAreConvertedToAsNumbersByLabel) {
   run::Run run = mixed();
   run.conversions = {.pue = 2, .carbon = 3600};
-  const auto all = nlohmann::json::parse(summary::run_json(run)).at("conversions");
+  const auto all = nlohmann::json::parse(exports::run_json(run)).at("conversions");
   EXPECT_EQ(all.at("pue"), 2);
   EXPECT_EQ(all.at("price_per_kilowatt_hour"), nullptr);
   ASSERT_EQ(all.at("amounts").size(), 4u);

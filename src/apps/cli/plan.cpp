@@ -13,9 +13,9 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "analysis/plan/kept.h"
-#include "analysis/plan/pilot.h"
-#include "analysis/plan/request.h"
+#include "analysis/predict/plan/kept.h"
+#include "analysis/predict/plan/pilot.h"
+#include "analysis/predict/plan/request.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
 #include "apps/cli/plan_options.h"
@@ -224,7 +224,7 @@ class Pilots {
       if (!same_method || !is("ranks", devices_ * cell.nodes) ||
           !is("local_batch_size", cell.batch) || !run.record)
         continue;
-      const auto pilot = plan::pilot_of(store::Reader(*run.record));
+      const auto pilot = plan::pilot_of(run::load_run(*run.record));
       if (const auto* told = std::get_if<plan::Pilot>(&pilot))
         return std::llround(std::clamp(wanted_.each / told->step, least, most));
     }

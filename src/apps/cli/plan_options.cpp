@@ -33,7 +33,7 @@ void add_limits(CLI::App& command, plan::Request& request) {
 
 }  // namespace
 
-void add_table_options(CLI::App& command, plan::TariffOptions& options) {
+void add_table_options(CLI::App& command, hardware::TariffOptions& options) {
   add_typed(command, "--price-columns", options.price_columns, "NAMES",
             "the table's columns as TIME,VALUE, or TIME,VALUE,UNIT with a unit such as ct/kWh")
       ->needs("--price");
@@ -87,12 +87,12 @@ std::vector<std::string> pilot_words(const PlanOptions& options) {
 }
 
 PlanCosts::PlanCosts(const PlanOptions& options)
-    : price_(options.tariffs.read(plan::Tariff::Of::price, options.notation)),
-      carbon_(options.tariffs.read(plan::Tariff::Of::carbon, options.notation)) {
-  if (!options.start.empty()) start_ = plan::moment_in("--start", options.start);
+    : price_(options.tariffs.read(hardware::Tariff::Of::price, options.notation)),
+      carbon_(options.tariffs.read(hardware::Tariff::Of::carbon, options.notation)) {
+  if (!options.start.empty()) start_ = hardware::moment_in("--start", options.start);
 }
 
-plan::Moment PlanCosts::earliest() const {
+hardware::Moment PlanCosts::earliest() const {
   const std::chrono::duration<double> now = std::chrono::system_clock::now().time_since_epoch();
   return start_.value_or(now.count());
 }
@@ -107,8 +107,8 @@ plan::Starts PlanCosts::starts(const plan::Answer& answer) const {
 
 std::string PlanCosts::text(const plan::Answer& answer) const {
   std::string text;
-  if (price_) text += start_text(answer, *price_, plan::Tariff::Of::price, earliest());
-  if (carbon_) text += start_text(answer, *carbon_, plan::Tariff::Of::carbon, earliest());
+  if (price_) text += start_text(answer, *price_, hardware::Tariff::Of::price, earliest());
+  if (carbon_) text += start_text(answer, *carbon_, hardware::Tariff::Of::carbon, earliest());
   return text.empty() ? text : "\n" + text;
 }
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "analysis/plan/request.h"
+#include "analysis/predict/plan/request.h"
 #include "apps/cli/commands.h"
 
 namespace parajoule::cli {
@@ -16,7 +16,7 @@ struct PlanOptions {
   std::string file;
   std::vector<std::string> pilots;
   plan::Request request;
-  plan::TariffOptions tariffs;
+  hardware::TariffOptions tariffs;
   std::string start;  ///< empty: now
   bool run_pilots = false;
   bool here = false;
@@ -32,7 +32,7 @@ struct PlanOptions {
 void add_options(CLI::App& command, PlanOptions& options);
 
 /// Adds the options that say how to read the tables of the command's `--price` and `--carbon`.
-void add_table_options(CLI::App& command, plan::TariffOptions& options);
+void add_table_options(CLI::App& command, hardware::TariffOptions& options);
 
 /// The words behind `parajoule` by which a job makes the same pilot runs.
 std::vector<std::string> pilot_words(const PlanOptions& options);
@@ -48,11 +48,11 @@ class PlanCosts {
   plan::Starts starts(const plan::Answer& answer) const;
 
  private:
-  plan::Moment earliest() const;
+  hardware::Moment earliest() const;
 
-  std::optional<plan::Tariff> price_;
-  std::optional<plan::Tariff> carbon_;
-  std::optional<plan::Moment> start_;  ///< none: now
+  std::optional<hardware::Tariff> price_;
+  std::optional<hardware::Tariff> carbon_;
+  std::optional<hardware::Moment> start_;  ///< none: now
 };
 
 }  // namespace parajoule::cli

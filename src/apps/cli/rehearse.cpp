@@ -9,21 +9,21 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "analysis/best/output.h"
-#include "analysis/best/pipelines.h"
-#include "analysis/best/ranking.h"
-#include "analysis/simulate/bounds.h"
-#include "analysis/simulate/output.h"
-#include "analysis/simulate/simulation.h"
-#include "analysis/summary/summary.h"
-#include "analysis/summary/timeline.h"
+#include "analysis/predict/best/output.h"
+#include "analysis/predict/best/pipelines.h"
+#include "analysis/predict/best/ranking.h"
+#include "analysis/predict/simulate/bounds.h"
+#include "analysis/predict/simulate/output.h"
+#include "analysis/predict/simulate/simulation.h"
+#include "analysis/run/facts.h"
+#include "analysis/show/exports/timeline.h"
+#include "analysis/show/summary/summary.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
 #include "apps/cli/simulate_model.h"
 #include "base/error.h"
 #include "base/shell.h"
 #include "metering/store/folder.h"
-#include "metering/store/reader.h"
 #include "runs/experiment/method_settings.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/live.h"
@@ -261,7 +261,7 @@ void warn_of_messages(const simulate::Simulation& plan) {
 /// Says how far a long rehearsal is, and how large its picture will be.
 class Progress {
  public:
-  explicit Progress(const std::optional<summary::Timeline>& timeline) : timeline_(timeline) {}
+  explicit Progress(const std::optional<exports::Timeline>& timeline) : timeline_(timeline) {}
 
   void operator()(double part) {
     const auto now = std::chrono::steady_clock::now();
@@ -277,7 +277,7 @@ class Progress {
   }
 
  private:
-  const std::optional<summary::Timeline>& timeline_;
+  const std::optional<exports::Timeline>& timeline_;
   std::chrono::steady_clock::time_point begun_ = std::chrono::steady_clock::now(), said_ = begun_;
 };
 
@@ -308,7 +308,7 @@ void conclude(const RehearseArguments& arguments, simulate::Simulation plan,
                                {.folder = arguments.records.value_or(plan.experiment.records),
                                 .version = PARAJOULE_VERSION,
                                 .command = typed(arguments)});
-    print(summary::show_command(path, store::Reader(path).run().id, store::records_folder("")));
+    print(summary::show_command(path, run::load_facts(path).header.id, store::records_folder("")));
     if (arguments.details) out << "record " << path.string() << '\n';
   } catch (const base::Error&) {
     print(without_record);
@@ -350,7 +350,7 @@ int print_machine(const RehearseArguments& arguments) {
   if (request.machine.empty()) throw experiment::wrong(std::string(simulate::needs_machine));
   const std::optional<std::int64_t> ranks = given_ranks(arguments.request);
   std::cout << written(machine_of(request, ranks.value_or(1)));
-  if (const auto gpus = simulate::gpus_named(request.machine); gpus && gpus->count > 1 && !ranks)
+  if (const auto gpus = hardware::gpus_named(request.machine); gpus && gpus->count > 1 && !ranks)
     std::cerr << fmt::format("parajoule: a file describes one node; use it with --ranks {}\n",
                              *gpus->count);
   return launch::done;
@@ -378,13 +378,13 @@ int rehearse(const RehearseArguments& arguments) {
   if (files.profile().measured) plan.remarks.push_back(plan.times);
   for (const std::string& remark : plan.remarks) std::cerr << "parajoule: " << remark << '\n';
   if (plan.rehearsal.expand) warn_of_messages(plan);
-  std::optional<summary::Timeline> timeline;
+  std::optional<exports::Timeline> timeline;
   if (!arguments.timeline.empty()) {
     timeline.emplace(arguments.timeline);
     plan.rehearsal.on_span = [&](const virtual_time::Span& span) {
       timeline->span(span.rank,
-                     span.lane == virtual_time::Span::Lane::device ? summary::Timeline::Lane::device
-                                                                   : summary::Timeline::Lane::link,
+                     span.lane == virtual_time::Span::Lane::device ? exports::Timeline::Lane::device
+                                                                   : exports::Timeline::Lane::link,
                      span.what, span.begin, span.end);
     };
   }

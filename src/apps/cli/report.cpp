@@ -11,11 +11,11 @@
 
 #include <fmt/format.h>
 
-#include "analysis/report/find_predictions.h"
-#include "analysis/report/report_input.h"
-#include "analysis/report/study_page.h"
-#include "analysis/report/verdict_section.h"
-#include "analysis/report/write_page.h"
+#include "analysis/show/report/find_predictions.h"
+#include "analysis/show/report/report_input.h"
+#include "analysis/show/report/study_page.h"
+#include "analysis/show/report/verdict_section.h"
+#include "analysis/show/report/write_page.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
 #include "base/error.h"

@@ -10,28 +10,23 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "analysis/report/comparison.h"
-#include "analysis/report/report_input.h"
-#include "analysis/summary/energy_text.h"
-#include "analysis/summary/measure_fields.h"
-#include "analysis/summary/perun.h"
-#include "analysis/summary/run_text.h"
-#include "analysis/summary/runs_list.h"
-#include "analysis/summary/tensorboard.h"
-#include "analysis/summary/timeline.h"
-#include "analysis/summary/told.h"
+#include "analysis/show/exports/measure_fields.h"
+#include "analysis/show/report/comparison.h"
+#include "analysis/show/report/report_input.h"
+#include "analysis/show/summary/energy_text.h"
+#include "analysis/show/summary/run_text.h"
+#include "analysis/show/summary/runs_list.h"
+#include "analysis/show/summary/told.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/notation.h"
+#include "apps/cli/runs_export.h"
 #include "apps/cli/runs_watch.h"
 #include "base/error.h"
 #include "base/nearest.h"
 #include "base/shell.h"
 #include "base/text.h"
 #include "metering/measure/join.h"
-#include "metering/measure/joined_record.h"
 #include "metering/measure/merge.h"
-#include "metering/store/contents.h"
-#include "metering/store/export.h"
 #include "metering/store/folder.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/json_output.h"
@@ -53,19 +48,14 @@ struct Arguments {
   std::string run = "last";
   std::size_t newest = 20;
   bool all = false;
-  bool csv = false;
   bool json = false;
-  std::string table;
-  std::string to;
   std::vector<std::string> files;
   std::string wall;
   NotationArguments notation;
   int node = 0;
-  std::string perun;
-  std::string timeline;
-  std::string tensorboard;
   std::vector<std::string> sides;
   std::vector<std::string> limits;
+  ExportOptions exporting;
   WatchOptions watch;
 };
 
@@ -284,7 +274,7 @@ int print_changed_run(const path& file) {
 int show(const Arguments& arguments) {
   const path file = named_record(arguments.records, arguments.run);
   if (!arguments.json) return print_run(file);
-  std::cout << summary::run_json(run::load_job(measure::open_record(file)));
+  std::cout << exports::run_json(run::load_job(file));
   return launch::done;
 }
 
@@ -293,86 +283,8 @@ int show_live(const Arguments& arguments) {
   return launch::done;
 }
 
-void export_tables(const store::Reader& record, const path& folder) {
-  std::error_code failed;
-  std::filesystem::create_directories(folder, failed);
-  if (failed)
-    throw base::Error(base::Fault::environment,
-                      fmt::format("cannot make the folder '{}': {}; name another place with --to",
-                                  folder.string(), failed.message()));
-  for (const std::string_view table : store::tables()) {
-    terminal::OutputFile out(folder / fmt::format("{}.csv", table));
-    store::export_csv(record, table, out.text());
-    out.end();
-  }
-}
-
-void export_tensorboard(const store::Reader& record, const path& logs) {
-  const auto [folder, missing] = summary::write_tensorboard(record, logs);
-  std::cout << fmt::format("wrote {}; to see it: tensorboard --logdir {}\n",
-                           terminal::shown(folder.string()),
-                           terminal::shown(base::shell_word(logs.string())));
-  if (missing)
-    std::cerr << fmt::format(
-        "parajoule: the curves lack the start {} and all before it, because its record cannot be "
-        "read\n",
-        terminal::shown(*missing));
-}
-
-/// An export whose option takes the place to write to.
-struct NamedExport {
-  const char* option;
-  std::string Arguments::*place;
-  void (*write)(const store::Reader&, const path&);
-};
-constexpr NamedExport named_exports[] = {
-    {"--perun", &Arguments::perun,
-     [](const store::Reader& record, const path& file) { summary::write_perun(record, file); }},
-    {"--timeline", &Arguments::timeline, summary::write_timeline},
-    {"--tensorboard", &Arguments::tensorboard, export_tensorboard}};
-
-int export_named(const Arguments& arguments, const NamedExport& form) {
-  if (!arguments.table.empty() || !arguments.to.empty())
-    throw base::Error(base::Fault::usage,
-                      fmt::format("runs export {} names its own output: leave out --table and --to",
-                                  form.option));
-  form.write(measure::open_record(named_record(arguments.records, arguments.run)),
-             arguments.*form.place);
-  return launch::done;
-}
-
-int export_record(const Arguments& arguments) {
-  const auto given = [&](const NamedExport& form) { return !(arguments.*form.place).empty(); };
-  if (int(arguments.csv) + int(arguments.json) + std::ranges::count_if(named_exports, given) != 1)
-    throw base::Error(base::Fault::usage,
-                      "runs export needs one of --csv, --json, --perun FILE, --timeline FILE and "
-                      "--tensorboard DIR");
-  if (!arguments.csv && !arguments.json)
-    return export_named(arguments, *std::ranges::find_if(named_exports, given));
-  const std::string to =
-      arguments.to.empty() ? std::string(terminal::standard_output_name) : arguments.to;
-  const bool to_folder = arguments.csv && to != terminal::standard_output_name;
-  if (arguments.csv && arguments.table.empty() != to_folder)
-    throw base::Error(base::Fault::usage,
-                      "runs export --csv needs either --table NAME, to write one table to standard "
-                      "output, or --to FOLDER, to write a file for each table");
-  if (arguments.json && !arguments.table.empty())
-    throw base::Error(base::Fault::usage,
-                      "runs export --json writes all tables; leave out --table");
-  const store::Reader record = measure::open_record(named_record(arguments.records, arguments.run));
-  // A table by itself does not say what its seconds are.
-  if (const auto simulation = run::simulation_in(record); simulation && simulation->has_trained)
-    std::cerr << fmt::format("parajoule: {}\n", terminal::shown(simulation->text()));
-  if (to_folder) {
-    export_tables(record, to);
-    return launch::done;
-  }
-  terminal::OutputFile out(to);
-  if (arguments.csv)
-    store::export_csv(record, arguments.table, out.text());
-  else
-    store::export_json(record, out.text());
-  out.end();
+int export_named_run(const Arguments& arguments) {
+  export_run([&] { return named_record(arguments.records, arguments.run); }, arguments.exporting);
   return launch::done;
 }
 
@@ -387,7 +299,7 @@ int merge_records(const Arguments& arguments) {
                           fmt::format("runs merge: '{}' is named twice", files.back().string()));
   }
   if (files.size() == 1 && !store::parts_of(files.front()).empty())
-    files = measure::open_record(files.front()).contents().files();
+    files = measure::files_of_record(files.front());
   const auto file = measure::merge(files, store::records_folder(arguments.records));
   if (!file)
     throw base::Error(
@@ -403,7 +315,7 @@ int join_later(const Arguments& arguments) {
         base::Fault::usage,
         fmt::format("this run has a file for each node; first run `parajoule runs merge {}`",
                     base::shell_word(arguments.run)));
-  if (run::simulation_in(store::Reader(file)))
+  if (run::load_facts(file).simulation)
     throw base::Error(base::Fault::usage,
                       "this run is simulated, so no meter has counted its energy");
   if (arguments.wall.empty()) {
@@ -417,15 +329,15 @@ int join_later(const Arguments& arguments) {
 }
 
 int recompute(const Arguments& arguments) {
-  const store::Reader record = measure::open_record(named_record(arguments.records, arguments.run));
-  const std::vector<summary::Recomputed> sources = summary::recomputed(record);
-  std::cout << summary::recomputed_text(record, sources, terminal::look_of(STDOUT_FILENO));
-  const summary::RecomputedSaving saving = summary::recomputed_saving(record);
+  const run::Recomputation again =
+      run::load_recomputation(named_record(arguments.records, arguments.run));
+  std::cout << summary::recomputed_text(again, terminal::look_of(STDOUT_FILENO));
+  const auto saving = again.saving ? summary::verdict_on(*again.saving) : summary::SavingVerdict();
   std::cout << saving.text;
   if (saving.is_damaged)
     throw base::Error(base::Fault::input, "a setting `saving.*` of the record is damaged");
   if (saving.differs) return launch::worse;
-  switch (summary::recount_of(sources)) {
+  switch (summary::recount_of(again.sources)) {
     case summary::Recount::differs:
       return launch::worse;
     case summary::Recount::unknown:
@@ -448,22 +360,23 @@ void refuse_unknown(const std::vector<std::string>& words) {
 
 void add_export_options(CLI::App& exporting, Arguments& arguments, const std::string& which) {
   add_typed(exporting, "run", arguments.run, "RUN", which);
-  exporting.add_flag("--csv", arguments.csv,
+  exporting.add_flag("--csv", arguments.exporting.csv,
                      "write one table to standard output, or all tables to files, as CSV");
-  exporting.add_flag("--json", arguments.json, "write all tables as one JSON text");
-  add_typed(exporting, "--perun", arguments.perun, "FILE", "write an HDF5 file in perun's format")
+  exporting.add_flag("--json", arguments.exporting.json, "write all tables as one JSON text");
+  add_typed(exporting, "--perun", arguments.exporting.perun, "FILE",
+            "write an HDF5 file in perun's format")
       ->check(terminal::wrong_name);
-  add_typed(exporting, "--timeline", arguments.timeline, "FILE",
+  add_typed(exporting, "--timeline", arguments.exporting.timeline, "FILE",
             "write a timeline of what each rank did and each node's power, for Perfetto or "
             "chrome://tracing")
       ->check(terminal::wrong_name);
-  add_typed(exporting, "--tensorboard", arguments.tensorboard, "DIR",
+  add_typed(exporting, "--tensorboard", arguments.exporting.tensorboard, "DIR",
             "write loss, power and energy over the steps, for `tensorboard --logdir DIR`")
       ->check([](const std::string& name) {
         return terminal::wrong_folder(name).empty() ? "" : "TensorBoard needs the name of a folder";
       });
-  add_typed(exporting, "--table", arguments.table, "NAME", "the table that --csv writes");
-  add_typed(exporting, "--to", arguments.to, "PATH",
+  add_typed(exporting, "--table", arguments.exporting.table, "NAME", "the table that --csv writes");
+  add_typed(exporting, "--to", arguments.exporting.to, "PATH",
             "folder for --csv, file for --json, instead of standard output")
       ->check(terminal::wrong_name);
 }
@@ -539,8 +452,8 @@ void add_runs(CLI::App& app, Chosen& chosen) {
   add_watch_options(*add("watch", "show a running job live; q ends the view", show_live),
                     *arguments, which);
   add_export_options(
-      *add("export", "export the record of one run for other programs", export_record), *arguments,
-      which);
+      *add("export", "export the record of one run for other programs", export_named_run),
+      *arguments, which);
 
   CLI::App* recomputing =
       add("recompute",

@@ -10,10 +10,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "analysis/summary/endings.h"
-#include "analysis/summary/run_text.h"
-#include "analysis/summary/runs_list.h"
-#include "analysis/summary/summary.h"
+#include "analysis/show/summary/endings.h"
+#include "analysis/show/summary/run_text.h"
+#include "analysis/show/summary/runs_list.h"
+#include "analysis/show/summary/summary.h"
 #include "apps/cli/commands.h"
 #include "base/error.h"
 #include "metering/store/notes.h"

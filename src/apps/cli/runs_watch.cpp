@@ -7,12 +7,10 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "analysis/summary/live_view.h"
+#include "analysis/show/summary/live_view.h"
 #include "base/environment.h"
 #include "base/error.h"
 #include "base/thread_time.h"
-#include "metering/measure/joined_record.h"
-#include "metering/store/contents.h"
 #include "metering/store/file_name.h"
 #include "metering/store/folder.h"
 #include "runs/terminal/full_screen.h"
@@ -28,7 +26,7 @@ class WatchedRun {
   WatchedRun(std::filesystem::path file, const WatchOptions& options)
       : file_(std::move(file)),
         options_(options),
-        earlier_(run::earlier_attempts(measure::open_record(file_))) {
+        earlier_(run::earlier_attempts(run::load_facts(file_))) {
     read();
   }
 
@@ -37,8 +35,8 @@ class WatchedRun {
     constexpr int most_tries = 3;
     for (int tries = 1;; ++tries) try {
         if (tries > 1)
-          file_ =
-              store::find_record(std::filesystem::absolute(file_).parent_path(), run_.header.id);
+          file_ = store::find_record(std::filesystem::absolute(file_).parent_path(),
+                                     live_.run.header.id);
         return read();
       } catch (const base::Error&) {
         if (tries == most_tries) throw;
@@ -46,8 +44,8 @@ class WatchedRun {
       }
   }
 
-  summary::LiveView view() const { return {run_, recent_, age_}; }
-  bool has_ended() const { return !store::may_be_running(run_.standing); }
+  summary::LiveView view() const { return {live_.run, live_.recent, live_.age}; }
+  bool has_ended() const { return !store::may_be_running(live_.run.standing); }
 
   /// Reading takes at most a fifth of a core.
   base::Seconds pause(double usual_seconds) const {
@@ -57,24 +55,22 @@ class WatchedRun {
  private:
   void read() {
     const base::Seconds before = base::thread_cpu_time();
-    const store::Reader record = measure::open_record(file_);
-    age_ = record.contents().age();
-    const auto last = run_.header.id.empty() ? base::Seconds::max() : recent_.now;
-    run_ = run::load_run(record, run::Basis::overview);
-    run_.job.prepend(earlier_);
+    const auto last = live_.run.header.id.empty() ? base::Seconds::max() : live_.recent.now;
+    live_ = run::load_live_run(file_);
+    live_.run.job.prepend(earlier_);
     if (options_.price)
-      for (run::Attempt& attempt : run_.job.attempts) attempt.conversions.price = options_.price;
-    recent_ = run::load_recent(record, run_);
-    if (recent_.now > last) age_ = base::Seconds(0);  // The file server's clock may be wrong.
+      for (run::JobRecord& record : live_.run.job.records)
+        record.conversions.price = options_.price;
+    // The file server's clock may be wrong.
+    if (live_.recent.now > last) live_.age = base::Seconds(0);
     effort_ = base::thread_cpu_time() - before;
   }
 
   std::filesystem::path file_;
   const WatchOptions& options_;
   run::Job earlier_;
-  run::Run run_{};
-  run::Recent recent_;
-  base::Seconds age_{0}, effort_{0};
+  run::LiveRun live_;
+  base::Seconds effort_{0};
 };
 
 std::string time_of_day() {

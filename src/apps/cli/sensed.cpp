@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "analysis/summary/energy_text.h"
+#include "analysis/show/summary/energy_text.h"
 #include "metering/store/file_name.h"
 
 namespace parajoule::cli {

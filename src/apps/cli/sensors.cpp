@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "analysis/summary/energy_text.h"
+#include "analysis/show/summary/energy_text.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
 #include "apps/cli/sensed.h"

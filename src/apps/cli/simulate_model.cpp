@@ -6,11 +6,11 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "analysis/llm/answer.h"
-#include "analysis/llm/measured.h"
-#include "analysis/llm/program.h"
-#include "analysis/plan/tariff.h"
-#include "analysis/simulate/installed_files.h"
+#include "analysis/hardware/installed_files.h"
+#include "analysis/hardware/tariff.h"
+#include "analysis/predict/llm/answer.h"
+#include "analysis/predict/llm/measured.h"
+#include "analysis/predict/llm/program.h"
 #include "apps/cli/commands.h"
 #include "base/error.h"
 #include "base/parse.h"
@@ -102,7 +102,7 @@ void add_keys_of_flags(ModelArguments& arguments) {
          std::int64_t(llm::count_in(*arguments.context, "--context", 1024)));
   if (arguments.lora) take("--lora", "lora_rank", *arguments.lora);
   // This default comes first, so that the user's keys replace it.
-  if (const auto gpus = simulate::gpus_named(arguments.request.machine); gpus && gpus->count)
+  if (const auto gpus = hardware::gpus_named(arguments.request.machine); gpus && gpus->count)
     set.insert(set.begin(), fmt::format("ranks={}", *gpus->count));
 }
 
@@ -114,8 +114,9 @@ std::vector<llm::Conversion> conversions_of(const ModelArguments& arguments) {
                       fmt::format("--pue {}: must be at least 1, such as 1.2", pue));
   std::vector<llm::Conversion> all;
   if (arguments.pue) all.push_back({energy_with_pue, pue, fmt::format("with PUE {}", pue)});
-  const auto add = [&](llm::Conversion::Into into, plan::Tariff::Of of, const std::string& text) {
-    const std::optional<double> factor = plan::Tariff::told(of, text).always();
+  const auto add = [&](llm::Conversion::Into into, hardware::Tariff::Of of,
+                       const std::string& text) {
+    const std::optional<double> factor = hardware::Tariff::told(of, text).always();
     if (!factor)
       throw base::Error(base::Fault::usage,
                         fmt::format("{} {}: a simulation has no date, so give one number per kWh",
@@ -124,8 +125,8 @@ std::vector<llm::Conversion> conversions_of(const ModelArguments& arguments) {
                    fmt::format("at {}{} per kWh{}", *factor, into == carbon ? " g" : "",
                                arguments.pue ? fmt::format(" and PUE {}", pue) : "")});
   };
-  if (arguments.price) add(cost, plan::Tariff::Of::price, *arguments.price);
-  if (arguments.carbon) add(carbon, plan::Tariff::Of::carbon, *arguments.carbon);
+  if (arguments.price) add(cost, hardware::Tariff::Of::price, *arguments.price);
+  if (arguments.carbon) add(carbon, hardware::Tariff::Of::carbon, *arguments.carbon);
   return all;
 }
 

@@ -8,7 +8,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "analysis/llm/request.h"
+#include "analysis/predict/llm/request.h"
 
 namespace parajoule::cli {
 

@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "analysis/simulate/simulation.h"
+#include "analysis/predict/simulate/simulation.h"
 #include "base/error.h"
 #include "base/fnv.h"
 #include "base/plain_file.h"
@@ -103,9 +103,9 @@ void add_simulation_files(const study::Study& study, study::Examined& answer) {
     return true;
   };
   if (settings.contains("simulation.machine") &&
-      !simulate::gpus_named(
+      !hardware::gpus_named(
           simulate::found_beside(settings["simulation.machine"].value, study.experiment)))
-    add("simulation.machine", simulate::file_of_machine);
+    add("simulation.machine", hardware::file_of_machine);
   if (!add("simulation.profile", simulate::file_of_profile) && settings.contains("train"))
     settings["simulation.profile.checksum"] = {
         checksum_of(simulate::file_of_profile(settings.at("model").value))};

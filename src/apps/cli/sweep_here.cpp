@@ -7,10 +7,10 @@
 
 #include <fmt/format.h>
 
+#include "analysis/run/facts.h"
 #include "apps/cli/sweep_rest.h"
 #include "apps/cli/sweep_run.h"
 #include "base/error.h"
-#include "metering/store/reader.h"
 #include "runs/launch/exit_status.h"
 #include "runs/terminal/numbers.h"
 
@@ -93,7 +93,7 @@ class Sweep {
     tidy(study_, run);
     known_[i].cost = cost_of(*run.record);
     known_[i].beside = std::max(base::Seconds(0), took_in_all - known_[i].cost->time);
-    const bool part = store::Reader(*run.record).setting("continues").has_value();
+    const bool part = run::load_facts(*run.record).configuration.continues.has_value();
     const char* remark = !part             ? ""
                          : is_elastic(run) ? " since its ranks last changed"
                                            : " since it resumed; reports leave it out";

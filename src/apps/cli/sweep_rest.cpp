@@ -11,7 +11,6 @@
 #include "base/error.h"
 #include "metering/meter/open.h"
 #include "metering/store/folder.h"
-#include "metering/store/reader.h"
 
 namespace parajoule::cli {
 namespace {
@@ -95,7 +94,7 @@ std::map<std::string, std::string> idle_settings(const study::Run& run) {
   std::map<std::string, std::string> settings;
   const auto records = store::records_in(idle_folder(run));
   if (records.empty()) return settings;
-  const run::Run idle = run::load_run(store::Reader(records.front()));
+  const run::Run idle = run::load_run(records.front());
   const base::Seconds time = idle.wall();
   if (time <= base::Seconds(0)) return settings;
   settings["study.idle_seconds"] = fmt::format("{:.6g}", time.count());

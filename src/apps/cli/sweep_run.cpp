@@ -13,7 +13,7 @@
 #include "apps/cli/sweep_rest.h"
 #include "base/text.h"
 #include "metering/store/amend.h"
-#include "metering/store/reader.h"
+#include "metering/store/settings.h"
 #include "parallel/methods/catalog.h"
 #include "runs/launch/exit_status.h"
 #include "runs/launch/launch.h"
@@ -28,12 +28,10 @@ constexpr std::string_view origin = "sweep";
 
 void write(const std::filesystem::path& file, const std::map<std::string, std::string>& wanted) {
   store::Amendment amendment;
-  {
-    const store::Reader record(file);
-    for (const auto& [key, value] : wanted)
-      if (record.setting(key) != value)
-        amendment.settings.push_back({.key = key, .value = value, .origin = std::string(origin)});
-  }
+  const std::vector<store::Setting> stored = run::load_facts(file).settings;
+  for (const auto& [key, value] : wanted)
+    if (store::find(stored, key) != value)
+      amendment.settings.push_back({.key = key, .value = value, .origin = std::string(origin)});
   if (!amendment.settings.empty()) store::amend(file, amendment);
 }
 
@@ -123,7 +121,7 @@ void tidy(const study::Study& study, const study::Run& run) {
 }
 
 RunCost cost_of(const std::filesystem::path& file) {
-  const run::Run run = run::load_run(store::Reader(file));
+  const run::Run run = run::load_run(file);
   RunCost cost{.time = run.wall()};
   const energy::Totals& totals = run.whole.totals;
   if (totals.measured) cost.energy["measured"] = totals.measured->energy();

@@ -9,12 +9,13 @@
 #include <fmt/format.h>
 #include <poll.h>
 
+#include "analysis/run/facts.h"
+#include "analysis/tuning/tuning.h"
 #include "apps/cli/sweep_ask.h"
 #include "apps/cli/sweep_run.h"
 #include "base/error.h"
 #include "base/text.h"
 #include "runs/launch/exit_status.h"
-#include "runs/study/tuning.h"
 #include "runs/terminal/numbers.h"
 
 namespace parajoule::cli {
@@ -85,17 +86,18 @@ class SimulatedProcess {
 };
 
 std::string simulated_result_text(const std::filesystem::path& file) {
-  const store::Reader record(file);
-  if (const auto step = record.setting("rehearsal.seconds_per_step"))
-    return fmt::format("{:.4g} s per step, simulated", std::stod(*step));
-  const auto errors = study::validations(record, "top1_error");
-  const auto large = record.setting("rehearsal.stands_in_for");
-  return fmt::format("{}{:.4g} s simulated{}",
-                     errors.empty()
-                         ? ""
-                         : fmt::format("{} error {:.2f} %, ", large ? "the stand-in's" : "top-1",
-                                       errors.back().value),
-                     record.last_seconds().count(), large ? " for " + base::shown(*large) : "");
+  const run::Simulation simulation = run::load_facts(file).simulation.value();
+  if (!simulation.has_trained)
+    return fmt::format("{:.4g} s per step, simulated", simulation.prediction.step.time.count());
+  const run::Run record = run::load_totals(file);
+  const auto errors = tuning::validations(record, "top1_error");
+  const bool stands_in = !simulation.stand_in.empty();
+  return fmt::format(
+      "{}{:.4g} s simulated{}",
+      errors.empty() ? ""
+                     : fmt::format("{} error {:.2f} %, ", stands_in ? "the stand-in's" : "top-1",
+                                   errors.back().value),
+      record.whole.span.end.count(), stands_in ? " for " + base::shown(simulation.model) : "");
 }
 
 class SimulatedSweep {

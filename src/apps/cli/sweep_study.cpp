@@ -13,7 +13,8 @@
 #include <fmt/ranges.h>
 #include <unistd.h>
 
-#include "analysis/summary/energy_text.h"
+#include "analysis/show/summary/energy_text.h"
+#include "analysis/tuning/tuning.h"
 #include "apps/cli/sweep_ask.h"
 #include "apps/cli/sweep_here.h"
 #include "apps/cli/sweep_jobs.h"
@@ -31,7 +32,6 @@
 #include "runs/study/hosts.h"
 #include "runs/study/program.h"
 #include "runs/study/study.h"
-#include "runs/study/tuning.h"
 #include "runs/terminal/table.h"
 
 namespace parajoule::cli {
@@ -193,10 +193,10 @@ std::string study_text(const study::Study& study, const study::Program& program,
 }
 
 std::string tuning_text(const study::Study& study, const study::Program& program) {
-  const auto has_diverged = [](const study::Trial& trial) { return trial.score == HUGE_VAL; };
+  const auto has_diverged = [](const tuning::Trial& trial) { return trial.score == HUGE_VAL; };
   std::string text;
-  for (const auto& [name, trials] : study::trials_of(study, program.runs))
-    if (const auto best = study::best_value(trials))
+  for (const auto& [name, trials] : tuning::trials_of(study, program.runs))
+    if (const auto best = tuning::best_value(trials))
       text += fmt::format("tuned {}: {}{}\n", terminal::shown(name),
                           study::spoken({{study.tuning->axis.key, *best}}),
                           std::ranges::all_of(trials, has_diverged)
@@ -279,7 +279,7 @@ int sweep_study(study::Study study, const SweepRequest& request, const RunStarte
   auto points = study::points_of(study);
   if (!study.hosts.empty()) fill_hosts(study, experiment, points);
   const auto answers = examined(study, points);
-  study::Program program = study::tuned_program(study, points, answers);
+  study::Program program = tuning::tuned_program(study, points, answers);
   check_kind_of_runs(study, program, request.file);
   std::cout << study_text(study, program, terminal::look_of(STDOUT_FILENO)) << '\n' << std::flush;
   if (program.runs.empty())
@@ -299,7 +299,7 @@ int sweep_study(study::Study study, const SweepRequest& request, const RunStarte
     status = study.slurm ? submit(study, experiment, program)
                          : run_in_turn(study, experiment, program, starter);
   if (status == launch::done && program.awaiting_tuning > 0) {
-    program = study::tuned_program(study, points, answers);
+    program = tuning::tuned_program(study, points, answers);
     std::cout << tuning_text(study, program) << std::flush;
     bring_up_to_date(study, program);
     status = run_side_by_side(study, experiment, program, starter.signals);

@@ -12,8 +12,8 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "analysis/summary/endings.h"
-#include "analysis/summary/told.h"
+#include "analysis/show/summary/endings.h"
+#include "analysis/show/summary/told.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/measure_options.h"
 #include "base/error.h"

@@ -9,8 +9,8 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "analysis/report/page.h"
-#include "analysis/report/write_page.h"
+#include "analysis/show/report/page.h"
+#include "analysis/show/report/write_page.h"
 #include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
 #include "base/text.h"

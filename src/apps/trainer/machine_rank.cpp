@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "analysis/simulate/rounds.h"
+#include "analysis/predict/simulate/rounds.h"
 #include "apps/trainer/as_rank.h"
 #include "apps/trainer/commands.h"
 #include "apps/trainer/measured_machine.h"
@@ -274,7 +274,7 @@ int measure_as_rank(const MachineWords& words, const cli::OtherMeters& meters) {
   (only_file ? std::cerr : std::cout)
       << table(machine, terminal::look_of(STDOUT_FILENO)) << std::flush;
   if (!file) return launch::done;
-  file->text() << simulate::written(machine.machine);
+  file->text() << hardware::written(machine.machine);
   file->end();
   if (!only_file)
     std::cout << "\nmachine file " << words.write << "; use it with `parajoule simulate EXPERIMENT "

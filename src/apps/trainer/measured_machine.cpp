@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "analysis/simulate/rounds.h"
+#include "analysis/predict/simulate/rounds.h"
 #include "base/error.h"
 #include "runs/terminal/numbers.h"
 
@@ -223,7 +223,7 @@ class Description {
   }
 
   const MeasuredMachine& found_;
-  simulate::Machine machine_;
+  hardware::Machine machine_;
   std::vector<Row> rows_;
 };
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "analysis/simulate/links.h"
-#include "analysis/simulate/machine.h"
+#include "analysis/hardware/machine.h"
+#include "analysis/predict/simulate/links.h"
 #include "metering/energy/account.h"
 #include "runs/terminal/table.h"
 
@@ -55,7 +55,7 @@ struct MeasuredMachine {
 };
 
 struct DescribedMachine {
-  simulate::Machine machine;  ///< its source has a line for each of the rows
+  hardware::Machine machine;  ///< its source has a line for each of the rows
   struct Row {
     std::string key;
     std::string number;  ///< with its unit; empty: not known

@@ -76,7 +76,7 @@ const DescribedMachine::Row& row(const DescribedMachine& machine, std::string_vi
 
 TEST(MeasuredMachine, HasTheMedianOfTheRoundsAndEachDeviceItsPart) {
   const DescribedMachine found = described(two_ranks());
-  const simulate::Machine& machine = found.machine;
+  const hardware::Machine& machine = found.machine;
   EXPECT_EQ(machine.flops_per_second.at("float32"), 100e9);
   EXPECT_EQ(machine.flops_per_second.at("float64"), 50e9);
   EXPECT_EQ(machine.device.memory_bytes_per_second, 21e9);
@@ -152,8 +152,8 @@ TEST(MeasuredMachine, IsReadAsItWasWritten) {
     if (world.rank() == 0) measured.links = links.times();
   });
   measured.transport = "tls";
-  const simulate::Machine written = described(measured).machine;
-  const simulate::Machine read = simulate::machine_in(simulate::written(written), "mine.toml");
+  const hardware::Machine written = described(measured).machine;
+  const hardware::Machine read = hardware::machine_in(hardware::written(written), "mine.toml");
   EXPECT_EQ(read.name, "mine");
   EXPECT_EQ(read.source, written.source);
   EXPECT_THAT(read.source, HasSubstr("link.network: measured over tls; "));

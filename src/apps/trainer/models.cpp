@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include "analysis/simulate/profile_file.h"
+#include "analysis/predict/simulate/profile_file.h"
 #include "apps/cli/listing.h"
 #include "apps/trainer/as_rank.h"
 #include "apps/trainer/commands.h"

@@ -8,8 +8,9 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "analysis/simulate/installed_files.h"
-#include "analysis/simulate/machine.h"
+#include "analysis/hardware/installed_files.h"
+#include "analysis/hardware/machine.h"
+#include "analysis/predict/simulate/model_costs.h"
 #include "apps/trainer/commands.h"
 #include "base/error.h"
 #include "base/hub.h"
@@ -69,7 +70,7 @@ experiment::Vocabulary vocabulary() {
   experiment::Vocabulary all =
       experiment::vocabulary(experiment::alternatives(nn::models()), data_sets);
   all.devices_per_node = [](const std::string& machine, const std::string& file) {
-    return simulate::machine_named(simulate::found_beside(machine, file)).devices;
+    return hardware::machine_named(simulate::found_beside(machine, file)).devices;
   };
   return all;
 }

@@ -12,8 +12,8 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "analysis/summary/endings.h"
-#include "analysis/summary/told.h"
+#include "analysis/show/summary/endings.h"
+#include "analysis/show/summary/told.h"
 #include "apps/trainer/as_rank.h"
 #include "apps/trainer/commands.h"
 #include "apps/trainer/contact.h"

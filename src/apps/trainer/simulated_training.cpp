@@ -133,7 +133,7 @@ SimulatedTraining::SimulatedTraining(const experiment::Experiment& experiment,
       simulation_(simulation_of(experiment_, request, *data_.training)),
       timing_(simulation_, memory_.parameters()) {
   remarks_.insert(remarks_.begin(), simulation_.remarks.begin(), simulation_.remarks.end());
-  const simulate::Machine& machine = simulation_.rehearsal.machine;
+  const hardware::Machine& machine = simulation_.rehearsal.machine;
   if (timing_.device_bytes() > machine.memory_bytes)
     throw experiment::wrong(
         fmt::format("the simulated model does not fit: a rank needs about {}, but a device of {} "

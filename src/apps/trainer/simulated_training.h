@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "analysis/simulate/timed_method.h"
+#include "analysis/predict/simulate/timed_method.h"
 #include "apps/trainer/commands.h"
 #include "apps/trainer/parts.h"
 #include "apps/trainer/reporting.h"

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "analysis/simulate/output.h"
+#include "analysis/predict/simulate/output.h"
 #include "parallel/methods/holding.h"
 #include "training/train/recorder.h"
 
@@ -85,7 +85,7 @@ void VirtualCluster::add_span(const virtual_time::Span& span) {
 void VirtualCluster::read_energy(int rank) {
   RankLog& log = ranks_[std::size_t(rank)];
   if (now() <= log.read_at) return;
-  const simulate::Machine& machine = rehearsal_.machine;
+  const hardware::Machine& machine = rehearsal_.machine;
   log.read_at = now();
   log.energy = std::max(log.energy, world_.so_far().energy(machine.device, now()));
   readings_.push_back({rank, now(), log.energy.value});
@@ -113,7 +113,7 @@ store::Step VirtualCluster::simulated(store::Step step) {
 }
 
 void VirtualCluster::describe_node(int node, train::Rows& rows) const {
-  const simulate::Machine& machine = rehearsal_.machine;
+  const hardware::Machine& machine = rehearsal_.machine;
   rows.nodes.push_back({.node = node,
                         .boot_id = fmt::format("none: simulated node {}", node),
                         .host = fmt::format("{}-{}", machine.name, node),
@@ -124,7 +124,8 @@ void VirtualCluster::describe_node(int node, train::Rows& rows) const {
        ++rank) {
     const std::string name =
         fmt::format("{} {}", machine.device_kind == "gpu" ? "GPU" : "device", rank - first);
-    rows.sources.push_back({device_source(machine, name, "one device, simulated"), rank, node});
+    rows.sources.push_back(
+        {simulate::device_source(machine, name, "one device, simulated"), rank, node});
     rows.settings.push_back({fmt::format("rank.{}.node", rank), fmt::to_string(node), "found"});
   }
   if (machine.host)

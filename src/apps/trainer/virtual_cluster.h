@@ -5,7 +5,7 @@
 #include <functional>
 #include <vector>
 
-#include "analysis/simulate/timed_method.h"
+#include "analysis/predict/simulate/timed_method.h"
 #include "training/train/simulated_cluster.h"
 
 namespace parajoule::trainer {

@@ -1,6 +1,7 @@
 #include "metering/energy/figures.h"
 
 #include "base/error.h"
+#include "metering/energy/ratios.h"
 
 namespace parajoule::energy {
 
@@ -11,9 +12,11 @@ std::optional<Intensity> intensity(const std::optional<Total<label>>& total, con
                                    double device_hours) {
   if (!total) return {};
   const double kilowatt_hours = base::kilowatt_hours(total->energy());
-  Intensity intensity{.kilowatt_hours_per_device_hour = kilowatt_hours / device_hours};
+  Intensity intensity{.kilowatt_hours_per_device_hour =
+                          kilowatt_hours_per_device_hour.of(kilowatt_hours, device_hours)};
   if (work.samples > 0)
-    intensity.watt_hours_per_1000_samples = kilowatt_hours * 1e6 / double(work.samples);
+    intensity.watt_hours_per_1000_samples =
+        watt_hours_per_1000_samples(double(work.samples)).of(kilowatt_hours, device_hours);
   return intensity;
 }
 
@@ -23,8 +26,8 @@ Figures figures(const Totals& totals, const Work& work) {
   const double device_hours = work.devices * base::hours(work.wall);
   base::ensure(device_hours > 0, "a span has a length and at least one device");
   return {.device_hours = device_hours,
-          .samples_per_device_hour = double(work.samples) / device_hours,
-          .passes_per_device_hour = double(work.passes) / device_hours,
+          .samples_per_device_hour = per_device_hour(double(work.samples)).of(0, device_hours),
+          .passes_per_device_hour = per_device_hour(double(work.passes)).of(0, device_hours),
           .measured = intensity(totals.measured, work, device_hours),
           .modelled = intensity(totals.modelled, work, device_hours),
           .simulated = intensity(totals.simulated, work, device_hours)};

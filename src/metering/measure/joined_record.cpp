@@ -517,6 +517,10 @@ store::Reader open_record(const path& file) {
   return {file, std::make_unique<JoinedRecord>(parts, JoinedRecord::BadParts::left_out)};
 }
 
+std::vector<std::filesystem::path> files_of_record(const std::filesystem::path& file) {
+  return open_record(file).contents().files();
+}
+
 void add_settings(const path& file, std::vector<store::Setting> settings) {
   const std::vector<path> parts = store::parts_of(file);
   if (!parts.empty())

@@ -21,6 +21,9 @@ store::Reader join_records(std::span<const std::filesystem::path> files,
 /// left out with a warning.
 store::Reader open_record(const std::filesystem::path& file);
 
+/// Returns the files that `open_record` reads.
+std::vector<std::filesystem::path> files_of_record(const std::filesystem::path& file);
+
 /// Adds settings to such a record, as `store::amend` does.
 void add_settings(const std::filesystem::path& file, std::vector<store::Setting> settings);
 

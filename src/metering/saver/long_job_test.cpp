@@ -99,7 +99,7 @@ TEST(LongSaving, ARoundWithAMissingOrImpossibleMemberIsDamaged) {
     setting.value = base::json_text(round);
     return round_in(setting).has_value();
   };
-  EXPECT_TRUE(is_read_with("work", nullptr));
+  EXPECT_FALSE(is_read_with("work", nullptr));
   EXPECT_FALSE(is_read_with("energy", nullptr));
   for (const char* member : {"work", "noise", "cut_off", "interrupted", "end"})
     for (const double value : {-5.0, 1e300}) EXPECT_FALSE(is_read_with(member, value)) << member;

@@ -84,7 +84,7 @@ TEST(Reader, ReadsTheFirstVersionForEver) {
 TEST(Reader, RefusesALaterVersionNamingBoth) {
   const TemporaryFolder folder;
   EXPECT_THAT(said_of(changed_record(folder, "PRAGMA user_version = 3; DROP TABLE note")),
-              HasSubstr("is a record of version 2 and this program reads versions up to 1: use"));
+              HasSubstr("is a record of version 3 and this program reads versions up to 2: use"));
 }
 
 TEST(Reader, RefusesWhatIsNoRecord) {

@@ -39,7 +39,8 @@ TEST(StoredWords, OnlyTheFileAndItsExportsHaveThem) {
   EXPECT_EQ(Reader(file).setting("method"), "synchronous");
   EXPECT_EQ(Reader(file).setting("strategy"), std::nullopt);
   EXPECT_EQ(Reader(file).setting("study.point"), "ranks 2, allreduce ring, method synchronous");
-  EXPECT_EQ(Database(file, {}).text("SELECT value FROM setting WHERE key = 'strategy'"),
+  EXPECT_EQ(Database(file, {.access = Database::Access::read})
+                .text("SELECT value FROM setting WHERE key = 'strategy'"),
             "synchronous");
   EXPECT_THAT(exported(file), HasSubstr(R"("key":"strategy")"));
   EXPECT_THAT(exported(file), HasSubstr("ranks 2, sum ring, strategy synchronous"));

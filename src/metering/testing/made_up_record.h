@@ -2,10 +2,15 @@
 
 // Records of one node for the tests: a package that draws a known power, memory that is modelled.
 
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "metering/measure/spans.h"
+#include "metering/measure/training.h"
 #include "metering/store/record.h"
 #include "metering/testing/test_record.h"
 
@@ -30,6 +35,22 @@ struct MadeUpNode {
 inline double counter_of(const MadeUpNode& node, double at) {
   const double before = node.idle_watts > 0 ? std::min(at, node.begin) : 0;
   return node.counter_start + node.idle_watts * before + node.watts * (at - before);
+}
+
+/// Adds the settings that `Intake` writes about the processes with rows.
+inline void describe_processes(const MadeUpNode& node, store::Record& record) {
+  std::set<int> processes;
+  std::map<int, energy::Span> stepped;
+  for (const store::Phase& phase : node.phases) processes.insert(phase.rank);
+  for (const store::Step& step : node.steps) {
+    processes.insert(step.rank);
+    stepped.try_emplace(step.rank, energy::Span{step.seconds, {}}).first->second.end = step.seconds;
+  }
+  if (!processes.empty())
+    record.add(store::Setting{std::string(processes_key), ranges_text(processes), "found"});
+  for (const auto& [process, span] : stepped)
+    record.add(store::Setting{fmt::format("process.{}.stepped", process),
+                              fmt::format("{} {}", span.begin.count(), span.end.count()), "found"});
 }
 
 inline std::filesystem::path made_record(const store::TemporaryFolder& folder,
@@ -59,6 +80,7 @@ inline std::filesystem::path made_record(const store::TemporaryFolder& folder,
   record.add(store::Setting{"status", "3", "found"});
   record.add(store::Setting{"command.0.cpu_seconds", "2.5", "found"});
   for (const store::Setting& setting : node.settings) record.add(setting);
+  describe_processes(node, record);
   record.add(std::span<const store::Phase>(node.phases));
   for (const store::Step& step : node.steps) record.add(step);
   record.finish(store::State::done);

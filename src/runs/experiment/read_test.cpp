@@ -105,13 +105,13 @@ TEST(Experiment, AServerThatUpdatesTheWeightsCannotScaleTheLoss) {
 
 TEST(Experiment, AnEarlierDefaultHoldsUnlessTheKeyIsSet) {
   const Request request{
-      .defaults = {{"optimizer", "adam"}, {"adam.epsilon", "0.5"}, {"seed", "0"}}};
+      .defaults = {{"schedule", "step"}, {"sgd.momentum", "0.25"}, {"seed", "0"}}};
   const Experiment resumed = made("", request);
-  EXPECT_EQ(resumed.optimizer.name, "adam");
-  EXPECT_EQ(resumed.optimizer.settings.number("epsilon"), 0.5);
+  EXPECT_EQ(resumed.schedule.name, "step");
+  EXPECT_EQ(resumed.optimizer.settings.number("momentum"), 0.25);
   EXPECT_EQ(earlier_defaults_in(resumed),
-            (base::SettingTexts{{"optimizer", "adam"}, {"adam.epsilon", "0.5"}}));
-  EXPECT_EQ(made("optimizer = 'lamb'", request).optimizer.name, "lamb");
+            (base::SettingTexts{{"schedule", "step"}, {"sgd.momentum", "0.25"}}));
+  EXPECT_EQ(made("schedule = 'constant'", request).schedule.name, "constant");
   EXPECT_EQ(made("recipe = 'famous'", {.defaults = {{"epochs", "7"}}}).epochs,
             made("recipe = 'famous'").epochs);
 }
@@ -119,8 +119,8 @@ TEST(Experiment, AnEarlierDefaultHoldsUnlessTheKeyIsSet) {
 TEST(Experiment, ARunKeepsTheDefaultsOfWhatItChoosesButNoNames) {
   const base::SettingTexts defaults = defaults_in(made("epochs = 3"), small());
   EXPECT_EQ(defaults.at("epochs"), "1");
-  EXPECT_EQ(defaults.at("sgd.momentum"), "0");
-  for (const char* key : {"name", "records", "adam.epsilon", "clip_norm"})
+  EXPECT_EQ(defaults.at("sgd.momentum"), "0.9");
+  for (const char* key : {"name", "records", "step.milestones", "clip_norm"})
     EXPECT_FALSE(defaults.contains(key)) << key;
 }
 
@@ -161,7 +161,7 @@ TEST(Experiment, TakesValuesFromTheTablesOfWhatIsChosen) {
       epochs = 3
       steps = 100
       learning_rate = 1
-      strategy = "local_sgd"
+      method = "local_sgd"
       [local_sgd]
       period = 4
       [net]

@@ -170,7 +170,7 @@ TEST_F(RunFolders, AllThatKeepsAnExperimentFromGoingOnIsTold) {
   const std::string said =
       "the unfinished run in " + first.string() +
       " differs in 5 settings; to resume it, stop this one and start again with --set epochs=3 "
-      "--set learning_rate=0.1 --set seed=1 --set method=synchronous --set 'set.folder=my files'";
+      "--set learning_rate=0.1 --set method=synchronous --set seed=1 --set 'set.folder=my files'";
   EXPECT_EQ(choose(other).remark, "starting from scratch: " + said);
   // That start left nothing to go on from: the advice stays.
   EXPECT_EQ(choose("steps = 1\n" + other).remark.find(first.string()) != std::string::npos, true);

@@ -65,7 +65,7 @@ experiment = "x.toml"
 steps = 300
 sgd.momentum = 0.90
 [axes]
-strategy = ["synchronous", "local_sgd"]
+method = ["synchronous", "local_sgd"]
 ranks = [1, 2]
 step.milestones = [[1, 2], [3]]
 )");

@@ -1,0 +1,44 @@
+#pragma once
+
+// The peak memory of the fullest GPU, from its parts. All numbers are bytes.
+
+#include "analysis/predict/llm/parts.h"
+
+namespace parajoule::llm {
+
+/// What is alive at the moment of the peak.
+struct Memory {
+  double weights = 0;
+  double gradients = 0;
+  double optimizer = 0;
+  double copies = 0;       ///< of weights in 16 bits, gathered or cast
+  double activations = 0;  ///< kept for the backward pass
+  double logits = 0;
+  double temporaries = 0;  ///< of the unit whose backward pass runs, and of its transfers
+  /// The allocator holds this share more than the last three. It is larger with tensor or pipeline
+  /// parallelism, whose tensors wait for NCCL's streams before they are used again.
+  double gaps = 0;
+  double host = 0;  ///< what a rank offloads at most; it is no part of the sums
+
+  /// Assumed: the memory of the driver, CUDA's context and NCCL's buffers.
+  static constexpr double context_bytes = 1.5e9;
+
+  /// This is what `torch.cuda.max_memory_allocated` reports.
+  double allocated() const {
+    return weights + gradients + optimizer + copies + activations + logits + temporaries;
+  }
+  double reserve() const { return context_bytes + gaps * (activations + logits + temporaries); }
+  double total() const { return allocated() + reserve(); }
+};
+
+Memory peak_memory(const Setup& setup, const std::vector<Part>& parts);
+
+/// Returns sentences on where libraries differ so much that the memory may be far off.
+std::vector<std::string> remarks_on_memory(const Model& model, const Training& training);
+/// Returns the one of them that applies to a model with experts and quantised weights.
+std::string remark_on_quantised_experts(const Model& model, const Training& training);
+
+/// Returns the activations that one block sends to the host for a microbatch.
+double offloaded_block_bytes(const Setup& setup);
+
+}  // namespace parajoule::llm

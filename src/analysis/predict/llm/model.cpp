@@ -1,0 +1,168 @@
+#include "analysis/predict/llm/model.h"
+
+#include <algorithm>
+#include <cmath>
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "analysis/predict/llm/blocks.h"
+#include "analysis/predict/llm/known_models.h"
+#include "base/error.h"
+#include "base/hub.h"
+#include "base/model_config.h"
+#include "base/parse.h"
+#include "base/plain_file.h"
+#include "base/text.h"
+
+namespace parajoule::llm {
+namespace {
+
+namespace fs = std::filesystem;
+using Config = base::ModelConfig;
+using nlohmann::json;
+
+constexpr std::string_view only_language =
+    "Only the language model is counted, without the encoders of images or sound.";
+
+/// LLaVA's files name only what differs from Llama 2 7B.
+constexpr std::string_view nested_llama = R"({"num_hidden_layers": 32, "hidden_size": 4096,
+    "num_attention_heads": 32, "intermediate_size": 11008, "max_position_embeddings": 2048,
+    "vocab_size": 32000})";
+
+/// The outer key decides, except that these older types also tie if their language model does.
+bool is_tied(const Config& outer, bool inner) {
+  const json& type = outer["model_type"];
+  const bool inherits = outer["tie_word_embeddings"].is_null() || type == "llava" ||
+                        type == "llava_onevision" || type == "qwen2_vl" || type == "qwen2_5_vl";
+  return outer.flag("tie_word_embeddings") || (inherits && inner);
+}
+
+/// Python writes an unlimited value as Infinity, which JSON lacks. Files of Mamba models have one.
+std::string without_infinities(std::string text) {
+  constexpr std::string_view word = "Infinity";
+  for (auto at = text.find(word); at != text.npos; at = text.find(word, at))
+    text.replace(at, word.size(), "1.00e300");
+  return text;
+}
+
+/// PEFT trains adapters on weights of these methods. Other formats are made for inference.
+void read_quantisation(Model& model, const Config& scheme) {
+  const json& method = scheme["quant_method"];
+  const bool integers = method == "gptq" || method == "awq";
+  if (scheme["load_in_4bit"] == true || (integers && scheme["bits"] == 4))
+    model.weight_bits = 4;
+  else if (scheme["load_in_8bit"] == true || (integers && scheme["bits"] == 8))
+    model.weight_bits = 8;
+  else
+    model.remarks.emplace_back(
+        "The file's quantization_config is ignored, because it is not for 4 or 8 bits of "
+        "bitsandbytes, GPTQ or AWQ.");
+  for (const char* key : {"llm_int8_skip_modules", "modules_to_not_convert"}) {
+    const json& skipped = scheme[key];
+    if (model.weight_bits < 16 && !skipped.empty() && skipped != json::array({"lm_head"}))
+      model.remarks.push_back(
+          fmt::format("The file's {} is ignored. Layers of the blocks that it names stay in 16 "
+                      "bits, and need more memory than quantised ones.",
+                      key));
+  }
+}
+
+void remark_on_parts(Model& model, const Family& family, const Config& config) {
+  if (config.positive("num_nextn_predict_layers") || config.positive("mtp_num_hidden_layers") ||
+      config.positive("num_mtp_modules"))
+    model.remarks.emplace_back(
+        "The layers for multi-token prediction are left out, as in Transformers.");
+  if (family.mixers == Family::Mixers::indexed)
+    model.remarks.emplace_back(
+        "Sparse attention is planned as full attention, without the indexer's scores.");
+  if (std::ranges::count(model.mixers, Mixer::Kind::recurrent, &Mixer::kind) > 0)
+    model.remarks.push_back(fmt::format(
+        "Unchecked: no run with linear attention or Mamba was compared. The plan assumes the "
+        "kernels of {}; without them, training needs far more time and memory.",
+        family.mixers == Family::Mixers::mamba ? "mamba-ssm" : "flash-linear-attention"));
+}
+
+Model model_at(fs::path file) {
+  std::error_code error;
+  if (fs::is_directory(file, error)) file /= "config.json";
+  constexpr std::size_t most_bytes = 1 << 20;
+  const fs::path whole = fs::absolute(file, error).lexically_normal();
+  Model model = model_in(
+      fs::is_fifo(file, error) ? base::piped_text(file) : base::plain_text(file, most_bytes),
+      whole.string());
+  model.name =
+      base::shown(whole.filename() == "config.json" ? whole.parent_path().filename().string()
+                                                    : whole.stem().string());
+  return model;
+}
+
+}  // namespace
+
+double Model::keys_seen(double context) const {
+  double keys = 0, widths = 0;
+  for (const Mixer& mixer : mixers) {
+    if (mixer.kind != Mixer::Kind::softmax) continue;
+    const double window = mixer.window > 0 ? std::min(context, mixer.window) : context;
+    const double width = mixer.share * mixer.heads * (mixer.key_width + mixer.value_width);
+    keys += width * (window - window * window / (2 * context));
+    widths += width;
+  }
+  return widths > 0 ? keys / widths : 0;
+}
+
+std::int64_t Model::parameters() const {
+  double block = block_norm_parameters();
+  for (const Linear& linear : linears) block += linear.parameters();
+  return std::llround(std::min(1e18, double(layers) * block + (tied ? 1 : 2) * table_parameters() +
+                                         other_embeddings + norm_parameters()));
+}
+
+Model model_in(std::string_view text, const std::string& file) {
+  const json whole = base::config_in(without_infinities(std::string(text)), file);
+  const Config outer(whole, "{}", file);
+  const bool nested = outer["text_config"].is_object();
+  const json& given = nested ? outer["text_config"] : whole;
+  const Family& family = family_of(Config(given, "{}", file));
+  const std::string type = base::lower_case(given["model_type"].get<std::string>());
+  const Config config(given, nested && type == "llama" ? nested_llama : family.defaults, file);
+  Model model = shape_of(family, config);
+  model.name = model.family = type;
+  model.file = file;
+  if (nested) model.tied = is_tied(outer, model.tied);
+  if (nested || outer["vision_config"].is_object()) model.remarks.emplace_back(only_language);
+  remark_on_parts(model, family, config);
+  const Config& quantised = outer["quantization_config"].is_object() ? outer : config;
+  if (const json& scheme = quantised["quantization_config"]; scheme.is_object())
+    read_quantisation(model, Config(scheme, "{}", file));
+  if (double(model.parameters()) > 1e15) outer.refuse("a model may have at most 1e15 parameters");
+  return model;
+}
+
+Model read_model(const std::string& wanted) {
+  if (std::error_code error; fs::exists(wanted, error)) return model_at(wanted);
+  const KnownModel* known = known_model(wanted);
+  std::optional<fs::path> snapshot;
+  try {
+    snapshot = base::hub_snapshot(wanted, {"config.json"});
+    if (!snapshot && known)
+      snapshot = base::hub_snapshot(std::string(known->name), {"config.json"});
+  } catch (const base::Error&) {  // A built-in shape needs no choice among cached revisions.
+    if (!known) throw;
+  }
+  if (!snapshot && !known)
+    throw base::Error(
+        base::Fault::input,
+        fmt::format("--model {}: is no file or folder, and is not in the cache {}; give a "
+                    "config.json, or download one with `hf download {} config.json`. {}",
+                    base::shown(wanted, 300), base::shown(base::hub_cache().string(), 300),
+                    base::is_hub_name(wanted) ? base::shown(wanted, 300) : "ORGANISATION/NAME",
+                    known_names_hint(wanted)));
+  Model model = snapshot ? model_at(*snapshot) : model_in(known->config(), "");
+  model.name = base::shown(wanted);
+  if (!snapshot && known->has_encoder) model.remarks.emplace_back(only_language);
+  if (snapshot) model.revision = snapshot->filename().string();
+  return model;
+}
+
+}  // namespace parajoule::llm

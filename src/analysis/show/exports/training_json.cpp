@@ -1,0 +1,204 @@
+#include "analysis/show/exports/training_json.h"
+
+#include "analysis/run/diagnose.h"
+#include "runs/terminal/json_output.h"
+
+namespace parajoule::exports {
+namespace {
+
+using nlohmann::json;
+using run::Activity;
+using run::Cost;
+
+json count_or_null(std::int64_t count) { return count > 0 ? json(count) : json(); }
+
+json cost_json(const run::Run& run, const std::optional<Cost>& cost) {
+  if (!cost) return nullptr;
+  const auto joules = [&](energy::Label label) {
+    return run.has(label) ? json(cost->energy(label)) : json();
+  };
+  json fields = {{"seconds", cost->time},
+                 {"measured_joules", joules(energy::Label::measured)},
+                 {"modelled_joules", joules(energy::Label::modelled)}};
+  if (run.simulation) fields["simulated_joules"] = joules(energy::Label::simulated);
+  return fields;
+}
+
+/// Returns the costs by the record's names of phases, in the order in which they are shown.
+std::vector<std::pair<std::string, Cost>> costs_by_phase(
+    const run::Attribution& costs, const std::map<std::string, Cost>& custom) {
+  std::vector<std::pair<std::string, Cost>> phases;
+  for (const auto& [activity, key, title, phase] : run::activities) {
+    if (activity == Activity::custom) phases.insert(phases.end(), custom.begin(), custom.end());
+    if (activity == Activity::custom || !costs.has(activity)) continue;
+    if (phases.empty() || phases.back().first != phase) phases.emplace_back(phase, Cost{});
+    phases.back().second += costs[activity];
+  }
+  return phases;
+}
+
+/// In these members, `slow_rank` is all waiting for a rank that is late without a pause.
+std::map<std::string, Cost> waits_by_cause(const run::Attribution& costs) {
+  constexpr std::pair<Activity, const char*> causes[] = {
+      {Activity::wait_network, "network"},       {Activity::wait_slow_rank, "slow_rank"},
+      {Activity::wait_data, "slow_rank"},        {Activity::wait_between_steps, "slow_rank"},
+      {Activity::wait_evaluation, "evaluation"}, {Activity::wait_checkpoint, "checkpoint"},
+      {Activity::wait_start, "slow_rank"},       {Activity::wait_pipeline, "pipeline"},
+      {Activity::wait_unknown, "unknown"}};
+  std::map<std::string, Cost> waits;
+  for (const auto& [activity, cause] : causes)
+    if (costs.has(activity)) waits[cause] += costs[activity];
+  return waits;
+}
+
+json activities_json(const run::Run& run, const run::Attribution& costs) {
+  json all = json::object();
+  for (const run::ActivityNames& names : run::activities)
+    if (costs.has(names.activity))
+      all[std::string(names.key)] = cost_json(run, costs[names.activity]);
+  return all;
+}
+
+json rank_json(const run::Run& run, const run::Rank& rank) {
+  const auto seconds = [](const auto& costs) {
+    json all = json::object();
+    for (const auto& [name, cost] : costs) all[name] = cost.time;
+    return all;
+  };
+  return {{"rank", rank.rank},
+          {"node", rank.node},
+          {"steps", rank.steps},
+          {"samples", count_or_null(rank.samples)},
+          {"tokens", count_or_null(rank.tokens)},
+          {"phase_seconds", seconds(costs_by_phase(rank.whole, rank.custom_phases))},
+          {"waiting_seconds", seconds(waits_by_cause(rank.whole))},
+          {"activities", activities_json(run, rank.whole)}};
+}
+
+json stacks_json(const run::Run& run) {
+  json stacks = json::array();
+  for (const run::SampledStack& stack : run.training->stacks) {
+    json frames = json::array();
+    for (const run::Frame& frame : stack.frames)
+      frames.push_back({{"file", frame.file},
+                        {"line", count_or_null(frame.line)},
+                        {"function", frame.function}});
+    stacks.push_back({{"activity", run::names_of(stack.activity).key},
+                      {"frames", std::move(frames)},
+                      {"cost", cost_json(run, stack.cost)}});
+  }
+  return stacks;
+}
+
+std::string_view key_of(run::GpuUser user) {
+  if (user == run::GpuUser::job) return "job";
+  if (user == run::GpuUser::nobody) return "nobody";
+  return user == run::GpuUser::others ? "others" : "unknown";
+}
+
+json gpu_json(const run::Run& run, const run::Node& node, const run::Gpu& gpu) {
+  const auto text_or_null = [](const std::string& text) {
+    return text.empty() ? json() : json(text);
+  };
+  json ranks = json::array();
+  for (const int place : gpu.ranks) ranks.push_back(run.training->ranks[std::size_t(place)].rank);
+  const base::Joules energy = node.cost_of(gpu).measured;
+  return {{"node", gpu.node},
+          {"device", gpu.device},
+          {"model", text_or_null(gpu.model)},
+          {"uuid", text_or_null(gpu.uuid)},
+          {"used_by", key_of(gpu.user)},
+          {"counted", gpu.counts() || gpu.inseparable},
+          {"reserved", gpu.reserved},
+          {"shared", gpu.shared},
+          {"ranks", std::move(ranks)},
+          {"energy_joules", energy.value > 0 ? json(energy) : json()},
+          {"utilisation", gpu.utilisation},
+          {"peak_memory_bytes", gpu.peak_memory_bytes},
+          {"memory_bytes", gpu.memory_bytes},
+          {"mean_power_watts", gpu.mean_power},
+          {"limit_watts", gpu.limit},
+          {"default_limit_watts", gpu.default_limit},
+          {"peak_celsius", gpu.peak_celsius},
+          {"slowed_by_heat", gpu.slowed_by_heat},
+          {"slowed_by_limit", gpu.slowed_by_limit}};
+}
+
+}  // namespace
+
+json training_json(const run::Run& run) {
+  if (!run.training) return nullptr;
+  const run::Training& training = *run.training;
+  json ranks = json::array(), phases = json::array(), waiting = json::object();
+  std::map<std::string, Cost> custom;
+  for (const run::Rank& rank : training.ranks) {
+    ranks.push_back(rank_json(run, rank));
+    for (const auto& [name, cost] : rank.custom_phases) custom[name] += cost;
+  }
+  for (const auto& [name, cost] : costs_by_phase(training.whole, custom))
+    phases.emplace_back(cost_json(run, cost))["phase"] = name;
+  for (const auto& [cause, cost] : waits_by_cause(training.whole))
+    waiting[cause] = cost_json(run, cost);
+  const run::Utilisation& utilisation = training.utilisation;
+  const auto slowest = training.slowest();
+  return {{"steps", training.steps},
+          {"samples", count_or_null(training.samples)},
+          {"tokens", count_or_null(training.tokens)},
+          {"tokens_without_padding", training.tokens_without_padding()},
+          {"warm_up", cost_json(run, training.warm_up)},
+          {"stacks", stacks_json(run)},
+          {"step", cost_json(run, training.step())},
+          {"sample", cost_json(run, training.sample())},
+          {"token", cost_json(run, training.token())},
+          {"flops_per_token",
+           utilisation.flops_per_token > 0 ? json(utilisation.flops_per_token) : json()},
+          {"utilisation", utilisation.share},
+          {"phases", std::move(phases)},
+          {"waiting", std::move(waiting)},
+          {"activities", activities_json(run, training.whole)},
+          {"ranks", std::move(ranks)},
+          {"slowest_rank", slowest ? json(slowest->rank) : json()}};
+}
+
+json attempts_json(const run::Run& run) {
+  json attempts = json::array();
+  for (const run::Attempt& attempt : run.job.attempts)
+    attempts.push_back({{"id", attempt.run_id},
+                        {"state", store::word_for(attempt.standing)},
+                        {"ranks", attempt.processes.size()},
+                        {"steps", attempt.steps},
+                        {"samples", count_or_null(attempt.samples)},
+                        {"tokens", count_or_null(attempt.tokens)},
+                        {"lost_steps", attempt.has_died() ? attempt.unsaved_steps : 0},
+                        {"whole", cost_json(run, attempt.cost)},
+                        {"start_up", cost_json(run, attempt.start_up)},
+                        {"in_steps", cost_json(run, attempt.in_steps)},
+                        {"stalled", cost_json(run, attempt.stalled + attempt.hang)},
+                        {"lost", cost_json(run, attempt.has_died() ? attempt.unsaved : Cost())}});
+  return attempts;
+}
+
+json gpus_json(const run::Run& run) {
+  json gpus = json::array();
+  for (const run::Node& node : run.nodes)
+    for (const run::Gpu& gpu : node.gpus) gpus.push_back(gpu_json(run, node, gpu));
+  return gpus;
+}
+
+json findings_json(const run::Run& run) {
+  const auto label = run.label();
+  json findings = json::array();
+  for (const run::Finding& finding : run::diagnose(run))
+    findings.push_back({{"cause", finding.cause},
+                        {"title", finding.title},
+                        {"ranks", finding.ranks},
+                        {"evidence", finding.evidence},
+                        {"remedy", finding.remedy.empty() ? json() : json(finding.remedy)},
+                        {"share_of_loop_time", finding.share},
+                        {"label", label ? json(energy::name_of(*label)) : json()},
+                        {"saving_joules",
+                         label && finding.saving ? json(finding.saving->energy(*label)) : json()}});
+  return findings;
+}
+
+}  // namespace parajoule::exports

@@ -1,0 +1,569 @@
+#include "analysis/show/report/report_input.h"
+
+#include <algorithm>
+#include <cmath>
+#include <cstring>
+#include <map>
+#include <span>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "analysis/results/study_csv.h"
+#include "analysis/show/report/page.h"
+#include "analysis/show/report/ranks.h"
+#include "analysis/show/report/reported_run.h"
+#include "analysis/show/report/run_point.h"
+#include "analysis/show/report/versions.h"
+#include "base/error.h"
+#include "base/file_kind.h"
+#include "base/plain_file.h"
+#include "metering/store/batch.h"
+#include "metering/store/folder.h"
+#include "runs/experiment/keys.h"
+#include "runs/study/runs.h"
+#include "runs/study/study.h"
+
+namespace parajoule::report {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::size_t most_profiles = 12;
+constexpr std::size_t most_named = 5;
+
+/// The series that the run stands in: those of its sweep, else the experiment it is a run of.
+std::vector<std::string> series_names(const run::RunFacts& record) {
+  return record.sweep.series.value_or(std::vector{record.header.name});
+}
+
+/// What somebody could have set otherwise, of a run of ours. Ranks and local batch are left to
+/// the columns, because servers and generations change them.
+std::map<std::string, std::string> settings_of(const run::RunFacts& record) {
+  constexpr std::string_view told[] = {"default", "recipe",       "config.json",
+                                       "file",    "command line", "given"};
+  const auto apart = [](const std::string& key) {
+    using experiment::Key;
+    return key == "seed" || is(key, Key::label) || (is(key, Key::column) && !is(key, Key::result));
+  };
+  std::map<std::string, std::string> settings;
+  for (const store::Setting& setting : record.settings)
+    if ((std::ranges::find(told, setting.origin) != std::end(told) && !apart(setting.key)) ||
+        (setting.origin == "rehearsal" && setting.key == "model"))
+      settings[setting.key] = setting.value;
+    else if (setting.key == "loader_threads")
+      settings[setting.key] = "by cores";  // The number changes with the ranks of a series.
+  if (record.simulation)
+    settings["simulation.profile"] = record.simulation->profile.value_or("none");
+  return settings;
+}
+
+/// A record that cannot be read is listed, and the report goes on.
+void try_record(const fs::path& file, ReportInput& input,
+                void (*add)(const fs::path&, ReportInput&)) {
+  try {
+    add(file, input);
+  } catch (const base::Error& error) {
+    if (error.fault == base::Fault::bug) throw;
+    input.left_out[error.what()];
+  }
+}
+
+/// A sweep runs its configurations in random order; who reads of them looks for 32 before 128.
+void put_in_order(std::span<Point> rows) {
+  std::ranges::stable_sort(rows, [](const Point& a, const Point& b) {
+    const int names = strverscmp(a.series.c_str(), b.series.c_str());
+    return names != 0 ? names < 0
+                      : std::pair(a.devices, a.global_batch) < std::pair(b.devices, b.global_batch);
+  });
+}
+
+void add_folder(const fs::path& folder, ReportInput& input) {
+  std::set<fs::path> folders = {folder};
+  std::error_code failed;
+  for (fs::recursive_directory_iterator at(folder, failed), end; !failed && at != end;
+       at.increment(failed)) {
+    std::error_code gone;
+    if (at->path().filename().string().starts_with(store::hidden_name))
+      at.disable_recursion_pending();  // an import is at work there, or was interrupted
+    else if (at->is_directory(gone))
+      folders.insert(at->path());
+  }
+  if (failed)
+    throw base::Error(base::Fault::environment, fmt::format("cannot read the folder '{}': {}",
+                                                            folder.string(), failed.message()));
+  std::vector<fs::path> files;
+  for (const fs::path& each : folders)
+    for (const fs::path& file : store::runs_in(each)) files.push_back(file);
+  std::ranges::sort(files);
+  for (const fs::path& file : files)
+    try_record(file, input, [](const fs::path& path, ReportInput& into) {
+      const run::RunFacts record = run::load_facts(path);
+      const auto& earlier = record.configuration.continues;
+      if (record.is_command() && earlier && earlier != record.header.id)
+        into.continued.insert(*earlier);
+    });
+  for (const fs::path& file : files) try_record(file, input, add_record);
+}
+
+/// By its ending, or by the entry that every study has.
+bool is_study(const fs::path& path, std::string_view text) {
+  if (path.extension() == ".toml" || path.extension() == ".TOML") return true;
+  return text.find("\nexperiment = ") != text.npos || text.find("\n[experiment]") != text.npos;
+}
+
+void add_published_runs(const fs::path& study_file, const study::Published& published,
+                        ReportInput& input) {
+  results::FromCsv read;
+  std::string note = published.note;
+  try {
+    if (!published.runs.empty()) read = results::read_csv(published.runs, input.notation);
+  } catch (const base::Error& error) {
+    if (error.fault == base::Fault::bug) throw;
+    read.missing = {fmt::format("{}: published.runs: {}", study_file.string(), error.what())};
+    note += " The published runs could not be read; the end of the page says why.";
+  }
+  input.published.push_back({published.source, note, grouped(read.rows)});
+  input.missing.insert(input.missing.end(), read.missing.begin(), read.missing.end());
+}
+
+void add_study(const fs::path& path, ReportInput& input) {
+  const std::size_t before = input.rows.size();
+  const study::Study study = study::read_study(path);
+  input.studies.push_back(path);
+  for (const auto& [method, quantity, than, published] : study.findings)
+    input.findings.push_back({method, quantity, than, published});
+  const auto records = study::records_of(study.folder);
+  if (records.empty())
+    input.missing.push_back(
+        fmt::format("{0} has no records in '{1}'; make them with: parajoule sweep {0}",
+                    path.string(), study.folder.string()));
+  if (study.published) add_published_runs(path, *study.published, input);
+  for (const fs::path& record : records) try_record(record, input, add_record);
+  put_in_order(std::span(input.rows).subspan(before));
+}
+
+int rank_of(const std::string& label) {
+  constexpr std::string_view order[] = {"measured", "modelled", "simulated"};
+  return int(std::ranges::find(order, label) - std::begin(order));
+}
+constexpr int unknown = 3;
+
+/// Slurm's accounting and a log of GPUs tell of one run.
+void keep_one_row_of_a_job(ReportInput& input) {
+  const JoinedLogs joined = join_logs(input.logs, input.rows);
+  for (const std::string& run : joined.of_failed) {
+    input.left_out["left out, because it is a log of a job that failed or was stopped"].push_back(
+        run);
+    std::erase_if(input.profiles,
+                  [&](const Profiled& profile) { return profile.run.id == input.logs.at(run).id; });
+  }
+  for (const std::string& run : joined.ambiguous)
+    input
+        .lacking
+            ["a row of its own, because several jobs of that time can be its job; a log that "
+             "has its job's number in its name is put together with it"]
+        .push_back(run);
+}
+
+/// Different commands of one program are no repeats.
+void add_commands(ReportInput& input) {
+  std::map<std::string, std::vector<Point*>> measured;  // by series
+  const auto command_of = [&](const Point& row) {
+    return row.behind.empty() ? input.commands.end() : input.commands.find(row.behind[0]);
+  };
+  for (Point& row : input.rows)
+    if (command_of(row) != input.commands.end()) measured[row.series].push_back(&row);
+  for (const auto& [series, rows] : measured) {
+    std::vector<Arguments> commands;
+    for (const Point* row : rows) commands.push_back(command_of(*row)->second);
+    const std::vector<std::string> own = differences(commands);
+    for (std::size_t i = 0; i < rows.size(); ++i) rows[i]->variant += own[i];
+  }
+}
+
+const std::map<std::string, std::string>& settings_behind(const Point& row,
+                                                          const ReportInput& input) {
+  static const std::map<std::string, std::string> none;
+  const auto found = row.behind.empty() ? input.settings.end() : input.settings.find(row.behind[0]);
+  return found == input.settings.end() ? none : found->second;
+}
+
+/// A record has only the samples that were taken, and slow or lost ranks may skip some. Runs with
+/// the same data get the size of the one that took most.
+void equalise_data_sets(ReportInput& input) {
+  std::map<std::string, std::vector<Point*>> alike;
+  for (Point& row : input.rows) {
+    if (row.data.empty() || !row.data_set) continue;
+    std::string data =
+        fmt::format("{} {}", row.devices + row.servers, row.global_batch.value_or(0));
+    for (const auto& [key, value] : settings_behind(row, input))
+      if (is(key, experiment::Key::length) || key.starts_with(row.data + '.'))
+        data += fmt::format("\n{} {}", key, value);
+    alike[data].push_back(&row);
+  }
+  for (const auto& [data, rows] : alike) {
+    const auto most = std::ranges::max(rows, {}, &Point::data_set)->data_set;
+    for (Point* row : rows) row->data_set = most;
+  }
+}
+
+/// The settings in which runs of one configuration differ, by series. A method and a target change
+/// the configuration themselves, so they are compared over the whole series.
+std::map<std::string, std::set<std::string>> differing_keys(const ReportInput& input) {
+  std::map<std::string, std::set<std::string>> differ;
+  std::map<std::pair<std::string, std::string>, std::string> first;  // values, by scope and key
+  for (const Point& row : input.rows) {
+    const auto see = [&](const std::string& scope, const std::string& key,
+                         const std::string& value) {
+      if (first.try_emplace({scope, key}, value).first->second != value)
+        differ[row.series].insert(key);
+    };
+    const std::string configuration = anchor_of(row);
+    const auto& settings = settings_behind(row, input);
+    for (const auto& [key, value] : settings)
+      see(key == "method" || key == "compression" ? row.series : configuration, key, value);
+    if (!settings.contains("compression")) see(row.series, "compression", "none");
+    see(row.series, "target_error", fmt::to_string(row.target.error.value_or(NAN)));
+    see(row.series, "target_loss", fmt::to_string(row.target.loss.value_or(NAN)));
+  }
+  return differ;
+}
+
+/// Runs that nothing tells apart but their settings get series of their own, named after these.
+void add_variants(ReportInput& input) {
+  auto differ = differing_keys(input);
+  for (Point& row : input.rows) {
+    const auto& own = settings_behind(row, input);
+    std::set<std::string> keys = differ[row.series];
+    if (keys.erase("compression") > 0 && own.contains("method")) {
+      keys.erase("method");
+      row.variant += ", method " + own.at("method");
+      if (own.contains("compression") && own.at("compression") != "none")
+        row.variant += " with " + own.at("compression");
+    }
+    for (const std::string& key : keys)
+      if (own.contains(key)) row.variant += fmt::format(", {} {}", key, own.at(key));
+  }
+  for (Point& row : input.rows) row.series += row.variant;
+}
+
+/// What is told of a series is told against its first row, which must be of the same hardware.
+void keep_hardware_apart(ReportInput& input) {
+  std::map<std::string, std::set<std::string>> kinds;
+  for (const Point& row : input.rows) kinds[row.series].insert(row.hardware);
+  for (Point& row : input.rows)
+    if (kinds[row.series].size() > 1 && !row.hardware.empty()) row.series += ", " + row.hardware;
+}
+
+/// Removes all but the rows of the runs for whose ids `is_dropped` holds.
+void drop_details(ReportInput& input, const std::function<bool(const std::string&)>& is_dropped) {
+  const auto of_dropped = [&](const auto& detail) { return is_dropped(detail.run.id); };
+  std::erase_if(input.digests, of_dropped);
+  std::erase_if(input.incomplete, of_dropped);
+  std::erase_if(input.staleness, of_dropped);
+  std::erase_if(input.ranks, of_dropped);
+  for (const auto& [id, file] : input.incomplete_records)
+    if (is_dropped(id)) input.unfinished.erase(record_name(id, file));
+}
+
+/// Beside runs the times of a rehearsal would pass for theirs.
+void keep_rehearsals_apart(ReportInput& input) {
+  const auto rehearsed = [](const Point& row) { return row.label == "simulated"; };
+  const bool all_simulated = std::ranges::all_of(input.rows, rehearsed);
+  std::set<std::string> simulated;
+  for (const SimulatedRun& run : input.simulated) simulated.insert(run.id);
+  drop_details(input, [&](const auto& id) { return simulated.contains(id) != all_simulated; });
+  if (all_simulated) return;
+  input.simulated.clear();
+  std::set<std::string> left_out;
+  for (const Point& row : input.rows)
+    if (rehearsed(row)) left_out.insert(row.behind.front());
+  std::erase_if(input.rows, rehearsed);
+  if (!left_out.empty())
+    input.left_out["left out, because simulated runs need a report of their own"] = {
+        left_out.begin(), left_out.end()};
+}
+
+void keep_one_label(ReportInput& input) {
+  std::string best;
+  for (const Point& row : input.rows)
+    if (rank_of(row.label) < rank_of(best)) best = row.label;
+  if (best.empty()) return;
+  std::set<std::string> kept, others;  // runs; one may stand in several series
+  for (const Point& row : input.rows)
+    if (!row.behind.empty() && row.label == best) kept.insert(row.behind.front());
+  std::set<std::string> without;
+  std::erase_if(input.rows, [&](Point& row) {
+    if (rank_of(row.label) == unknown || row.label == best) return false;
+    if (kept.contains(row.behind.front())) return true;
+    others.insert(row.behind.front());
+    if (!without.insert(row.series + '\n' + row.behind.front()).second) return true;
+    if (row.label == "modelled") row.modelled_kwh = row.energy_kwh;
+    row.energy_kwh.reset();  // its time is known all the same
+    row.label.clear();
+    return false;
+  });
+  for (const std::string& who : others)
+    input.lacking[fmt::format("no {} energy", best)].push_back(who);
+}
+
+/// Also those that are in no row: a planned run may have been interrupted and resumed.
+void keep_for_predictions(const run::RunFacts& record, ReportInput& input) {
+  if (record.standing != store::Standing::done) return;
+  const auto [id, kind] = std::pair(record.header.id, record.header.kind);
+  if (kind == store::Kind::rehearsal && !record.is_of_trainer())
+    input.rehearsals.emplace(id, record.file);
+  if (kind != store::Kind::run && kind != store::Kind::measure) return;
+  if (kind == store::Kind::run) input.trainings.emplace(id, record.file);
+  if (!record.configuration.prediction.empty()) input.planned.emplace(id, record.file);
+}
+
+bool is_ours(const run::RunFacts& record) { return record.is_of_trainer() || record.is_command(); }
+
+/// Whether a run is in no row, and why.
+bool is_left_out(const run::RunFacts& record, ReportInput& input) {
+  const std::string who = record_name(record);
+  if (input.generations.contains(who) || input.continued.contains(record.header.id)) return true;
+  const store::Standing standing = record.standing;
+  const auto& imported = record.imported;
+  if (imported && (standing == store::Standing::done || imported->is_of_scheduler))
+    input.logs[who] = log_of(record, imported->length);
+  const run::Configuration& configuration = record.configuration;
+  std::string why;
+  if (standing != store::Standing::done) {
+    input.running += standing == store::Standing::running;
+    if (record.is_of_trainer())
+      input.unfinished[who] =
+          configuration.method.empty() ? record.header.name : configuration.method;
+    why = fmt::format("{}, so it is left out", store::word_for(standing));
+    if (is_ours(record)) {
+      input.incomplete_records.emplace(record.header.id, record.file);
+      why += " of means and comparisons";
+    }
+  } else if (configuration.continues && !configuration.is_elastic && !record.is_command()) {
+    input.incomplete_records.emplace(record.header.id, record.file);
+    why = "resumed from an earlier record, so it is left out of means and comparisons";
+  } else if (!input.counted
+                  .insert(imported && imported->identity ? *imported->identity : record.header.id)
+                  .second) {
+    why = "given more than once, but counted once";
+  } else if (series_names(record).empty()) {
+    why = "left out, because the study file now has other settings";
+  }
+  if (!why.empty()) input.left_out[why].push_back(who);
+  return !why.empty();
+}
+
+/// Takes the earlier records of a job off all lists, because they count in its last one.
+void forget_earlier_records(const run::Job& job, ReportInput& input) {
+  for (const run::JobRecord& record : std::span(job.records).first(job.records.size() - 1)) {
+    const std::string who = record_name(record.id, record.file);
+    input.generations.insert(who);
+    input.unfinished.erase(who);
+    input.incomplete_records.erase(record.id);
+    std::erase_if(input.incomplete, [&](const RunDigest& run) { return run.run.id == record.id; });
+    forget(who, input.left_out);
+  }
+}
+
+/// Keeps what tells the run from others, and returns what its repeats have in common.
+std::string keep_configuration(const run::Run& record, Point point, ReportInput& input) {
+  if (!point.data.empty())
+    point.data_set.reset();  // the settings say it, and repeats may skip samples
+  std::string configuration = anchor_of(point);
+  const std::string& who = point.behind.front();
+  if (record.is_command())
+    for (const auto& [key, text] : input.commands[who] = arguments_of(record))
+      configuration += '\n' + text;
+  else
+    for (const auto& [key, value] : input.settings[who] = settings_of(record))
+      configuration += '\n' + key + ' ' + value;
+  return configuration;
+}
+
+void list_what_it_lacks(const ReportedRun& run, ReportInput& input) {
+  const run::Run& record = run.last;
+  const auto lacks = [&](const std::string& what) {
+    input.lacking[what].push_back(record_name(record));
+  };
+  // Commands, and what other tools log, need not use any devices.
+  const bool without =
+      record.is_command() || (record.imported && !record.imported->is_of_scheduler);
+  if (!run.point.device_hours && (run.point.devices > 0 || !without))
+    lacks(run.point.devices == 0 ? "the record does not say how many GPUs or ranks took part"
+                                 : "duration unknown, so no device hours");
+  if (record.imported && record.imported->doubt) lacks(*record.imported->doubt);
+  if (run.rows.empty()) return lacks("no energy");
+  for (const std::string& device : run.rows.front().partial_devices)
+    lacks(fmt::format("its energy is too low, because {} was not metered all the time", device));
+}
+
+/// Keeps what a page shows only of the first run of a configuration.
+void keep_first_run(ReportedRun& run, ReportInput& input) {
+  run::Run& loaded = run.last;
+  if (!loaded.simulation && input.profiles.size() < most_profiles)
+    if (auto profile = run.profile()) input.profiles.push_back(std::move(*profile));
+  if (!loaded.trainer.staleness.empty())
+    input.staleness.push_back({run.digest.run, loaded.trainer.staleness});
+  const auto has_detail = [&](const RunDigest& digest) {
+    return digest.detail && digest.detail->simulation.has_value() == loaded.simulation.has_value();
+  };
+  if (std::size_t(std::ranges::count_if(input.digests, has_detail)) >= most_versions) return;
+  for (run::Node& node : loaded.nodes)
+    for (energy::Series& series : node.series) series.rows = std::vector<energy::Row>();
+  run.digest.detail = std::make_shared<const run::Run>(std::move(loaded));
+}
+
+void keep_run(ReportedRun run, ReportInput& input) {
+  const run::Run& loaded = run.last;
+  const std::string who = record_name(loaded);
+  const std::vector<std::string> series = series_names(loaded);
+  const bool has_digest = is_ours(loaded);
+  if (!loaded.imported && loaded.standing == store::Standing::done)
+    input.logs[who] = log_of(loaded, loaded.whole.span.end);
+  list_what_it_lacks(run, input);
+  for (RunRanks& generation : run.ranks)
+    if (!generation.ranks.empty()) input.ranks.push_back(std::move(generation));
+  if (auto saved = saved_run(loaded)) input.saved.push_back(std::move(*saved));
+  for (const auto& [rank, bytes] : loaded.trainer.gpu_peak_bytes) {
+    double& most = input.gpu_peak_bytes[who];
+    most = std::max(most, double(bytes));
+  }
+  RunDigest& digest = run.digest;
+  const bool is_incomplete = !digest.incomplete.empty();
+  const std::string mark = is_incomplete
+                               ? fmt::format(" ({}{})", digest.incomplete,
+                                             input.incomplete.size() > 1 ? " " + digest.run.id : "")
+                               : "";
+  digest.configuration = keep_configuration(loaded, run.point, input) + mark;
+  digest.first = input.configurations.insert(digest.configuration).second;
+  if (digest.first) keep_first_run(run, input);
+  if (has_digest) input.digests.push_back(std::move(digest));
+  if (run.rows.empty()) run.rows.push_back(run.point);
+  for (const std::string& name : series)
+    for (Point row : run.rows) {
+      row.series = name + mark;
+      row.is_incomplete = is_incomplete;
+      if (is_incomplete) row.epochs = row.data_set = std::nullopt;
+      input.rows.push_back(std::move(row));
+    }
+}
+
+std::string why_incomplete(const run::Run& run) {
+  if (run.standing == store::Standing::done) return "resumed";
+  if (run.simulation && run.has_diverged) return "diverged";
+  if (store::may_be_running(run.standing)) return std::string(store::word_for(run.standing));
+  return run.standing == store::Standing::failed && !run.command.signal ? "failed" : "interrupted";
+}
+
+/// Whether the only incomplete run is a training beside one configuration of another name.
+bool has_second_version(const ReportInput& input) {
+  return input.incomplete.size() == 1 && input.incomplete.front().steps > 0 &&
+         input.configurations.size() == 1 && std::ranges::all_of(input.rows, &Point::has_steps) &&
+         !input.digests.empty() &&
+         input.digests.front().run.name != input.incomplete.front().run.name;
+}
+
+}  // namespace
+
+void add_record(const fs::path& file, ReportInput& input) {
+  const run::RunFacts record = run::load_facts(file);
+  keep_for_predictions(record, input);
+  if (is_left_out(record, input)) return;
+  ReportedRun run = reported_run(file);
+  if (record.simulation) input.simulated.push_back(simulated_run(run.last, settings_of(record)));
+  forget_earlier_records(run.last.job, input);
+  if (const auto& missing = run.last.job.missing)
+    input
+        .left_out[fmt::format(
+            "left out, because its earlier record {} cannot be read in its folder", *missing)]
+        .push_back(record_name(record));
+  else
+    keep_run(std::move(run), input);
+}
+
+void add_incomplete_runs(ReportInput& input) {
+  for (const fs::path& file : by_start(input.incomplete_records))
+    try_record(file, input, [](const fs::path& path, ReportInput& into) {
+      ReportedRun run = reported_run(path);
+      if (run.last.simulation && series_names(run.last).empty()) return;
+      if (run.last.simulation)
+        into.simulated.push_back(simulated_run(run.last, settings_of(run.last)));
+      if (into.generations.contains(record_name(run.last))) return;
+      forget_earlier_records(run.last.job, into);
+      into.incomplete.emplace_back(std::move(run.digest)).incomplete = why_incomplete(run.last);
+    });
+  if (!input.rows.empty() && !has_second_version(input)) return;
+  for (const RunDigest& digest : input.incomplete)
+    try_record(input.incomplete_records.at(digest.run.id), input,
+               [](const fs::path& path, ReportInput& into) {
+                 ReportedRun run = reported_run(path);
+                 if (series_names(run.last).empty()) return;
+                 const std::string who = record_name(run.last);
+                 run.digest.incomplete = why_incomplete(run.last);
+                 keep_run(std::move(run), into);
+                 forget(who, into.left_out);
+                 into.unfinished.erase(who);
+               });
+}
+
+void add_path(const fs::path& path, ReportInput& input) {
+  std::error_code failed;
+  if (fs::is_directory(path, failed)) return add_folder(path, input);
+  if (!fs::exists(path, failed) && store::parts_of(path).empty())
+    throw base::Error(base::Fault::input,
+                      fmt::format("'{}' does not exist: give studies (.toml), records (.db), "
+                                  "folders of records or CSV files of runs",
+                                  path.string()));
+  if (path.extension() == ".db" || base::file_kind(path) == base::FileKind::sqlite)
+    return try_record(store::run_of_part(path), input, add_record);
+  constexpr std::size_t most_bytes = 1 << 30;
+  const std::string bytes = base::plain_text(path, most_bytes);
+  if (is_study(path, bytes)) return add_study(path, input);
+  if (!input.counted.insert(fs::weakly_canonical(path, failed)).second) return;
+  results::FromCsv read = results::read_csv(bytes, path.filename().string(), input.notation);
+  input.rows.insert(input.rows.end(), read.rows.begin(), read.rows.end());
+  input.missing.insert(input.missing.end(), read.missing.begin(), read.missing.end());
+}
+
+void complete(ReportInput& input) {
+  keep_rehearsals_apart(input);
+  keep_one_label(input);
+  keep_one_row_of_a_job(input);
+  equalise_data_sets(input);
+  add_commands(input);
+  add_variants(input);
+  keep_hardware_apart(input);
+}
+
+std::vector<fs::path> by_start(const ReportInput::Records& records) {
+  std::vector<fs::path> paths;
+  for (const auto& [id, path] : records) paths.push_back(path);
+  std::ranges::sort(paths, {}, [](const auto& path) { return path.filename(); });
+  return paths;
+}
+
+void forget(const std::string& record, ReportInput::Causes& causes) {
+  for (auto cause = causes.begin(); cause != causes.end();)
+    cause = std::erase(cause->second, record) > 0 && cause->second.empty() ? causes.erase(cause)
+                                                                           : std::next(cause);
+}
+
+std::vector<std::string> told(const ReportInput::Causes& causes) {
+  std::vector<std::string> lines;
+  for (const auto& [cause, runs] : causes) {
+    if (runs.size() < 2) {
+      lines.push_back(runs.empty() ? cause : "run " + runs.front() + ": " + cause);
+      continue;
+    }
+    std::string line = fmt::format("{} runs: {}: ", runs.size(), cause);
+    for (std::size_t i = 0; i < std::min(runs.size(), most_named); ++i)
+      line += (i == 0 ? "" : ", ") + runs[i];
+    if (runs.size() > most_named) line += " ...";
+    lines.push_back(std::move(line));
+  }
+  return lines;
+}
+
+}  // namespace parajoule::report

@@ -1,0 +1,22 @@
+#pragma once
+
+// What a training and a measured command end with. `parajoule runs show` has the details.
+
+#include <filesystem>
+#include <string>
+
+#include "analysis/show/summary/measure_text.h"
+#include "runs/terminal/ending.h"
+#include "runs/terminal/energy_unit.h"
+
+namespace parajoule::summary {
+
+/// Throws Error{input} as `run::load_job` does.
+terminal::Ending train_ending(const std::filesystem::path& record);
+
+terminal::Ending measure_ending(const run::Run& run, const std::string& details);
+
+/// "1.2 ± 0.1 kWh measured; 0.3 ± 0.2 kWh modelled"
+std::string totals_line(const energy::Totals& totals, const terminal::EnergyUnit& unit);
+
+}  // namespace parajoule::summary

@@ -1,0 +1,4 @@
+part(tuning SEQUENTIAL
+  COLD tuning.cpp
+  USES base run store study
+  TESTS tuning_test.cpp)
