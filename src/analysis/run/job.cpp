@@ -69,6 +69,15 @@ Usage Job::usage_before(std::size_t record) const {
   return sum;
 }
 
+std::int64_t Job::steps_before(std::size_t record) const {
+  std::int64_t steps = 0;
+  for (const Attempt& attempt : attempts) {
+    if (attempt.run_id == records[record].id) break;
+    steps += attempt.steps;
+  }
+  return steps;
+}
+
 std::int64_t Job::known_sum(std::int64_t Attempt::*count) const {
   const auto lacks_it = [&](const Attempt& attempt) {
     return attempt.steps > 0 && attempt.*count == 0;

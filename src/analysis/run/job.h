@@ -115,6 +115,7 @@ struct Job {
   Usage usage() const { return usage_before(records.size()); }
   /// `record` is a place in `records`, here and below.
   Usage usage_before(std::size_t record) const;
+  std::int64_t steps_before(std::size_t record) const;
 
   /// Returns the factor of a record, times its PUE. A record without it takes the last one's.
   std::optional<double> per_kilowatt_hour(Factor factor, std::size_t record) const;

@@ -37,16 +37,6 @@ std::string plain_name(std::string_view name) {
   return plain;
 }
 
-/// Returns the steps before a record. The trainer's records go on with their numbers by themselves.
-std::int64_t steps_before(const run::Job& job, const run::Run& run) {
-  std::int64_t steps = 0;
-  for (const run::Attempt& attempt : job.attempts) {
-    if (!run.is_command() || attempt.run_id == run.header.id) break;
-    steps += attempt.steps;
-  }
-  return steps;
-}
-
 /// One record with steps, on its way into an event file.
 class Curves {
  public:
@@ -56,7 +46,8 @@ class Curves {
       : run_(run),
         job_(job),
         place_(place),
-        steps_before_(steps_before(job, run)),
+        // The trainer's records go on with their numbers by themselves.
+        steps_before_(run.is_command() ? job.steps_before(place) : 0),
         start_(std::max(0.0, store::seconds_of_utc(run.header.started_utc))),
         file_(folder / fmt::format("events.out.tfevents.{:010.0f}.parajoule.{}", start_,
                                    plain_name(run.header.id)),
