@@ -6,6 +6,9 @@
 #include <string_view>
 #include <utility>
 
+
+#include "metering/store/source_settings.h"
+
 namespace parajoule::run {
 namespace {
 
@@ -101,7 +104,6 @@ energy::GpuEvidence gpu_evidence(const Gpu& gpu, const NodeGpuInput& input) {
   return evidence;
 }
 
-/// A record without facts on its GPUs names only one GPU of each rank.
 bool names_all_gpus(std::span<const energy::NodeGpu> gpus, const NodeGpuInput& input) {
   for (const std::vector<std::string>& uuids : input.ranks)
     for (const std::string& uuid : uuids)
@@ -149,9 +151,10 @@ void mark_inseparable_gpus(std::span<Gpu> gpus, const energy::NodeAccount& accou
 std::vector<Gpu> load_gpus(const store::Reader& record, const NodeGpuInput& input) {
   const store::Kind kind = record.run().kind;
   const std::vector<energy::NodeGpu> found = recorded_gpus(input.series);
-  energy::NodeEvidence evidence{.gpus = {},
-                                .begins_before_job = kind == store::Kind::measure,
-                                .all_named = names_all_gpus(found, input)};
+  energy::NodeEvidence evidence{
+      .gpus = {},
+      .begins_before_job = kind == store::Kind::measure,
+      .all_named = names_all_gpus(found, input) && !record.setting(store::unnamed_gpus_key)};
   std::vector<Gpu> gpus;
   for (const energy::NodeGpu& gpu : found) {
     gpus.push_back(described_gpu(gpu, input));

@@ -216,10 +216,7 @@ void load_curves(const RecordRows& rows, Run& run) {
         known[sums.sources[i]].push_back({mark.at, mark.joules[i]});
     });
   }
-  const std::vector<store::Source> sources = rows.record.rows<store::Source>();
   for (Node& node : run.nodes) {
-    for (const store::Source& source : sources)
-      if (source.node == node.machine.node) node.source_numbers.push_back(source.source);
     node.curves.resize(node.account.sources.size());
     for (std::size_t i = 0; i < node.curves.size(); ++i)
       if (const energy::SourceAccount& source = node.account.sources[i]; source.counts)
@@ -229,8 +226,13 @@ void load_curves(const RecordRows& rows, Run& run) {
 }
 
 void load_nodes(RecordRows& rows, Run& run) {
+  std::map<int, std::vector<int>> source_numbers;
+  for (const store::Source& source : rows.record.rows<store::Source>())
+    source_numbers[source.node].push_back(source.source);
   for (const store::Node& machine : rows.record.rows<store::Node>())
-    run.nodes.push_back({.machine = machine, .series = std::move(rows.series[machine.node])});
+    run.nodes.push_back({.machine = machine,
+                         .series = std::move(rows.series[machine.node]),
+                         .source_numbers = std::move(source_numbers[machine.node])});
   std::ranges::sort(run.nodes, {}, [](const Node& node) { return node.machine.node; });
   run.expected_nodes = std::max(run.expected_nodes, int(run.nodes.size()));
   if (run.is_command())

@@ -76,7 +76,14 @@ void add_implied_settings(const Run& run, const std::vector<Source>& stored_sour
   if (run.version == "0.1.0" && keys.contains("rehearsal.device_memory_bytes"))
     imply("rehearsal.memory_is_lower_bound", "true");
   std::vector<Source> sources = with_source_settings(stored_sources, settings);
+  const auto describes_gpus = [&] {
+    return std::ranges::any_of(sources,
+                               [](const Source& source) { return source.gpu.has_value(); });
+  };
+  const bool had_gpu_facts = describes_gpus();
   add_facts_in_covers(sources);
+  // The releases without those facts also named only one GPU of each rank.
+  if (!had_gpu_facts && describes_gpus()) imply(std::string(unnamed_gpus_key), "true");
   for (const Setting& setting : source_settings(sources)) imply(setting.key, setting.value);
 }
 
