@@ -1,11 +1,14 @@
 """Imports more and more Slurm jobs in a terminal, until an import shows its progress."""
 
 import contextlib
+import fcntl
 import os
 import pathlib
 import pty
 import re
+import struct
 import subprocess
+import termios
 
 
 def shown_in_terminal(jobs: int) -> str:
@@ -14,6 +17,7 @@ def shown_in_terminal(jobs: int) -> str:
     pathlib.Path("many.txt").write_text(
         "JobID|Start|ElapsedRaw|NNodes|AllocNodes|ConsumedEnergyRaw\n" + "".join(rows))
     ours, theirs = pty.openpty()
+    fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("4H", 24, 80, 0, 0))
     shown = b""
     with subprocess.Popen(["parajoule", "import", "--records", f"many{jobs}", "many.txt"],
                           stdout=subprocess.DEVNULL, stderr=theirs) as process:
