@@ -56,6 +56,7 @@ STATES: list[tuple[str, Callable[[Any], Any]]] = [
     ("rank 1: the state is not from method.state_dict()", lambda _: nn.Linear(1, 1).state_dict()),
     ("rank 1: a state of version 3", lambda state: {**state, "version": 3}),
     ("rank 1: the state is damaged: 'entries'", lambda state: {**state, "entries": None}),
+    ("rank 1: the state is damaged: 'optimizer'", lambda state: {**state, "optimizer": None}),
     ("rank 1: the state is damaged: 'tensors'", lambda state: {**state, "tensors": [1]}),
     ("rank 1: the state is damaged: 'in_pipe'", lambda state: with_entry(state, element=77)),
     ("rank 1: the state is damaged: 'in_pipe'",
@@ -71,8 +72,6 @@ def loads(rank: int) -> dict[str, Any]:
     found: dict[str, Any] = {"refused": [
         error_of(run.method.load_state_dict, change(own()) if rank else own())
         for _, change in STATES]}
-    early = {name: value for name, value in own().items() if name != "optimizer"}
-    found["early"] = error_of(run.method.load_state_dict, early)
     state = run.train().method.state_dict()
     found["adam"] = error_of(Run("pipe_sgd", torch.optim.Adam).method.load_state_dict, state)
     if rank:
@@ -96,9 +95,6 @@ class States(unittest.TestCase):
     def test_another_optimizer_is_refused(self) -> None:
         for found in self.found:
             self.assertEqual(found["adam"], "the state has optimizer = SGD, but this run has Adam")
-
-    def test_a_state_that_names_no_optimizer_is_read(self) -> None:
-        self.assertEqual([found["early"] for found in self.found], ["", ""])
 
     def test_nobody_trains_on_half_a_state(self) -> None:
         for found in self.found:

@@ -148,6 +148,8 @@ def write(folder, **given):
                 "global_batch_size": shape["local_batch"] * shape["ranks"], "seed": shape["seed"],
                 "ranks": shape["ranks"], **shape["settings"]}
     insert("setting", [(key, str(value), "file") for key, value in settings.items()])
+    insert("setting", [(f"gpu.{rank}.{fact}", value, "found") for rank in range(shape["ranks"])
+                       for fact, value in (("model", shape["hardware"]), ("uuid", f"GPU-{rank}"))])
     insert("node", [(node, f"boot-{node}", f"n{node}", 76, 2**39) for node in range(nodes)])
     insert("source", sources)
     insert("reading", readings)

@@ -77,7 +77,7 @@ def sweep_of_methods(bench: Bench) -> None:
                 own = random.Random(number).gauss(1, 0.01)
                 write(bench.folder / "runs", name="resnet", ranks=ranks, seed=seed, number=number,
                       steps=40 // ranks, forward=0.3 * own, backward=0.6 * own, error=error,
-                      exposed_communication=wait * ranks / 4, settings={"method": method},
+                      exposed_communication=wait * ranks / 4, settings={"strategy": method},
                       scatter=0.01)
     _, sections = bench.report("runs")
     text = (bench.folder / "page" / "summary.md").read_text()

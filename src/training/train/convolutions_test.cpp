@@ -91,16 +91,6 @@ TEST_F(ChosenConvolutions, FitTheRankWithLeastMemoryAndStayUntilTheKeyChanges) {
   EXPECT_THAT(leg(made, 1), HasSubstr("=winograd"));
 }
 
-TEST_F(ChosenConvolutions, OfAnEarlierReleaseStayWithLibtorch) {
-  const Result wanted = run(small("forced", "libtorch"), 1);
-  EXPECT_FALSE(run(small("ours"), 1).weights == wanted.weights);
-  leg(small("earlier", "libtorch"), 1);
-  const Experiment made = small("earlier");
-  store_choice(newest(made), {});
-  leg(made, 1);
-  EXPECT_TRUE(run(made, 1).weights == wanted.weights);
-}
-
 TEST_F(ChosenConvolutions, AreMeasuredBesideAServerWithoutChangingTheTraining) {
   std::vector<Result> results;
   for (const char* key : {"measured", "libtorch"}) {

@@ -153,26 +153,10 @@ TEST_F(Train, RefusesACheckpointOfAnotherExperiment) {
     FAIL();
   } catch (const base::Error& error) {
     EXPECT_EQ(error.fault, base::Fault::input);
-    EXPECT_NE(std::string(error.what()).find("model was 'mlp hidden=[16]"), std::string::npos)
+    EXPECT_NE(std::string(error.what()).find("mlp.hidden was '[16]' and is now '[8]'"),
+              std::string::npos)
         << error.what();
   }
-}
-
-// As a later version reads what an earlier one has written.
-TEST_F(Train, GoesOnFromACheckpointThatIsOlderThanAnOption) {
-  experiment::Experiment made = experiment("older");
-  int questions = 0;
-  ASSERT_TRUE(run(made, 1, [&] { return ++questions > 2; }).outcome.stopped);
-  const fs::path file = train::weights_in(made.folder, Wanted::last).value();
-  base::Archive archive = read_archive(file);
-  std::string optimizer = archive.text("identity.optimizer");
-  const std::string option = " nesterov=false";
-  ASSERT_NE(optimizer.find(option), optimizer.npos) << optimizer;
-  archive.entries().erase("identity.optimizer");
-  archive.put("identity.optimizer",
-              std::string_view(optimizer.erase(optimizer.find(option), option.size())));
-  write_archive(file, archive);
-  EXPECT_EQ(run(made, 1).outcome.steps, 20);
 }
 
 TEST_F(Train, RefusesToStartFromTheWeightsOfAnotherModel) {

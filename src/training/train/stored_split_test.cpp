@@ -131,8 +131,7 @@ TEST_F(StoredSplit, DoesNotResumeUnderAMethodThatComputesSomethingElse) {
        {choice(methods::method("local_sgd")),
         choice(methods::method("synchronous"), {{"compression", std::string("half")}})})
     EXPECT_THAT([&] { leg(made, method, 1); },
-                ThrowsMessage<base::Error>(HasSubstr(
-                    "method was 'zero microbatches=1 recompute=false stage=3 transfer=exact'")));
+                ThrowsMessage<base::Error>(HasSubstr("method was 'zero' and is now")));
 }
 
 TEST_F(StoredSplit, ResumesWithoutASharedFolder) {
