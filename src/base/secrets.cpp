@@ -61,8 +61,9 @@ bool looks_random(std::string_view text) {
 /// Which values of a name are secret.
 enum class Secrecy : std::uint8_t {
   none,
-  random_values,  ///< `--key`, `--pad_token`: the name is also used for harmless things
-  token,          ///< all but the numbers and special tokens of a vocabulary
+  random_values,   ///< `--key`, `--pad_token`: the name is also used for harmless things
+  unusual_values,  ///< `--trigger_token`: as `token`, but a plain word is a piece of text
+  token,           ///< all but the numbers and special tokens of a vocabulary
   password
 };
 
@@ -87,7 +88,6 @@ bool names_password(std::string_view qualifier, std::string_view noun) {
     return is_among(qualifier, {"access", "account", "admin", "api", "app", "auth", "client",
                                 "encryption", "hf", "license", "master", "openai", "private",
                                 "secret", "signing", "subscription", "wandb"});
-  if (noun == "pass" && qualifier.empty()) return true;
   if (noun == "pass" || noun == "pwd")
     return is_among(qualifier, {"admin", "db", "ftp", "mysql", "proxy", "redis", "smtp", "user"});
   return noun.ends_with("password") ||
@@ -104,6 +104,12 @@ bool is_of_vocabulary(std::string_view qualifier) {
                               "sos",   "unk",     "special",     "start",       "stop",  "video"});
 }
 
+/// Whether "token" after this word gives access to something.
+bool is_of_service(std::string_view qualifier) {
+  return is_among(qualifier, {"", "access", "api", "auth", "bearer", "bot", "github", "gitlab",
+                              "hf", "hub", "refresh", "secret", "session", "wandb"});
+}
+
 Secrecy secrecy_of(std::string_view name) {
   const std::vector<std::string> parts = parts_of(name);
   if (parts.empty() || (name.starts_with('-') && is_among(parts.front(), {"no", "ask"})))
@@ -113,11 +119,13 @@ Secrecy secrecy_of(std::string_view name) {
       parts.size() > 1 ? parts[parts.size() - 2] : std::string_view();
   if (names_password(qualifier, noun)) return Secrecy::password;
   if (is_among(noun, {"accesstoken", "apitoken", "authtoken", "hftoken"}) ||
-      (noun == "token" && !is_of_vocabulary(qualifier)))
+      (noun == "pass" && qualifier.empty()) || (noun == "token" && is_of_service(qualifier)))
     return Secrecy::token;
+  if (noun == "token" && !is_of_vocabulary(qualifier)) return Secrecy::unusual_values;
+  if (noun == "wandb") return Secrecy::random_values;
   const auto hints_at_secret = [](const std::string& part) {
-    return is_among(part, {"auth", "cookie", "credential", "credentials", "key", "login", "pat",
-                           "relogin", "sig", "signature", "token"}) ||
+    return is_among(part, {"auth", "cookie", "credential", "credentials", "key", "login", "pass",
+                           "pat", "relogin", "sig", "signature", "token"}) ||
            names_password("", part);
   };
   return std::ranges::any_of(parts, hints_at_secret) ? Secrecy::random_values : Secrecy::none;
@@ -136,12 +144,27 @@ bool is_secret(Secrecy secrecy, std::string_view value) {
   if (is_reference(value) ||
       is_among(value, {"true", "True", "false", "False", "none", "None", "null"}))
     return false;
+  const bool is_word = value.size() <= 12 && std::ranges::all_of(value.substr(1), is_lower) &&
+                       (is_lower(value[0]) || is_upper(value[0]));
+  if (secrecy == Secrecy::unusual_values && is_word) return false;
   const bool is_index = value.size() <= 6 && std::ranges::all_of(value, is_digit);
   return secrecy == Secrecy::password || !(is_index || value[0] == '<' || value[0] == '[');
 }
 
 /// Whether the word after `name` is its value, as in `--token X` and `wandb login X`.
 bool takes_next_word(std::string_view name) { return name.starts_with('-') || name == "login"; }
+
+bool takes_login(std::string_view option) {
+  return is_among(option, {"-u", "--user", "--proxy-user"});
+}
+
+/// Returns the password in curl's `--user NAME:PASSWORD`. Docker's `--user 1000:1000` has none.
+std::optional<std::string_view> login_password(std::string_view option, std::string_view value) {
+  if (!takes_login(option)) return {};
+  const std::size_t colon = value.find(':');
+  if (colon == value.npos || !is_secret(Secrecy::token, value.substr(colon + 1))) return {};
+  return value.substr(colon + 1);
+}
 
 bool is_option(std::string_view word) {
   return word.starts_with("--") || (word.starts_with('-') && leading(word, is_in_name).size() <= 2);
@@ -211,7 +234,8 @@ std::optional<std::string_view> from_value(std::string_view name, std::string_vi
 /// The secret in the text after `name`, as a part of that text.
 std::optional<std::string_view> secret_after(std::string_view name, std::string_view text) {
   const Secrecy secrecy = secrecy_of(name);
-  const auto found = secrecy == Secrecy::none ? std::nullopt : from_value(name, text);
+  const auto found =
+      secrecy == Secrecy::none && !takes_login(name) ? std::nullopt : from_value(name, text);
   if (!found) return {};
   std::string_view rest = *found;
   const std::string_view quote = leading_quote(rest);
@@ -222,7 +246,9 @@ std::optional<std::string_view> secret_after(std::string_view name, std::string_
   const auto value_in = [&](std::string_view part) {
     return quote.empty() ? bare_value(part) : quoted_value(part, quote);
   };
-  if (!is_secret(secrecy, value_in(rest.substr(0, deciding_bytes)))) return {};
+  const std::string_view beginning = value_in(rest.substr(0, deciding_bytes));
+  if (login_password(name, beginning)) return login_password(name, value_in(rest));
+  if (!is_secret(secrecy, beginning)) return {};
   return value_in(rest);
 }
 
@@ -339,6 +365,8 @@ std::string masked_command(std::vector<std::string> words) {
     if (takes_next_word(before) && leading(before, is_in_name) == before && !is_option(word) &&
         is_secret(secrecy_of(before), word))
       word = mask;
+    else if (const auto password = login_password(before, word))
+      word.replace(word.size() - password->size(), password->size(), mask);
     else if (!is_remote && !takes_script(before) && skip(value, "=") &&
              is_secret(secrecy_of(name), value))
       word.replace(word.size() - value.size(), value.size(), mask);

@@ -35,13 +35,14 @@ TEST(WithoutSecrets, MasksOptionsAndAssignments) {
         "env HF_TOKEN=% PGPASSWORD=% python a.py", "a wandb.api_key=% +db.pass=% lr=3",
         "a --apiKey % --client-secret % --token2 %", "AWS_SECRET_ACCESS_KEY=% a",
         "srun --export=ALL,HF_TOKEN=%,A=1 a", "docker run --env=DB_PASS=% image",
-        "a --use_auth_token --token %"})
+        "a --use_auth_token --token %", "curl -u me:% --user=me:% host", "a --trigger_token %"})
     expect_masked(pattern);
 }
 
 TEST(WithoutSecrets, MasksWithinScriptsAndMessages) {
   for (const char* pattern :
-       {"export HF_TOKEN=%; a --token  % && b", "a --token \\\n  % | tee log",
+       {"curl -u me:% host | tee log", "export HF_TOKEN=%; a --token  % && b",
+        "a --token \\\n  % | tee log",
         R"(curl -H "Authorization: Bearer %" -H 'X-Api-Key: %' host)", "can't run `a --token %`",
         "wget 'https://host/a?token=%&page=2'", R"(ssh host "a --token %")"})
     expect_masked(pattern);
@@ -84,6 +85,8 @@ TEST(WithoutSecrets, MasksOnlyRandomValuesOfAmbiguousNames) {
 TEST(WithoutSecrets, KeepsOrdinaryArgumentsAndProse) {
   for (const char* text :
        {"", "a --max_tokens 4711 --tokenizer gpt2 --tokens 50M --token_file /home/me/token",
+        "a --instance_token sks --target-token Paris --pass 2; docker run --user 1000:1000 python "
+        "-u a.py",
         "a --pad_token eos --eos-token=END --think_token '<think>' --null_token 50256",
         "a --text_key content --key 2 --monkey 3 --two-pass yes PWD=/tmp --credentials pdu.secret",
         "a --use_auth_token True --token -v --no-password b.py --password '' --token",
