@@ -16,10 +16,16 @@ SettingTexts settings_in_lines(std::string_view lines) {
   constexpr std::string_view equals = " = ";
   SettingTexts settings;
   std::istringstream text{std::string(lines)};
-  for (std::string line; std::getline(text, line);)
+  for (std::string line; std::getline(text, line);) {
+    if (line.ends_with('\r')) line.pop_back();
     if (const std::size_t at = line.find(equals); at != std::string::npos)
       settings[line.substr(0, at)] = line.substr(at + equals.size());
+  }
   return settings;
+}
+
+bool are_lines_damaged(std::string_view lines) {
+  return !lines.ends_with('\n') || lines.find('\0') != lines.npos;
 }
 
 }  // namespace parajoule::base

@@ -14,5 +14,7 @@ using SettingTexts = std::map<std::string, std::string>;
 /// Each setting has a line: `key = value`.
 std::string lines_of(const SettingTexts& settings);
 SettingTexts settings_in_lines(std::string_view lines);
+/// Whether a file of such lines is empty, was cut within a line, or was overwritten with zeros.
+bool are_lines_damaged(std::string_view lines);
 
 }  // namespace parajoule::base

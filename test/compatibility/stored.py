@@ -217,6 +217,10 @@ def simulated_study(bench: Bench) -> None:
     assert all(file.read_bytes() == content for file, content in done.items()), "done runs changed"
     assert "5 runs in studies/simulated, 5 done" in bench.run("sweep", "simulated.toml")
     assert len(list(runs.iterdir())) == 5
+    defaults = runs.with_name("defaults")
+    defaults.write_text(defaults.read_text()[:-2])
+    assert "defaults: is damaged" in run([bench.program, "sweep", "simulated.toml"], bench.folder, 2)
+    defaults.write_text(defaults.read_text().rpartition("\n")[0] + "\n")
 
 
 def other_defaults(bench: Bench) -> None:

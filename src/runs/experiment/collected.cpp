@@ -161,7 +161,7 @@ void Collected::add_earlier_defaults(const base::SettingTexts& defaults) {
   for (const auto& [key, value] : defaults)
     if (const auto today = vocabulary_.default_of(key); today && *today != value)
       assign(assignment_in(key + '=' + value), Origin::earlier_default,
-             "the defaults with which the run began");
+             "a stored default (in the run's file `experiment`, or the study's `defaults`)");
 }
 
 void Collected::add_presets() {

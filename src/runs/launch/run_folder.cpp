@@ -21,6 +21,7 @@
 
 #include "base/error.h"
 #include "base/plain_file.h"
+#include "base/text.h"
 #include "runs/launch/difference.h"
 #include "runs/launch/notes.h"
 #include "runs/launch/upgrade.h"
@@ -50,9 +51,31 @@ std::string identity_text(const RunIdentity& identity) {
                      base::lines_of(defaults));
 }
 
+/// Says why the identity in `text` cannot be read; empty if it can.
+std::string flaw_of_identity(const std::string& text) {
+  if (base::are_lines_damaged(text)) return "is damaged";
+  const base::SettingTexts lines = base::settings_in_lines(text);
+  const auto version = lines.find("version");
+  if (version == lines.end() || version->second == fmt::to_string(run_folder_version)) return "";
+  return fmt::format("has version {}, and this program reads versions up to {}",
+                     base::shown(version->second), run_folder_version);
+}
+
+/// A run with a checkpoint must not begin anew because its identity cannot be read.
+void check_identity(const fs::path& run_folder) {
+  const fs::path file = run_folder / identity_file;
+  if (std::error_code none; !fs::exists(file, none) || !newest_checkpoint(run_folder)) return;
+  if (const std::string flaw = flaw_of_identity(base::text_if_any(file)); !flaw.empty())
+    throw base::Error(
+        base::Fault::input,
+        fmt::format("{}: {}; to start from scratch, move its folder away", file.string(), flaw));
+}
+
+/// It is empty if it cannot be read.
 RunIdentity stored_identity(const fs::path& run_folder) {
-  base::SettingTexts lines = base::settings_in_lines(base::text_if_any(run_folder / identity_file));
-  if (lines.empty()) return {};
+  const std::string text = base::text_if_any(run_folder / identity_file);
+  if (!flaw_of_identity(text).empty()) return {};
+  base::SettingTexts lines = base::settings_in_lines(text);
   if (lines.erase("version") == 0) return upgraded_identity(lines);
   RunIdentity identity;
   base::SettingTexts settings;
@@ -159,6 +182,7 @@ std::string left_behind(const fs::path& checkpoints, const RunIdentity& identity
                  ? "starting from scratch: the same experiment is still training in " + run.string()
                  : "";
     if (!newest_checkpoint(run)) continue;
+    check_identity(run);
     const auto changed = differences(stored_identity(run).settings, identity.settings);
     return changed.empty() ? "" : way_back(run, changed);
   }
@@ -231,6 +255,7 @@ bool same_run(const fs::path& run_folder, const RunIdentity& identity) {
 }
 
 base::SettingTexts defaults_of(const fs::path& run_folder) {
+  check_identity(run_folder);
   return stored_identity(run_folder).defaults;
 }
 

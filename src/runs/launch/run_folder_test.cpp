@@ -176,6 +176,19 @@ TEST_F(RunFolders, AllThatKeepsAnExperimentFromGoingOnIsTold) {
   EXPECT_EQ(choose("steps = 1\n" + other).remark.find(first.string()) != std::string::npos, true);
 }
 
+TEST_F(RunFolders, ARunWithAnUnreadableIdentityDoesNotBeginAnew) {
+  const fs::path file = stop("seed = 1\n") / "experiment";
+  for (const auto& [text, flaw] : {std::pair("version = 3\nseed = 1\n", "has version 3"),
+                                   {"version = 2\nseed = ", "is damaged"},
+                                   {"", "is damaged"}}) {
+    std::ofstream(file) << text;
+    EXPECT_THAT([&] { choose("seed = 1\n"); },
+                testing::ThrowsMessage<base::Error>(HasSubstr(file.string() + ": " + flaw)));
+  }
+  std::ofstream(file) << "version = 2\r\nseed = 1\r\n";
+  EXPECT_EQ(choose("seed = 1\n").path, file.parent_path());
+}
+
 TEST_F(RunFolders, NothingIsSaidOfRunsThatEndedRunOnOrHaveAnotherName) {
   const RunFolder ended = choose("seed = 1\n");
   OwnNote(notes_in(ended.path), 0).ended();

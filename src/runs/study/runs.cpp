@@ -129,8 +129,14 @@ bool has_changed_since_sweep(const Study& study) {
 }
 
 base::SettingTexts defaults_of(const fs::path& folder) {
-  if (std::error_code none; fs::exists(folder / "defaults", none))
-    return base::settings_in_lines(base::plain_text(folder / "defaults", most_of_file));
+  const fs::path file = folder / "defaults";
+  if (std::error_code none; fs::exists(file, none)) {
+    const std::string lines = base::plain_text(file, most_of_file);
+    if (!base::are_lines_damaged(lines)) return base::settings_in_lines(lines);
+    throw base::Error(
+        base::Fault::input,
+        fmt::format("{}: is damaged; delete it to go on with today's defaults", file.string()));
+  }
   const std::vector<fs::path> runs = folders_in(folder / "runs");
   return runs.empty() ? base::SettingTexts() : defaults_without_file(runs.front() / "run.json");
 }
@@ -138,7 +144,7 @@ base::SettingTexts defaults_of(const fs::path& folder) {
 void keep_defaults(const fs::path& folder, const std::vector<Examined>& examined) {
   base::SettingTexts defaults = defaults_of(folder);
   for (const Examined& one : examined) defaults.insert(one.defaults.begin(), one.defaults.end());
-  replace_text(folder / "defaults", base::lines_of(defaults));
+  if (!defaults.empty()) replace_text(folder / "defaults", base::lines_of(defaults));
 }
 
 std::optional<fs::path> done_record(const fs::path& run_folder) {
