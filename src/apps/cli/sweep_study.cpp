@@ -254,6 +254,17 @@ void check_published_runs(const study::Study& study, const std::string& file) {
   }
 }
 
+/// A study that is refused as a whole mostly has one mistake, such as a misspelt key.
+void check_for_runs(const study::Program& program, const std::string& file) {
+  if (!program.runs.empty()) return;
+  std::string_view why =
+      program.refused.empty() ? "it has none" : std::string_view(program.refused.front().refused);
+  constexpr std::string_view passed_on = "--set: ";  // The trainer gets the study's keys that way.
+  if (why.starts_with(passed_on)) why.remove_prefix(passed_on.size());
+  throw base::Error(base::Fault::usage,
+                    fmt::format("{}: none of its runs can be started: {}", file, why));
+}
+
 void make_folder(const study::Study& study) {
   std::error_code failed;
   fs::create_directories(study.folder, failed);
@@ -281,9 +292,8 @@ int sweep_study(study::Study study, const SweepRequest& request, const RunStarte
   const auto answers = examined(study, points);
   study::Program program = tuning::tuned_program(study, points, answers);
   check_kind_of_runs(study, program, request.file);
+  check_for_runs(program, request.file);
   std::cout << study_text(study, program, terminal::look_of(STDOUT_FILENO)) << '\n' << std::flush;
-  if (program.runs.empty())
-    throw base::Error(base::Fault::usage, request.file + ": none of its runs can be started");
   check_gpus_of_jobs(study, program, request.dry_run);
   if (study.slurm) choose_mpi(*study.slurm);
   if (request.dry_run) {
