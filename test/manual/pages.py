@@ -10,7 +10,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 README = ROOT / "README.md"
-PAGES = [page for pattern in ("*.md", "docs/**/*.md", "bench/*.md", "published/*.md", "src/*/*.md")
+PAGES = [page for pattern in ("*.md", "docs/**/*.md", "bench/*.md", "published/*.md", "src/*/*.md", "python/*.md")
          for page in ROOT.glob(pattern)]
 
 

@@ -17,6 +17,6 @@ report_cases(report planted_wastes clean_run sensors_on_an_equal_footing unmeter
 report_cases(reading partly_metered sweep_of_methods published_study names_stay_text long_names)
 report_cases(methods target_first servers compressions containers own_pace older_records ended_at_the_target elastic one_run)
 report_cases(job_page first_screen many_ranks two_versions unequal_length unrelated interrupted
-  restarted_twice)
+  attempts_differ restarted_twice)
 report_cases(simulated simulated_ranking simulated_labels simulated_beside_real simulated_beside_published
   simulated_steps simulated_ending simulated_phases)

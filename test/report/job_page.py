@@ -140,6 +140,24 @@ def last_in_tensorboard(folder: pathlib.Path, tag: str) -> float:
     return float(struct.unpack_from("<f", events, events.rindex(tag.encode()) + len(tag) + 1)[0])
 
 
+def attempts_differ(bench: Bench) -> None:
+    """Each attempt has its own price or else the latest, and one has no energy."""
+    ids: list[str] = []
+    for attempt, (price, change) in enumerate(((0.1, ""), (0.3, "DELETE FROM reading;"), (0.5, ""), (None, ""))):
+        settings = {**({"price_per_kilowatt_hour": price} if price else {}), **({"continues": ids[-1]} if ids else {})}
+        span = "INSERT INTO setting VALUES('command.0.begin_seconds', 0, 'found'), ('command.0.end_seconds', 20, 'found');"
+        ids.append(job(bench, "job", as_command("python a.py") + span + change, number=60 * attempt, settings=settings))
+    whole = json.loads(bench.run("runs", "show", "--json")[1])["job"]
+    total = whole["totals"]["measured"]
+    assert len(total["partial"]) == 1 and ids[1] in total["partial"][0], total
+    cost = total["energy_kilowatt_hours"] / 3 * (0.1 + 0.5 + 0.5)
+    assert math.isclose(whole["amounts"][0]["value"], cost), whole["amounts"]
+    assert re.search(r"(?m)^  energy +at least ", bench.run("runs", "show")[1])
+    bench.report("last")
+    assert math.isclose(numbers_after("- Cost:", bench)[0], cost, rel_tol=1e-3)
+    assert "each attempt's own rate" in seen_by_a_person(bench)
+
+
 def restarted_twice(bench: Bench) -> None:
     """A command and a training, whose readings lie 0.1 s apart at first and 7 s later on."""
     thinned = "DELETE FROM reading WHERE seconds > 20 AND round(10 * seconds) % 70 != 0;"
@@ -171,7 +189,8 @@ def restarted_twice(bench: Bench) -> None:
 
 
 CASES = {function.__name__: function for function in (
-    first_screen, many_ranks, two_versions, unequal_length, unrelated, interrupted, restarted_twice)}
+    first_screen, many_ranks, two_versions, unequal_length, unrelated, interrupted, attempts_differ,
+    restarted_twice)}
 
 
 if __name__ == "__main__":

@@ -63,6 +63,17 @@ void Job::prepend(const Job& earlier) {
   missing = earlier.missing;
 }
 
+Usage Job::usage() const {
+  Usage sum = usage_before(records.size());
+  for (const JobRecord& record : records)
+    for (const energy::Label label : labels)
+      if (total_of(sum.totals, label) && !total_of(record.usage.totals, label) &&
+          record.usage.wall > base::Seconds(0))
+        sum.totals.mark_partial(label,
+                                {"the run " + record.id, base::Seconds(0), record.usage.wall});
+  return sum;
+}
+
 Usage Job::usage_before(std::size_t record) const {
   Usage sum;
   for (std::size_t i = 0; i < record; ++i) sum += records[i].usage;
@@ -85,11 +96,25 @@ std::int64_t Job::known_sum(std::int64_t Attempt::*count) const {
   return std::ranges::any_of(attempts, lacks_it) ? 0 : sum(count);
 }
 
+Conversions Job::conversions() const {
+  Conversions latest;
+  for (const JobRecord& record : records)
+    for (const Factor factor : {&Conversions::pue, &Conversions::carbon, &Conversions::price})
+      if (record.conversions.*factor) latest.*factor = record.conversions.*factor;
+  return latest;
+}
+
 std::optional<double> Job::per_kilowatt_hour(Factor factor, std::size_t record) const {
   const Conversions& own = records[record].conversions;
-  const Conversions& given = own.*factor ? own : records.back().conversions;
+  const Conversions given = own.*factor ? own : conversions();
   if (!(given.*factor)) return {};
   return *(given.*factor) * (factor == &Conversions::pue ? 1 : given.pue.value_or(1));
+}
+
+bool Job::has_one_rate(Factor factor) const {
+  for (std::size_t i = 1; i < records.size(); ++i)
+    if (per_kilowatt_hour(factor, i) != per_kilowatt_hour(factor, 0)) return false;
+  return true;
 }
 
 std::optional<double> Job::amount_before(std::size_t record, Factor factor,

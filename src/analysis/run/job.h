@@ -112,13 +112,17 @@ struct Job {
   /// Whether its last record continues another one, which may be `missing`.
   bool is_continued() const { return records.size() > 1 || missing; }
 
-  Usage usage() const { return usage_before(records.size()); }
+  /// A total is partial if a record has no energy of its label.
+  Usage usage() const;
   /// `record` is a place in `records`, here and below.
   Usage usage_before(std::size_t record) const;
   std::int64_t steps_before(std::size_t record) const;
 
-  /// Returns the factor of a record, times its PUE. A record without it takes the last one's.
+  /// Returns the latest of each factor that any record has.
+  Conversions conversions() const;
+  /// Returns the factor of a record, times its PUE. A record without it takes the latest one.
   std::optional<double> per_kilowatt_hour(Factor factor, std::size_t record) const;
+  bool has_one_rate(Factor factor) const;
   /// Returns the cost, the grams of CO2, or the kWh with the PUE; none if the factor is unknown.
   std::optional<double> amount(Factor factor, energy::Label label) const {
     return amount_before(records.size(), factor, label);

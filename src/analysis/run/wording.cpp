@@ -223,6 +223,11 @@ std::string other_load_text(const Run& run) {
                      load.other_processors, load.job_processors);
 }
 
+std::string missing_record_text(const Job& job) {
+  return fmt::format("the job's total lacks the run {}, which cannot be read in this folder",
+                     job.missing.value_or(""));
+}
+
 std::vector<std::string> warnings_about(const Run& run) {
   Texts doubts;
   if (std::ssize(run.nodes) < run.expected_nodes)
@@ -233,9 +238,7 @@ std::vector<std::string> warnings_about(const Run& run) {
   if (run.training && run.is_command())
     if (std::string doubt = doubt_about_steps(run); !doubt.empty())
       doubts.push_back(std::move(doubt));
-  if (run.is_command() && run.job.missing)
-    doubts.push_back(fmt::format(
-        "the job's total lacks the run {}, which cannot be read in this folder", *run.job.missing));
+  if (run.is_command() && run.job.missing) doubts.push_back(missing_record_text(run.job));
   if (store::number_in<int>(run.settings, "slurm.restart_count") > 0 &&
       !run.configuration.continues)
     doubts.emplace_back("the job was requeued, but this folder has no earlier run of the command");

@@ -52,6 +52,8 @@ std::string pace_text(const SlowRank& slow);
 
 /// Why the totals may include other programs' work, or lack nodes or ranks.
 std::vector<std::string> doubts_about(const Run& run);
+/// The doubt about a job whose earlier record is `missing`.
+std::string missing_record_text(const Job& job);
 /// The same without other programs' load, which is usual on a shared node.
 std::vector<std::string> warnings_about(const Run& run);
 /// The doubt about other programs on the processors; empty without it.

@@ -1,6 +1,6 @@
 #pragma once
 
-// The commands of `parajoule`, one file each.
+// The commands of `parajoule`, mostly one file each.
 
 #include <functional>
 #include <string>

@@ -1,6 +1,6 @@
 #pragma once
 
-// From what `parajoule machine` has measured to a machine file, every number of which says how it
+// From what `parajoule calibrate` has measured to a machine file, every number of which says how it
 // came about.
 
 #include <cstdint>

@@ -182,8 +182,9 @@ TEST_F(RunFolders, ARunWithAnUnreadableIdentityDoesNotBeginAnew) {
                                    {"version = 2\nseed = ", "is damaged"},
                                    {"", "is damaged"}}) {
     std::ofstream(file) << text;
-    EXPECT_THAT([&] { choose("seed = 1\n"); },
-                testing::ThrowsMessage<base::Error>(HasSubstr(file.string() + ": " + flaw)));
+    EXPECT_THAT(
+        [&] { choose("seed = 1\n"); },
+        testing::ThrowsMessage<base::Error>(testing::HasSubstr(file.string() + ": " + flaw)));
   }
   std::ofstream(file) << "version = 2\r\nseed = 1\r\n";
   EXPECT_EQ(choose("seed = 1\n").path, file.parent_path());

@@ -127,18 +127,22 @@ json accelerators_of(const run::Run& run) {
           {"kilowatt_hours_per_device_hour_modelled", intensity(run.whole.figures->modelled)}};
 }
 
-json conversions_of(const run::Run& run) {
+json amounts_json(const std::vector<summary::Converted>& converted) {
   json amounts = json::array();
-  for (const summary::Converted& amount : summary::amounts_of(run))
+  for (const summary::Converted& amount : converted)
     amounts.push_back({{"what", amount.what},
                        {"unit", amount.unit},
                        {"label", energy::name_of(amount.label)},
                        {"value", amount.value},
                        {"half_width", amount.half_width}});
+  return amounts;
+}
+
+json conversions_of(const run::Run& run) {
   return {{"pue", run.conversions.pue},
           {"carbon_grams_per_kilowatt_hour", run.conversions.carbon},
           {"price_per_kilowatt_hour", run.conversions.price},
-          {"amounts", std::move(amounts)}};
+          {"amounts", amounts_json(summary::amounts_of(run))}};
 }
 
 json settings_of(const run::Run& run) {
@@ -171,6 +175,7 @@ json job_of(const run::Run& run) {
   return {{"wall_seconds", usage.wall},
           {"totals", totals_of(usage.totals, usage.wall)},
           {"steps", run.job.sum(&run::Attempt::steps)},
+          {"amounts", amounts_json(summary::amounts_of(run.job))},
           {"missing", run.job.missing},
           {"attempts", attempts_json(run)}};
 }

@@ -21,7 +21,8 @@ using Fact = Overview::Fact;
 Fact energy_fact(const Version& version) {
   const run::Run& run = *version.mean;
   if (!run.label()) return {"Energy", "not metered"};
-  Fact fact{version.point.partial.empty() ? "Energy of the whole run" : "Energy, at least", ""};
+  const bool is_whole = version.point.partial.empty() && !version.first->job.missing;
+  Fact fact{is_whole ? "Energy of the whole run" : "Energy, at least", ""};
   for (const energy::Label label : run::labels) {
     if (!run.has(label)) continue;
     const std::string amount =
@@ -68,7 +69,8 @@ Fact work_fact(const Version& version, const WorkUnit& unit) {
 
 /// `factor` is what the user gave for a kWh.
 Fact converted_fact(const Version& version, const std::string& name, std::string_view what,
-                    std::optional<double> factor) {
+                    run::Job::Factor factor) {
+  const run::Job& job = version.first->job;
   Fact fact{name, ""};
   for (const energy::Label label : run::labels) {
     const auto amount = mean_amount(version.runs, what, label);
@@ -84,8 +86,12 @@ Fact converted_fact(const Version& version, const std::string& name, std::string
     if (amount->value > 0 && amount->half_width > 0)
       note += " ± " + percent_text(100 * amount->half_width / amount->value);
     if (version.runs.size() > 1) continue;  // Each run has its own factors.
-    note += fmt::format(", {:g}{} per kWh", factor.value_or(0), unit);
-    if (const auto pue = version.first->conversions.pue) note += fmt::format(", PUE {:g}", *pue);
+    if (!job.has_one_rate(factor)) {
+      note += ", at each attempt's own rate";
+      continue;
+    }
+    note += fmt::format(", {:g}{} per kWh", (job.conversions().*factor).value_or(0), unit);
+    if (const auto pue = job.conversions().pue) note += fmt::format(", PUE {:g}", *pue);
   }
   return fact;
 }
@@ -134,12 +140,11 @@ std::string without_findings(const Version& version) {
 }
 
 Overview::Job job_of(const Version& version, int versions) {
-  const run::Conversions& given = version.first->conversions;
   Overview::Job job{.name = version.name,
                     .remark = remark_on(version),
                     .facts = {energy_fact(version), time_fact(version),
-                              converted_fact(version, "Cost", "cost", given.price),
-                              converted_fact(version, "CO₂", "carbon", given.carbon),
+                              converted_fact(version, "Cost", "cost", &run::Conversions::price),
+                              converted_fact(version, "CO₂", "carbon", &run::Conversions::carbon),
                               work_fact(version, {"sample", &RunDigest::samples}),
                               work_fact(version, {"token", &RunDigest::tokens}), gpu_fact(version)},
                     .findings = {},
@@ -315,9 +320,10 @@ void add_overview(const Request& request, Page& page) {
   for (const Version& version : versions) {
     page.overview->jobs.push_back(job_of(version, int(versions.size())));
     std::vector<std::string> doubts = run::doubts_about(*version.first);
+    if (!version.first->is_command() && version.first->job.missing)
+      doubts.push_back(run::missing_record_text(version.first->job));
     if (version.first->failure) doubts.push_back("the run " + *version.first->failure);
-    if (version.point.is_incomplete &&
-        (version.first->standing != store::Standing::done || version.first->job.missing))
+    if (version.point.is_incomplete && version.first->standing != store::Standing::done)
       doubts.emplace_back("the numbers cover only a part of the job");
     for (const std::string& doubt : doubts)
       page.not_supported.push_back(

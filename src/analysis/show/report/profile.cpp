@@ -43,7 +43,8 @@ std::vector<double> watts_over(const Profiled& run, Seconds window) {
   const auto count = std::size_t(std::max(0.0, (run.end - run.begin) / window));
   for (std::size_t i = 0; i < count; ++i) {
     const Seconds middle = run.begin + (double(i) + 0.5) * window;
-    const bool known = run.energy.knows(middle - half, middle + half);
+    const bool known =
+        run.energy.knows(std::max(middle - half, run.begin), std::min(middle + half, run.end));
     const auto earlier = run.earlier_devices.lower_bound(middle);
     const int devices = earlier == run.earlier_devices.end() ? run.devices : earlier->second;
     watts.push_back(known ? run.energy.between(middle - half, middle + half).value /

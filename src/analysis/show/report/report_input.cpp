@@ -484,8 +484,14 @@ void add_record(const fs::path& file, ReportInput& input) {
 }
 
 void add_incomplete_runs(ReportInput& input) {
-  for (const fs::path& file : by_start(input.incomplete_records))
+  // The last record of a job comes first, so that its earlier ones are loaded only once.
+  std::vector<fs::path> files = by_start(input.incomplete_records);
+  std::ranges::reverse(files);
+  const auto simulated_before = std::ssize(input.simulated);
+  for (const fs::path& file : files)
     try_record(file, input, [](const fs::path& path, ReportInput& into) {
+      const run::RunFacts facts = run::load_facts(path);
+      if (!facts.simulation && into.generations.contains(record_name(facts))) return;
       ReportedRun run = reported_run(path);
       if (run.last.simulation && series_names(run.last).empty()) return;
       if (run.last.simulation)
@@ -494,6 +500,8 @@ void add_incomplete_runs(ReportInput& input) {
       forget_earlier_records(run.last.job, into);
       into.incomplete.emplace_back(std::move(run.digest)).incomplete = why_incomplete(run.last);
     });
+  std::reverse(input.simulated.begin() + simulated_before, input.simulated.end());
+  std::ranges::reverse(input.incomplete);
   if (!input.rows.empty() && !has_second_version(input)) return;
   for (const RunDigest& digest : input.incomplete)
     try_record(input.incomplete_records.at(digest.run.id), input,

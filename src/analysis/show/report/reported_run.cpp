@@ -44,6 +44,7 @@ void add_earlier_record(const Point& before, Point& point) {
   point.devices = before.devices;
   point.devices_per_node = before.devices_per_node;
   point.local_batch = before.local_batch;
+  point.global_batch = before.global_batch;
 }
 
 }  // namespace

@@ -49,6 +49,9 @@ void add_usage(const run::Run& run, Point& point) {
   point.sent_bytes = usage.sent_bytes;
   point.peak_bytes = usage.peak_bytes;
   (is_elastic ? point.ranks_changed : point.was_continued) = has_several_records;
+  for (const run::JobRecord& record : run.job.records)
+    point.ranks_changed |=
+        record.devices > 0 && point.devices > 0 && record.devices != point.devices;
 }
 
 /// Quality at the end, and at each evaluation with what had been spent by then.

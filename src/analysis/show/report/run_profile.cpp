@@ -134,10 +134,10 @@ std::optional<Profiled> profile_of(const run::Run& run) {
     const energy::Description& description = source.series->description;
     const std::vector<energy::Row>& rows = source.series->rows;
     const base::Seconds spacing = spacing_of(*source.series);
-    profile.begin = std::max(profile.begin, rows.front().at);
+    profile.begin = std::max({profile.begin, source.span.begin, rows.front().at});
     // A device that was lost on the way does not end the run.
     if (last - rows.back().at <= energy::longest_bridge(spacing))
-      profile.end = std::min(profile.end, rows.back().at);
+      profile.end = std::min({profile.end, source.span.end, rows.back().at});
     else
       source.gaps.push_back({rows.back().at, last});
     profile.window = std::max(profile.window, description.window.value_or(base::Seconds(0)));
@@ -145,6 +145,11 @@ std::optional<Profiled> profile_of(const run::Run& run) {
     profile.counted = profile.counted && description.quantity == energy::Quantity::energy;
   }
   if (profile.end <= profile.begin || profile.spacing <= base::Seconds(0)) return {};
+  // Beyond the time in which all are read, their sum has the energy but is no power of the run.
+  for (CountedSource& source : sources) {
+    source.gaps.insert(source.gaps.begin(), {base::Seconds::min(), profile.begin});
+    source.gaps.push_back({profile.end, base::Seconds::max()});
+  }
   const std::vector<base::Seconds> moments = moments_for(sources, {profile.begin, profile.end});
   profile.energy = sum_at(moments, sources);
   for (const CountedSource& source :

@@ -100,10 +100,10 @@ std::vector<Conversion> wanted(const run::Conversions& conversions) {
     all.push_back({"energy_with_pue", fmt::format("with PUE {}", *conversions.pue), pue, "kWh",
                    &run::Conversions::pue});
   if (conversions.carbon)
-    all.push_back({"carbon", fmt::format("CO2 at {} g per kWh{}", *conversions.carbon, with),
+    all.push_back({"carbon", fmt::format("CO2 at {:g} g per kWh{}", *conversions.carbon, with),
                    pue * *conversions.carbon, "g", &run::Conversions::carbon});
   if (conversions.price)
-    all.push_back({"cost", fmt::format("cost at {} per kWh{}", *conversions.price, with),
+    all.push_back({"cost", fmt::format("cost at {:g} per kWh{}", *conversions.price, with),
                    pue * *conversions.price, "", &run::Conversions::price});
   return all;
 }
@@ -224,7 +224,7 @@ std::vector<Converted> amounts_of(const run::Run& run) {
 std::vector<Converted> amounts_of(const run::Job& job) {
   const energy::Totals totals = job.usage().totals;
   std::vector<Converted> all;
-  for (const Conversion& conversion : wanted(job.records.back().conversions))
+  for (const Conversion& conversion : wanted(job.conversions()))
     for (const energy::Label label : {energy::Label::measured, energy::Label::modelled}) {
       const auto total = run::total_of(totals, label);
       const auto amount = job.amount(conversion.given, label);

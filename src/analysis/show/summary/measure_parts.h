@@ -33,7 +33,7 @@ struct Converted {
   double half_width;  ///< of its 95 % interval
 };
 std::vector<Converted> amounts_of(const run::Run& run);
-/// The same for all records of a job, with the conversions that the last one has.
+/// The same for all records of a job.
 std::vector<Converted> amounts_of(const run::Job& job);
 
 /// One line for each conversion that was asked for, labels apart.
