@@ -152,7 +152,7 @@ def attempts_differ(bench: Bench) -> None:
     assert len(total["partial"]) == 1 and ids[1] in total["partial"][0], total
     cost = total["energy_kilowatt_hours"] / 3 * (0.1 + 0.5 + 0.5)
     assert math.isclose(whole["amounts"][0]["value"], cost), whole["amounts"]
-    assert re.search(r"(?m)^  energy +at least ", bench.run("runs", "show")[1])
+    assert re.search(r"(?m)^  energy .* measured \(partial\)", bench.run("runs", "show")[1])
     bench.report("last")
     assert math.isclose(numbers_after("- Cost:", bench)[0], cost, rel_tol=1e-3)
     assert "each attempt's own rate" in seen_by_a_person(bench)
