@@ -79,7 +79,7 @@ class LoadGpus : public testing::Test {
 
   /// Version 1 had the facts of a GPU only in its sources' texts.
   std::filesystem::path write_version_1() {
-    const auto file = write();
+    auto file = write();
     store::Database(file, {.access = store::Database::Access::write})
         .run("PRAGMA user_version = 1");
     return file;

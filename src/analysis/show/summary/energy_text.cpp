@@ -50,11 +50,6 @@ std::string indented(std::string_view text, std::size_t by) {
   return result;
 }
 
-std::string with_spaces(std::string name) {
-  std::ranges::replace(name, '_', ' ');
-  return name;
-}
-
 std::string command_text(std::string_view command) {
   constexpr std::size_t most = 400;  // four or five lines
   std::string begin = terminal::cut(command, most);

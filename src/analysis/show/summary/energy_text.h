@@ -24,9 +24,6 @@ std::string section(std::string_view title, const std::string& body, terminal::L
 /// `text` in lines that fit; all but the first are set in.
 std::string indented(std::string_view text, std::size_t by = 2);
 
-/// A stored name as people read it: `data wait` for `data_wait`.
-std::string with_spaces(std::string name);
-
 /// A command as a summary shows it: of a very long one the beginning, for the record has all of it.
 std::string command_text(std::string_view command);
 
