@@ -72,6 +72,9 @@ function(with_other_defaults program file)
   target_link_libraries(other_${program} ${libraries})
   add_custom_command(TARGET other_${program} POST_BUILD
     COMMAND ${CMAKE_COMMAND} -E make_directory ${other}/bin ${other}/libexec/parajoule
+      ${other}/share/parajoule
+    COMMAND ${CMAKE_COMMAND} -E create_symlink ${PROJECT_SOURCE_DIR}/models
+      ${other}/share/parajoule/models
     COMMAND ${CMAKE_COMMAND} -E create_hardlink $<TARGET_FILE:other_${program}> ${other}/${file}
     COMMAND ${CMAKE_COMMAND} -E copy $<TARGET_FILE:parajoule-spawn> ${other}/libexec/parajoule)
   add_dependencies(other_${program} parajoule-spawn)
