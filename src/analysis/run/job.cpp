@@ -158,12 +158,4 @@ Job earlier_attempts(const RunFacts& run, const std::function<void(const Run&)>&
   return job;
 }
 
-Run load_job(const std::filesystem::path& file, const std::function<void(const Run&)>& visit) {
-  // The earlier records come first, so that only one whole run is in memory at a time.
-  const Job earlier = earlier_attempts(load_facts(file), visit);
-  Run run = load_run(file);
-  run.job.prepend(earlier);
-  return run;
-}
-
 }  // namespace parajoule::run

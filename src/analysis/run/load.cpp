@@ -172,4 +172,13 @@ Run load_run(const std::filesystem::path& file, Basis basis) {
   return load_run(measure::open_record(file), basis);
 }
 
+Run load_job(const std::filesystem::path& file, const std::function<void(const Run&)>& visit) {
+  // The earlier records come first, so that only one whole run is in memory at a time.
+  const store::Reader record = measure::open_record(file);
+  const Job earlier = earlier_attempts(load_facts(record), visit);
+  Run run = load_run(record);
+  run.job.prepend(earlier);
+  return run;
+}
+
 }  // namespace parajoule::run
