@@ -4,7 +4,10 @@
 def check(value, schema, whole, place):
     """As much of JSON Schema as ours uses."""
     if "$ref" in schema:
-        return check(value, whole["$defs"][schema["$ref"].split("/")[-1]], whole, place)
+        target = whole
+        for name in schema["$ref"].split("/")[1:]:
+            target = target[name]
+        return check(value, target, whole, place)
     known = {"$schema", "$id", "title", "description", "$defs", "type", "properties", "required",
              "additionalProperties", "items", "enum", "const", "anyOf", "minimum"}
     assert set(schema) <= known, f"{place}: the check does not know {set(schema) - known}"

@@ -202,8 +202,7 @@ std::map<std::string, std::size_t> places_in(const Line& head, const std::string
 
 }  // namespace
 
-constinit const tables::Layout runs_layout{
-    .columns = runs_columns::all, .is_head = names_columns};
+constinit const tables::Layout runs_layout{.columns = runs_columns::all, .is_head = names_columns};
 
 FromCsv read_csv(std::string_view bytes, const std::string& file,
                  const tables::Notation& notation) {

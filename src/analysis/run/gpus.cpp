@@ -6,7 +6,6 @@
 #include <string_view>
 #include <utility>
 
-
 #include "metering/store/source_settings.h"
 
 namespace parajoule::run {

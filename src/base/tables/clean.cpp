@@ -105,8 +105,7 @@ class Surveyor {
   Survey result() {
     found_.decimal = mark(notation_.decimal);
     // `1.012` is a thousand then, which no reader of a format knows.
-    if (found_.decimal == DecimalMark::comma && either_point_)
-      found_.clean = false;
+    if (found_.decimal == DecimalMark::comma && either_point_) found_.clean = false;
     found_.dates = order(notation_.dates);
     if (no_seconds_ && !any_seconds_)
       throw wrong(no_seconds_.line,

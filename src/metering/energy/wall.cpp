@@ -211,10 +211,8 @@ bool names_columns(std::string_view head) {
          });
 }
 
-constexpr tables::Layout layout{.columns = wall_columns::all,
-                                .is_head = names_columns,
-                                .remark = '#',
-                                .grows = true};
+constexpr tables::Layout layout{
+    .columns = wall_columns::all, .is_head = names_columns, .remark = '#', .grows = true};
 
 /// How dates and numbers are written: what was asked for, else what the file states.
 tables::Notation notation_in(std::string_view text, const std::string& name,
