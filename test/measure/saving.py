@@ -1,6 +1,7 @@
 """`measure --save-energy` on simulated GPUs, whose power and speed follow their limits."""
 
 import contextlib
+import itertools
 import json
 import os
 import pathlib
@@ -126,13 +127,17 @@ def saves(bench):
     assert "power limits saved" in (bench.folder / "page/summary.md").read_text().split("##")[0]
     assert "varied under --save-energy" in command(bench, "plan", "--samples", "1000")[1]
     # Energy moves between windows, and the run's total stays.
-    reference, = (w["nodes"][0] for w in rounds(bench)[3] if not w["lowered"])
+    # It moves only into references that a lowered window follows: between two, it may cancel.
+    windows = [window for each in rounds(bench)[1:8] for window in each]
+    at_edges = " OR ".join(f"abs(seconds - {before['nodes'][0]['end']}) < 0.1"
+                           for before, after in itertools.pairwise(windows)
+                           if after["lowered"] and not before["lowered"])
     scale = """UPDATE setting SET value = json_set(value, '$[0].nodes[0].energy.measured',
         {} * json_extract(value, '$[0].nodes[0].energy.measured')) WHERE key = 'saving.round.3'"""
     for change, wanted, words in [
             (scale.format(2), 1, "do not give the saving"), (scale.format(0.5), 0, "give the saving"),
-            (f"""UPDATE reading SET value = value + 20
-                 WHERE value > 1000 AND abs(seconds - {reference['end']}) < 0.1""", 1, "do not give the saving"),
+            (f"UPDATE reading SET value = value + 20 WHERE value > 1000 AND ({at_edges})", 1,
+             "do not give the saving"),
             ("UPDATE setting SET value = '[{}]' WHERE key = 'saving.round.2'", 2, "is damaged")]:
         with contextlib.closing(sqlite3.connect(bench.records()[0])) as record, record:
             record.execute(change)

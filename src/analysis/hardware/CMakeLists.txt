@@ -12,4 +12,3 @@ part(hardware SEQUENTIAL
   USES base launch run store tables virtual_time
   TESTS tariff_table_test.cpp tariff_test.cpp)
 target_include_directories(hardware PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/table)
-fuzz(machine FILE ../testing/machine_fuzz.cpp USES simulate)

@@ -4,3 +4,4 @@ part(simulate SEQUENTIAL
   USES base layout optimize comm methods virtual_time store terminal launch experiment hardware
   TESTS blocks_test.cpp bounds_test.cpp files_test.cpp links_test.cpp rehearsal_test.cpp rounds_test.cpp
     simulation_test.cpp timed_method_test.cpp)
+fuzz(machine FILE ../../testing/machine_fuzz.cpp USES hardware simulate)
