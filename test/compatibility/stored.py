@@ -244,7 +244,7 @@ def other_defaults(bench: Bench) -> None:
     assert "2 runs in studies/today, 2 done" in bench.run("sweep", "today.toml")
     for file in bench.folder.glob("studies/*/runs/*/*.db"):
         settings = {row["key"]: row["value"] for row in rows_of(file)["setting"]}
-        if "rehearsal.seconds_per_step" in settings:  # This run trains nothing.
+        if set(settings) == {"process"}:  # The release was stopped before this run had begun.
             continue
         assert settings["schedule"] == "cosine" and settings["optimizer"] != "adamw", file
 
