@@ -209,7 +209,8 @@ def taken_over(rank: int, compiled: bool) -> tuple[Weights, list[bool]]:
         Method("lsgd", parallel, optimizer)
     summed = [sums(parallel, rank)]  # it has been refused
     method = Method("synchronous", parallel, optimizer)
-    summed.append(sums(parallel, rank))
+    with method.no_sync():  # which the wrapper would not know of
+        summed.append(sums(parallel, rank))
     for step in range(STEPS):
         optimizer.zero_grad()
         loss_of(parallel, *batch(rank, step)).backward()
@@ -278,28 +279,92 @@ def made_anew(rank: int) -> Weights:
     return weights(model)
 
 
-def clipped_too_early(rank: int, name: str) -> list[str]:
+def clipped(rank: int, name: str, form: str = "loop") -> Weights:
+    """The program keeps its clip_grad_norm_."""
     model, optimizer = model_and_optimizer()
     method = Method(name, model, optimizer)
-    with warnings.catch_warnings(record=True) as told:
-        warnings.simplefilter("default")
-        for step in range(2):
+    samples = BATCH if "samples" in form else None
+    for step in range(STEPS):
+        def compute(step: int = step) -> None:
             optimizer.zero_grad()
-            loss_of(model, *batch(rank, step)).backward()
-            torch.nn.utils.clip_grad_norm_(model.parameters(), 0.01)
+            with method.no_sync() if form == "no_sync" else contextlib.nullcontext():
+                loss_of(model, *batch(rank, step)).backward()
+            torch.nn.utils.clip_grad_norm_(model.parameters(), 0.1)
+        if "closure" not in form:
+            compute()
+        method.step(compute if "closure" in form else None, samples=samples)
+    method.finish()
+    return weights(model)
+
+
+def all_reduced_elements(rank: int, form: str) -> tuple[int, int]:
+    """Of the second step with three passes: in all, and before its last pass has ended."""
+    torch.manual_seed(1)
+    model = torch.nn.Sequential(*(torch.nn.Linear(200, 200, bias=False) for _ in range(2)))
+    called = DistributedDataParallel(model) if "wrapper" in form else model
+    method = Method("synchronous", called, torch.optim.SGD(model.parameters(), 0.1),
+                    shared_memory=False, overlap="layer", passes=3 if form == "passes" else 1)
+    declared = {"no_sync": method.no_sync, "no_sync of wrapper": getattr(called, "no_sync", None)}
+    early = []
+    with mock.patch.object(dist, "all_reduce", wraps=dist.all_reduce) as all_reduce:
+        def elements() -> int:
+            return sum(call.args[0].numel() for call in all_reduce.call_args_list
+                       if call.args[0].numel() >= 200 * 200)
+
+        for _ in range(2):
+            all_reduce.reset_mock()
+            for last in (False, False, True):
+                x = torch.full((1, 200), 1.0 + rank, requires_grad=True)
+                with (not last and declared.get(form) or contextlib.nullcontext)():
+                    hook = model[0].weight.register_hook(lambda _: early.append(elements()))
+                    called(x).sum().backward()
+                    hook.remove()
             method.step()
-    assert all(each.filename == __file__ for each in told), "the program's own line is named"
-    return [str(each.message) for each in told if "backward()" in str(each.message)]
+        return elements() // (200 * 200), early[-1] // (200 * 200)
 
 
-def clipped_in_closure(rank: int) -> None:
+def unequal_passes(rank: int, first: int, declared: bool) -> Weights:
+    """From step `first` on, rank 1 divides its batch between two passes."""
     model, optimizer = model_and_optimizer()
     method = Method("synchronous", model, optimizer)
+    for step in range(STEPS):
+        optimizer.zero_grad()
+        x, y = batch(rank, step)
+        parts = 2 if rank == 1 and step >= first else 1
+        for part in range(parts):
+            with method.no_sync() if declared and part < parts - 1 else contextlib.nullcontext():
+                (loss_of(model, x[part::parts], y[part::parts]) / parts).backward()
+        method.step()
+    return weights(model)
 
-    def compute() -> None:
-        loss_of(model, *batch(rank, 0)).backward()
-        torch.nn.utils.clip_grad_norm_(model.parameters(), 0.01)
-    method.step(compute)
+
+def weighted_passes(rank: int) -> Weights:
+    """The samples are given only after two passes, of which nothing says that they are a step's."""
+    model, optimizer = model_and_optimizer()
+    method = Method("synchronous", model, optimizer)
+    for step in range(3):
+        x, y = (part[:4 + 8 * rank] for part in batch(rank, step))
+        loss_of(model, x, y).backward()
+        optimizer.zero_grad()
+        for half in range(2):
+            (loss_of(model, x[half::2], y[half::2]) / 2).backward()
+        method.step(samples=len(x))
+    return weights(model)
+
+
+def wrapped_later(rank: int, with_method: bool) -> Weights:
+    """A wrapper that the method has not switched off reads each gradient as it arrives."""
+    torch.manual_seed(1)
+    model = torch.nn.Sequential(torch.nn.Linear(20, 2000), torch.nn.Linear(2000, 20))
+    optimizer = torch.optim.SGD(model.parameters(), 0.01)
+    stepper = (Method("synchronous", model, optimizer, overlap="layer", shared_memory=False)
+               if with_method else optimizer)
+    parallel = DistributedDataParallel(model)
+    for step in range(3):
+        optimizer.zero_grad()
+        loss_of(parallel, *batch(rank, step)).backward()
+        stepper.step()
+    return weights(model)
 
 
 def seen_before_update(rank: int) -> list[float]:
@@ -416,13 +481,48 @@ class Loops(unittest.TestCase):
         self.assertEqual(first[1], "torch.bfloat16")
         self.assertLess(max(abs(a - b) for a, b in strict_zip(first[0], whole)), 0.05)
 
-    def test_clipping_a_gradient_that_is_not_summed_is_told(self) -> None:
-        for told in ranks.values(2, clipped_too_early, "synchronous"):
-            self.assertEqual(len(told), 1)  # of two steps
-            self.assertIn("method.clip()", told[0])
-        self.assertEqual(ranks.values(2, clipped_too_early, "local_sgd"), [[], []])
-        for outcome in ranks.run(2, clipped_in_closure):
-            self.assertIn("the closure changed gradients", outcome.error)
+    def test_a_program_keeps_its_clipping(self) -> None:
+        wanted = ranks.values(2, by_ddp, "sgd", True, False)
+        for form in ("loop", "closure", "closure with samples"):
+            with self.subTest(form=form):
+                self.assertEqual(ranks.values(2, clipped, "synchronous", form), wanted)
+
+    def test_clipping_an_own_gradient_that_is_then_averaged_is_refused(self) -> None:
+        for name, form, words in [("synchronous", "samples", "method.step(closure, samples="),
+                                  ("pipe_sgd", "loop", "method.clip()"),
+                                  ("pipe_sgd", "closure", "the closure changed gradients")]:
+            for outcome in ranks.run(2, clipped, name, form):
+                self.assertIn(words, outcome.error)
+
+    def test_a_program_may_clip_its_own_gradient_on_purpose(self) -> None:
+        own = ranks.values(2, clipped, "synchronous", "no_sync")
+        self.assertNotEqual(own, ranks.values(2, by_ddp, "sgd", True, False))
+        self.assertEqual(ranks.values(2, clipped, "post_local_sgd", "no_sync"), own)
+        ranks.values(2, clipped, "local_sgd")
+
+    def test_accumulation_sends_what_ddp_would_during_the_pass(self) -> None:
+        for form, layers in [("plain", 6), ("wrapper", 6), ("no_sync of wrapper", 2),
+                             ("no_sync", 2), ("passes", 2)]:
+            with self.subTest(form=form):
+                self.assertEqual(ranks.values(2, all_reduced_elements, form),
+                                 [(layers, layers - 1)] * 2)
+
+    def test_ranks_make_different_numbers_of_passes(self) -> None:
+        whole = ranks.values(1, lambda _: alone([[BATCH, BATCH]] * STEPS))[0]
+        for first, declared in ((0, False), (3, True)):
+            for found in ranks.values(2, unequal_passes, first, declared):
+                self.near(found, whole)
+        for first in (3, 4):
+            errors = [outcome.error for outcome in ranks.run(2, unequal_passes, first, False)]
+            self.assertTrue(all(errors), errors)
+            self.assertIn("different numbers of backward passes", " ".join(errors))
+
+    def test_samples_weight_the_passes_of_the_first_step_too(self) -> None:
+        for found in ranks.values(2, weighted_passes):
+            self.near(found, ranks.values(1, lambda _: alone([[4, 12]] * 3))[0])
+
+    def test_a_wrapper_may_come_after_the_method(self) -> None:
+        self.assertEqual(ranks.values(2, wrapped_later, True), ranks.values(2, wrapped_later, False))
 
     def test_functions_before_the_update_see_the_sum(self) -> None:
         first, second = ranks.values(2, seen_before_update)

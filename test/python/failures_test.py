@@ -157,6 +157,7 @@ def frozen_later(rank: int) -> bool:
     method = Method("synchronous", model, optimizer)
     step(model, method)
     model[0].weight.requires_grad_(False)
+    optimizer.zero_grad(set_to_none=True)
     before = model[0].weight.clone()
     step(model, method)
     return torch.equal(before, model[0].weight)

@@ -19,6 +19,7 @@ from parajoule.torch import Method
 from torch import nn, optim
 from torch.distributed.algorithms.ddp_comm_hooks.default_hooks import allreduce_hook
 from torch.nn.parallel import DistributedDataParallel as DDP
+from torch.utils.checkpoint import checkpoint
 
 GOSSIP = ("gossip_pull", "gossip_push", "dpsgd", "adpsgd", "hierarchical_adpsgd", "sgp", "prague")
 
@@ -369,15 +370,17 @@ class Wrappers(Case):
         self.assert_line([shorter.error], "join")
         self.assertNotIn(longer.error, ("", pool.LOST.error))
 
-    def test_a_communication_hook_is_a_warning(self) -> None:
-        def program(name: str) -> list[float]:
+    def test_a_communication_hook_is_refused(self) -> None:
+        def program(when: str) -> None:
             model = DDP(network())
+            if when == "before":
+                model.register_comm_hook(None, allreduce_hook)
+            method = Method("synchronous", model, sgd(model))
             model.register_comm_hook(None, allreduce_hook)
-            return train(name, model, sgd(model))
+            method.finish()
 
-        for result in run(program, "synchronous"):
-            self.assertEqual(result.error, "")
-            self.assert_line(result.warnings, "communication hook")
+        for result in run(program, "before") + run(program, "after"):
+            self.assert_line([result.error], "communication hook")
 
 
 def gan(name: str) -> list[float]:
@@ -404,6 +407,16 @@ def wide() -> nn.Module:
     return nn.Sequential(nn.Linear(4, 256), nn.Linear(256, 128), nn.Linear(128, 1))
 
 
+class Recomputed(nn.Linear):
+    """It is called twice, each time in a reentrant checkpoint."""
+
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
+        x = x.repeat(1, 64).requires_grad_()
+        for _ in range(2):
+            x = checkpoint(super().forward, x, use_reentrant=True, preserve_rng_state=False)
+        return x[:, :1]
+
+
 class Loops(Case):
     def assert_warned(self, program: Callable[[str], Any], name: str, words: str) -> None:
         """On both ranks, which end with equal values."""
@@ -413,8 +426,9 @@ class Loops(Case):
             self.assert_line(list(set(result.warnings)), words)
         self.assertEqual(first.value, second.value)
 
-    def assert_refused(self, program: Callable[[str], Any], words: str) -> None:
-        for result in run(program, "synchronous"):
+    def assert_refused(self, program: Callable[[str], Any], words: str,
+                       name: str = "synchronous") -> None:
+        for result in run(program, name):
             self.assert_line([result.error], words)
 
     def test_a_gan_has_a_method_for_each_optimizer(self) -> None:
@@ -482,14 +496,12 @@ class Loops(Case):
             warnings.filterwarnings("ignore", text)
             model = network()
             method = Method("synchronous", model, sgd(model))
-            backward(model, 0)
-            nn.utils.clip_grad_norm_(model.parameters(), 0.01)
+            model(torch.ones(4)).backward()
             return printed(lambda: (method.step(), method.finish()))
 
-        by_text, blanket = self.quietly(program, "gradients were changed", "")
+        by_text, blanket = self.quietly(program, "ranks 0, 1 have equal gradients", "")
         self.assertEqual(by_text, [[], []])
-        for lines in blanket:
-            self.assert_line(lines, "parajoule: warning: gradients were changed")
+        self.assert_line(blanket[0], "parajoule: warning: ranks 0, 1 have equal gradients")
 
     def test_a_moving_average_outside_of_the_model_is_a_warning(self) -> None:
         def program(name: str, inside: bool = False) -> list[float]:
@@ -540,13 +552,14 @@ class Loops(Case):
             method.finish()
         return weights(model)
 
-    def test_clipping_through_data_is_a_warning(self) -> None:
+    def test_clipping_through_data_is_right_or_refused(self) -> None:
         def program(name: str) -> list[float]:
             model = network()
-            return self.between(name, model, lambda _: model[4].bias.grad.data.clamp_(-1e-3, 1e-3))
+            return self.between(name, DDP(model),
+                                lambda _: model[4].bias.grad.data.clamp_(-1e-3, 1e-3))
 
-        self.assert_warned(program, "synchronous", "method.clip()")
-        self.assert_warned(program, "bsp", "method.clip()")
+        self.assert_like_ddp(program)
+        self.assert_refused(program, "method.clip()", "bsp")
         self.quietly(program, "asp")  # whose server applies each rank's gradient by itself
 
     if stages.since("2.1", "the warning for an optimizer that is saved without its server"):
@@ -559,7 +572,7 @@ class Loops(Case):
             self.assert_warned(program, "bsp", "the server has the optimizer's state")
             self.quietly(program, "local_sgd", "easgd")
 
-    def test_sharpness_aware_minimisation_is_a_warning(self) -> None:
+    def test_sharpness_aware_minimisation_trains(self) -> None:
         def program(name: str) -> list[float]:
             model = DDP(network())
 
@@ -573,7 +586,7 @@ class Loops(Case):
 
             return self.between(name, model, second_pass)
 
-        self.assert_warned(program, "synchronous", "SAM")
+        self.assert_like_ddp(program)
 
     def keeps_a_gradient(self, name: str, keep: Callable[[Any], Any]) -> list[float]:
         """Each step also applies the gradient of the step before."""
@@ -582,23 +595,55 @@ class Loops(Case):
         def apply_again(step: int) -> None:
             weight = model.module[1].weight
             if kept:
-                weight.data.sub_(kept.pop(), alpha=0.01)
+                weight.data.sub_(kept.pop().reshape(weight.shape), alpha=0.01)
             kept.append(keep(weight.grad))
 
         return train(name, model, sgd(model), steps=3, after=apply_again)
 
     def test_a_gradient_that_the_program_keeps_is_not_overwritten(self) -> None:
-        self.assert_like_ddp(lambda name: self.keeps_a_gradient(name, lambda gradient: gradient))
+        for keep in (lambda gradient: gradient, torch.Tensor.detach, torch.Tensor.t):
+            self.assert_like_ddp(lambda name, keep=keep: self.keeps_a_gradient(name, keep))
 
-    # Builds with CUDA count a storage's users from 2.1 on, and only some of the others do.
-    if stages.can_test(hasattr(torch._C, "_storage_Use_Count")
-                       or (torch.version.cuda is not None and torch.__version__ >= "2.1"),
-                       "the warning for a gradient that the program keeps"):
-        def test_or_there_is_a_warning(self) -> None:
-            self.assert_warned(lambda name: self.keeps_a_gradient(name, torch.Tensor.detach),
-                               "synchronous", "keep a clone()")
+    def test_all_layers_may_be_in_reentrant_checkpoints(self) -> None:
+        def program(name: str) -> list[float]:
+            torch.default_generator.manual_seed(0)
+            model = Recomputed(256, 256)
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")  # DDP's advice on static_graph
+                wrapper = DDP(model, static_graph=True) if name == "DDP" else model
+            return self.between(name, wrapper, lambda _: nn.utils.clip_grad_norm_(
+                model.parameters(), 0.01))
 
-    if stages.since("2.3", "GradScaler on one rank's gradients"):
+        self.assert_like_ddp(program)
+
+    def test_a_program_may_catch_the_error_of_its_first_pass(self) -> None:
+        def program(name: str) -> list[float]:
+            model = wide()
+            optimizer = sgd(model)
+            if name == "DDP":
+                return train(name, DDP(model), optimizer)
+            method = Method(name, model, optimizer, overlap="layer")
+            hook = model[0].weight.register_hook(lambda _: 1 / 0)
+            with contextlib.suppress(ZeroDivisionError):
+                backward(model, 0)
+            hook.remove()
+            for step in range(6):
+                backward(model, step)
+                method.step()
+            return weights(model)
+
+        self.assert_like_ddp(program)
+
+    def test_an_earlier_method_that_has_not_finished_sends_nothing(self) -> None:
+        def program(name: str) -> list[float]:
+            model = wide()
+            earlier = [Method("synchronous", model, sgd(model))] if name != "DDP" else []
+            del earlier[dist.get_rank():]  # as the garbage collector may
+            return train(name, DDP(model), sgd(model))
+
+        self.assert_like_ddp(program)
+
+    if stages.since("2.3", "GradScaler"):
         def scaled(self, name: str, call: str, given: bool, taken_over: bool) -> None:
             model, scaler = network(), torch.amp.GradScaler("cpu")
             optimizer = sgd(model)
@@ -614,6 +659,12 @@ class Loops(Case):
                                  ("step", False, False, "scaler=scaler"),
                                  ("unscale_", False, False, "scaler=scaler"),
                                  ("unscale_", True, True, "method.clip()")]:
+                self.assert_refused(lambda name, form=form: self.scaled(name, *form), words,
+                                    "local_sgd")
+
+        def test_a_scaler_steps_either_for_the_program_or_for_the_method(self) -> None:
+            for *form, words in [("unscale_", False, False, "scaler=scaler"),
+                                 ("step", True, True, "give Method no scaler")]:
                 self.assert_refused(lambda name, form=form: self.scaled(name, *form), words)
 
     def test_a_copy_of_the_wrapper_is_an_ordinary_one(self) -> None:

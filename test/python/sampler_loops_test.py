@@ -466,8 +466,10 @@ class Leg:
                 held = [next(batches) for _ in step]
                 run.step(lambda held=held: [run.backward(batch) for batch in held])
             else:
-                for _ in step:
-                    run.backward(next(batches))
+                with run.method.no_sync():  # Here no other rank would complete a mean.
+                    for _ in step[1:]:
+                        run.backward(next(batches))
+                run.backward(next(batches))
                 run.step()
             if self.peeks:
                 next(iter(loader))

@@ -86,7 +86,7 @@ def _watcher(updates: Updates) -> Any:
         alive = own()
         if alive is not None and not alive.applies and not optimizers.stands_still(optimizer):
             alive.refuse_other_scalers()
-            warn("optimizer.step() moves the weights of this rank alone, by its own gradient; call "
+            warn("optimizer.step() moves the weights without the method; call "
                  "method.step() in its place, or method.take_over() once")
 
     return before_step

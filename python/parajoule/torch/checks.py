@@ -69,9 +69,6 @@ class Checks:
             self.compare()
         # Without a wrapper, nothing tells which passes would be in no_sync().
         synced = self._wrappers.synced_passes() if self._wrappers.groups else self._gradients.passes
-        if self._gradients.perturbed and synced > 1:
-            warn("the program moves the weights between two backward passes and back, as SAM does; "
-                 "it goes by this rank's own gradient, as in DDP's no_sync(), and not by the mean")
         self._buffers.after_step(synced, self._wrappers.joined)
         self._prepare()
 

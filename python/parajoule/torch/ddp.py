@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import gc
+import operator
 import weakref
 from typing import Any, Iterator
 
@@ -13,9 +14,9 @@ from torch.nn.parallel import DistributedDataParallel
 
 from parajoule.torch import groups
 from parajoule.torch.instances import instances
-from parajoule.torch.telling import hint_guard, warn
+from parajoule.torch.telling import warn
 
-_HOOK = ("the communication hook of DistributedDataParallel is not called, because the method "
+_HOOK = ("the communication hook of DistributedDataParallel would not be called, because the method "
          "does all communication; remove the hook, or train without a Method. To compress "
          'gradients, give Method compression="half" or "powersgd"')
 
@@ -31,7 +32,7 @@ class Wrappers:
             self._all = self._all or _around(model)
         self._off: list[Any] = []
         self._moved: list[tuple[Any, Any]] = []  # into a group, with their own process groups
-        self._synced = 0
+        self._synced: list[int] = []  # the passes of each that is off, at the last step
 
     @property
     def ignored(self) -> set[int]:
@@ -64,6 +65,21 @@ class Wrappers:
         """Whether the program has entered `with ddp.join():` since they were switched off."""
         return any(wrapper.reducer.joined for wrapper in self._off)
 
+    @property
+    def no_sync(self) -> bool:
+        """Whether the program is within their `no_sync()`."""
+        return bool(self._off) and not any(each.require_backward_grad_sync for each in self._off)
+
+    def would_all_reduce(self) -> bool:
+        """Whether one would all-reduce the current backward pass, or the model has none."""
+        return not self._off or any(each.require_backward_grad_sync and each.reducer.passes > before
+                                    for each, before in zip(self._off, self._synced))
+
+    def refusal(self) -> str | None:
+        """Why they cannot be switched off, in one line; None if they can."""
+        has_hook = any(each._get_ddp_logging_data().get("comm_hook") for each in self._all)
+        return _HOOK if has_hook else None
+
     def switch_off(self, at_join: weakref.WeakMethod[Any]) -> None:
         """Stops their communication. `at_join` is called at the end of `with ddp.join():`."""
         self._off = self._all
@@ -71,7 +87,7 @@ class Wrappers:
             if not isinstance(wrapper.reducer, _Idle):
                 _switch_off(wrapper)
             wrapper.reducer.users[self] = at_join
-        self.synced_passes()
+        self._synced = [each.reducer.passes for each in self._off]
 
     def joined_ranks(self, within: tuple[int, ...]) -> list[tuple[int, ...]]:
         """The global ranks of each wrapper, once it is kept `within` a group."""
@@ -111,9 +127,13 @@ class Wrappers:
 
     def synced_passes(self) -> int:
         """The number of passes outside of no_sync() since the last call."""
-        before = self._synced
-        self._synced = max((each.reducer.passes for each in self._off), default=0)
-        return self._synced - before
+        before, self._synced = self._synced, [each.reducer.passes for each in self._off]
+        return max(map(operator.sub, self._synced, before), default=0)
+
+
+def is_all_reduced(model: torch.nn.Module) -> bool:
+    """Whether a wrapper that is not switched off reads some of the model's gradients."""
+    return any(not isinstance(each.reducer, _Idle) for each in _sharing_parameters(model))
 
 
 def _begin_replicating(model: torch.nn.Module) -> None:
@@ -125,18 +145,18 @@ def _begin_replicating(model: torch.nn.Module) -> None:
                 state.lazy_init() if hasattr(state, "lazy_init") else state.init_helper()
 
 
-def _around(model: torch.nn.Module) -> list[Any]:
+def _sharing_parameters(model: torch.nn.Module) -> list[Any]:
     """A module does not know its wrapper, so this searches the instances of DDP."""
     own = set(map(id, model.parameters()))
+    return [each for each in instances(DistributedDataParallel)
+            if "reducer" in vars(each) and not own.isdisjoint(map(id, each.parameters()))]
 
-    def search() -> list[Any]:
-        return [each for each in instances(DistributedDataParallel)
-                if "reducer" in vars(each) and not own.isdisjoint(map(id, each.parameters()))]
 
-    if not search():
+def _around(model: torch.nn.Module) -> list[Any]:
+    if not _sharing_parameters(model):
         return []
     gc.collect()  # a wrapper that the program has dropped does not count
-    wrappers = search()
+    own, wrappers = set(map(id, model.parameters())), _sharing_parameters(model)
     whole = [each for each in wrappers if own.issuperset(map(id, each.parameters()))]
     if len(whole) < len(wrappers):
         warn("the model is part of a larger one in DistributedDataParallel, which goes on "
@@ -178,10 +198,14 @@ def _join_hook(**_: Any) -> None:
                        "call method.step(samples=0) until all ranks are done")
 
 
+def _refuse_hook(*_: Any, **__: Any) -> None:
+    raise RuntimeError(_HOOK)
+
+
 def _overrides(wrapper: Any, idle: _Idle) -> dict[str, Any]:
     """Attributes that hide the methods of the class. A subclass would fail `type(m) is DDP`."""
     return {"will_sync_module_buffers": _nothing, "join": functools.partial(_join, idle),
-            "join_hook": _join_hook, "register_comm_hook": lambda *_, **__: warn(_HOOK),
+            "join_hook": _join_hook, "register_comm_hook": _refuse_hook,
             "_get_ddp_logging_data": dict,  # Lightning asks for it after an error
             "__getstate__": functools.partial(_state, weakref.ref(wrapper))}
 
@@ -195,9 +219,6 @@ def _state(reference: Any) -> dict[str, Any]:
 
 
 def _switch_off(wrapper: Any) -> None:
-    with hint_guard("looking for a communication hook"):
-        if wrapper._get_ddp_logging_data().get("comm_hook"):
-            warn(_HOOK)
     wrapper.reducer = wrapper.logger = idle = _Idle()
     vars(wrapper).update(_overrides(wrapper, idle))
 

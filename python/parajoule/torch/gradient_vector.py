@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 import contextlib
-import sys
-from typing import Any, Iterator, Sequence
+import functools
+from typing import Any, Callable, Iterator, Sequence
 
 import torch
+from torch.multiprocessing.reductions import StorageWeakRef
 
 from parajoule.torch import library, shards
 from parajoule.torch.memory import LARGE, copy_all, storage_of
 from parajoule.torch.model import Model
 from parajoule.torch.replica import Vectors, is_like, like
-from parajoule.torch.telling import warn
 
 # Newer versions of PyTorch warn unless this is said.
 _UNCHECKED = {"check_invariants": False} if torch.__version__ >= "2" else {}
+_ODD = -32768.0  # flags of odd steps; one of them outweighs thousands of the 1 of even steps
 
 
 class GradientCopies:
@@ -25,7 +26,7 @@ class GradientCopies:
 
     def __init__(self, vectors: Vectors) -> None:
         self.parameters, self._vectors = vectors.model.parameters, vectors
-        address = vectors.running.vector(library.GRADIENT_VECTOR)
+        self._address = address = vectors.running.vector(library.GRADIENT_VECTOR)
         self.whole, self._parts = vectors.vector(address), vectors.parts(address)
 
     def accumulated(self, i: int) -> None:
@@ -52,6 +53,9 @@ class GradientCopies:
 
     def complete(self, has_samples: bool) -> None:
         """Called when all gradients of the step have been put."""
+
+    def give_means(self) -> None:
+        """Called when the vector has been all-reduced, if the method does nothing else with it."""
 
     @contextlib.contextmanager
     def applying(self, address: int, begin: int, end: int) -> Iterator[None]:
@@ -125,7 +129,8 @@ class MeanGradients(GradientCopies):
     """For a method that only all-reduces gradients: `grad` becomes the mean, as under DDP.
 
     The vector begins with a flag for each parameter, and for each row of a sparse one, that says
-    whether this rank has a gradient for it. What no rank has used stays without one.
+    whether this rank has a gradient for it. What no rank has used stays without one. The flags'
+    sign alternates with the steps, which shows a rank that all-reduces for another step.
     """
 
     may_be_late = False
@@ -134,51 +139,38 @@ class MeanGradients(GradientCopies):
         """`early`: gradients may wait in the vector before the step begins."""
         super().__init__(vectors)
         self._flags = self.whole[:vectors.ends[0]]
+        self._is_odd = False  # the current step
         self._rows: dict[int, torch.Tensor] = {}
         begin = len(self.parameters)
         for i in vectors.model.sparse:
             self._rows[i] = self._flags[begin:begin + len(self.parameters[i])]
             begin += len(self.parameters[i])
-        self._lent = {i: _Lent(name, part)
-                      for i, (name, part) in enumerate(zip(vectors.model.names, self._parts))
+        self._lent = {i: _Lent(functools.partial(vectors.part, self._address, i))
+                      for i, part in enumerate(self._parts)
                       if early and part.numel() >= LARGE and i not in self._rows}
         self._own: list[torch.Tensor] = []  # gradients that get their mean in place
         self._means: list[torch.Tensor] = []
         self._others: list[int] = []  # parameters that get a new gradient
         self._absent: list[int] = []
+        self._kept: dict[int, torch.Tensor] = {}  # copies of lent parts that the program still uses
 
     def accumulated(self, i: int) -> None:
         p, lent = self.parameters[i], self._lent.get(i)
         gradient = p.grad
-        if (lent is None or gradient is None or gradient is lent.view or gradient.is_sparse
-                or gradient.requires_grad or not is_like(p, lent.part)):
+        if (lent is None or gradient is None or lent.is_used or gradient.is_sparse
+                or gradient.requires_grad or not is_like(p, self._parts[i])):
             return
-        if lent.take_back():
-            lent.part.copy_(gradient)
-            p.grad = lent.lend()
-
-    def _drop(self, i: int) -> torch.Tensor | None:
-        """Takes the gradient from a parameter that the program has frozen."""
-        if self.parameters[i].grad is not None:
-            warn("a frozen parameter still had a gradient; it stays as it is, where DDP would go on "
-                 "moving it by momentum and weight decay (use zero_grad(set_to_none=True))")
-            self.parameters[i].grad = None
-        return None
-
-    def _make_room(self, i: int) -> None:
-        if not self._lent[i].take_back():
-            warn(f"the program still holds an earlier gradient of {self._lent.pop(i).name}, "
-                 "which this step overwrites; if it is needed, keep a clone() of it")
+        self._parts[i].copy_(gradient)
+        p.grad = lent.lend()
 
     def put(self, numbers: Sequence[int]) -> bool:
         targets, sources, absent = [], [], len(self._absent)
         for i in numbers:
-            p, part = self.parameters[i], self._parts[i]
-            gradient = p.grad if p.requires_grad else self._drop(i)
-            if i in self._lent:
-                if gradient is not None and gradient is self._lent[i].view:
+            gradient, part = self.parameters[i].grad, self._parts[i]
+            if i in self._lent and self._lent[i].is_used:
+                if _is_same(gradient, part):
                     continue
-                self._make_room(i)
+                self._kept[i] = part.clone()
             if gradient is None:
                 part.zero_()
                 self._absent.append(i)
@@ -200,7 +192,8 @@ class MeanGradients(GradientCopies):
         self.put(numbers)
 
     def complete(self, has_samples: bool) -> None:
-        self._flags.fill_(int(has_samples))
+        flag = _ODD if self._is_odd else 1
+        self._flags.fill_(flag if has_samples else 0)
         if not has_samples:
             return
         for i in self._absent:
@@ -210,17 +203,25 @@ class MeanGradients(GradientCopies):
             if gradient is None or gradient.is_sparse:
                 rows.zero_()
             if gradient is not None and gradient.is_sparse:
-                rows.index_fill_(0, gradient._indices()[0], 1)
+                rows.index_fill_(0, gradient._indices()[0], flag)
 
-    @contextlib.contextmanager
-    def applying(self, address: int, begin: int, end: int) -> Iterator[None]:
+    def give_means(self) -> None:
+        if not self._is_odd and self._flags.device.type == "cpu" and self._flags.min() < 0:
+            raise RuntimeError("the ranks have made different numbers of backward passes in a step; "
+                               "put those that not all ranks make into `with method.no_sync():`")
         copy_all(self._own, self._means)
         if self._absent:  # only then does the host wait for a GPU, as with DDP
             used = self._flags[:len(self.parameters)].cpu().tolist()
             self._others += [i for i in self._absent if used[i]]
         for i in self._others:
             self.parameters[i].grad = self._mean(i)
-        self._own, self._means, self._others, self._absent = [], [], [], []
+        copy_all([self._parts[i] for i in self._kept], list(self._kept.values()))
+        self._own, self._means, self._others, self._absent, self._kept = [], [], [], [], {}
+
+    @contextlib.contextmanager
+    def applying(self, address: int, begin: int, end: int) -> Iterator[None]:
+        """The parameters have their means already."""
+        self._is_odd = not self._is_odd
         yield
 
     def _mean(self, i: int) -> torch.Tensor:
@@ -229,38 +230,29 @@ class MeanGradients(GradientCopies):
             rows = self._rows[i].nonzero().flatten()
             values = part[rows].to(p.dtype)
             return torch.sparse_coo_tensor(rows[None], values, p.shape, **_UNCHECKED)
-        if i in self._lent and is_like(p, part):
+        if i in self._lent and i not in self._kept and is_like(p, part):
             return self._lent[i].lend()
         return torch.empty_like(p.data).copy_(part)
 
 
 class _Lent:
-    """A part of the vector that serves as `grad`, which saves a copy and its memory."""
+    """A part of the vector that serves as `grad`, which saves a copy and its memory. Each loan has
+    a storage of its own, which lives as long as the program has any view of that gradient."""
 
-    def __init__(self, name: str, part: torch.Tensor) -> None:
-        self.name, self.part = name, part
-        self.view: torch.Tensor | None = None
-        self._alone = _users(part)
+    def __init__(self, make_view: Callable[[], torch.Tensor]) -> None:
+        self._make_view = make_view
+        self._storage: StorageWeakRef | None = None
+
+    @property
+    def is_used(self) -> bool:
+        return self._storage is not None and not self._storage.expired()
 
     def lend(self) -> torch.Tensor:
-        self.view = self.part.detach()
-        return self.view
-
-    def take_back(self) -> bool:
-        """Returns whether the part may be overwritten. A view that the program has kept gets
-        memory of its own; other tensors that share the memory cannot be given any."""
-        view, self.view, unshared = self.view, None, object()
-        if view is not None and sys.getrefcount(view) > sys.getrefcount(unshared):
-            view.data = view.clone()
-        del view
-        return _users(self.part) <= self._alone
+        view = self._make_view()
+        self._storage = StorageWeakRef(storage_of(view))
+        return view
 
 
-def _users(tensor: torch.Tensor) -> int:
-    """How many tensors share its memory, or 0 if PyTorch does not tell: before 2.1, and in some
-    later builds without CUDA."""
-    count = getattr(torch._C, "_storage_Use_Count", None)
-    if count is None:
-        return 0
-    storage = storage_of(tensor)
-    return int(count(storage._cdata))
+def _is_same(gradient: torch.Tensor | None, part: torch.Tensor) -> bool:
+    return (gradient is not None and not gradient.is_sparse
+            and (gradient.data_ptr(), gradient.stride()) == (part.data_ptr(), part.stride()))

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import collections
 import weakref
-from typing import Any, Callable
+from typing import Any, Callable, NamedTuple, Sequence
 
 import torch
 
@@ -12,72 +13,116 @@ from parajoule.torch.gradient_vector import GradientCopies
 from parajoule.torch.memory import LARGE
 from parajoule.torch.telling import hint_guard
 
+_watching: weakref.WeakSet[Gradients] = weakref.WeakSet()
+
+
+class _Left(NamedTuple):
+    """A gradient as a pass has left it."""
+
+    identity: int
+    version: int
+    fingerprint: torch.Tensor | None  # It also shows changes made through `grad.data`.
+
 
 class Gradients:
     """Notices when a backward pass has added to the gradient of a parameter.
 
-    `ready` is called with the numbers of parameters that all passes of a step are through, but
-    only between `begin_pass` and `end_pass`. Otherwise the gradients wait where they are.
+    Between `begin_pass` and `end_pass`, it hands over the numbers of the parameters whose gradients
+    are complete. Otherwise the gradients wait where they are.
     """
 
-    def __init__(self, vector: GradientCopies, passes: int,
-                 ready: Callable[[list[int]], None]) -> None:
+    def __init__(self, vector: GradientCopies, hand_over: Callable[[list[int]], None]) -> None:
         self.fingerprints: dict[int, torch.Tensor] | None = None  # taken while this is a dict
-        self._vector, self._parameters, self._passes = vector, vector.parameters, passes
-        self._ready = weakref.WeakMethod(ready)
-        self._seen: list[int] | None = None  # passes through each parameter, in begin_pass
-        self._sizes = [p.numel() for p in self._parameters]
-        self._waiting: list[int] = []  # to be handed on
-        self._elements = 0  # of these
-        self._left: dict[int, tuple[int, int]] = {}  # id and version, as the last pass left them
-        self._weights: dict[int, list[int]] = {}  # their versions in each pass, with fingerprints
+        self.fresh = False  # There was a backward pass since the last step.
+        self.no_sync = False  # The program wants this rank's own gradients.
         self.passes = 1  # of the last step with fingerprints
-        self.perturbed = False  # they have changed between two passes, and again before the step
+        self._vector, self._parameters = vector, vector.parameters
+        self._hand_over = weakref.WeakMethod(hand_over)
+        self._arrives: Callable[[], Callable[[int], None] | None] = lambda: None
+        self.arrivals: list[int] = []  # of each gradient since begin_pass
+        self._due: Sequence[float] | None = None  # arrivals after which each is complete
+        self._sizes = [p.numel() for p in self._parameters]
+        self._waiting: list[int] = []  # to be handed over
+        self._elements = 0  # of these
+        self._left: dict[int, _Left] = {}
+        self._passes: collections.Counter[int] = collections.Counter()  # with fingerprints
         self._guard = hint_guard("comparing gradients")
         self._hooks = [_watch(p, i, weakref.ref(self)) for i, p in enumerate(self._parameters)]
+        self._identities = set(map(id, self._parameters))
+        self._later: weakref.WeakSet[Gradients] = weakref.WeakSet()
+        for earlier in _watching:
+            if not earlier._identities.isdisjoint(self._identities):
+                earlier._later.add(self)
+        _watching.add(self)
+
+    def listen(self, arrives: Callable[[int], None],
+               hand_over: Callable[[list[int]], None]) -> None:
+        """`arrives` is called first for each gradient. Both are methods, and are held weakly."""
+        self._arrives, self._hand_over = weakref.WeakMethod(arrives), weakref.WeakMethod(hand_over)
 
     @property
-    def fresh(self) -> bool:
-        """Whether there was a backward pass since the last step."""
-        return bool(self._left)
+    def is_superseded(self) -> bool:
+        """Whether a later method trains some of the same parameters."""
+        return any(each in _watching for each in self._later)
 
     def notice(self, i: int) -> None:
+        arrives = self._arrives()
+        if arrives is not None:
+            arrives(i)
         if self._sizes[i] >= LARGE:
             self._vector.accumulated(i)
+        self.fresh = True
+        fingerprint = self._note_left(i)
+        if self.fingerprints is not None and fingerprint is not None:
+            self.fingerprints[i] = fingerprint
+            self._passes[i] += 1
+        if self._due is not None:
+            self._note_complete(i)
+
+    def _note_left(self, i: int) -> torch.Tensor | None:
         gradient = self._parameters[i].grad
-        if gradient is not None:
-            self._left[i] = id(gradient), gradient._version
-            if self.fingerprints is not None:
-                with self._guard:
-                    self.fingerprints[i] = fingerprints.start(gradient)
-                self._weights.setdefault(i, []).append(self._parameters[i]._version)
-        if self._seen is None:
-            return
-        self._seen[i] += 1
-        if self._seen[i] > self._passes:
+        if gradient is None or self.no_sync:
+            self._left.pop(i, None)
+            return None
+        fingerprint = (None if self.fingerprints is None
+                       else self._guard.call(lambda: fingerprints.start(gradient)))
+        self._left[i] = _Left(id(gradient), gradient._version, fingerprint)
+        return fingerprint
+
+    def _note_complete(self, i: int) -> None:
+        assert self._due is not None, "a pass has begun"
+        self.arrivals[i] += 1
+        if self.arrivals[i] > self._due[i]:
             raise RuntimeError(
-                f"backward pass {self._seen[i]} of one step, but its gradients are already being "
-                f"summed; tell Method how many passes a step has: passes={self._seen[i]}")
-        if self._seen[i] == self._passes:
+                f"backward pass {self.arrivals[i]} of one step, but its gradients are already being "
+                f"summed; tell Method how many passes a step has: passes={self.arrivals[i]}")
+        if self.arrivals[i] == self._due[i]:
             self._waiting.append(i)
             self._elements += self._sizes[i]
             if self._elements >= LARGE:
-                ready = self._ready()
-                assert ready is not None, "a method lives during its step"
-                ready(self._taken())
+                hand_over = self._hand_over()
+                assert hand_over is not None, "a method lives during its step"
+                hand_over(self._taken())
 
     def _taken(self) -> list[int]:
         waiting, self._waiting, self._elements = self._waiting, [], 0
         return waiting
 
-    def begin_pass(self) -> None:
-        self._seen = [0] * len(self._parameters)
+    def begin_pass(self, due: Sequence[float]) -> None:
+        """Each gradient is complete when it has arrived as often as `due` says."""
+        self.arrivals, self._due = [0] * len(self._parameters), due
 
     def end_pass(self) -> list[int]:
-        """The parameters that have not been handed on."""
-        seen, self._seen = self._seen, None
-        assert seen is not None, "a pass has begun"
-        return self._taken() + [i for i, passes in enumerate(seen) if passes < self._passes]
+        """The parameters that have not been handed over."""
+        due, self._due = self._due, None
+        assert due is not None, "a pass has begun"
+        return self._taken() + [i for i, count in enumerate(self.arrivals) if count < due[i]]
+
+    def all_reduced(self, keeps_watching: bool) -> None:
+        """The program may change means. `keeps_watching`: `changed` is to say whether it has."""
+        self._left = {}
+        for i in range(len(self._parameters)) if keeps_watching else ():
+            self._note_left(i)
 
     def dropped(self) -> list[int]:
         """The trained parameters whose gradient the program has set to None since a pass, unless
@@ -91,31 +136,25 @@ class Gradients:
 
         Asked once a step: a pass that is older says nothing any more.
         """
-        left, self._left = self._left, {}
-        weights, self._weights = self._weights, {}
-        self.passes = max(map(len, weights.values()), default=self.passes)
-        self.perturbed |= any(seen[0] != seen[-1] != self._parameters[i]._version
-                              for i, seen in weights.items())
-        for i, (identity, version) in left.items():
-            gradient = self._parameters[i].grad
-            if gradient is not None and (id(gradient) != identity or gradient._version != version):
-                return True
-        return False
-
-    def changed_values(self) -> bool:
-        """The same by fingerprints, which also show changes made through `grad.data`."""
-        return bool(self._guard.call(self._values_differ))
-
-    def _values_differ(self) -> bool:
-        pairs = [(before, fingerprints.start(gradient))
-                 for i, before in (self.fingerprints or {}).items()
-                 for gradient in [self._parameters[i].grad] if gradient is not None]
-        values = fingerprints.read([each for pair in pairs for each in pair])
-        return values[::2] != values[1::2]
+        left, self._left, self.fresh = self._left, {}, False
+        self.passes = max(self._passes.values(), default=self.passes)
+        self._passes.clear()
+        shared = {identity for each in self._later for identity in each._identities}
+        pairs = [(then, p.grad) for i, then in left.items() for p in [self._parameters[i]]
+                 if p.grad is not None and id(p) not in shared]
+        return (any((id(now), now._version) != then[:2] for then, now in pairs)
+                or bool(self._guard.call(_values_differ, pairs)))
 
     def stop(self) -> None:
         for hook in self._hooks:
             hook.remove()
+        _watching.discard(self)
+
+
+def _values_differ(pairs: list[tuple[_Left, torch.Tensor]]) -> bool:
+    values = fingerprints.read([each for then, now in pairs if then.fingerprint is not None
+                                for each in (then.fingerprint, fingerprints.start(now))])
+    return values[::2] != values[1::2]
 
 
 class _Watched:

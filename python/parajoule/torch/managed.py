@@ -115,6 +115,7 @@ class ManagedMethod(Method):
     def release(self) -> None:
         """Gives the optimizer its step back and DDP its reducer, without waiting for anybody."""
         self._training.updates.take_over.end()
+        self._stop_reducer()
         self._bypass.stop()
         self._waits.stop()
         self._wrappers.switch_on()

@@ -17,6 +17,7 @@ from parajoule.torch.epochs import Epochs
 from parajoule.torch.meetings import Meetings
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.rates import Rates
+from parajoule.torch.reducer import Reducer
 from parajoule.torch.result import Result
 from parajoule.torch.sampler import Sampler
 from parajoule.torch.samples import Samples
@@ -40,7 +41,7 @@ class Method:
         sampler: The `Sampler` of the training data. Ranks are then weighted by their samples, and
             the method's state includes the sampler's.
         scaler: The `GradScaler` that scales the loss. `step()` calls its `step` and `update`.
-        passes: The number of backward passes in the closure that `step()` gets.
+        passes: The number of backward passes in a step or in its closure. Only the last all-reduces.
         steps_per_epoch: The length of an epoch, such as `len(loader)`, for the methods that depend
             on the epoch (docs/pytorch.md). `step()` then needs the loss.
         epochs: The number of epochs, for the same methods. It needs `steps_per_epoch`.
@@ -89,6 +90,8 @@ class Method:
         self._result = Result(self._ranks, self._training, optimizer, self._checks)
         self._rates = Rates(name, self._ranks, self._training, optimizer)
         self._samples.watch(start.model, optimizer, passes)
+        self._reducer = (Reducer(self._ranks, self._training, self._samples, self._wrappers, passes)
+                         if traits.gradients_only and group is None else None)
         self._bypass = Bypass(start.model, given, self._training.updates)
         others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler,
                   "server": self._training.background.server}
@@ -110,8 +113,8 @@ class Method:
         """Takes one step, in place of `optimizer.step()`. Returns `loss`, or else the closure's.
 
         Args:
-            closure: A function that computes the gradients and returns the loss. The all-reduce
-                then overlaps its backward pass. Without it, call `backward()` before the step.
+            closure: A function that computes the gradients and returns the loss. Without it, call
+                `backward()` before the step.
             samples: The size of this rank's batch, by which its gradient is weighted; 0 if it has
                 no batch. If sizes differ and you use no `Sampler`, give it in every step.
             loss: The batch's mean loss. `steps_per_epoch` needs it, unless the closure returns it.
@@ -125,12 +128,14 @@ class Method:
         self._bypass.look()
         if self._training.replica.model.device.type != "cpu":
             self._ranks.look()
+        if self._reducer is not None:
+            self._reducer.meet(skips=samples == 0, has_closure=closure is not None)
         progress = library.Progress(step=self._meetings.steps,
                                     learning_rate=self._rates.of_step(self._meetings.steps))
         closure = self._samples.fill(progress, samples, self._waits.around(closure), bool(
             traits.counts_samples and not traits.own_gradients and not is_local))
         self._epochs.fill(progress, self._ranks)
-        found = self._training.step(progress, None if samples == 0 else closure)
+        found = (self._reducer or self._training).step(progress, None if samples == 0 else closure)
         self._rates.after_step(progress)
         self._checks.after_step(progress.samples, is_local)
         loss = found if loss is None else loss
@@ -143,6 +148,17 @@ class Method:
                  "once can deadlock; set NCCL_LAUNCH_ORDER_IMPLICIT=1, with NCCL 2.26 or later")
         self._waits.after_step()
         return loss
+
+    @contextlib.contextmanager
+    def no_sync(self) -> Iterator[None]:
+        """A context manager in which backward passes all-reduce nothing, as in DDP's `no_sync()`.
+        They leave this rank's own gradients, for the next pass or the step to all-reduce."""
+        gradients = self._training.gradients
+        before, gradients.no_sync = gradients.no_sync, True
+        try:
+            yield
+        finally:
+            gradients.no_sync = before
 
     def take_over(self) -> None:
         """From now on `optimizer.step()` is this method's step, for frameworks that call it."""
@@ -161,12 +177,17 @@ class Method:
         self._meetings.meet("finish()")
         self._result.finish()
         self._unfinished.finish()
+        self._stop_reducer()
         self._bypass.stop()
         self._samples.stop()
         self._wrappers.switch_on()
         self._ranks.close()
         if self._group is not None:
             self._group.close()
+
+    def _stop_reducer(self) -> None:
+        if self._reducer is not None:
+            self._reducer.stop()
 
     @contextlib.contextmanager
     def averaged(self) -> Iterator[None]:

@@ -71,6 +71,10 @@ class Passes:
     def begin_step(self) -> None:
         self._seen, self._first_scaled = set(), False
 
+    def keep_first_batch(self) -> None:
+        """Its gradient is being all-reduced, with its own weight, so it is not scaled later."""
+        self._first_scaled = True
+
     @contextlib.contextmanager
     def planned(self, batches: list[list[Batch]]) -> Iterator[None]:
         """For a closure, whose passes come after the step has been counted."""

@@ -36,6 +36,11 @@ class Vectors:
             self._parts[address] = self.cut(address, self._shapes, self.ends[0])
         return self._parts[address]
 
+    def part(self, address: int, i: int) -> torch.Tensor:
+        """A new tensor for parameter `i`."""
+        size = BYTES[ELEMENTS.index(self.model.dtype)]
+        return self.memory.part(address + self.ends[i] * size, self._shapes[i], self.model.dtype)
+
     def cut(self, address: int, shapes: list[torch.Size], first: int = 0) -> list[torch.Tensor]:
         size = BYTES[ELEMENTS.index(self.model.dtype)]
         begins = itertools.accumulate(map(torch.Size.numel, shapes), initial=first)

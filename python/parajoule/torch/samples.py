@@ -24,7 +24,7 @@ class Samples:
 
     def __init__(self, ranks: Ranks, sampler: Sampler | None, group: Group | None) -> None:
         self._ranks, self._sampler, self._group = ranks, sampler, group
-        self._given: bool | None = None  # in each step
+        self.are_given: bool | None = None  # in each step; None until the first has shown it
         self._number, self._passes = next(_numbers), 1
         self._epoch: int | None = None  # of the last step
         self._knows_all = _has_all_ranks(ranks.all, sampler) and (group is None or sampler is None)
@@ -45,6 +45,28 @@ class Samples:
         if self._sampler is not None:
             self._sampler._passes.stop(self._number)
 
+    @property
+    def has_sampler(self) -> bool:
+        return self._sampler is not None
+
+    def of_pass(self) -> Progress:
+        """The weights for an all-reduce in the current backward pass. All ranks call it, or
+        `of_other_pass`."""
+        if self._sampler is None:
+            return self._weights(1, self._ranks.count)
+        self._sampler._passes.keep_first_batch()
+        return self._weights(*self._sampler._tracker.samples_of_pass(self._number))
+
+    def of_other_pass(self, is_empty: bool) -> Progress:
+        """The weights on a rank that only takes part in the others' all-reduce."""
+        shares = self._sampler._tracker.shares if self._sampler is not None else None
+        own, of_all = (1, self._ranks.count) if shares is None else (shares.own, shares.size)
+        return self._weights(0 if is_empty else own, of_all)
+
+    def _weights(self, own: int, of_all: int) -> Progress:
+        return Progress(samples=own, batch=own,
+                        samples_of_all=of_all if self._knows_all else _sum(self._ranks, own))
+
     def fill(self, progress: Progress, samples: int | None, closure: Closure | None,
              summed: bool) -> Closure | None:
         """Counts a step. Returns the closure to call in place of the program's. `summed`: the step
@@ -56,7 +78,7 @@ class Samples:
             own, of_all, closure = self._consume(self._sampler, samples, closure)
         if samples is not None:
             own = samples if own else 0
-        if self._given or not self._knows_all:
+        if self.are_given or not self._knows_all:
             own = own if self._group is None else _sum(self._group.members, own)
             of_all = _sum(self._ranks, own) if summed else own * self._ranks.count
         progress.samples, progress.samples_of_all, progress.batch = own, of_all, own
@@ -66,21 +88,21 @@ class Samples:
         """All ranks give their samples in every step, or none does. With a sampler, any rank may
         give 0 in any step."""
         gives = None if samples == 0 and self._sampler is not None else samples is not None
-        if self._given is None:
+        if self.are_given is None:
             given = self._ranks.all.told(gives)
             if True in given and False in given:
                 raise ValueError(f"rank {given.index(True)} gives samples to method.step and rank "
                                  f"{given.index(False)} does not; all do or none")
-            self._given = next((each for each in given if each is not None), None)
-        if gives not in (None, self._given):
-            before = "with" if self._given else "without"
+            self.are_given = next((each for each in given if each is not None), None)
+        if gives not in (None, self.are_given):
+            before = "with" if self.are_given else "without"
             raise ValueError(f"method.step was called {before} samples before; give it in every "
                              "step or in none")
 
     def _consume(self, sampler: Sampler, samples: int | None,
                  closure: Closure | None) -> tuple[int, int, Closure | None]:
         tracker, passes = sampler._tracker, sampler._passes
-        passes.only_fillers = bool(self._given)
+        passes.only_fillers = bool(self.are_given)
         planned = [tracker.backward() for _ in range(self._passes if closure else 0)]
         if self._epoch is None:  # a rank that skips its first step cannot know how long one is
             for _ in range(max(self._ranks.all.told(tracker.passes)) - tracker.passes):

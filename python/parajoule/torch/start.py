@@ -52,7 +52,7 @@ class Wanted(NamedTuple):
         if len(self.wrappers.groups) > 1 and self.group is None:
             return ("parts of the model are in DistributedDataParallel with different process "
                     "groups; make a Method for each part")
-        return self.epochs.refusal()
+        return self.epochs.refusal() or (self.wrappers.refusal() if self.group is None else None)
 
 
 class Start(NamedTuple):

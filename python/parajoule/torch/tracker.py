@@ -249,6 +249,34 @@ class Tracker:
                 pass
             return list(self._claimed)
 
+    def samples_of_pass(self, method: int) -> tuple[int, int]:
+        """The samples of this rank and of all by which `step` would weight the gradients now."""
+        with _lock:
+            step, reader = self.last, self._current
+            is_new = not self._follows(method)
+            if is_new and self._claimed:
+                step = self._step_of(self._claimed + self._further())
+            elif is_new and step.batches and reader is not None and reader.ended:
+                step = Step(self._replay(reader), False)
+            is_plain = step.batches and not step.accumulated
+            return step.samples if is_plain else (self.shares.own, self.shares.size)
+
+    def _further(self) -> list[Batch]:
+        """The batches that the loop has received besides the claimed ones, as far as is known."""
+        reader = self._current
+        if self._advanced is not None:
+            return list(self._advanced)
+        if reader is None or self._is_threaded(reader) or not reader.open:
+            return []
+        if self._lookahead is None:
+            return list(reader.held) if reader.is_training_loop() else []
+        return list(reader.held)[:max(0, len(reader.held) - self._lookahead)]
+
+    def _step_of(self, taken: list[Batch]) -> Step:
+        """Batches without a pass of their own were skipped, unless the last step had them too."""
+        used = max(len(self._claimed), self._taken or len(taken))
+        return Step(taken[-used:], len(self._claimed) > 1)
+
     def step(self, method: int, *, skipped: bool) -> Step:
         """`skipped`: this rank has left out the step's backward passes, or some of them."""
         with _lock:
@@ -283,10 +311,8 @@ class Tracker:
         else:
             further = list(self._advanced)
             self._advanced.clear()
-        taken, accumulated = self._claimed + further, len(self._claimed) > 1
-        # Batches without a pass of their own were skipped, unless the last step had them too.
-        used = max(len(self._claimed), self._taken or len(taken))
-        self.last, self._taken = Step(taken[-used:], accumulated), len(taken)
+        taken = self._claimed + further
+        self.last, self._taken = self._step_of(taken), len(taken)
         self._trained = max(self._trained, taken[-1].end)
         self._claimed, self._users, self._replayed = [], set(), None
 
@@ -337,15 +363,21 @@ class Tracker:
             warn("method.step() was called after the loader's last batch, so the sampler no longer "
                  "knows its position; replace itertools.cycle(loader), which repeats one order, by "
                  f"`while True: yield from loader`, or behind a prefetcher {_ADVICE}")
-            batches = []
-            for _ in range(min(self._taken, max(1, self.passes))):
-                if self._replayed is None or self.shares.ends_at(self._replayed):
-                    self._replayed = reader.start
-                batches.append(next(self.shares.batches(self._replayed)))
-                self._replayed = batches[-1].end
+            batches = self._replay(reader)
+            self._replayed = batches[-1].end
             self.last, self._users = Step(batches, False), set()
         elif self._advanced is None and reader and (self._lookahead or self._is_threaded(reader)):
             warn(_WHICH)
+
+    def _replay(self, reader: Reader) -> list[Batch]:
+        """The batches of this step, in a copy of the reader's epoch."""
+        batches, position = [], self._replayed
+        for _ in range(min(self._taken, max(1, self.passes))):
+            if position is None or self.shares.ends_at(position):
+                position = reader.start
+            batches.append(next(self.shares.batches(position)))
+            position = batches[-1].end
+        return batches
 
     def _claim(self) -> bool:
         if self._advanced is not None:

@@ -30,6 +30,10 @@ from parajoule.torch.update import Updates
 
 Closure = Callable[[], Any]
 _TOGETHER = (library.EVALUATE, library.SAVE, library.LOAD, library.FINISH)
+INTERRUPTED = ("this rank was interrupted within a step, and the others may have gone on; make a new "
+               "Method on all ranks")
+_NO_GRADIENT = ("no parameter has a gradient; call loss.backward() before method.step(), or within "
+                "its closure")
 
 
 class Training:
@@ -43,7 +47,8 @@ class Training:
         self._ranks, self._name = ranks, start.setup.method
         self._closure: Closure | None = None
         self._loss: Any = None
-        self._samples = 0
+        self._samples, self._passes = 0, passes
+        self.is_reducing = False  # between begin_all_reduce and end_all_reduce
         self._changed = False  # gradients, by the program, before they are summed
         self._entered = False
         self._guards_outer_step = bool(traits.outer_optimizer)
@@ -70,7 +75,7 @@ class Training:
         if traits.server >= 0:
             self.background.server = Server(self.running, start.model, start.optimizer,
                                             self.updates)
-        self.gradients = Gradients(self._vector, passes, self._ready)
+        self.gradients = Gradients(self._vector, self.hand_over)
 
     def settle(self) -> None:
         """Before each task. The model must not show what is being evaluated, which would be taken
@@ -100,7 +105,7 @@ class Training:
                      f"{self._name} takes for zero, so momentum and weight decay still move it; "
                      "to hold it still, use requires_grad_(False)")
         changed = self.gradients.changed()  # before a closure, the program has only zeroed them
-        self._changed = closure is None and watched and (changed or self.gradients.changed_values())
+        self._changed = closure is None and watched and changed
         resumed = self.loaded.check_resumed()
         if self._guards_outer_step and progress.step > 0 and not resumed:
             self._guard_outer_step()
@@ -121,6 +126,33 @@ class Training:
         self.updates.end_step()
         loss, self._loss, self._closure = self._loss, None, None  # which hold on to the batch
         return loss
+
+    def begin_all_reduce(self, weights: library.Progress) -> None:
+        """Begins a step of a method that only all-reduces gradients, for the sake of their means."""
+        self.replica.settle()
+        self.barred, self.is_reducing, self._samples = INTERRUPTED, True, weights.samples
+        self._serve_until(library.GRADIENTS, self.running.begin(library.STEP, weights))
+        self._ranks.send_queued()
+
+    def require_gradients(self) -> None:
+        if self._samples > 0 and all(p.grad is None for p in self.replica.model.parameters):
+            raise RuntimeError(_NO_GRADIENT)
+
+    def end_all_reduce(self, left: list[int] | None) -> None:
+        """`left`: the parameters that have not been handed over, or None for all."""
+        self._put(list(range(len(self.replica.model.parameters))) if left is None else left)
+        self._vector.complete(self._samples > 0)
+        self._serve_until(library.UPDATE, self.running.answer(0))
+        self._serve_until(library.OVER, self.running.answer(0))
+        self._vector.give_means()
+        self.barred, self.is_reducing = "", False
+
+    def update(self) -> None:
+        """Applies the gradients that the parameters have."""
+        self.barred = INTERRUPTED
+        self.updates.apply(library.Request(begin=0, end=self.replica.vectors.ends[-1]))
+        self.updates.end_step()
+        self.barred = ""
 
     def _frozen(self) -> list[tuple[torch.Tensor, torch.Tensor]]:
         """The parameters that the next step would move by the outer momentum although they are
@@ -149,13 +181,12 @@ class Training:
     def run(self, task: int, progress: library.Progress | None = None) -> None:
         if self.barred:
             raise RuntimeError(self.barred)
-        self.barred = ("this rank was interrupted within a step, and the others may have gone on; "
-                       "make a new Method on all ranks")
+        self.barred = INTERRUPTED
         self.replica.to_method(task)
         server = self.background.server if task in _TOGETHER else None
         if server is not None:
             server.announce(task)
-        self._tell_changes(self._serve(task, progress))
+        self._refuse_changes(self._serve(task, progress))
         if server is not None:
             server.wait()
         self.replica.to_program(task)
@@ -171,8 +202,10 @@ class Training:
 
     def _serve(self, task: int, progress: library.Progress | None = None) -> library.Request:
         """Returns the last request, which says that the task is done."""
-        request = self.running.begin(task, progress)
-        while request.kind != library.OVER:
+        return self._serve_until(library.OVER, self.running.begin(task, progress))
+
+    def _serve_until(self, kind: int, request: library.Request) -> library.Request:
+        while request.kind != kind:
             request = self._served(request)
         return request
 
@@ -194,7 +227,8 @@ class Training:
         if request.kind == library.GRADIENTS:
             self._compute()
         elif request.kind == library.UPDATE:
-            self._tell_changes(request)
+            self._refuse_changes(request)
+            self._vector.give_means()
             self.updates.apply(request)
         elif request.kind == library.WAIT:
             self._ranks.wait(request.transfer)
@@ -210,15 +244,14 @@ class Training:
             return self._start(request)
         return 0
 
-    def _tell_changes(self, request: library.Request) -> None:
+    def _refuse_changes(self, request: library.Request) -> None:
         """Clipped gradients that are summed first would not be what the program means."""
-        if self._changed and request.sums > 0:
-            warn("gradients were changed between backward() and method.step(), where they are this "
-                 "rank's own; to change or clip what is applied, use method.before_update() or "
-                 "method.clip()")
-        elif self._changed and self.traits.counts_samples and self.traits.servers == 1:
-            warn("gradients were changed between backward() and method.step(), where they are this "
-                 "rank's own, but the server applies their mean; method.clip() clips that")
+        if self._changed and (request.sums > 0
+                              or (self.traits.counts_samples and self.traits.servers == 1)):
+            raise RuntimeError(
+                "gradients were changed between backward() and method.step(), where they are this "
+                f"rank's own, but {self._name} applies their mean; clip that with method.clip(), "
+                "or run the backward pass in `with method.no_sync():` to change each rank's own")
         self._changed = False
 
     def _start(self, request: library.Request) -> int:
@@ -239,7 +272,7 @@ class Training:
             self.replica.to_method(library.STEP)
         elif self._closure is not None:
             self.replica.to_program(None)
-            self.gradients.begin_pass()
+            self.gradients.begin_pass([self._passes] * len(parameters))
             try:
                 self._loss = self._closure()
             finally:  # or this method would watch the passes of the next
@@ -252,8 +285,7 @@ class Training:
             self.replica.to_method(library.STEP)
         found = self._put(left)
         if len(left) == len(parameters) and not found:
-            raise RuntimeError("no parameter has a gradient; call loss.backward() before "
-                               "method.step(), or within its closure")
+            raise RuntimeError(_NO_GRADIENT)
         self._vector.complete(self._samples > 0)
 
     def _put(self, numbers: list[int]) -> bool:
@@ -264,10 +296,8 @@ class Training:
         self.updates.unscale(numbers)
         return found
 
-    def _ready(self, numbers: list[int]) -> None:
-        """Within the closure's backward pass: the method may begin to sum these."""
+    def hand_over(self, numbers: list[int]) -> None:
+        """Within a backward pass: the method may begin to sum these."""
         self._put(numbers)
         for begin, end in self.replica.vectors.ranges(numbers):
-            request = self.running.ready(begin, end)
-            while request.kind != library.GRADIENTS:
-                request = self._served(request)
+            self._serve_until(library.GRADIENTS, self.running.ready(begin, end))

@@ -66,28 +66,32 @@ class Updates:
         scale: torch.Tensor = self._scaler.scale(one)
         return scale.reshape(())
 
-    def begin_step(self, changed: bool) -> None:
-        """`changed`: the program has changed gradients, as a scaler does."""
+    def begin_step(self, changed: bool, are_means: bool = False) -> None:
+        """`changed`: the program has changed gradients, as a scaler does. `are_means`: all ranks
+        have the same ones, so a scaler decides alike on all."""
         self._prepared, self._inverse, self._stepped = 0, None, False
         self._in_step = True
-        if self._was_called(self._scaler):
+        if self._was_called(self._scaler) and not are_means:
             raise RuntimeError("scaler.unscale_() or scaler.step() was called on this rank's own "
                                "gradients; method.step() does both, and method.clip() clips")
-        if changed or self.take_over.is_active:
+        if self._was_called(self._scaler) and self.take_over.is_active:
+            raise RuntimeError("the program calls the scaler, and so would the optimizer's step; "
+                               "after method.take_over(), give Method no scaler")
+        if (not are_means) if self.take_over.is_active else changed:
             self.refuse_other_scalers()
 
     def _was_called(self, scaler: Any) -> bool:
         """With our optimizer, since its last update."""
-        used = getattr(scaler, "_per_optimizer_states", None)
-        return bool(used and any(id(each) in used for each in optimizers.members(self._optimizer)))
+        return any(_has_unscaled(scaler, each) for each in optimizers.members(self._optimizer))
 
     def refuse_other_scalers(self) -> None:
         """Looks once for a scaler that the program has kept to itself."""
         searched, self._searched = self._searched, True
-        if not searched and any(map(self._was_called, instances(_SCALER))):
-            raise RuntimeError("a GradScaler acts on each rank's own gradients, and would skip steps "
-                               "on single ranks; give it to Method(..., scaler=scaler) and call only "
-                               "method.step(), or use the callback for your framework")
+        if not searched and any(self._was_called(each) for each in instances(_SCALER)
+                                if each is not self._scaler):
+            raise RuntimeError("the method does not know the program's GradScaler; give it to "
+                               "Method(..., scaler=scaler) and call method.step() in place of its "
+                               "step() and update(), or use the callback for your framework")
 
     def end_step(self) -> None:
         self._in_step = False
@@ -152,7 +156,8 @@ class Updates:
                 self.group.unscale(scaler, each, optimizers.parameters_of(each))
         elif scaler is not None and (self._vector.may_be_late or self.before or self.longest):
             for each in members:
-                scaler.unscale_(each)
+                if not _has_unscaled(scaler, each):
+                    scaler.unscale_(each)
         for function in self.before:
             function()
         if self.longest is not None:
@@ -229,6 +234,10 @@ class _Kept:
         flat, moved = before.reshape(-1), slice(self._cut.begin, self._cut.end)
         flat[moved] = now.reshape(-1)[moved]
         now.copy_(flat.view(now.shape))
+
+
+def _has_unscaled(scaler: Any, optimizer: Any) -> bool:
+    return id(optimizer) in getattr(scaler, "_per_optimizer_states", ())
 
 
 def _is_like(value: Any, parameter: torch.nn.Parameter) -> bool:
