@@ -46,6 +46,7 @@ torch_test(torchrun $<TARGET_FILE:parajoule> Readme)
 torch_test(trace $<TARGET_FILE:parajoule>)
 torch_test(unfinished)
 torch_test(waits)
+torch_test(weights)
 message(STATUS "left to the stage pytorch: the Python tests of frameworks, pipelines and "
   "torch.compile, which need PyTorch 2")
 

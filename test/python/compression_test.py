@@ -77,27 +77,27 @@ def without_elements(_):
         method.finish()
 
 
-def warnings_after(rank, name, change):
+def is_refused(rank, name, change):
     model = nn.Linear(2, 2)
     method = Method(name, model, torch.optim.SGD(model.parameters(), 0.1), period=2)
     changes = {"load": lambda: model.load_state_dict(nn.Linear(2, 2).state_dict()),
                "freeze": lambda: model.bias.requires_grad_(False),
                "save": method.checkpoint,
                "resume": lambda: method.load_state_dict(method.state_dict())}
-    with warnings.catch_warnings(record=True) as seen:
-        warnings.simplefilter("always")
-        for _ in range(4):
-            model.zero_grad(set_to_none=True)
-            model(torch.ones(2) + rank).sum().backward()
+    for _ in range(4):
+        model.zero_grad(set_to_none=True)
+        model(torch.ones(2) + rank).sum().backward()
+        try:
             method.step()
-            changes[change]()
+        except RuntimeError as error:
+            return "outer momentum" in str(error)
+        changes[change]()
     method.finish()
-    return sum("outer momentum" in str(each.message) for each in seen)
+    return False
 
 
-def all_warnings(rank):
-    return {name: [warnings_after(rank, name, change)
-                   for change in ("load", "freeze", "save", "resume")]
+def all_refusals(rank):
+    return {name: [is_refused(rank, name, change) for change in ("load", "freeze", "save", "resume")]
             for name in ("diloco", "noloco", "local_sgd")}
 
 
@@ -211,8 +211,8 @@ class Compression(unittest.TestCase):
     def test_a_model_may_have_no_elements(self):
         ranks.values(2, without_elements)
 
-    def test_a_change_that_outer_momentum_would_spoil_is_told_once(self):
-        self.assertEqual(ranks.values(2, all_warnings)[0],
+    def test_a_change_that_outer_momentum_would_spoil_is_refused(self):
+        self.assertEqual(ranks.values(2, all_refusals)[0],
                          {"diloco": [1, 0, 0, 0], "noloco": [1, 0, 0, 0], "local_sgd": [0] * 4})
 
     def test_rows_of_an_embedding_without_a_gradient_stay_or_that_is_said(self):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import unittest
 import warnings
 from collections.abc import Callable
@@ -68,11 +69,11 @@ STATES: list[tuple[str, Callable[[Any], Any]]] = [
 def loads(rank: int) -> dict[str, Any]:
     torch.manual_seed(rank)
     run = Run("pipe_sgd").train(2)
-    own = run.method.state_dict
+    own = functools.partial(ranks.own_state, run.method)
     found: dict[str, Any] = {"refused": [
         error_of(run.method.load_state_dict, change(own()) if rank else own())
         for _, change in STATES]}
-    state = run.train().method.state_dict()
+    state = ranks.own_state(run.train().method)
     found["adam"] = error_of(Run("pipe_sgd", torch.optim.Adam).method.load_state_dict, state)
     if rank:
         del state["others"]["optimizer"]["param_groups"]

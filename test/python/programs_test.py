@@ -476,7 +476,7 @@ class Loops(Case):
         self.assert_warned(program, "synchronous", "loading on one rank")
         self.assert_warned(program, "bsp", "load weights on all ranks")
 
-    def test_a_dropped_gradient_holds_its_layer_or_is_a_warning(self) -> None:
+    def test_a_dropped_gradient_holds_its_layer(self) -> None:
         def program(name: str) -> list[float]:
             model = DDP(network())
             optimizer = sgd(model, weight_decay=0.1)
@@ -486,10 +486,11 @@ class Loops(Case):
             stepper.step()
             if name != "DDP":
                 stepper.finish()
+            assert torch.equal(model.module[4].weight, network()[4].weight)
             return weights(model)
 
         self.assert_like_ddp(program)
-        self.assert_warned(program, "local_sgd", "4.weight was set to None")
+        self.assert_ranks_equal(program, "local_sgd", "pipe_sgd", "bsp")
 
     def test_only_a_filter_with_its_text_hides_a_warning(self) -> None:
         def program(text: str) -> list[str]:
@@ -535,8 +536,8 @@ class Loops(Case):
                 method.step()
             method.finish()
 
-        for name in ("local_sgd", "bsp"):
-            self.assert_warned(program, name, "0.weight after method.load_state_dict()")
+        self.assert_warned(program, "local_sgd", "0.weight after method.load_state_dict()")
+        self.assert_refused(program, "0.weight between two steps", "bsp")
         self.assert_warned(lambda name: program(name, 1), "local_sgd", "the optimizer's momentum")
         self.quietly(program, "synchronous")
 

@@ -78,6 +78,12 @@ def values(count: int, body: Callable[..., Any], *arguments: Any) -> list[Any]:
     return [outcome.value for outcome in outcomes]
 
 
+def own_state(method: Any) -> dict[str, Any]:
+    """The members of this rank's `state_dict()`, which has them under a key if there are others."""
+    state = method.state_dict()
+    return state if "version" in state else state[f"rank{dist.get_rank()}"][0]
+
+
 def _waited_for(started: list[Rank]) -> list[int]:
     """The ranks that had to be ended."""
     end, hanging = time.monotonic() + PATIENCE, []

@@ -187,7 +187,7 @@ def with_a_sampler(rank: int, accumulate: int, closure: bool = False,
             compute()
             if number % accumulate == accumulate - 1 or number == len(sampler) - 1:
                 method.step()
-    saved = method.state_dict()["others"]["sampler"]
+    saved = ranks.own_state(method)["others"]["sampler"]
     assert (saved["epoch"], saved["taken"]) == (EPOCHS, 0), saved
     return torch.nn.utils.parameters_to_vector(model.parameters()).tolist()
 

@@ -208,7 +208,7 @@ def on_other_ranks(rank: int, saved: list[dict[str, Any]], count: int) -> list[A
         run.method.load_state_dict(read(then["file"]) if rank < 2 else None)
         with run.method.averaged():
             averaged = torch.cat([each.flatten() for each in run.model.state_dict().values()])
-        state = run.method.state_dict()
+        state = ranks.own_state(run.method)
         run.train(rank, 4, 7)
         found.append((averaged, state, run.end()))
     return found
@@ -251,7 +251,7 @@ def epoch_and_a_half(rank: int, count: int, file: bytes | None) -> tuple[bytes, 
             seen += batch.tolist() * epoch
             if not file and (epoch, step) == (1, 1):
                 break
-    return stored(method.checkpoint()), seen, method.state_dict()["steps"]
+    return stored(method.checkpoint()), seen, ranks.own_state(method)["steps"]
 
 
 def refusals(rank: int, of_two: bytes) -> list[str]:
@@ -503,7 +503,7 @@ class State(unittest.TestCase):
 def without_a_momentum(rank: int, name: str) -> str:
     run = Run(name, {}, 0.9)
     run.train(rank, 0, 2)
-    saved = run.method.state_dict()
+    saved = ranks.own_state(run.method)
     del saved["others"].get("server", saved["others"])["optimizer"]["state"][0]
     try:
         run.method.load_state_dict(saved)
@@ -515,7 +515,7 @@ def without_a_momentum(rank: int, name: str) -> str:
 def saved_rate(_: int) -> Any:
     run = Run("synchronous", {}, 0.9)
     run.optimizer.param_groups[0]["lr"] = numpy.float64(0.25)
-    return run.method.state_dict()["others"]["optimizer"]["param_groups"][0]["lr"]
+    return ranks.own_state(run.method)["others"]["optimizer"]["param_groups"][0]["lr"]
 
 
 class OptimizerStates(unittest.TestCase):

@@ -54,7 +54,8 @@ def _whole(parts: Parts, frozen: bool) -> dict[str, Any]:
 def keyed(parts: Parts, own: dict[str, Any]) -> dict[str, Any]:
     """A rank's state as torch.distributed.checkpoint needs it. That stores one value for each key,
     whichever rank has it, and does not look into a tuple."""
-    return own if parts.training.group is None else {f"rank{parts.ranks.rank}": (own,)}
+    is_alone = parts.ranks.count == 1 and parts.training.group is None
+    return own if is_alone else {f"rank{parts.ranks.rank}": (own,)}
 
 
 def _unkeyed(saved: Any) -> Any:

@@ -50,6 +50,12 @@ def read(started: Sequence[torch.Tensor]) -> list[int]:
     return [next(values[each.device]) for each in started]
 
 
+def checksums(tensors: Sequence[torch.Tensor]) -> list[int]:
+    """The sum of each one's bits as integers: a weaker hash, for use in every step."""
+    return read([each.data.view(kind).sum(dtype=kind)
+                 for each in tensors for kind in [_INTEGERS[each.element_size()]]])
+
+
 Fingerprint = tuple[tuple[int, ...], int]
 
 

@@ -13,6 +13,7 @@ from parajoule.torch import library, shards
 from parajoule.torch.memory import LARGE, copy_all, storage_of
 from parajoule.torch.model import Model
 from parajoule.torch.replica import Vectors, is_like, like
+from parajoule.torch.usage import Usage
 
 # Newer versions of PyTorch warn unless this is said.
 _UNCHECKED = {"check_invariants": False} if torch.__version__ >= "2" else {}
@@ -23,6 +24,7 @@ class GradientCopies:
     """The program keeps its gradients. The optimizer sees the method's only during an update."""
 
     may_be_late = True  # a gradient may be applied in a later step
+    usage: Usage | None = None  # The subclasses know by themselves which parameters were used.
 
     def __init__(self, vectors: Vectors) -> None:
         self.parameters, self._vectors = vectors.model.parameters, vectors
@@ -35,24 +37,33 @@ class GradientCopies:
     def put(self, numbers: Sequence[int]) -> bool:
         """Gives the method these gradients, with zeros for a parameter that took no part in the
         loss. Returns whether any did."""
-        targets, sources = [], []
+        targets, sources, absent = [], [], []
         for i in numbers:
             gradient = self.parameters[i].grad
             if gradient is None:
                 self._parts[i].zero_()
+                absent.append(i)
             else:
                 targets.append(self._parts[i])
                 sources.append(gradient.to_dense() if gradient.is_sparse else gradient)
         copy_all(targets, sources)
+        self._note_absent(absent)
         return bool(sources)
 
     def put_zeros(self, numbers: Sequence[int]) -> None:
         """The same on a rank without samples."""
         for begin, end in self._vectors.ranges(numbers):
             self.whole[begin:end].zero_()
+        self._note_absent(numbers)
+
+    def _note_absent(self, numbers: Sequence[int]) -> None:
+        if self.usage is not None:
+            self.usage.note_absent(numbers)
 
     def complete(self, has_samples: bool) -> None:
         """Called when all gradients of the step have been put."""
+        if self.usage is not None:
+            self.usage.complete()
 
     def give_means(self) -> None:
         """Called when the vector has been all-reduced, if the method does nothing else with it."""
@@ -61,8 +72,9 @@ class GradientCopies:
     def applying(self, address: int, begin: int, end: int) -> Iterator[None]:
         """Within it, `grad` is the vector at `address`, for the parameters in the range."""
         parameters, ends, parts = self.parameters, self._vectors.ends, self._vectors.parts(address)
+        unused = set() if self.usage is None else self.usage.unused(parts)
         inside = [i for i, p in enumerate(parameters)
-                  if ends[i] < end and begin < ends[i + 1] and p.requires_grad]
+                  if ends[i] < end and begin < ends[i + 1] and p.requires_grad and i not in unused]
         given = dict(zip(inside, like([parameters[i] for i in inside], [parts[i] for i in inside],
                                       is_like)))
         given.update({i: given[i].to_sparse(1) for i in self._vectors.model.sparse if i in given})

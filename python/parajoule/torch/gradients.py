@@ -124,13 +124,6 @@ class Gradients:
         for i in range(len(self._parameters)) if keeps_watching else ():
             self._note_left(i)
 
-    def dropped(self) -> list[int]:
-        """The trained parameters whose gradient the program has set to None since a pass, unless
-        it has done so for all. Call it before `changed`."""
-        parameters = self._parameters
-        found = [i for i in self._left if parameters[i].grad is None and parameters[i].requires_grad]
-        return found if len(found) < len(self._left) else []
-
     def changed(self) -> bool:
         """Whether the program has changed or replaced one since the pass that added to it.
 

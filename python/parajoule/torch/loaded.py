@@ -16,26 +16,32 @@ _WRITTEN = -1
 
 
 class Loaded:
-    """Goes by the version that PyTorch counts for each write in place."""
+    """Goes by the version that PyTorch counts for each write in place. `by_value`: it also compares
+    checksums, which show a write through `.data`, and cost a pass over the weights."""
 
-    def __init__(self, ranks: Ranks, model: Model, optimizer: Any) -> None:
+    def __init__(self, ranks: Ranks, model: Model, optimizer: Any, by_value: bool) -> None:
         self._ranks, self._model, self._optimizer = ranks, model, optimizer
-        self._versions = self._now()
+        self._by_value = by_value
+        self.forget()
         self._resumed: dict[str, fingerprints.Fingerprint] | None = None  # until the next step
         self._guard = hint_guard("looking for changes after load_state_dict()")
 
     def _now(self) -> list[int]:
         return [p._version + shards.local(p)._version for p in self._model.parameters]
 
+    def _checksums(self) -> list[int]:
+        return fingerprints.checksums(self._model.shards) if self._by_value else []
+
     def forget(self) -> None:
         """Called when the method has the weights as they are."""
-        self._versions = self._now()
+        self._versions, self._sums = self._now(), self._checksums()
 
     def own(self) -> list[int]:
         """The numbers of the parameters that were written on this rank."""
-        now = self._now()
-        return [] if now == self._versions else [
-            i for i, version in enumerate(now) if version != self._versions[i]]
+        return sorted({*_differing(self._now(), self._versions), *self.with_other_values()})
+
+    def with_other_values(self) -> list[int]:
+        return _differing(self._checksums(), self._sums)
 
     def resumed(self) -> None:
         """Called when this rank has loaded its own weights and optimizer."""
@@ -81,10 +87,14 @@ class Loaded:
     @contextlib.contextmanager
     def ignored(self) -> Iterator[None]:
         """Within it the program writes to copies."""
-        before = self.own()
+        before = _differing(self._now(), self._versions)
         try:
             yield
         finally:
-            self.forget()
+            self._versions = self._now()
             for i in before:
                 self._versions[i] = _WRITTEN
+
+
+def _differing(now: list[int], then: list[int]) -> list[int]:
+    return [] if now == then else [i for i, value in enumerate(now) if value != then[i]]

@@ -175,6 +175,15 @@ class Ranks:
             self._wait_for(private.allgather([rows], [values]), values)
         return torch.stack(rows)
 
+    def start_sum(self, values: torch.Tensor, private: Any) -> Any:
+        """Begins an all-reduce on the host, over a group from `private_group`. Returns its work."""
+        with self._peers():
+            return private.allreduce([values])
+
+    def wait_for_sum(self, work: Any, values: torch.Tensor) -> None:
+        with self._peers():
+            self._wait_for(work, values)
+
     def _rows(self, values: torch.Tensor, group: Any) -> list[torch.Tensor]:
         rows = _like(values, dist.get_world_size(group))
         with self._peers():

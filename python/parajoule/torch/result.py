@@ -7,7 +7,7 @@ from typing import Any, ContextManager, Iterator, NamedTuple
 
 import torch
 
-from parajoule.torch import consensus, library, optimizers
+from parajoule.torch import consensus, fingerprints, library, optimizers, shards
 from parajoule.torch.checks import Checks
 from parajoule.torch.copies import copied
 from parajoule.torch.ranks import Ranks
@@ -34,13 +34,29 @@ class Result:
         if not self._searched:
             self._search_copies()
         show = consensus.shown if training.group is None else consensus.written
-        with training.loaded.ignored(), self._weights(loaded), \
-                show(self._checks.consensus.values(finite)):
-            own = _swap_states(self._optimizer, self._parameters, self._server_states())
-            try:
-                yield
-            finally:
-                _swap_states(self._optimizer, self._parameters, own)
+        with _applied() as changes, training.loaded.ignored(), self._weights(loaded):
+            values = self._checks.consensus.values(finite)
+            tensors = [*(self._parameters if self._moves else []), *(each for each, _ in values)]
+            with show(values), self._watched(tensors, changes):
+                own = _swap_states(self._optimizer, self._parameters, self._server_states())
+                try:
+                    yield
+                finally:
+                    _swap_states(self._optimizer, self._parameters, own)
+
+    @contextlib.contextmanager
+    def _watched(self, tensors: list[torch.Tensor], changes: consensus.Values) -> Iterator[None]:
+        """Adds to `changes` what the program writes into these tensors, which show copies."""
+        def seen() -> list[Any]:
+            found = fingerprints.of({str(i): each for i, each in enumerate(tensors)})
+            return [(each.dtype, found.get(str(i))) for i, each in enumerate(tensors)]
+
+        before = seen()
+        yield
+        shards.reshard(self._training.replica.model.fsdp)
+        changes += [(each, shards.local(each).detach().clone())
+                    for each, then, now in zip(tensors, before, seen())
+                    if now != then and now[0] == then[0]]
 
     def _weights(self, loaded: set[int]) -> ContextManager[None]:
         """Shows those that the method evaluates."""
@@ -123,6 +139,19 @@ class Result:
             values.copy_(own)
         self._ranks.broadcast(values, source)
         return values
+
+
+@contextlib.contextmanager
+def _applied() -> Iterator[consensus.Values]:
+    """At its end the tensors in the list take their values, as if the program had loaded them."""
+    changes: consensus.Values = []
+    yield changes
+    with torch.no_grad():
+        for tensor, value in changes:
+            if shards.local(tensor).shape == value.shape:
+                shards.local(tensor).copy_(value)
+            else:
+                tensor.data = value
 
 
 class _Dense(NamedTuple):

@@ -126,7 +126,13 @@ class Server:
     def _update(self, request: library.Request) -> None:
         assert self._optimizer is not None, "a server that updates has an optimizer"
         ends = self._vectors.ends
-        gradients = [gradient if trains and request.begin <= begin and end <= request.end else None
-                     for gradient, trains, begin, end
+        gradients = [gradient if trains and request.begin <= begin and end <= request.end
+                     and _has_values(gradient) else None for gradient, trains, begin, end
                      in zip(self._vectors.parts(request.gradients), self._trains, ends, ends[1:])]
         self._optimizer.step(gradients, request.number, self._updates.longest)
+
+
+def _has_values(gradient: torch.Tensor) -> bool:
+    """A rank sends zeros for a parameter that took no part in its loss. The first element mostly
+    tells, without a pass over all."""
+    return gradient.numel() > 0 and bool(gradient.view(-1)[0] or gradient.any())

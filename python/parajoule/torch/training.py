@@ -25,8 +25,8 @@ from parajoule.torch.relay import Relay
 from parajoule.torch.replica import LazyReplica, Replica, SharedReplica, Vectors
 from parajoule.torch.server import Server
 from parajoule.torch.start import Start
-from parajoule.torch.telling import warn
 from parajoule.torch.update import Updates
+from parajoule.torch.usage import Usage
 
 Closure = Callable[[], Any]
 _TOGETHER = (library.EVALUATE, library.SAVE, library.LOAD, library.FINISH)
@@ -51,7 +51,6 @@ class Training:
         self.is_reducing = False  # between begin_all_reduce and end_all_reduce
         self._changed = False  # gradients, by the program, before they are summed
         self._entered = False
-        self._guards_outer_step = bool(traits.outer_optimizer)
         self.is_saved = False  # the program has been given its state since the last step
         self.background = Background(self.running)
         self._close = weakref.finalize(self, self.background.close) if traits.answers else None
@@ -69,9 +68,11 @@ class Training:
             self.replica = kind(vectors, start.setup.buffers)
             self._vector = (GradientCopies(vectors) if self.group is None
                             else GroupGradients(vectors, copied=not traits.own_gradients))
+            if self.group is None:
+                self._vector.usage = Usage(ranks, self.running, len(start.model.parameters))
         self.updates = Updates(self.replica, self._vector, start.optimizer, scaler)
         self.updates.group = self.group
-        self.loaded = Loaded(ranks, start.model, start.optimizer)
+        self.loaded = Loaded(ranks, start.model, start.optimizer, by_value=bool(traits.answers))
         if traits.server >= 0:
             self.background.server = Server(self.running, start.model, start.optimizer,
                                             self.updates)
@@ -99,22 +100,15 @@ class Training:
         """Returns the loss of the closure."""
         self._closure, self._loss, self._samples = closure, None, progress.samples
         watched = self.group is None  # a group reduces its gradients after the hooks have seen them
-        if closure is None and watched and not self.traits.gradients_only:
-            for i in self.gradients.dropped()[:1]:
-                warn(f"the gradient of {self.replica.model.names[i]} was set to None, which "
-                     f"{self._name} takes for zero, so momentum and weight decay still move it; "
-                     "to hold it still, use requires_grad_(False)")
         changed = self.gradients.changed()  # before a closure, the program has only zeroed them
         self._changed = closure is None and watched and changed
         resumed = self.loaded.check_resumed()
-        if self._guards_outer_step and progress.step > 0 and not resumed:
-            self._guard_outer_step()
+        if self._entered or (self.traits.outer_optimizer and progress.step > 0 and not resumed):
+            self._refuse_changed_weights()
         if not self._entered:
             self.enter()
-        elif self.loaded.own() and not resumed:
-            warn(f"the program changed {self.replica.model.names[self.loaded.own()[0]]} between "
-                 f"two steps, but {self._name} overwrites such changes; load weights before the "
-                 "first step, or use a method without servers or services")
+        if self._vector.usage is not None:
+            self._vector.usage.begin_step()
         if self.background.server is not None:
             self.background.server.note_frozen()
         self.updates.begin_step(self._changed)
@@ -162,13 +156,18 @@ class Training:
         return [(p, shards.local(p).data.clone()) for p in self.replica.model.parameters
                 if not p.requires_grad]
 
-    def _guard_outer_step(self) -> None:
-        """Warns once of a change to the model that the outer step would amplify."""
-        for i in self.loaded.own()[:1]:
-            self._guards_outer_step = False
-            warn(f"the program changed {self.replica.model.names[i]} between two steps, which the "
-                 f"outer momentum of {self._name} repeats; call method.finish() before such a "
-                 "change, and make a new Method after it")
+    def _refuse_changed_weights(self) -> None:
+        """For methods that keep weights of their own, with which the change would not last."""
+        changed = self.loaded.with_other_values() if self.traits.answers else self.loaded.own()
+        if not changed:
+            return
+        effect = (f"which {self._name} would overwrite" if self.traits.answers
+                  else f"which the outer momentum of {self._name} would repeat")
+        in_hook = ("" if self.traits.servers_update
+                   else "; bound them in a function given to optimizer.register_step_post_hook()")
+        raise RuntimeError(f"the program changed {self.replica.model.names[changed[0]]} between two "
+                           f"steps, {effect}; load weights after method.finish(), and make a new "
+                           f"Method to train on{in_hook}")
 
     def finish(self) -> None:
         self.run(library.FINISH)
@@ -176,6 +175,8 @@ class Training:
             self._close()
         self.updates.take_over.end()
         self.gradients.stop()
+        if self._vector.usage is not None:
+            self._vector.usage.finish()
         self.barred = "the method has finished; make a new Method to train on"
 
     def run(self, task: int, progress: library.Progress | None = None) -> None:
