@@ -1,4 +1,4 @@
-"""Random programs train to DDP's weights with `synchronous`, or are told why not; with any method
+"""Random programs train to DDP's weights with `synchronous`, or are refused with the cause; with any method
 the ranks' models are equal after finish().
 
 A failure prints the arguments that repeat it. PARAJOULE_TRACEBACK=1 shows the ranks' output.
@@ -20,6 +20,7 @@ from differential import features, loop, pool, verdict
 from differential.features import Program
 
 REJECTED = "DDP rejects it"
+REFUSED = "synchronous refuses it"
 CHUNK = 200  # programs whose results are in memory at once
 
 
@@ -58,6 +59,8 @@ def failures(programs: list[Program], *names: str) -> list[Failure]:
         for name in methods(program):
             if fault := verdict.fault(program, name, results[program, name], ddp):
                 found.append(Failure(program, name, fault))
+            elif name == "synchronous" and (error := results[program, name][0].error):
+                found.append(Failure(program, name, f"{REFUSED}: {error}"))
     return found
 
 
@@ -88,19 +91,23 @@ def report(failure: Failure, causes: list[Failure]) -> None:
 class Programs(unittest.TestCase):
     def test_keep_the_promise(self) -> None:
         programs = chosen(ARGUMENTS)
-        rejected, failed = 0, 0
+        rejected, refused, failed = 0, 0, 0
         causes: list[Failure] = []
         for begin in range(0, len(programs), CHUNK):
             for failure in failures(programs[begin:begin + CHUNK]):
                 if failure.kind == REJECTED:
                     rejected += 1
                     print(failure, flush=True)
+                elif failure.kind == REFUSED:
+                    refused += 1
                 else:
                     failed += 1
                     report(failure, causes)
-        print(f"{len(programs)} programs: {failed} runs failed, DDP rejected {rejected}")
+        print(f"{len(programs)} programs: {failed} runs failed, DDP rejected {rejected}, "
+              f"synchronous refused {refused}")
         self.assertEqual(failed, 0, "\n" + "\n".join(map(str, causes)))
         self.assertLessEqual(rejected, 0.02 * len(programs))
+        self.assertLessEqual(refused, 0.02 * len(programs))
 
     def test_late_updates_leave_ignored_parameters_alone(self) -> None:
         features = frozenset({"ignored_parameters", "loaded_last"})
@@ -130,7 +137,8 @@ class TheTestItself(unittest.TestCase):
         self.assertEqual({each for program in programs for each in program.features},
                          set(features.available()))
         stages.can_test("fused" in features.available(), "random programs with fused optimizers")
-        self.assertEqual({program.method for program in programs}, set(features.methods()))
+        self.assertEqual({program.method for program in programs},
+                         {"synchronous", *features.methods()})
 
     def test_a_job_that_fails_does_not_hide_the_next(self) -> None:
         found = pool.results(2, misbehaves, [("hangs",), ("raises",), ("works",)])
@@ -142,8 +150,9 @@ class TheTestItself(unittest.TestCase):
             state = {"weight": torch.tensor([1, weight], dtype=torch.float64)}
             return pool.Result(state, error, [warning] if warning else [])
 
-        told, refused = result(2, warning="learning rate"), result(error="learning rate")
+        told, refused = result(2, warning="learning rate"), result(error="communication hook")
         rates = self.PLAIN._replace(features=frozenset({"rates_differ"}))
+        hook = self.PLAIN._replace(features=frozenset({"communication_hook"}))
         for program, ours, kind in [
                 (self.PLAIN, [result(), result()], ""),
                 (self.PLAIN, [result(1 + 2**-52)] * 2, "unlike DDP"),
@@ -151,8 +160,9 @@ class TheTestItself(unittest.TestCase):
                 (self.PLAIN, [result(torch.nan)] * 2, "not finite"),
                 (self.PLAIN, [told, told], "needless warning"),
                 (self.PLAIN, [refused, refused], "error"),
-                (rates, [told, told], ""), (rates, [told, result(2)], "unlike DDP"),
-                (rates, [refused, refused], ""), (rates, [refused, pool.LOST], "error")]:
+                (rates, [result(warning="learning rate")] * 2, ""),
+                (rates, [told, told], "unlike DDP"), (hook, [refused, refused], ""),
+                (hook, [refused, pool.LOST], "error"), (hook, [refused, result()], "error")]:
             fault = verdict.fault(program, "synchronous", ours, [result(), result()]) or ""
             self.assertEqual(fault.partition(":")[0], kind, ours)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Collection, Sequence
+from typing import Callable, Collection, Sequence
 
 import torch
 
@@ -16,8 +16,11 @@ class SharedBuffers:
     """Broadcasts only the buffers that were seen to differ: most are constants, or running
     statistics, which training does not read."""
 
-    def __init__(self, ranks: Ranks, model: Model, layers: Collection[torch.nn.Module]) -> None:
-        """Only the buffers of these `layers` are shared."""
+    def __init__(self, ranks: Ranks, model: Model, layers: Collection[torch.nn.Module],
+                 is_joined: Callable[[], bool]) -> None:
+        """Only the buffers of these `layers` are shared. Within `join()`, DDP takes those of the
+        last rank."""
+        self._is_joined = is_joined
         buffers = [each for each in [*model.buffers, *model.own_buffers]
                    if ranks.count > 1 and each.layer in layers
                    and id(each.now()) not in model.ignored]
@@ -45,12 +48,13 @@ class SharedBuffers:
         self._broadcast(found)
         self._shared += found
 
-    def after_step(self, synced_passes: int, joined: bool) -> None:
+    def share(self, is_first_step: bool = False) -> None:
+        """All ranks call it after each all-reduce, as DDP broadcasts before the pass that follows."""
+        if is_first_step and self._unshared:
+            self.compare(self._ranks.told(fingerprints.of(self.unshared())), 0)
         self._broadcast(self._shared)
-        if self._shared and (synced_passes > 1 or joined):
-            ddp = "from the last rank in join()" if joined else "in each pass outside of no_sync()"
-            warn(f"the ranks take the buffer {self._shared[0].path} from rank 0 once a step, but "
-                 f"under DDP {ddp}, so the weights may differ")
+
+    def after_step(self) -> None:
         for layer, path in self._norms.items():
             if layer.training:
                 self._apart.add(layer)
@@ -66,7 +70,9 @@ class SharedBuffers:
         tensors = [each.now() if each.exists else torch.empty(0, device=self._device)
                    for each in buffers]
         sizes = torch.tensor([each.numel() * each.element_size() for each in tensors])
-        self._ranks.broadcast(sizes)  # a buffer may have grown, also on this rank alone
+        source = self._ranks.count - 1 if self._is_joined() else 0
+        self._ranks.broadcast(sizes, source)  # a buffer may have grown, also on this rank alone
         for tensor, size in zip(tensors, sizes.tolist()):
             fits = size == tensor.numel() * tensor.element_size()
-            self._ranks.broadcast(tensor if fits else tensor.new_empty(size, dtype=torch.uint8))
+            self._ranks.broadcast(tensor if fits else tensor.new_empty(size, dtype=torch.uint8),
+                                  source)

@@ -40,12 +40,13 @@ class Checks:
         model, traits = training.replica.model, training.traits
         like_ddp = bool(traits.gradients_only)
         self.consensus = Consensus(ranks, model, like_ddp)
-        self._buffers = SharedBuffers(ranks, model,
-                                      wrappers.broadcast_layers(model.module) if like_ddp else ())
-        self._ranks, self._optimizer, self._wrappers = ranks, optimizer, wrappers
+        self.buffers = SharedBuffers(ranks, model,
+                                     wrappers.broadcast_layers(model.module) if like_ddp else (),
+                                     lambda: wrappers.joined)
+        self._ranks, self._optimizer = ranks, optimizer
         self._gradients, self._model = training.gradients, model
         self._guard = hint_guard("comparing the ranks' data, learning rates and weights")
-        self._is_due = False
+        self._is_due, self._has_groups = False, training.group is not None
         self.steps, self._history, self._warned = 0, 0, False
         # Ranks that need not wait for each other meet only after the first step.
         free = traits.own_pace or traits.answers
@@ -67,9 +68,9 @@ class Checks:
         self._is_due |= self.steps in self._checked
         if self._is_due and (self.steps <= _CHECKED[1] or not was_local):
             self.compare()
-        # Without a wrapper, nothing tells which passes would be in no_sync().
-        synced = self._wrappers.synced_passes() if self._wrappers.groups else self._gradients.passes
-        self._buffers.after_step(synced, self._wrappers.joined)
+        if self._has_groups:  # Otherwise the Reducer shares them.
+            self.buffers.share()
+        self.buffers.after_step()
         self._prepare()
 
     def compare(self) -> None:
@@ -78,14 +79,14 @@ class Checks:
         if self._ranks.count == 1:
             return
         seen, buffers, stages = zip(*self._ranks.told((
-            self._guard.call(self._seen), fingerprints.of(self._buffers.unshared()),
+            self._guard.call(self._seen), fingerprints.of(self.buffers.unshared()),
             list(stages_of(self._model.module)) if self.steps == 1 else [])))
         for rank, other in enumerate(stages):
             if other != stages[0]:
                 raise RuntimeError(other_stages(0, rank))
         if None not in seen:
             self._guard.call(self._warn, list(seen))
-        self._buffers.compare(buffers, self.steps)
+        self.buffers.compare(buffers, self.steps)
 
     def _seen(self) -> _Seen:
         first = self._gradients.fingerprints if self.steps == 1 else None

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import functools
 import gc
-import operator
 import weakref
 from typing import Any, Iterator
 
@@ -87,7 +86,7 @@ class Wrappers:
             if not isinstance(wrapper.reducer, _Idle):
                 _switch_off(wrapper)
             wrapper.reducer.users[self] = at_join
-        self._synced = [each.reducer.passes for each in self._off]
+        self.end_step()
 
     def joined_ranks(self, within: tuple[int, ...]) -> list[tuple[int, ...]]:
         """The global ranks of each wrapper, once it is kept `within` a group."""
@@ -125,10 +124,9 @@ class Wrappers:
                 if not wrapper.reducer.users:
                     _switch_on(wrapper)
 
-    def synced_passes(self) -> int:
-        """The number of passes outside of no_sync() since the last call."""
-        before, self._synced = self._synced, [each.reducer.passes for each in self._off]
-        return max(map(operator.sub, self._synced, before), default=0)
+    def end_step(self) -> None:
+        """Only a wrapper that is called again would all-reduce again."""
+        self._synced = [each.reducer.passes for each in self._off]
 
 
 def is_all_reduced(model: torch.nn.Module) -> bool:

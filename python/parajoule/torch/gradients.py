@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import collections
 import weakref
 from typing import Any, Callable, NamedTuple, Sequence
 
@@ -35,7 +34,6 @@ class Gradients:
         self.fingerprints: dict[int, torch.Tensor] | None = None  # taken while this is a dict
         self.fresh = False  # There was a backward pass since the last step.
         self.no_sync = False  # The program wants this rank's own gradients.
-        self.passes = 1  # of the last step with fingerprints
         self._vector, self._parameters = vector, vector.parameters
         self._hand_over = weakref.WeakMethod(hand_over)
         self._arrives: Callable[[], Callable[[int], None] | None] = lambda: None
@@ -45,7 +43,6 @@ class Gradients:
         self._waiting: list[int] = []  # to be handed over
         self._elements = 0  # of these
         self._left: dict[int, _Left] = {}
-        self._passes: collections.Counter[int] = collections.Counter()  # with fingerprints
         self._guard = hint_guard("comparing gradients")
         self._hooks = [_watch(p, i, weakref.ref(self)) for i, p in enumerate(self._parameters)]
         self._identities = set(map(id, self._parameters))
@@ -75,7 +72,6 @@ class Gradients:
         fingerprint = self._note_left(i)
         if self.fingerprints is not None and fingerprint is not None:
             self.fingerprints[i] = fingerprint
-            self._passes[i] += 1
         if self._due is not None:
             self._note_complete(i)
 
@@ -130,8 +126,6 @@ class Gradients:
         Asked once a step: a pass that is older says nothing any more.
         """
         left, self._left, self.fresh = self._left, {}, False
-        self.passes = max(self._passes.values(), default=self.passes)
-        self._passes.clear()
         shared = {identity for each in self._later for identity in each._identities}
         pairs = [(then, p.grad) for i, then in left.items() for p in [self._parameters[i]]
                  if p.grad is not None and id(p) not in shared]

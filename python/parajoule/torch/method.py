@@ -90,7 +90,8 @@ class Method:
         self._result = Result(self._ranks, self._training, optimizer, self._checks)
         self._rates = Rates(name, self._ranks, self._training, optimizer)
         self._samples.watch(start.model, optimizer, passes)
-        self._reducer = (Reducer(self._ranks, self._training, self._samples, self._wrappers, passes)
+        self._reducer = (Reducer(self._ranks, self._training, self._samples, self._wrappers,
+                                 self._checks.buffers, passes)
                          if traits.gradients_only and group is None else None)
         self._bypass = Bypass(start.model, given, self._training.updates)
         others = {"optimizer": optimizer, "scaler": scaler, "sampler": sampler,

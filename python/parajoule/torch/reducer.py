@@ -10,6 +10,7 @@ import torch
 
 from parajoule.torch import ddp, library
 from parajoule.torch.backward import BackwardEnd
+from parajoule.torch.buffers import SharedBuffers
 from parajoule.torch.own_gradients import OwnGradients
 from parajoule.torch.ranks import Ranks
 from parajoule.torch.samples import Samples
@@ -36,9 +37,9 @@ class Reducer:
     """
 
     def __init__(self, ranks: Ranks, training: Training, samples: Samples, wrappers: ddp.Wrappers,
-                 passes: int) -> None:
+                 buffers: SharedBuffers, passes: int) -> None:
         self._ranks, self._training, self._samples = ranks, training, samples
-        self._wrappers, self._passes_per_step = wrappers, passes
+        self._wrappers, self._buffers, self._passes_per_step = wrappers, buffers, passes
         self._gradients, self._model = training.gradients, training.replica.model
         self._own = OwnGradients(self._model.parameters) if ranks.count > 1 else None
         self._is_first = True  # It is not yet known whether steps get `samples`.
@@ -132,6 +133,7 @@ class Reducer:
     def _end_all_reduce(self, left: list[int] | None = None) -> None:
         self._training.end_all_reduce(left)
         self._gradients.all_reduced(keeps_watching=self._is_first)
+        self._buffers.share(self._is_first)
         self._all_reduces, self._has_own = self._all_reduces + 1, False
 
     def _count_ranks(self, in_pass: bool) -> tuple[int, int]:
@@ -213,6 +215,7 @@ class Reducer:
         self._last_step = in_passes, self._step_reduces
         self._passes = self._all_reduces = 0
         self._step_reduces = False
+        self._wrappers.end_step()
 
     def _forget_own(self) -> None:
         if self._own is not None:

@@ -26,40 +26,51 @@ WRAPPER = (
 LOOP = (
     "closure", "accumulation", "no_sync", "zero_in_place", "zero_after_step", "kept_gradients",
     "clip", "clip_by_hand", "before_update", "scaler", "take_over", "evaluation", "clamped",
-    "loaded", "loaded_last", "resumed", "restarted")
-ALL = (*MODEL, *OPTIMIZER, *WRAPPER, *LOOP, "gloo", "three_ranks")
+    "loaded", "loaded_last", "resumed", "restarted", "loaded_in_averaged", "samples")
+# The program uses its gradients between backward() and the step.
+BETWEEN = ("logged_norm", "surgery", "sharpness", "overflow_guard", "own_scaler", "kept_view")
+ALL = (*MODEL, *OPTIMIZER, *WRAPPER, *LOOP, *BETWEEN, "gloo", "three_ranks")
 
-# A program with one of these may get an error or a warning with these words instead of DDP's
-# weights. Every other feature must train as under DDP, without a message.
-MAY_BE_TOLD = {"rates_differ": "learning rate", "communication_hook": "communication hook",
-               "clip_by_hand": "method.clip()", "data_buffer": "buffer",
-               "frozen_later": "still had a gradient"}
-# The other methods may also say that a server or a service cannot follow these, or that
-# their own state was left out.
-MAY_BE_TOLD_BY_OTHERS = {"loaded": "between two steps", "clamped": "between two steps",
-                         "ignored_parameters": "a server updates the weights",
-                         "restarted": "does not know of an earlier decay"}
+# A program with one of these may get an error with these words instead of DDP's weights.
+MAY_BE_REFUSED = {"communication_hook": "communication hook"}
+# The other methods may also say that they cannot follow these.
+MAY_BE_REFUSED_BY_OTHERS = {
+    **dict.fromkeys(("loaded", "clamped", "kept_view", "sharpness"), "between two steps"),
+    **dict.fromkeys(("clip_by_hand", "surgery"), "method.clip()"),
+    "rates_differ": "learning rate", "ignored_parameters": "a server updates the weights"}
+# These are the program's mistakes. The warning does not excuse other weights than DDP's.
+MAY_WARN = {"rates_differ": "learning rate", "restarted": "does not know of an earlier decay"}
 
 # With these, DDP adds in another order or divides at another point, so the last bits may differ.
 _ROUNDED = ("three_ranks", "sparse_embedding", "accumulation")
+_CHANGING = ("clip_by_hand", "surgery", "sharpness", "overflow_guard", "own_scaler")
 
 _NEEDS = {"frozen_later": "find_unused_parameters", "unused": "find_unused_parameters",
           "unused_on_a_rank": "find_unused_parameters",
           "unused_in_some_steps": "find_unused_parameters", "sparse_adam": "sparse_embedding"}
 _ONE_OF = [("momentum", "adamw", "adagrad", "rebinding"), ("foreach", "fused", "rebinding"),
            ("step_schedule", "cosine_schedule"), ("accumulation", "no_sync"),
-           ("clip", "clip_by_hand"), ("resumed", "restarted"), ("float32", "mixed_types")]
+           ("clip", "clip_by_hand"), ("resumed", "restarted"), ("float32", "mixed_types"),
+           ("scaler", "own_scaler", "overflow_guard"), ("surgery", "sharpness", "kept_gradients")]
 _LISTS = ("two_optimizers", "sparse_adam")
 _EXCLUDES = {
     # PyTorch rejects these.
     "static_graph": ("unused_in_some_steps", "frozen_later", "no_sync"),
+    "gradient_as_bucket_view": ("kept_view",),
     "checkpointed_reentrant": ("find_unused_parameters",),
-    "sparse_embedding": ("clip", "clip_by_hand"),  # 1.13 leaves a sparse gradient unclipped
+    "sparse_embedding": ("clip", "clip_by_hand", *BETWEEN),  # 1.13 leaves a sparse gradient unclipped
     # These make no sense together, or leave DDP's own ranks with unequal models.
     "no_wrapper": ("inner_module", "no_broadcast_buffers", "ignored_parameters", "join",
                    "communication_hook"),
-    "ignored_parameters": ("clip", "clip_by_hand"),
-    "scaler": ("kept_gradients", "clip_by_hand"),
+    "ignored_parameters": ("clip", "clip_by_hand", "overflow_guard"),
+    "scaler": ("kept_gradients", "surgery", "sharpness"),
+    "own_scaler": ("kept_gradients", "surgery", "sharpness", "closure", "resumed", "clip",
+                   "before_update", *_LISTS),
+    "overflow_guard": ("kept_gradients", "closure", "sharpness"),
+    "closure": ("surgery", "sharpness"),
+    "rates_differ": ("restarted", "join"),  # DDP's ranks are apart, and these choose among them.
+    # The step is told too late how to weight the gradients; ddp_test.py has that refusal.
+    "samples": (*_CHANGING, "logged_norm", "take_over", "data_buffer"),
     "take_over": _LISTS,
     "restarted": ("data_buffer",),
     # The bound for rounding is one for float64.
@@ -102,6 +113,8 @@ def available() -> list[str]:
 
 def methods(features: AbstractSet[str] = frozenset()) -> list[str]:
     """The methods besides `synchronous` that docs/pytorch.md promises for such a program."""
+    if features & {"overflow_guard", "own_scaler"}:  # Single ranks would skip a step.
+        return []
     refused = {"synchronous", "lsgd"}
     refused.update(name for name, more in _SGD_ONLY.items() if features & {*_NOT_SGD, *more})
     if features & {"scaler", "before_update"}:
@@ -114,8 +127,10 @@ def _go_together(features: set[str]) -> bool:
             features & {"adamw", "fused"}):
         return False  # they take no sparse gradients
     if "scaler" in features and not hasattr(torch.amp, "GradScaler") and (
-            features & {"two_optimizers", "sparse_embedding"}):
+            features & {"two_optimizers", "sparse_embedding", "clip_by_hand"}):
         return False  # the stand-in of scaler.py serves one optimizer with dense gradients
+    if {"scaler", "clip_by_hand"} <= features and features & {"closure", "take_over"}:
+        return False  # A program that calls scaler.unscale_() takes the plain step.
     return (all(len(features.intersection(group)) <= 1 for group in _ONE_OF)
             and all(features.isdisjoint(_EXCLUDES.get(each, ())) for each in features))
 
@@ -123,14 +138,15 @@ def _go_together(features: set[str]) -> bool:
 def drawn(seed: int) -> Program:
     """The first feature and the method go round with the seed, so few seeds reach them all."""
     chance = random.Random(seed)
-    # A message excuses any weights, so the features that may be told are rare.
-    weights = [0.2 if each in MAY_BE_TOLD else 6 if each == "gloo" else
-               2 if each in ("closure", "momentum", "adamw", "no_wrapper", "three_ranks") else 1
+    weights = [0.05 if each in MAY_BE_REFUSED else 6 if each == "gloo" else
+               2 if each in ("closure", "momentum", "adamw", "no_wrapper", "three_ranks",
+                             "clip_by_hand") else 1
                for each in ALL]
     method = methods()[seed % len(methods())]
     features: set[str] = set()
     for feature in [ALL[seed % len(ALL)], *chance.choices(ALL, weights, k=chance.randint(2, 16))]:
         more = features | {feature, _NEEDS.get(feature, feature)}
-        if feature in available() and _go_together(more) and method in methods(more):
+        if feature in available() and _go_together(more) and method in (methods(more) or [method]):
             features = more
+    method = method if methods(features) else "synchronous"
     return Program(seed, frozenset(features), method)

@@ -20,6 +20,7 @@ from differential.model import WIDTH, Network
 
 DDP = "DDP"  # in place of a method's name
 STEPS, NORM = 6, 0.25
+NORMS = "logged norms"  # the key for them in a result
 _OPTIONS: dict[str, dict[str, Any]] = {
     "local_sgd": {"period": 4}, "daso": {"steps_per_epoch": 2, "epochs": 3, "ranks_per_node": 1}}
 
@@ -53,9 +54,11 @@ class Training:
         self.wrapper: Any = _wrapped(program, self.model) if wraps else self.model
         self.optimizers = optimizers.optimizers(program, self.model)
         self.schedulers = optimizers.schedulers(program, self.optimizers)
-        self.scaler = scaler.scaler(1024.0) if self.has("scaler") else None
+        self.scaler = scaler.scaler(1024.0) if self.has("scaler", "own_scaler") else None
         self.parameters = list(optimizers.trained(self.model).values())
         self.passes = 2 if self.has("accumulation", "no_sync") else 1
+        self.norms: list[float] = []
+        self.kept: dict[torch.Tensor, torch.Tensor] = {}  # views of the last step's gradients
 
     def train(self, steps: range) -> None:
         with self.wrapper.join() if self.has("join") else contextlib.nullcontext():
@@ -75,29 +78,65 @@ class Training:
             for optimizer in self.optimizers:
                 optimizer.zero_grad(set_to_none=not self.has("zero_in_place"))
 
-    def backward(self, step: int) -> torch.Tensor:
+    def no_sync(self) -> Any:
+        return self.wrapper.no_sync()
+
+    def accumulate(self, step: int, first_part: int = 0) -> torch.Tensor:
+        for part in range(self.passes):
+            with self.no_sync() if self.has("no_sync") and part == 0 else contextlib.nullcontext():
+                loss = self.loss(step, first_part + part) / self.passes
+                overflows = (step, self.rank) == (1, 1) and (self.scaler or self.has("overflow_guard"))
+                scaled = loss * torch.inf if overflows else loss
+                (self.scaler.scale(scaled) if self.scaler else scaled).backward()
+        return loss.detach()
+
+    def gradients(self) -> dict[torch.Tensor, torch.Tensor]:
+        own = set(self.model.blocks["ignored_parameters"].parameters()) if self.has(
+            "ignored_parameters") else set()
+        return {p: p.grad for p in self.parameters if p.grad is not None and p not in own}
+
+    def second_pass(self, step: int) -> dict[torch.Tensor, torch.Tensor]:
+        """Returns copies of the first one's gradients."""
+        first = {p: gradient.clone() for p, gradient in self.gradients().items()}
+        shift = {p: 0.01 * gradient for p, gradient in first.items() if self.has("sharpness")}
+        for p, by in shift.items():
+            p.data.add_(by)
+        self.zero_grad(step)
+        self.accumulate(step, first_part=2)
+        for p, by in shift.items():
+            p.data.sub_(by)
+        return first
+
+    def backward(self, step: int) -> torch.Tensor | None:
+        """Returns None if the step is to be skipped."""
         if not self.has("zero_after_step"):
             self.zero_grad(step)
-        for part in range(self.passes):
-            local = self.has("no_sync") and part == 0 and self.wrapper is not self.model
-            with self.wrapper.no_sync() if local else contextlib.nullcontext():
-                loss = self.loss(step, part) / self.passes
-                if self.scaler is None:
-                    loss.backward()
-                else:  # one rank overflows in one step
-                    factor = torch.inf if (step, self.rank) == (1, 1) else 1
-                    self.scaler.scale(loss * factor).backward()
+        loss = self.accumulate(step)
+        if self.has("surgery", "sharpness"):
+            first = self.second_pass(step)
+            for p, gradient in self.gradients().items() if self.has("surgery") else ():
+                if p in first:  # Where the two gradients conflict, only the first counts.
+                    gradient.copy_(first[p] + gradient * (gradient * first[p] > 0))
+        if self.has("logged_norm"):
+            self.norms.append(sum(float(each.double().norm()) for each in self.gradients().values()))
+        if self.has("overflow_guard") and not all(
+                each.isfinite().all() for each in self.gradients().values()):
+            self.model.zero_grad(set_to_none=True)
+            return None
         if self.has("clip_by_hand"):
+            for optimizer in self.optimizers if self.scaler else ():
+                self.scaler.unscale_(optimizer)
             clip_grad_norm_(self.parameters, NORM)
-        return loss.detach()
+        return loss
 
     def halve_gradient(self) -> None:
         if self.model.last.weight.grad is not None:
             self.model.last.weight.grad.mul_(0.5)
 
     def update(self, backward: Any) -> None:
-        backward()
-        if self.scaler is not None:
+        if backward() is None:
+            return
+        if self.scaler is not None and not self.has("clip_by_hand"):
             for optimizer in self.optimizers:
                 self.scaler.unscale_(optimizer)
         if self.has("before_update"):
@@ -113,6 +152,10 @@ class Training:
             self.scaler.update()
 
     def after_update(self, step: int) -> None:
+        if self.has("kept_view"):
+            for p, gradient in self.kept.items():
+                p.data.sub_(gradient.nan_to_num(0, 0, 0).clamp(-1, 1), alpha=0.001)
+            self.kept = {p: gradient.detach() for p, gradient in self.gradients().items()}
         if self.has("zero_after_step"):
             self.zero_grad(step + 1)
         for scheduler in self.schedulers:
@@ -130,7 +173,7 @@ class Training:
 
     def evaluate(self, step: int) -> None:
         self.wrapper.eval()
-        with torch.no_grad():
+        with self.averaged(), torch.no_grad():
             self.loss(step, part=-1)
         self.wrapper.train()
 
@@ -145,6 +188,9 @@ class Training:
         """The objects whose states a checkpoint has."""
         return [self.model, *self.optimizers, *self.schedulers, *filter(None, [self.scaler])]
 
+    def averaged(self) -> Any:
+        return contextlib.nullcontext()
+
     def finish(self) -> None:
         pass
 
@@ -158,28 +204,32 @@ class WithMethod(Training):
         self.method = Method(
             name, self.model if self.has("inner_module") else self.wrapper,
             self.optimizers if len(self.optimizers) > 1 else self.optimizers[0],
-            scaler=self.scaler, passes=self.passes if self.has("closure") else 1,
+            scaler=self.scaler if self.has("scaler") else None, passes=self.passes if self.has("closure") else 1,
             shared_memory=not self.has("gloo"), **_OPTIONS.get(name, {}))
         if self.has("clip"):
             self.method.clip(NORM)
         if self.has("before_update"):
             self.method.before_update(self.halve_gradient)
-        if self.has("take_over"):
+        if self.has("take_over", "own_scaler"):
             self.method.take_over()
 
+    def no_sync(self) -> Any:
+        return self.method.no_sync() if self.has("no_wrapper") else super().no_sync()
+
     def update(self, backward: Any) -> None:
-        step: Any = self.optimizers[0].step if self.has("take_over") else self.method.step
-        if self.has("closure"):
+        step: Any = self.optimizers[0].step if self.has("take_over") else functools.partial(
+            self.method.step, samples=6 if self.has("samples") else None)
+        if self.has("own_scaler"):
+            super().update(backward)
+        elif self.has("closure"):
             step(backward)
         elif self.needs_loss:
             self.method.step(loss=backward())
-        else:
-            backward()
+        elif backward() is not None:
             step()
 
-    def evaluate(self, step: int) -> None:
-        with self.method.averaged():
-            super().evaluate(step)
+    def averaged(self) -> Any:
+        return self.method.averaged()
 
     def checkpointed(self) -> list[Any]:
         return [self.method, *self.schedulers] if self.has("resumed") else super().checkpointed()
@@ -197,6 +247,7 @@ def _continued(old: Training, make: Any) -> Training:
     if old.has("resumed"):
         old.finish()
     new: Training = make()
+    new.norms = old.norms
     file.seek(0)
     for each, state in zip(new.checkpointed(), torch.load(file, weights_only=False)):
         each.load_state_dict(state)
@@ -204,7 +255,7 @@ def _continued(old: Training, make: Any) -> Training:
 
 
 def trained(program: Program, name: str) -> dict[str, torch.Tensor]:
-    """The model's state_dict after the training."""
+    """The model's state_dict after the training, and the norms that the program has logged."""
     torch.set_default_dtype(torch.float32 if program.has("float32") else torch.float64)
 
     def make() -> Training:
@@ -219,5 +270,9 @@ def trained(program: Program, name: str) -> dict[str, torch.Tensor]:
         training.train(range(STEPS))
     if program.has("loaded_last"):
         training.load_weights()
+    if program.has("loaded_in_averaged"):
+        with training.averaged():
+            training.load_weights()
     training.finish()
-    return {key: value.clone() for key, value in training.model.state_dict().items()}
+    return {NORMS: torch.tensor(training.norms, dtype=torch.float64).nan_to_num(-1, -1),
+            **{key: value.clone() for key, value in training.model.state_dict().items()}}
