@@ -29,7 +29,7 @@ if(PARAJOULE_MPI)
   endforeach()
 endif()
 
-set(cases one_machine same_weights refusals dead_rank leave_and_join mpirun_loses_a_rank)
+set(cases one_machine same_weights refusals other_data dead_rank leave_and_join mpirun_loses_a_rank)
 set(long_cases eight_ranks eight_gossiping_ranks hanging_rank)
 
 set(cluster ${PARAJOULE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/cluster.py)

@@ -187,6 +187,36 @@ def refusals(bench: Cluster) -> None:
     assert not bench.records() and not list(bench.folder.glob("checkpoints/*"))
 
 
+def other_data(bench: Cluster) -> None:
+    """A host whose copy of the data has other labels neither starts nor joins."""
+    bench.file.write_text(bench.file.read_text().replace(str(bench.folder), "."))
+    copy = bench.folder / "copy"
+    copy.mkdir()
+    for file in bench.folder.glob("*-ubyte"):
+        shutil.copy(file, copy)
+    labels = copy / "train-labels-idx1-ubyte"
+    content = labels.read_bytes()
+    labels.write_bytes(content[:-2] + content[:-3:-1])  # The last two change places.
+    reason = "the training set's checksum of the labels is"
+
+    def on_copy(words: list[str], **variables: str) -> Process:
+        return Process(bench, ["env", "-C", str(copy), *words], {"PARAJOULE_NODE": "b", **variables})
+
+    first = bench.rank(0, 2, [])
+    on_copy(bench.train([]), RANK="1", WORLD_SIZE="2", MASTER_ADDR="localhost",
+            MASTER_PORT=str(bench.port)).ends(USAGE, f"rank 1: {reason}")
+    first.ends(USAGE, f"rank 1: {reason}")
+    assert not bench.records()
+
+    settings = [*ELASTIC, ENDLESS]
+    first = bench.rank(0, 1, settings)
+    first.awaits("step", lambda: bench.last_step() > 0)
+    assert reason in on_copy([*bench.train(settings), "--join", f"localhost:{bench.port}"]).ends(USAGE)
+    first.says("with 1 rank")
+    first.process.terminate()
+    first.ends(STOPPED)
+
+
 def dead_rank(bench: Cluster) -> None:
     """Without `elastic`, a rank that dies on another node ends the run and is named."""
     first = bench.rank(0, 2, [], PARAJOULE_NODE="a")
@@ -280,6 +310,7 @@ CASES = {
     "one_machine": one_machine,
     "same_weights": same_weights,
     "refusals": refusals,
+    "other_data": other_data,
     "dead_rank": dead_rank,
     "leave_and_join": leave_and_join,
     "mpirun_loses_a_rank": loses_a_rank("kill_forward", **BY_MPIRUN),

@@ -82,10 +82,14 @@ Start start_of(const experiment::Experiment& experiment, launch::Begin begin) {
 }
 
 train::MemoryPlan make_parts(const experiment::Experiment& experiment, Start start) {
+  return make_parts(experiment, checked_data_sets(experiment, start), start);
+}
+
+DataSets checked_data_sets(const experiment::Experiment& experiment, Start start) {
   check_settings(experiment, start);
-  const DataSets data = open_data_sets(experiment);
+  DataSets data = open_data_sets(experiment);
   if (start == Start::anew) data::need_distinct(*data.training, *data.validation);
-  return make_parts(experiment, data, start);
+  return data;
 }
 
 train::MemoryPlan make_parts(const experiment::Experiment& experiment, const DataSets& data,

@@ -43,6 +43,8 @@ struct DataSets {
   std::shared_ptr<const data::Dataset> training, validation;
 };
 DataSets open_data_sets(const experiment::Experiment& experiment);
+/// The settings are checked first, and the sets of a new run must be distinct.
+DataSets checked_data_sets(const experiment::Experiment& experiment, Start start);
 train::MemoryPlan make_parts(const experiment::Experiment& experiment, const DataSets& data,
                              Start start);
 nn::Net make_model(const experiment::Choice& model, const data::Dataset& training);

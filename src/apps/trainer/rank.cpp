@@ -38,6 +38,7 @@
 #include "runs/launch/exit_status.h"
 #include "runs/launch/notes.h"
 #include "runs/launch/surroundings.h"
+#include "training/data/description.h"
 #include "training/nn/backend.h"
 #include "training/train/stop.h"
 #include "training/train/train.h"
@@ -354,13 +355,28 @@ class Rank {
     const train::Neighbours neighbours = neighbours_in(world);
     train::DeviceChoice device;
     together(world, [&] { device = train::choose_device(experiment_, hardware_.machine, world); });
+    DataSets data = common_data_sets(world);
     std::string line;
     together(world, [&] {
-      train::MemoryPlan memory = make_parts(experiment_, start_);
+      train::MemoryPlan memory = make_parts(experiment_, data, start_);
+      data = {};  // They must not count as memory that is in use.
       memory.require_fit(device, neighbours, neighbours.on_node);
       if (rank_ == 0 && !options_.folder) line = memory.text();
     });
     return line;
+  }
+
+  /// Each host may have its own copy of the data.
+  DataSets common_data_sets(comm::Communicator& world) const {
+    DataSets data;
+    std::string own;
+    together(world, [&] {
+      data = checked_data_sets(experiment_, start_);
+      own = data::description_of(*data.training, *data.validation);
+    });
+    const std::string first = from_first(world, own);
+    together(world, [&] { data::need_same_data(own, first); });
+    return data;
   }
 
   void meet_again(comm::Communicator& world) {
@@ -381,9 +397,9 @@ class Rank {
 
   /// What the launcher does for the ranks it starts; those of srun and mpirun do it together.
   void begin(comm::Communicator& world) {
-    const std::string memory = check_parts(world);
     const std::string first = from_first(world, common_settings(experiment_));
     together(world, [&] { need_same(first); });
+    const std::string memory = check_parts(world);
     agree_on_folder(world);
     together(world, [this] { open_note(); });
     say(memory);

@@ -335,8 +335,7 @@ Handover::State state_to_hand_over(Job& job, const Position& position) {
   job.model.optimizer->save(optimizer);
   job.model.loss_scale.save(loss_scale);
   save(state.common, position);
-  state.common.put(samples, job.training->size());
-  state.common.put(training_print, std::span(std::as_const(job.training_print)));
+  state.common.put("data", std::string_view(job.data_description));
   state.common.nest("schedule", schedule);
   state.common.nest("convolutions", job.model.convolutions);
   state.own.nest("optimizer", optimizer);
@@ -348,15 +347,7 @@ Handover::State state_to_hand_over(Job& job, const Position& position) {
 }
 
 void take_up(Job& job, Position& position, const Handover::State& state) {
-  if (state.common.whole(samples) != job.training->size())
-    throw base::Error(base::Fault::environment,
-                      fmt::format("the training set has {} samples here, but {} in the run; copy "
-                                  "the same data to this machine",
-                                  job.training->size(), state.common.whole(samples)));
-  if (change_of(state.common, training_print, job.training_print) == data::Change::replaced)
-    throw base::Error(
-        base::Fault::environment,
-        "the training data differ from the run's; copy the same data to this machine");
+  data::need_same_data(job.data_description, state.common.text("data"));
   position = load_position(state.common);
   job.model.convolutions = state.common.part("convolutions").owning();
   job.load("schedule", state.common.part("schedule"));
