@@ -82,11 +82,14 @@ std::vector<base::Option> of_lamb() {
   return options;
 }
 
+// The learning rates are those of Goyal et al. (arXiv:1706.02677) for sgd, and the defaults of
+// PyTorch for adam and adamw, and of timm for lamb and for lars at the same trust coefficient.
 std::vector<Entry> table() {
   return {
       {"sgd",
        "stochastic gradient descent, with classical or Nesterov momentum",
        "Sutskever et al., ICML 2013",
+       "0.1",
        {{.name = "momentum",
          .kind = Kind::number,
          .fallback = "0.9",
@@ -101,13 +104,13 @@ std::vector<Entry> table() {
         decay()},
        make_sgd},
       {"adam", "Adam; weight decay is added to the gradient",
-       "Kingma, Ba, ICLR 2015, arXiv:1412.6980", moments("0"), make_adam},
+       "Kingma, Ba, ICLR 2015, arXiv:1412.6980", "0.001", moments("0"), make_adam},
       {"adamw", "Adam with decoupled weight decay, which acts on the weights directly",
-       "Loshchilov, Hutter, ICLR 2019, arXiv:1711.05101", moments("0.01"), make_adamw},
+       "Loshchilov, Hutter, ICLR 2019, arXiv:1711.05101", "0.001", moments("0.01"), make_adamw},
       {"lars", "SGD for large batches; each layer's learning rate is scaled by its norm",
-       "You, Gitman, Ginsburg, arXiv:1708.03888", of_lars(), make_lars, true},
+       "You, Gitman, Ginsburg, arXiv:1708.03888", "1", of_lars(), make_lars, true},
       {"lamb", "AdamW for large batches; each layer's step is scaled by its norm",
-       "You et al., ICLR 2020, arXiv:1904.00962", of_lamb(), make_lamb, true},
+       "You et al., ICLR 2020, arXiv:1904.00962", "0.001", of_lamb(), make_lamb, true},
   };
 }
 

@@ -18,6 +18,8 @@ struct Entry {
   std::string_view name;  ///< as in `optimizer = "sgd"`
   std::string_view summary;
   std::string_view paper;
+  /// The default of the key `learning_rate`, as in an experiment file.
+  std::string_view learning_rate;
   std::vector<base::Option> options;
   /// Throws Error{usage} for settings that exclude each other.
   std::unique_ptr<Optimizer> (*make)(const base::Settings&, const layout::Layout&, const Memory&);

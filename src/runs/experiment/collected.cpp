@@ -158,10 +158,13 @@ void Collected::add_option(const std::string& key, std::int64_t value) {
 }
 
 void Collected::add_earlier_defaults(const base::SettingTexts& defaults) {
-  for (const auto& [key, value] : defaults)
-    if (const auto today = vocabulary_.default_of(key); today && *today != value)
+  for (const auto& [key, value] : defaults) {
+    const auto today = vocabulary_.default_of(key);
+    const base::Option* const option = top_option(key);
+    if (today ? *today != value : option != nullptr && left_out(*option))
       assign(assignment_in(key + '=' + value), Origin::earlier_default,
              "a stored default (in the run's file `experiment`, or the study's `defaults`)");
+  }
 }
 
 void Collected::add_presets() {

@@ -41,7 +41,8 @@ class Collected {
   /// An option of the command line that is called like the key it stands for: `--ranks`.
   void add_option(const std::string& key, std::int64_t value);
 
-  /// Call it first. Where a default is another one by now, that of `defaults` takes its place.
+  /// Call it first. Where a default is another one by now, or follows from other keys, that of
+  /// `defaults` takes its place.
   void add_earlier_defaults(const base::SettingTexts& defaults);
 
   /// What the config.json of `start_from` and the chosen recipe set, and nobody said otherwise.

@@ -4,11 +4,15 @@
 #include <limits>
 #include <type_traits>
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include "base/option_text.h"
 #include "parallel/comm/collectives/sums.h"
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/compression/compressor.h"
 #include "parallel/methods/synchronous/overlap.h"
+#include "parallel/optimize/catalog.h"
 #include "runs/experiment/experiment.h"
 
 namespace parajoule::experiment {
@@ -172,9 +176,19 @@ std::vector<Key> ranks() {
           .is(simulated, result | column)};
 }
 
+std::string_view help_of_learning_rate() {
+  static const std::string help = [] {
+    std::vector<std::string> defaults;
+    for (const optimize::Entry& optimizer : optimize::optimizers())
+      defaults.push_back(fmt::format("{} for {}", optimizer.learning_rate, optimizer.name));
+    return fmt::format("learning rate at a global batch size of reference_batch_size; left out: {}",
+                       fmt::join(defaults, ", "));
+  }();
+  return help;
+}
+
 std::vector<Key> learning_rate() {
-  return {key("learning_rate", &E::learning_rate, "0.1",
-              "learning rate at a global batch size of reference_batch_size")
+  return {key("learning_rate", &E::learning_rate, "", help_of_learning_rate())
               .range(0)
               .is(none, result),
           key("reference_batch_size", &E::reference_batch_size, "",
@@ -345,6 +359,9 @@ Experiment::Experiment()
     : local_batch_size(usual_local_batch_size),
       global_batch_size(local_batch_size),
       reference_batch_size(local_batch_size),
+      learning_rate(std::get<double>(
+          base::value_in(base::Option::Kind::number, optimize::optimizers().front().learning_rate)
+              .value())),
       threads(1) {
   for (const Key& key : keys())
     if (key.fill && !left_out(key.option))

@@ -79,6 +79,8 @@ bool is_given(const Experiment& e, std::string_view key) {
 void fill_keys(Experiment& e, const Collected& collected) {
   const auto given = collected.values("");
   std::vector<base::Option> options = collected.vocabulary().top();
+  std::ranges::find(options, "learning_rate", &base::Option::name)->fallback =
+      optimize::optimizer(collected.chosen("optimizer")).learning_rate;
   std::erase_if(options, [&](const base::Option& option) {
     return left_out(option) && !given.contains(std::string(option.name));
   });

@@ -116,6 +116,20 @@ TEST(Experiment, AnEarlierDefaultHoldsUnlessTheKeyIsSet) {
             made("recipe = 'famous'").epochs);
 }
 
+TEST(Experiment, EachOptimizerHasItsOwnLearningRate) {
+  const auto rate = [](std::string_view file, const Request& request = {}) {
+    return resolve(wishes_in(file, "x.toml"), request, vocabulary()).learning_rate;
+  };
+  EXPECT_EQ(rate(""), 0.1);
+  EXPECT_EQ(rate("optimizer = 'adam'"), 0.001);
+  EXPECT_EQ(rate("optimizer = 'adamw'"), 0.001);
+  EXPECT_EQ(rate("optimizer = 'lars'"), 1);
+  EXPECT_EQ(rate("optimizer = 'lamb'"), 0.001);
+  EXPECT_EQ(rate("optimizer = 'adamw'\nlearning_rate = 0.1"), 0.1);
+  EXPECT_EQ(rate("optimizer = 'adamw'", {.defaults = base::defaults_of_version_1()}), 0.1);
+  EXPECT_EQ(origin_of(made(""), "learning_rate"), "0.1 by default");
+}
+
 TEST(Experiment, ARunKeepsTheDefaultsOfWhatItChoosesButNoNames) {
   const base::SettingTexts defaults = defaults_in(made("epochs = 3"), small());
   EXPECT_EQ(defaults.at("epochs"), "1");
