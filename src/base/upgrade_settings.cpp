@@ -138,6 +138,7 @@ constexpr auto default_options = std::to_array<DefaultOptions>({
      "lowest=0.2; half_cycle_epochs=4; shape=triangular; warmup_epochs=0; warmup=iteration"},
     {"growing_batch",
      "growth=5; largest_factor=125; warmup_epochs=0; warmup=iteration; milestones=[60, 120, 160]"},
+    {"constant cosine step plateau cyclical growing_batch", "warmup_from=learning_rate"},
 });
 
 std::string respelled_key(std::string_view key, std::string_view RenamedKey::*from,

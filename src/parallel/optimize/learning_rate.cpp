@@ -30,6 +30,16 @@ double full_rate(const LearningRate::Options& options) {
   return options.learning_rate * double(batch) / double(reference);
 }
 
+double first_rate(const base::Settings& settings, const LearningRate::Options& options) {
+  const std::string from = settings.word("warmup_from");
+  const double full = full_rate(options);
+  const bool is_scaled_up = options.global_batch_size > options.reference_batch_size &&
+                            options.samples > options.reference_batch_size;
+  if (from == "learning_rate" || (from == "auto" && is_scaled_up)) return options.learning_rate;
+  return settings.word("warmup") == "epoch" ? full / double(settings.whole("warmup_epochs") + 1)
+                                            : 0;
+}
+
 }  // namespace
 
 LearningRate::LearningRate(std::string_view name, const base::Settings& settings,
@@ -37,6 +47,7 @@ LearningRate::LearningRate(std::string_view name, const base::Settings& settings
     : name_(name),
       options_(options),
       full_rate_(full_rate(options)),
+      first_rate_(first_rate(settings, options)),
       warmup_epochs_(settings.whole("warmup_epochs")),
       warmup_(settings.word("warmup") == "epoch" ? WarmUp::epoch : WarmUp::iteration),
       schedule_(schedule(name).make(settings, options.epochs)) {}
@@ -44,8 +55,7 @@ LearningRate::LearningRate(std::string_view name, const base::Settings& settings
 double LearningRate::at(const Taken& taken) const {
   const double position = warmup_ == WarmUp::epoch ? double(taken.epochs) : taken.position();
   if (position >= double(warmup_epochs_)) return full_rate_ * schedule_->factor(taken);
-  return options_.learning_rate +
-         position / double(warmup_epochs_) * (full_rate_ - options_.learning_rate);
+  return first_rate_ + position / double(warmup_epochs_) * (full_rate_ - first_rate_);
 }
 
 std::int64_t LearningRate::global_batch_size(std::int64_t epoch) const {

@@ -44,7 +44,7 @@ class Schedule {
   virtual void load(const base::Archive&) {}
 };
 
-/// A row of the table of schedules. `warmup_epochs` and `warmup` are options of each of them.
+/// A row of the table of schedules. Each of them has the options of warm-up.
 struct NamedSchedule {
   std::string_view name;  ///< as in `schedule = "plateau"`
   std::string_view summary;
@@ -64,10 +64,12 @@ const NamedSchedule& schedule(std::string_view name);
 ///
 ///   full rate  = learning_rate * global_batch_size / reference_batch_size,
 ///                each of the two at most the number of samples that there are
-///   in warm-up = learning_rate + (e / warmup_epochs) (full rate - learning_rate)
+///   in warm-up = first rate + (e / warmup_epochs) (full rate - first rate)
 ///
 /// where e is the position in epochs: of each update (`warmup = "iteration"`, Goyal et al.), or
-/// rounded down to whole epochs (`warmup = "epoch"`).
+/// rounded down to whole epochs (`warmup = "epoch"`). The first rate is learning_rate, as for Goyal
+/// et al., or zero (`warmup_from`). A warm-up by epochs from zero begins with one increment, full
+/// rate / (warmup_epochs + 1), because its first epoch would otherwise learn nothing.
 class LearningRate {
  public:
   struct Options {
@@ -100,7 +102,7 @@ class LearningRate {
 
   std::string name_;
   Options options_;
-  double full_rate_;
+  double full_rate_, first_rate_;
   std::int64_t warmup_epochs_;
   WarmUp warmup_;
   std::unique_ptr<Schedule> schedule_;

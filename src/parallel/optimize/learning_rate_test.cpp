@@ -58,7 +58,9 @@ TEST(LearningRate, IsNotScaledForSamplesThatThereAreNot) {
 }
 
 TEST(LearningRate, TheStudysRatesRiseOncePerEpoch) {
-  const Given study = {{"warmup_epochs", std::int64_t(5)}, {"warmup", std::string("epoch")}};
+  const Given study = {{"warmup_epochs", std::int64_t(5)},
+                       {"warmup", std::string("epoch")},
+                       {"warmup_from", std::string("learning_rate")}};
   const LearningRate at_8192 = rate("plateau", study, imagenet_batch(8192));
   EXPECT_DOUBLE_EQ(at_8192.at({.epochs = 0}), 0.1);
   EXPECT_DOUBLE_EQ(at_8192.at({.epochs = 0, .samples = imagenet - 1, .of = imagenet}), 0.1);
@@ -102,6 +104,26 @@ TEST(LearningRate, WarmUpBelongsToEachSchedule) {
     EXPECT_DOUBLE_EQ(warm.at(epoch(1)), 1.25) << row.name;
     EXPECT_DOUBLE_EQ(warm.at(epoch(1.5)), 1.625) << row.name;
   }
+}
+
+TEST(LearningRate, WarmUpBeginsAtZeroUnlessTheRateIsScaledUp) {
+  const Given two_epochs = {{"warmup_epochs", std::int64_t(2)}};
+  for (const std::int64_t batch : {256, 128}) {
+    const LearningRate warm = rate("constant", two_epochs, imagenet_batch(batch));
+    const double full = 0.1 * double(batch) / 256;
+    EXPECT_EQ(warm.at(epoch(0)), 0);
+    EXPECT_DOUBLE_EQ(warm.at(epoch(0.5)), full / 4);
+    EXPECT_DOUBLE_EQ(warm.at(epoch(2)), full);
+  }
+  const Given from_zero = {{"warmup_epochs", std::int64_t(2)},
+                           {"warmup_from", std::string("zero")}};
+  EXPECT_DOUBLE_EQ(rate("constant", from_zero, imagenet_batch(8192)).at(epoch(1)), 1.6);
+}
+
+TEST(LearningRate, NoEpochOfAWarmUpHasTheRateZero) {
+  const LearningRate warm =
+      unscaled("constant", {{"warmup_epochs", std::int64_t(3)}, {"warmup", std::string("epoch")}});
+  for (const int e : {0, 1, 2, 3}) EXPECT_DOUBLE_EQ(warm.at(epoch(e + 0.5)), (e + 1) / 4.0);
 }
 
 TEST(LearningRate, CosineIsHalfAWaveFromWarmUpToTheEnd) {

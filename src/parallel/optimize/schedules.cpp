@@ -191,17 +191,22 @@ class GrowingBatch final : public Schedule {
 };
 
 std::vector<Option> with_warmup(std::vector<Option> options) {
-  options.push_back(
-      {.name = "warmup_epochs",
-       .kind = Kind::whole,
-       .fallback = "0",
-       .help = "epochs of warm-up, in which the rate rises from learning_rate to the full rate",
-       .least = 0});
+  options.push_back({.name = "warmup_epochs",
+                     .kind = Kind::whole,
+                     .fallback = "0",
+                     .help = "epochs of warm-up, in which the rate rises to the full rate",
+                     .least = 0});
   options.push_back({.name = "warmup",
                      .kind = Kind::word,
                      .fallback = "iteration",
                      .help = "how often the rate rises during warm-up",
                      .choices = {"iteration", "epoch"}});
+  options.push_back({.name = "warmup_from",
+                     .kind = Kind::word,
+                     .fallback = "auto",
+                     .help = "where warm-up begins; auto: at learning_rate if reference_batch_size "
+                             "makes the full rate higher, else at zero",
+                     .choices = {"auto", "zero", "learning_rate"}});
   return options;
 }
 
