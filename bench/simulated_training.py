@@ -28,6 +28,7 @@ mlp.hidden = [128]
 learning_rate = 0.02
 schedule = "constant"
 threads = 1
+load_balancing = "fixed"
 records = "records"
 """
 METHODS = ["method=synchronous", "compression=half", "method=pipe_sgd",

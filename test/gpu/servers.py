@@ -29,7 +29,7 @@ class ThroughTheHost(Case):
         self.assertEqual(run.setting("rank.2.gpu"), uuid(1))
 
     def test_a_service_computes_on_its_own_stream(self) -> None:
-        run = Run("mlp", "method=adpsgd", "precision=float16").ends()
+        run = Run("mlp", "method=adpsgd", "load_balancing=fixed", "precision=float16").ends()
         self.assertTrue(math.isfinite(run.validation_loss()))
         beside = [[line[1] != "0" for line in lines(trace, "kernel") if "lerp" in line[2]]
                   for trace in run.traces()]

@@ -1,7 +1,6 @@
 // Which settings make two starts the same run, and which all ranks must share.
 
 #include <algorithm>
-#include <functional>
 #include <string>
 #include <vector>
 
@@ -52,6 +51,11 @@ bool only_another_split(const std::string& now, const std::vector<launch::Differ
   });
 }
 
+/// Whether nothing differs but what `auto` has come to, which changes with `elastic`.
+bool only_other_balancing(const std::vector<launch::Difference>& changed) {
+  return changed.size() == 1 && changed.front().key == "load_balancing";
+}
+
 /// The experiment with the defaults of `run`, if that makes it the same run and it is unfinished.
 std::optional<experiment::Experiment> as_unfinished_run(experiment::Request request,
                                                         const experiment::Vocabulary& words,
@@ -69,10 +73,15 @@ std::optional<experiment::Experiment> as_unfinished_run(experiment::Request requ
 }  // namespace
 
 launch::RunIdentity identity_of(const experiment::Experiment& experiment) {
+  const auto tolerates = [method = experiment.method.name,
+                          is_auto = experiment.top.word("load_balancing") ==
+                                    "auto"](const std::vector<launch::Difference>& changed) {
+    return only_another_split(method, changed) || (is_auto && only_other_balancing(changed));
+  };
   return {.name = experiment.name,
           .settings = settings_text(experiment, changes_result),
           .defaults = defaults_in(experiment, vocabulary()),
-          .tolerates = std::bind_front(only_another_split, experiment.method.name)};
+          .tolerates = tolerates};
 }
 
 experiment::Experiment experiment_to_start(experiment::Request request, launch::Begin begin,

@@ -70,7 +70,7 @@ Draft key(std::string_view name, Member E::*member, std::string_view fallback,
        .fill = [=](E& e, const base::Value& value) { e.*member = converted<T>(value, words); }}};
 }
 
-/// A key without a member: a choice, or a word that is only recorded.
+/// A key without a member: a choice, or a word that `resolve` interprets or only records.
 Draft word(std::string_view name, std::string_view fallback, std::string_view help,
            const std::vector<std::string_view>& words = {}) {
   return {{.option = {name, Kind::word, fallback, help, words}}};
@@ -152,10 +152,11 @@ std::vector<Key> ranks() {
           "go on if a rank other than rank 0 dies, and let new ranks join with `parajoule train "
           "--join`; global_batch_size stays the same; only some methods allow it")
           .is(simulated),
-      key("load_balancing", &E::load_balancing, "fixed",
-          "fixed: each rank has its own share of an epoch; dynamic: the ranks of an asynchronous "
-          "method draw batches from a common budget, so fast ranks take the work of slow ones",
-          {"fixed", "dynamic"})
+      word("load_balancing", "auto",
+           "fixed: each rank has its own share of an epoch; dynamic: the ranks of an asynchronous "
+           "method draw batches from a common budget, so fast ranks take the work of slow ones; "
+           "auto: dynamic where the method allows it, unless `speeds` or `elastic` is set",
+           {"auto", "fixed", "dynamic"})
           .is(simulated, result | method),
       key("transport", &E::transport, "auto",
           "what connects the nodes; the secret guards only tls; auto: MPI if it started the ranks, "

@@ -85,30 +85,28 @@ std::string name_for_load_balancing(const methods::Entry& method) {
   return {};
 }
 
-void check_load_balancing(const Experiment& e) {
-  const auto refuse = [](const std::string& why) {
-    throw wrong("load_balancing = dynamic: " + why);
-  };
+/// It is empty if the load can be balanced.
+std::string why_not_balanced(const Experiment& e) {
   const methods::Traits traits = methods::method(e.method.name).traits(e.method.settings);
   if (!allows_load_balancing(traits)) {
     std::vector<std::string> able;
     for (const methods::Entry& method : methods::methods())
       if (const auto name = name_for_load_balancing(method); !name.empty()) able.push_back(name);
-    refuse(fmt::format(
+    return fmt::format(
         "the ranks of {}{} need each other's steps, so none can take more of them; "
         "leave out `load_balancing`, or choose one of: {}",
         e.method.name,
         name_for_load_balancing(methods::method(e.method.name)).empty() ? ""
                                                                         : " with these options",
-        fmt::join(able, ", ")));
+        fmt::join(able, ", "));
   }
   if (std::ranges::count(traits.needs, methods::Need::Kind::shares, &methods::Need::kind) > 0)
-    refuse(
-        fmt::format("{}.speeds gives each rank a fixed share; leave out `speeds`", e.method.name));
+    return fmt::format("{}.speeds gives each rank a fixed share; leave out `speeds`",
+                       e.method.name);
   if (e.elastic)
-    refuse(
-        "the ranks of an elastic run take equally many steps; leave out `load_balancing` or "
-        "`elastic`");
+    return "the ranks of an elastic run take equally many steps; leave out `load_balancing` or "
+           "`elastic`";
+  return "";
 }
 
 }  // namespace
@@ -133,10 +131,18 @@ base::Settings method_settings(const Collected& collected, const std::string& st
   return base::Settings(strategy, method.options, given);
 }
 
+LoadBalancing load_balancing_of(const Experiment& e) {
+  const std::string asked = e.top.word("load_balancing");
+  if (asked == "fixed") return LoadBalancing::fixed;
+  const std::string why = why_not_balanced(e);
+  if (why.empty()) return LoadBalancing::dynamic;
+  if (asked == "dynamic") throw wrong("load_balancing = dynamic: " + why);
+  return LoadBalancing::fixed;
+}
+
 void check_method(const Experiment& e) {
   check_optimizer(e.method.name, e.method.settings, e.optimizer.name, e.optimizer.settings);
   check_group_size(methods::method(e.method.name), e.method.settings, e.group_size, e.ranks);
-  if (e.load_balancing == LoadBalancing::dynamic) check_load_balancing(e);
   if ((e.clip_norm || e.precision == "float16") &&
       methods::method(e.method.name).traits(e.method.settings).drains)
     throw wrong(

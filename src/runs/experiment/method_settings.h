@@ -11,6 +11,10 @@ namespace parajoule::experiment {
 /// Error{usage} if one of these was asked of a method that does not offer it.
 base::Settings method_settings(const Collected& collected, const std::string& strategy);
 
+/// What the key `load_balancing` comes to. Throws Error{usage} if it is `dynamic`, and the method,
+/// its `speeds` or `elastic` do not allow that.
+LoadBalancing load_balancing_of(const Experiment& experiment);
+
 /// Throws Error{usage} if the method's rule does not hold with the optimizer or the groups, or if
 /// clipping or float16 need a gradient of the whole model that the method never has.
 void check_method(const Experiment& experiment);

@@ -195,6 +195,9 @@ class Origins {
 void note_origins(Experiment& e, const Collected& collected, const Request& request) {
   Origins origins(collected, e);
   origins.add("", e.top);
+  // The record says what `auto` has come to.
+  std::ranges::find(e.settings, "load_balancing", &Setting::key)->value =
+      e.load_balancing == LoadBalancing::dynamic ? "dynamic" : "fixed";
   for (const Choice* choice : {&e.model, &e.data, &e.allreduce, &e.optimizer, &e.schedule}) {
     origins.add(choice->name, choice->settings);
   }
@@ -266,6 +269,7 @@ Experiment resolve(Collected collected, const Request& request) {
   e.ranks = request.started.value_or(e.ranks);
   if (!e.ranks_per_node) e.ranks_per_node = request.ranks_per_node;
   check_method(e);
+  e.load_balancing = load_balancing_of(e);
   complete_batches(e, collected);
   if (request.records && !is_given(e, "records")) e.records = *request.records;
   if (!is_given(e, "reference_batch_size")) e.reference_batch_size = e.global_batch_size;

@@ -130,6 +130,23 @@ TEST(Experiment, EachOptimizerHasItsOwnLearningRate) {
   EXPECT_EQ(origin_of(made(""), "learning_rate"), "0.1 by default");
 }
 
+TEST(Experiment, TheLoadIsBalancedWhereverThatIsPossible) {
+  for (const char* method : {"'adpsgd'", "'asp'", "'gossip_pull'\ngossip_pull.mode = 'free'"}) {
+    const Experiment e = made(fmt::format("ranks = 4\nmethod = {}", method));
+    EXPECT_EQ(e.load_balancing, LoadBalancing::dynamic) << method;
+    EXPECT_EQ(origin_of(e, "load_balancing"), "dynamic by default") << method;
+  }
+  for (const char* method : {"'synchronous'", "'gossip_pull'", "'adpsgd'\nelastic = true",
+                             "'adpsgd'\nadpsgd.speeds = [2, 1]"}) {
+    const Experiment e = made(fmt::format("ranks = 2\nmethod = {}", method));
+    EXPECT_EQ(e.load_balancing, LoadBalancing::fixed) << method;
+    EXPECT_EQ(origin_of(e, "load_balancing"), "fixed by default") << method;
+  }
+  const Experiment resumed =
+      made("ranks = 2\nmethod = 'adpsgd'", {.defaults = {{"load_balancing", "fixed"}}});
+  EXPECT_EQ(resumed.load_balancing, LoadBalancing::fixed);
+}
+
 TEST(Experiment, ARunKeepsTheDefaultsOfWhatItChoosesButNoNames) {
   const base::SettingTexts defaults = defaults_in(made("epochs = 3"), small());
   EXPECT_EQ(defaults.at("epochs"), "1");

@@ -253,9 +253,11 @@ std::vector<store::Setting> recorded_settings(const Experiment& e, const Collect
                       .origin = entry.given ? "given" : "default"});
   };
   add({"", e.top});
-  for (const auto& [key, value, origin] : e.settings)
+  for (const auto& [key, value, origin] : e.settings) {
     if (key == "loader_threads" && !e.top.entries().at(key).given)
       *std::ranges::find(rows, key, &store::Setting::key) = {key, value, origin};
+    if (key == "load_balancing") std::ranges::find(rows, key, &store::Setting::key)->value = value;
+  }
   add(e.method);
   std::set<std::string> left_out{"model", "data"};
   if (methods::method(e.method.name).offers("compression"))

@@ -167,9 +167,9 @@ TEST_F(Simulations, AdviseLoadBalancingOnlyWhereItHelps) {
     const Simulation s = of(set);
     return details_text(s, run(s.rehearsal, s.course)).find("load_balancing") != std::string::npos;
   };
-  EXPECT_TRUE(advises({"method=adpsgd"}));
-  EXPECT_FALSE(advises({"method=adpsgd", "load_balancing=dynamic"}));
-  EXPECT_FALSE(advises({"method=ssp"}));
+  EXPECT_TRUE(advises({"method=adpsgd", "load_balancing=fixed"}));
+  EXPECT_FALSE(advises({"method=adpsgd"}));
+  EXPECT_FALSE(advises({"method=ssp", "load_balancing=fixed"}));
   EXPECT_FALSE(advises({"method=local_sgd"}));
 }
 
