@@ -96,7 +96,7 @@ def experiment_text(case: Case) -> str:
     data = example["data"]
     settings = {"version": 1, "model": case.model, "data": data, "method": "synchronous",
                 "optimizer": "adamw", "schedule": "constant", "learning_rate": 1e-4, "threads": 1,
-                "ranks": 2, "global_batch_size": 2 * case.batch,
+                "device": "cpu", "ranks": 2, "global_batch_size": 2 * case.batch,
                 "evaluation_batch_size": 2 * case.batch,
                 **{f"{data}.{key}": value for key, value in example.get(data, {}).items()},
                 **{f"{case.model}.{key}": value for key, value in case.options.items()}}

@@ -191,7 +191,7 @@ def run_ours(name: str, contender: str, folder: Path, arguments: argparse.Namesp
     settings = ["data=idx", f"idx.folder={folder}", f"ranks={RANKS}", "threads=1",
                 f"global_batch_size={RANKS * case.batch}", "records=records", "settling_steps=0"]
     experiment = folder / "experiment.toml"
-    if name == "quickstart":  # CPUs are the default, and an earlier build may not know the key.
+    if name == "quickstart":  # An earlier build may not know the key, so the GPUs are hidden instead.
         lines = (ROOT / "examples/fashion_mnist.toml").read_text().splitlines(keepends=True)
         experiment.write_text("".join(line for line in lines if not line.startswith("device")))
     else:
@@ -201,7 +201,7 @@ def run_ours(name: str, contender: str, folder: Path, arguments: argparse.Namesp
     if contender == "libtorch":
         settings.append("convolutions=libtorch")
     build = arguments.before if contender == "before" else arguments.build
-    words = [str(build.resolve() / "bin/parajoule"), "train", str(experiment),
+    words = ["env", "CUDA_VISIBLE_DEVICES=", str(build.resolve() / "bin/parajoule"), "train", str(experiment),
              *(f"--set={setting}" for setting in settings)]
     with tempfile.TemporaryDirectory(dir=folder) as run:
         readings = list(watch(words, run))

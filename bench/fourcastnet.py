@@ -76,7 +76,7 @@ class Ours:
             f"local_batch_size={case['batch']}", f"name={name}", f"records={folder}/records",
             f"checkpoints={folder}/checkpoints", *settings]
         experiment = place.folder / "experiment.toml"
-        experiment.write_text("version = 1\n")
+        experiment.write_text('version = 1\ndevice = "cpu"\n')
         words = [str(place.program), "train", str(experiment), "--fresh",
                  *(f"--set={setting}" for setting in settings)]
         process = subprocess.Popen(words, env=place.environment, cwd=place.folder,

@@ -21,6 +21,7 @@ data = "idx"
 idx.folder = ".."
 resnet50.zero_gamma = true
 learning_rate = 0.001
+device = "cpu"
 threads = 1
 records = "records"
 """

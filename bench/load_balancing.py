@@ -33,6 +33,7 @@ epochs = {EPOCHS}
 data_fraction = 0.3
 local_batch_size = {BATCH}
 learning_rate = 0.02
+device = "cpu"
 threads = 1
 mlp.hidden = [32]
 """

@@ -55,7 +55,7 @@ def main(program: str, model: str) -> None:
             Path(folder, "t.bin").write_bytes(bytes(range(160)) * 2)
             shutil.copy(Path(model, "tokenizer.json"), folder)
             Path(folder, "e.toml").write_text('version = 1\nsteps = 1\nglobal_batch_size = 4\ngpt2.context = 8\n'
-                                              'tokens.path = "t.bin"\nthreads = 1\n')
+                                              'tokens.path = "t.bin"\ndevice = "cpu"\nthreads = 1\n')
             settings = [f"--set={one}" for one in (f"start_from={Path(model).resolve()}", *case.split())]
             for first, *_, last in watch([str(Path(program).resolve()), "train", "e.toml", *settings], folder, file):
                 print(f"{case:34} had {first['VmRSS'] / 1e6:5.0f}, grew by {(last['VmHWM'] - first['VmRSS']) / 1e6:4.0f}, "

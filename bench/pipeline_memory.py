@@ -23,6 +23,7 @@ optimizer = "adamw"
 learning_rate = 1e-4
 global_batch_size = 4
 steps = 3
+device = "cpu"
 threads = 1
 records = "records"
 text.path = "text"

@@ -34,6 +34,7 @@ data = "fashion_mnist"
 method = "{method}"
 ranks = 1
 ranks_per_node = 1
+device = "cpu"
 threads = 1
 local_batch_size = 512
 learning_rate = 0.01

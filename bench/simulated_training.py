@@ -27,6 +27,7 @@ model = "mlp"
 mlp.hidden = [128]
 learning_rate = 0.02
 schedule = "constant"
+device = "cpu"
 threads = 1
 load_balancing = "fixed"
 records = "records"

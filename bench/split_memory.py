@@ -33,6 +33,7 @@ data = "idx"
 optimizer = "adamw"
 learning_rate = 1e-5
 global_batch_size = 8
+device = "cpu"
 threads = 1
 keep_best = true
 records = "records"

@@ -285,7 +285,7 @@ std::vector<Key> trouble() {
 }
 
 std::vector<Key> machine() {
-  return {key("device", &E::device, "cpu",
+  return {key("device", &E::device, "auto",
               "cuda: one NVIDIA GPU per training rank (docs/gpus.md); auto: cuda where possible",
               {"cpu", "cuda", "auto"})
               .is(not_simulated, step),

@@ -182,6 +182,7 @@ TEST(Experiment, AnEmptyFileIsAllDefaults) {
   EXPECT_EQ(e.model.settings.whole("width"), 64);
   EXPECT_EQ(e.epochs, 1);
   EXPECT_EQ(e.steps, std::nullopt);
+  EXPECT_EQ(e.device, "auto");
   EXPECT_EQ(e.local_batch_size, 64);
   EXPECT_EQ(e.reference_batch_size, e.global_batch_size);
   EXPECT_EQ(origin_of(e, "epochs"), "1 by default");

@@ -52,6 +52,7 @@ class Train : public testing::Test {
     made.method = choice(methods::methods().front());
     made.optimizer = choice(optimize::optimizer("sgd"), {{"momentum", 0.9}});
     made.schedule = choice(optimize::schedule("constant"));
+    made.device = "cpu";
     made.precision = "float64";
     made.steps = 20;
     made.global_batch_size = made.reference_batch_size = 60;

@@ -70,6 +70,7 @@ DeviceChoice without_gpus(const experiment::Experiment& experiment, bool idle,
                           const std::string& why) {
   if (experiment.device == "cuda")
     throw base::Error(base::Fault::environment, "device = cuda: " + why);
+  nn::precision(experiment.precision, base::Place::host);  // CPUs lack some formats of GPUs.
   if (!idle) return {};
   return {.remark = "training on CPUs while a GPU stands idle: " +
                     (experiment.device == "cpu" ? "set device = \"auto\" to use it" : why)};
