@@ -16,7 +16,7 @@
 #include "base/hub.h"
 #include "base/plain_file.h"
 #include "parallel/comm/options.h"
-#include "parallel/optimize/learning_rate.h"
+#include "runs/experiment/course.h"
 #include "runs/experiment/memory.h"
 #include "runs/experiment/pretrained.h"
 #include "runs/experiment/read.h"
@@ -43,14 +43,6 @@ void make_folder(const std::string& folder, std::string_view key) {
                     fmt::format("{0} = {1}: cannot be written: {2}; name another folder with the "
                                 "key `{0}`",
                                 key, folder, error ? error.message() : std::strerror(errno)));
-}
-
-void make_rate(const experiment::Experiment& experiment) {
-  optimize::LearningRate(experiment.schedule.name, experiment.schedule.settings,
-                         {.learning_rate = experiment.learning_rate,
-                          .reference_batch_size = experiment.reference_batch_size,
-                          .global_batch_size = experiment.global_batch_size,
-                          .epochs = experiment.epochs});
 }
 
 std::string download_hint(const std::string& meant) {
@@ -124,7 +116,8 @@ void check_settings(const experiment::Experiment& experiment, Start start) {
                       fmt::format("target_error = {}: {} does not classify, so it has no top-1 "
                                   "error; use target_loss",
                                   *experiment.target_error, experiment.model.name));
-  make_rate(experiment);
+  course_of(experiment);  // It checks the options of the schedule.
+  if (start == Start::anew) check_course(experiment);
   optimizer_elements(experiment.optimizer, {});  // What it refuses does not depend on the weights.
   if (start == Start::anew && !experiment.start_from.empty())
     found_weights(experiment.start_from, experiment.checkpoints, train::Wanted::best);

@@ -129,6 +129,8 @@ struct Entry {
   /// (Worker::momentum).
   void (*check_optimizer)(const base::Settings&, std::optional<double> momentum) =
       [](const base::Settings&, std::optional<double>) {};
+  /// Throws Error{usage} if the method would wait in vain for something in this course.
+  void (*check_course)(const base::Settings&, const Course&) = nullptr;
   /// The regimes of a method that changes its behaviour during a run. Null: it has only one.
   std::vector<Regime> (*regimes)(const base::Settings&, const Course&) = nullptr;
   /// What a rank holds under a method that splits the model. Null: each holds all of it.

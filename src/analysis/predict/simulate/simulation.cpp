@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cmath>
 #include <limits>
-#include <memory>
 #include <set>
 
 #include <fmt/format.h>
@@ -18,7 +17,7 @@
 #include "parallel/methods/catalog.h"
 #include "parallel/methods/compression/compressor.h"
 #include "parallel/optimize/catalog.h"
-#include "parallel/optimize/learning_rate.h"
+#include "runs/experiment/course.h"
 #include "runs/experiment/loader_threads.h"
 #include "runs/experiment/memory.h"
 #include "runs/experiment/simulated_tables.h"
@@ -106,41 +105,6 @@ virtual_time::Sum simulated_sum(const experiment::Choice& sum) {
         sum.settings.word("leaders")));
   return virtual_time::sum_named(sum.name);
 }
-
-/// The learning rate of a training in which the loss does not fall, by the position in epochs.
-class Rates {
- public:
-  explicit Rates(const Experiment& e)
-      : schedule_(e.schedule),
-        options_{.learning_rate = e.learning_rate,
-                 .reference_batch_size = e.reference_batch_size,
-                 .global_batch_size = e.global_batch_size,
-                 .epochs = e.epochs} {
-    restart();  // What its options do not allow is said before anything starts.
-  }
-
-  /// It is quick for positions that come one after the other.
-  double operator()(double position) {
-    constexpr std::int64_t samples = 1'000'000;  // of an epoch: any will do
-    const auto epoch = std::int64_t(position);
-    if (epoch < ended_) restart();
-    for (; ended_ < epoch; ++ended_) rate_->epoch_ended(ended_, 0);
-    return rate_->at({.epochs = epoch,
-                      .samples = std::llround((position - double(epoch)) * double(samples)),
-                      .of = samples});
-  }
-
- private:
-  void restart() {
-    rate_ = std::make_shared<optimize::LearningRate>(schedule_.name, schedule_.settings, options_);
-    ended_ = 0;
-  }
-
-  experiment::Choice schedule_;
-  optimize::LearningRate::Options options_;
-  std::shared_ptr<optimize::LearningRate> rate_;
-  std::int64_t ended_ = 0;  ///< epochs
-};
 
 bool asks_for_tf32(const Experiment& e, const hardware::Machine& machine) {
   return e.tf32 && e.precision == "float32" && machine.device_kind == "gpu";
@@ -398,9 +362,8 @@ Simulation Inputs::simulation(const Given& given, std::optional<std::int64_t> ti
     give_cores_to_loader(s.experiment, cores_of_rank(r));
   s.format = format_of(e, machine_, profile());
   s.length = {e.epochs, samples_of_epoch(e), steps_of_run, e.evaluate_training_set};
-  s.course = {.epochs = e.epochs,
-              .learning_rate = Rates(e),
-              .steps = steps_of(s.length, double(e.global_batch_size)).value_or(0)};
+  s.course = course_of(e);
+  s.course.steps = steps_of(s.length, double(e.global_batch_size)).value_or(0);
   r.plan = plan_of(s, timed_batch.value_or(e.local_batch_size));
   virtual_time::Device& device = r.machine.device;
   if (machine_.kernels)

@@ -141,6 +141,13 @@ double first_decay(const Course& course) {
   return double(course.epochs);
 }
 
+void check_course(const Settings& settings, const Course& course) {
+  if (!from_epoch(settings) && first_decay(course) == double(course.epochs))
+    refuse(
+        "post_local_sgd: local steps begin when the learning rate decays, which it never does in "
+        "this run; set post_local_sgd.from_epoch, or use a schedule such as cosine");
+}
+
 std::vector<Regime> regimes(const Settings& settings, const Course& course) {
   const auto epochs = double(course.epochs);
   const auto first = from_epoch(settings);
@@ -188,6 +195,7 @@ Entry entry() {
       .role = role,
       .traits = traits,
       .make = construct<PostLocalSgd>,
+      .check_course = check_course,
       .regimes = regimes};
 }
 
