@@ -171,6 +171,30 @@ class Alone(unittest.TestCase):
                 pass
         self.assertEqual(len(calls), 2)
 
+    def test_imports_no_torch_and_waits_only_while_metered(self):
+        program = """
+import sys, parajoule
+from unittest import mock
+def region():
+    with parajoule.region("x"):
+        pass
+with parajoule.metering():
+    region()
+assert "torch" not in sys.modules
+torch = sys.modules["torch"] = mock.Mock()
+torch.cuda.device_count.return_value = 1
+torch.cuda.is_current_stream_capturing.return_value = False
+region()
+assert not torch.mock_calls
+with parajoule.metering():
+    region()
+    assert torch.cuda.synchronize.mock_calls == [mock.call(0)] * 2
+    parajoule.synchronise_with(None)
+    region()
+assert torch.cuda.synchronize.call_count == 2
+"""
+        subprocess.run([sys.executable, "-c", program], check=True)
+
     def test_says_its_version(self):
         project = (pathlib.Path(__file__).resolve().parents[1] / "CMakeLists.txt").read_text()
         declared = re.search(r"project\(parajoule VERSION (\d+\.\d+\.\d+)", project)[1]

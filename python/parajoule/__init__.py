@@ -16,10 +16,10 @@ each region. To get the numbers in the program, with or without that command, re
             ...
     print(solve.result())
 
-Regions may nest and overlap, in any threads; beginning and ending one takes microseconds. As GPUs
-work asynchronously, call `parajoule.synchronise_with(torch.cuda.synchronize)` first: each region
-then waits for the GPU when it begins and ends. Measured and modelled energies are never added to
-each other.
+Regions may nest and overlap, in any threads; beginning and ending one takes microseconds. Once the
+program uses GPUs through PyTorch, a metered region also waits for them when it begins and ends, so
+that it covers the work that it launched. Measured and modelled energies are never added to each
+other.
 
 This module needs libparajoule_meter.so. It looks for it at the path in the environment variable
 PARAJOULE_LIBRARY, next to this file, in the installation of the `parajoule` command, and where the
@@ -30,7 +30,11 @@ import ctypes
 import functools
 import os
 import shutil
+import sys
+import threading
+import weakref
 from collections import namedtuple
+from typing import Any
 
 __all__ = ["Error", "Region", "active", "metering", "region", "start", "stop",
            "synchronise_with", "version"]
@@ -183,6 +187,72 @@ _library = _declared(_load(_NAME, "PARAJOULE_LIBRARY"))
 _wait = _Wait()  # what devices are waited for with: must live as long as the library knows it
 
 
+class _TorchGpus:
+    """Waits for the GPUs that this process uses through PyTorch, if it has imported that itself."""
+
+    def __init__(self) -> None:
+        self.wanted = True
+        self._lock = threading.RLock()  # A capture must not begin during a wait.
+        self._capturing: Any = weakref.WeakSet()
+        self._watches_captures = False
+        self._uncompiled: Any = None
+
+    def wait(self) -> None:
+        if self._uncompiled is None:
+            disable = getattr(sys.modules.get("torch._dynamo"), "disable", None)
+            self._uncompiled = disable and disable(self._wait)
+        (self._uncompiled or self._wait)()
+
+    def _wait(self) -> None:
+        self.watch_captures()
+        torch: Any = sys.modules.get("torch")
+        cuda = getattr(torch, "cuda", None)  # It is missing while another thread imports torch.
+        if cuda is None or not cuda.is_initialized():  # The child of a fork is not initialised.
+            return
+        with self._lock:
+            used = [gpu for gpu in range(cuda.device_count()) if self._has_context(torch, gpu)]
+            # This thread's capture may have begun before it was watched.
+            captures = getattr(cuda, "is_current_stream_capturing", lambda: False)
+            if self._capturing or (cuda.current_device() in used and captures()):
+                return
+            for gpu in used:
+                cuda.synchronize(gpu)
+
+    @staticmethod
+    def _has_context(torch: Any, gpu: int) -> bool:
+        """Waiting for a GPU without a context would create one, which takes its memory."""
+        try:
+            return bool(torch._C._cuda_hasPrimaryContext(gpu))
+        except (AttributeError, RuntimeError):  # Something else than CUDA is behind `torch.cuda`.
+            return bool(gpu == torch.cuda.current_device())
+
+    def watch_captures(self) -> None:
+        """A wait ruins the capture of a CUDA graph in any thread, and CUDA cannot list those."""
+        kind = getattr(getattr(sys.modules.get("torch"), "cuda", None), "CUDAGraph", None)
+        if self._watches_captures or kind is None:
+            return
+        self._watches_captures = True
+        begin, end = kind.capture_begin, kind.capture_end
+
+        @functools.wraps(begin)
+        def capture_begin(graph: Any, *arguments: Any, **named: Any) -> None:
+            with self._lock:
+                begin(graph, *arguments, **named)
+                self._capturing.add(graph)
+
+        @functools.wraps(end)
+        def capture_end(graph: Any, *arguments: Any, **named: Any) -> None:
+            try:
+                end(graph, *arguments, **named)
+            finally:
+                self._capturing.discard(graph)
+
+        kind.capture_begin, kind.capture_end = capture_begin, capture_end
+
+
+_gpus = _TorchGpus()
+
+
 def _error():
     return Error(_library.parajoule_error().decode("utf-8", "replace"))
 
@@ -215,6 +285,8 @@ def active():
 
 def _start(hertz):
     """False if the meter was running already."""
+    if _gpus.wanted:
+        _gpus.watch_captures()
     if _library.parajoule_running():
         return False
     options = _Options(ctypes.sizeof(_Options), hertz)
@@ -262,15 +334,17 @@ class metering:
 
 
 def synchronise_with(wait):
-    """Makes regions wait for the GPU when they begin and end.
+    """Sets how regions wait for devices when they begin and end, in place of the wait for PyTorch's
+    GPUs.
 
     Args:
-        wait: A function such as `torch.cuda.synchronize`, or None to stop waiting.
+        wait: A function such as `cupy.cuda.runtime.deviceSynchronize`, or None not to wait at all.
     """
     global _wait
     fresh = _Wait(lambda _: wait()) if wait else _Wait()
     _checked(_library.parajoule_synchronise_with(fresh, None))
     _wait = fresh
+    _gpus.wanted = False
 
 
 class Region:
@@ -292,15 +366,22 @@ class Region:
 
     def begin(self):
         """Begins the region, and returns it."""
+        metered = _library.parajoule_active()
+        if metered and _gpus.wanted:
+            _gpus.wait()
         self._id = self._begin(self._name)
         # Without a meter 0 is no error.
-        if not self._id and (len(self._name) > 1000 or active() != "no"):
+        if not self._id and (len(self._name) > 1000 or (metered and active() != "no")):
             raise _error()
         return self
 
     def end(self):
         """Ends the region."""
-        _checked(_library.parajoule_end(self._id))
+        try:
+            if self._id and _gpus.wanted:
+                _gpus.wait()
+        finally:
+            _checked(_library.parajoule_end(self._id))
 
     def __enter__(self):
         return self.begin()
