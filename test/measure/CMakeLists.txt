@@ -5,7 +5,7 @@ set(cases
   status missing not_executable without_first_line killed signals_to_us signals_to_the_group
   ended_by_term exits_on_term signal_state nohup files environment arguments no_command commas
   unwritable_folders unwritable_outputs odd_outputs outputs_to_streams limited_files odd_regions
-  two_at_once daemon_within daemon_beyond many_children killed_meter pipelines idle regions outputs prices_by_the_hour keys interrupted stopped stopped_alone stop_undone
+  two_at_once own_load daemon_within daemon_beyond many_children killed_meter pipelines idle regions outputs prices_by_the_hour keys interrupted stopped stopped_alone stop_undone
   window typed statuses dead_task killed_group consumed_energy full_memory nodes apart
   where_the_record_is recomputed wall few_files tmpdir full_disks many_left python_exits
   conversions stopped_while_idle scontrol killed_keeper

@@ -390,6 +390,30 @@ def daemon_within(bench):
     assert numbers["cpu_seconds"] > plain["cpu_seconds"] + 0.05, (plain, numbers)
 
 
+def own_load(bench):
+    """The model charges the load of a command or of all tasks, and not that of a neighbour."""
+    idle_watts, dynamic_watts = 2.35, 9.4 - 2.35
+
+    def above_idle(numbers):
+        """Returns the seconds of full load that the one core is charged for."""
+        cores, = (device for device in numbers["devices"] if device["device"] == "cores")
+        return (cores["energy_joules"] - idle_watts * cores["covered_seconds"]) / dynamic_watts
+
+    os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
+    neighbour = bench.start([], words=[SHELL, "-c", "while :; do :; done"])
+    _, asleep = bench.json_of(["sleep", "0.6"])
+    neighbour.kill()
+    assert above_idle(asleep) < 0.3, asleep
+    _, computing = bench.json_of([SHELL, "-c", BURN])
+    assert above_idle(computing) > 0.5 * computing["cpu_seconds"], computing
+    # The task that ends first may do so between two readings.
+    tasks = [together.started(bench, rank, 2, ["env", "-i", SHELL, "-c", BURN],
+                              ["--json", "tasks.json"]) for rank in range(2)]
+    assert together.ended(tasks)[0] == [0, 0]
+    both = json.loads((bench.folder / "tasks.json").read_text())
+    assert above_idle(both) > 0.2 * both["cpu_seconds"], both
+
+
 def daemon_beyond(bench):
     """One that outlives the command is told, neither waited for nor killed."""
     fifo = bench.folder / "fifo"
@@ -516,7 +540,7 @@ def outputs(bench):
     cost, = numbers["metering_cost"]
     share = float(re.search(r"one core, (\S+) % of its time", cost)[1]) / 100
     watts = float(re.search(r"modelled as (\S+) W;", cost)[1])
-    assert cost.startswith("metering took ") and abs(watts - 6 * share) < 0.1 * watts, cost
+    assert cost.startswith("metering took ") and abs(watts - 9.4 * share) < 0.1 * watts, cost
 
 
 def prices_by_the_hour(bench):
@@ -617,6 +641,7 @@ CASES = {
     "unreadable_meter": unreadable_meter,
     "grace": grace,
     "two_at_once": two_at_once,
+    "own_load": own_load,
     "daemon_within": daemon_within,
     "daemon_beyond": daemon_beyond,
     "many_children": many_children,

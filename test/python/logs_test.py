@@ -71,6 +71,7 @@ def metered(rank, visible, early=False):
     expected = {processors[other % len(processors)] for other in range(dist.get_world_size())}
     if visible or rank == 0:
         until(lambda: node.processors == expected and node.read().devices)
+        until(lambda: len({claim.process for claim in set(node._claims)}) == dist.get_world_size())
     else:
         until(lambda: log._exchange._joined and not node.processors)
     dist.barrier()

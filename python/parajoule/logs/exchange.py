@@ -16,7 +16,16 @@ from typing import Any, NamedTuple, Sequence
 
 from parajoule.logs.guard import guarded
 from parajoule.logs.mailbox import Mailbox
-from parajoule.logs.node import Claim, Device, NodeMeter, Reading, machine_id, own_claims, view_id
+from parajoule.logs.node import (
+    Claim,
+    Device,
+    NodeMeter,
+    Reading,
+    machine_id,
+    own_claims,
+    pid_namespace_id,
+    view_id,
+)
 from parajoule.logs.store import compare_set, put, run_in_daemon
 
 PATIENCE = 5.0  # the longest wait for other ranks, in seconds
@@ -214,12 +223,15 @@ class Exchange:
             self._node.open(processors)
 
     def _share_claims(self, store: Any, mailbox: Mailbox) -> None:
-        """The rank that meters learns the processes and GPUs of those that see the same devices."""
+        """The rank that meters learns the GPUs of those that see the same devices, and the
+        processes of all on its node, because the power model charges their load."""
         claims = self._claims
         if self._meters or claims != self._shared_claims:
             key = mailbox.key(f"{self._view}/claims")
             texts = self._union(store, key, set(map(json.dumps, claims)))
-            self._node.claim({Claim(*json.loads(text)) for text in texts})
+            processes = self._union(store, mailbox.key(pid_namespace_id()), {self._process})
+            self._node.claim({Claim(*json.loads(text)) for text in texts}
+                             | set(map(Claim, processes)))
             self._shared_claims = claims
 
     def _union(self, store: Any, key: str, own: set[Any]) -> set[Any]:

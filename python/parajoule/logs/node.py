@@ -62,6 +62,12 @@ def view_id() -> str:
     return hashlib.sha256(repr(view).encode()).hexdigest()[:32]
 
 
+def pid_namespace_id() -> str:
+    """Processes with the same result know each other by their process ids."""
+    link = pathlib.Path("/proc/self/ns/pid")
+    return f"{machine_id()} {link.stat().st_ino if link.exists() else ''}"
+
+
 def own_claims() -> set[Claim]:
     """Returns this process with the GPUs on which PyTorch holds memory. It starts no CUDA context."""
     uuids = {""}

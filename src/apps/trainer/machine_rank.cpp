@@ -18,6 +18,7 @@
 #include "apps/trainer/meeting.h"
 #include "base/error.h"
 #include "base/shell.h"
+#include "metering/meter/job_processes.h"
 #include "metering/meter/machine.h"
 #include "metering/regions/metering.h"
 #include "metering/store/process.h"
@@ -104,6 +105,7 @@ class Measuring {
       options = cli::named_meters(meters).sources;
       options.cores = place.cores;
       options.gpu_variables = place.gpus;
+      options.charged = meter::job_of_processes(place.processes);
       links_ = std::make_unique<simulate::LinkMeter>(world, values_of_a_sum, regions::now);
     });
     describe(meter::machine(options), words);

@@ -47,11 +47,9 @@ std::optional<Value> optional_in(const json& object, const char* key) {
 }  // namespace
 
 std::string written(const Page& page) {
-  json object = {{"rank", page.rank},
-                 {"cores", page.cores},
-                 {"gpu_files", page.gpu_files},
-                 {"cpu", page.cpu.count()},
-                 {"remarks", page.remarks}};
+  json object = {{"rank", page.rank},           {"cores", page.cores},
+                 {"gpu_files", page.gpu_files}, {"cpu", page.cpu.count()},
+                 {"remarks", page.remarks},     {"process", page.process}};
   for (const auto& [key, member] : gpu_variables)
     if (page.gpus.*member) object[key] = *(page.gpus.*member);
   if (page.cap_lost) object["cap_lost"] = *page.cap_lost;
@@ -71,7 +69,8 @@ std::optional<Page> page_in(std::string_view text) {
               .status = optional_in<int>(object, "status"),
               .cpu = base::Seconds(object.at("cpu").get<double>()),
               .remarks = object.at("remarks").get<std::vector<std::string>>(),
-              .cap_lost = optional_in<std::string>(object, "cap_lost")};
+              .cap_lost = optional_in<std::string>(object, "cap_lost"),
+              .process = object.at("process").get<std::string>()};
     for (const auto& [key, member] : gpu_variables)
       page.gpus.*member = optional_in<std::string>(object, key);
     if (const auto begin = optional_in<double>(object, "begin")) page.begin = base::Seconds(*begin);

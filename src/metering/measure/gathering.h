@@ -35,6 +35,7 @@ struct Page {
   base::Seconds cpu{0};
   std::vector<std::string> remarks = {};
   std::optional<std::string> cap_lost = {};  ///< why the power cap may not have held
+  std::string process = {};                  ///< as `meter::own_process_name` gives it
   bool operator==(const Page&) const = default;
 };
 

@@ -31,7 +31,8 @@ Page example(int rank) {
           .end = Seconds(2.5),
           .status = 137,
           .cpu = Seconds(0.125),
-          .remarks = {"a \"quoted\"\nremark"}};
+          .remarks = {"a \"quoted\"\nremark"},
+          .process = "17 pid:[4026531836]"};
 }
 
 TEST(Page, ComesBackAsItWasWritten) {

@@ -72,6 +72,15 @@ bool uses_more(const Page& page, const meter::Options& metered) {
   return !std::ranges::all_of(page.cores, in(*metered.cores)) || !(all || in(gpus)(page.gpus));
 }
 
+/// The variable finds the commands of tasks that come late.
+std::shared_ptr<meter::JobProcesses> job_of_tasks(const Gathering& gathering) {
+  std::vector<std::string> names;
+  for (const Page& page : gathering.pages()) names.push_back(page.process);
+  auto job = meter::job_of_processes(names);
+  if (job) job->add_variable("PARAJOULE_REGIONS", gathering.regions().string());
+  return job;
+}
+
 void wait_for_the_end(const Gathering& gathering) {
   const auto any_held = [&] { return std::ranges::any_of(gathering.files(), held); };
   while (any_held())
@@ -99,6 +108,7 @@ class Keeping {
     const auto job = std::make_shared<meter::JobProcesses>();
     job->add_variable("PARAJOULE_REGIONS", gathering_.regions().string());
     options.sources.job = job;
+    options.sources.charged = job_of_tasks(gathering_);
     NodeMeter meter(std::move(options));
     if (wanted_.idle > Seconds(0)) {
       const Seconds begin = meter.now();

@@ -1,18 +1,16 @@
 #include "metering/measure/left.h"
 
 #include <algorithm>
-#include <cstdlib>
-#include <filesystem>
 #include <fstream>
 #include <map>
-#include <optional>
-#include <sstream>
 #include <string>
 #include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <unistd.h>
+
+#include "metering/meter/process_table.h"
 
 namespace parajoule::measure {
 namespace {
@@ -22,42 +20,11 @@ struct Process {
   Left left;
 };
 
-/// Out of /proc/PID/stat (proc(5)): the name in brackets may hold anything; the state, the parent,
-/// and as fields 14 to 17 the processor time of the process and of the children it waited for.
-std::optional<Process> read_process(pid_t number) {
-  std::ifstream file(fmt::format("/proc/{}/stat", number));
-  std::string stat;
-  std::getline(file, stat, '\0');
-  const std::size_t begin = stat.find('(');
-  const std::size_t end = stat.rfind(')');
-  if (begin == stat.npos || end == stat.npos) return {};
-  std::istringstream rest(stat.substr(end + 1));
-  char state = 0;
-  pid_t parent = 0;
-  rest >> state >> parent;
-  std::string skipped;
-  for (int field = 5; field < 14; ++field) rest >> skipped;
-  double ticks = 0;
-  for (int field = 14; field <= 17; ++field) {
-    double of_one = 0;
-    rest >> of_one;
-    ticks += of_one;
-  }
-  if (!rest || state == 'Z') return {};
-  const base::Seconds cpu(ticks / double(sysconf(_SC_CLK_TCK)));
-  return Process{parent, {number, stat.substr(begin + 1, end - begin - 1), cpu}};
-}
-
 std::map<pid_t, Process> all_processes() {
   std::map<pid_t, Process> all;
-  std::error_code failed;
-  for (auto entry = std::filesystem::directory_iterator("/proc", failed);
-       !failed && entry != std::filesystem::directory_iterator(); entry.increment(failed)) {
-    const std::string name = entry->path().filename();
-    if (name.find_first_not_of("0123456789") != name.npos) continue;
-    if (auto process = read_process(std::atoi(name.c_str())))
-      all.emplace(process->left.process, std::move(*process));
-  }
+  for (const pid_t number : meter::process_ids("/proc").value_or(std::vector<int>()))
+    if (const auto stat = meter::read_process_stat("/proc", number); stat && !stat->is_zombie)
+      all[number] = {stat->parent, {number, stat->name, stat->own_time + stat->reaped_time}};
   return all;
 }
 

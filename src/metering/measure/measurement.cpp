@@ -124,6 +124,7 @@ class Run {
       job_->add_root(getpid());
       NodeMeter::Options options = wanted_.meter;
       options.sources.job = job_;
+      options.sources.charged = job_;
       meter_ = std::make_unique<NodeMeter>(std::move(options));
     } catch (const std::exception& error) {
       outcome_.troubles.push_back(fmt::format("{}; nothing is metered", error.what()));

@@ -17,6 +17,7 @@
 #include "metering/measure/joined_record.h"
 #include "metering/measure/keeper.h"
 #include "metering/measure/merge.h"
+#include "metering/meter/job_processes.h"
 #include "metering/meter/open.h"
 #include "metering/store/contents.h"
 #include "metering/store/folder.h"
@@ -59,7 +60,8 @@ class Together {
         page_{.rank = task.rank,
               .cores = meter::own_cores(),
               .gpus = meter::own_gpu_variables(),
-              .gpu_files = meter::own_gpu_files()},
+              .gpu_files = meter::own_gpu_files(),
+              .process = meter::own_process_name()},
         seat_(gathering_.enter(page_)) {}
 
   Outcome to_the_end() {

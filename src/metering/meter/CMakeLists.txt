@@ -11,7 +11,7 @@ part(meter
         amd.cpp amd_dies.cpp amd_library.cpp amd_smi.cpp amd_visible.cpp asked.cpp gpu_timing.cpp
         modules.cpp nvml_field.cpp outlet.cpp redfish_controller.cpp rocm_smi.cpp
         snmp.cpp turns.cpp power_cap.cpp limit_command.cpp job_processes.cpp nvml_processes.cpp
-        capabilities.cpp held_limits.cpp neighbours.cpp varying_limits.cpp
+        capabilities.cpp held_limits.cpp neighbours.cpp varying_limits.cpp job_time.cpp process_table.cpp
   USES base energy
   TESTS control_group_test.cpp
         cray_test.cpp cuda_visible_test.cpp dcmi_test.cpp hwmon_test.cpp model_test.cpp
@@ -21,12 +21,12 @@ part(meter
         sweep_test.cpp
         amd_test.cpp amd_visible_test.cpp clock_step_test.cpp
         found_periods_test.cpp gpu_files_test.cpp modules_test.cpp nvml_field_test.cpp nvml_run_test.cpp nvml_scope_test.cpp outlet_test.cpp
-        nvml_processes_test.cpp power_cap_test.cpp turns_test.cpp varying_limits_test.cpp
+        nvml_processes_test.cpp power_cap_test.cpp turns_test.cpp varying_limits_test.cpp job_time_test.cpp
   NO_THREADS amd_test.cpp amd_visible_test.cpp control_group_test.cpp cray_test.cpp cuda_visible_test.cpp
         found_periods_test.cpp gpu_files_test.cpp hwmon_test.cpp model_test.cpp modules_test.cpp
         nvml_field_test.cpp nvml_run_test.cpp nvml_scope_test.cpp nvml_test.cpp observe_test.cpp
         processors_test.cpp rapl_counters_test.cpp rapl_perf_test.cpp
-        rapl_usable_test.cpp sweep_test.cpp nvml_processes_test.cpp)
+        rapl_usable_test.cpp sweep_test.cpp nvml_processes_test.cpp job_time_test.cpp)
 
 fuzz(meter_words FILE ../testing/words_fuzz.cpp USES meter)
 fuzz(meter_tree FILE ../testing/tree_fuzz.cpp USES meter)

@@ -134,8 +134,8 @@ TEST(Model, UsesWhatTheControlGroupDoes) {
   EXPECT_TRUE(std::holds_alternative<energy::Gap>(share.read(Seconds(10))));
   run.used("/run", 110);  // ten of the twenty seconds that two processors have in ten
   EXPECT_NEAR(std::get<double>(share.read(Seconds(20))), 0.5, 1e-12);
-  EXPECT_NEAR(std::get<double>(energy.read(Seconds(20))), 10 * 2 * (1.5 + 4.5 * 0.6155722066724582),
-              1e-9);
+  EXPECT_NEAR(std::get<double>(energy.read(Seconds(20))),
+              10 * 2 * (2.35 + 7.05 * 0.6155722066724582), 1e-9);
   run.used("/run", 1000);  // more than there is: all of it
   EXPECT_EQ(std::get<double>(share.read(Seconds(30))), 1);
 }
@@ -150,7 +150,7 @@ TEST(Model, CountsOnlyTheProcessorTimeThatTheRunGets) {
               HasSubstr("limited to the time of 0.5 processors"));
   sources[0]->read(Seconds(10));
   run.used("/run", 105);  // all that it gets in ten seconds
-  EXPECT_NEAR(std::get<double>(sources[0]->read(Seconds(20))), 10 * 0.5 * 6, 1e-9);
+  EXPECT_NEAR(std::get<double>(sources[0]->read(Seconds(20))), 10 * 0.5 * 9.4, 1e-9);
 }
 
 TEST(Model, AGroupThatGoesAwayIsAGap) {

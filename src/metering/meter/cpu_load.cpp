@@ -19,6 +19,8 @@ CpuLoad::CpuLoad(const Options& options, const Opened& opened) : file_(options.p
   });
   if (measured) {
     processors_ = numbers_of(line_of(options.sys / "devices/system/cpu/online").value_or(""));
+  } else if (options.charged) {
+    file_.reset();
   } else if (const auto group = own_control_group(options)) {
     file_ = group->usage;
   } else {
@@ -35,7 +37,8 @@ std::optional<base::Seconds> CpuLoad::time_since_start() const {
 }
 
 std::optional<base::Seconds> CpuLoad::total_time() const {
-  const auto content = KernelFile(file_).text();
+  if (!file_) return {};
+  const auto content = KernelFile(*file_).text();
   const auto* text = std::get_if<std::string>(&content);
   if (!text) return {};
   if (!processors_) return processor_time_in(*text);

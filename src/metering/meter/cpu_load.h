@@ -11,8 +11,9 @@
 
 namespace parajoule::meter {
 
-/// A meter such as RAPL includes all processors of the node. The power model includes the run's
-/// control group if it has one, and otherwise the run's processors.
+/// A meter such as RAPL includes all processors of the node. The power model includes other
+/// programs only if it was not told whom to charge: those of the run's control group if it has one,
+/// and otherwise those on the run's processors.
 class CpuLoad {
  public:
   /// `opened` is what `open_sources` returned for these options. Counting starts here.
@@ -20,13 +21,14 @@ class CpuLoad {
 
   void restart() { start_ = total_time(); }
 
-  /// The result is empty if the kernel's file could not be read.
+  /// The result is empty if the energy cannot include other programs, or if the kernel's file could
+  /// not be read.
   std::optional<base::Seconds> time_since_start() const;
 
  private:
   std::optional<base::Seconds> total_time() const;
 
-  std::filesystem::path file_;
+  std::optional<std::filesystem::path> file_;
   std::optional<std::vector<int>> processors_;  ///< A control group's file needs none.
   std::optional<base::Seconds> start_;
 };

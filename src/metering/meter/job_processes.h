@@ -5,10 +5,12 @@
 #include <cstdint>
 #include <filesystem>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace parajoule::meter {
 
@@ -33,6 +35,11 @@ class JobProcesses {
   /// Looks up only those that the previous call did not have.
   std::map<int, ProcessOwner> owners(const std::set<int>& processes) const;
 
+  std::set<int> roots() const;
+
+  /// Whether the process has one of the variables of `add_variable`.
+  bool started_with_variable(int process) const;
+
  private:
   ProcessOwner look_up(int process) const;
   bool has_variable(int process) const;
@@ -43,5 +50,16 @@ class JobProcesses {
   std::set<std::string> variables_;  ///< NAME=value
   mutable std::map<int, ProcessOwner> known_;
 };
+
+/// Names this process to the others of its node, by its id and its PID namespace.
+std::string own_process_name();
+
+/// Returns the job of the named processes. It is null if one is in another PID namespace, where
+/// this process cannot follow it.
+std::shared_ptr<JobProcesses> job_of_processes(const std::vector<std::string>& names);
+
+/// Returns the job of this process. If a launcher such as torchrun, mpirun, srun or
+/// `parajoule measure` has started it, that is all that the launcher has started on this node.
+std::shared_ptr<JobProcesses> job_of_launcher(const std::filesystem::path& proc);
 
 }  // namespace parajoule::meter

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/error.h"
+#include "metering/meter/job_time.h"
 #include "metering/meter/kernel_file.h"
 #include "metering/meter/processor_time.h"
 
@@ -38,22 +39,33 @@ Share share_of_all(std::shared_ptr<SharedFile> stat, const std::vector<int>& pro
   };
 }
 
-/// Of what a control group does; the first call gives none.
-class ShareOfGroup {
+/// The processor time that some processes have used, from any origin.
+using UsedTime = std::function<std::variant<Seconds, Failure>(Seconds now)>;
+
+UsedTime time_of_group(const fs::path& usage) {
+  return [name = usage.filename().string(), file = std::make_shared<SharedFile>(usage)](
+             Seconds now) -> std::variant<Seconds, Failure> {
+    const auto& text = file->text(now);
+    if (const auto* failure = std::get_if<Failure>(&text))
+      return Failure{failure->code, fmt::format("{}: {}", name, failure->text)};
+    if (const auto used = processor_time_in(std::get<std::string>(text))) return *used;
+    return Failure{0, name + " has no processor time"};
+  };
+}
+
+/// Of what some processes do; the first call gives none.
+class ShareOfProcesses {
  public:
-  ShareOfGroup(const std::filesystem::path& usage, std::shared_ptr<SharedFile> file,
-               double processors)
-      : name_(usage.filename()), file_(std::move(file)), processors_(processors) {}
+  ShareOfProcesses(UsedTime used, double processors)
+      : used_(std::move(used)), processors_(processors) {}
 
   std::variant<std::optional<double>, Failure> operator()(Seconds now) {
-    const auto& text = file_->text(now);
-    if (const auto* failure = std::get_if<Failure>(&text))
-      return Failure{failure->code, fmt::format("{}: {}", name_, failure->text)};
-    const auto used = processor_time_in(std::get<std::string>(text));
-    if (!used) return Failure{0, name_ + " has no processor time"};
-    const Look before = std::exchange(last_, Look{*used, now, true});
+    const auto read = used_(now);
+    if (const auto* failure = std::get_if<Failure>(&read)) return *failure;
+    const Seconds used = std::get<Seconds>(read);
+    const Look before = std::exchange(last_, Look{used, now, true});
     if (!before.taken || now <= before.at) return std::nullopt;
-    const double share = (*used - before.used) / (processors_ * (now - before.at));
+    const double share = (used - before.used) / (processors_ * (now - before.at));
     return std::clamp(share, 0.0, 1.0);
   }
 
@@ -63,11 +75,41 @@ class ShareOfGroup {
     Seconds at{0};
     bool taken = false;
   };
-  std::string name_;
-  std::shared_ptr<SharedFile> file_;
+  UsedTime used_;
   double processors_;
   Look last_;
 };
+
+/// What the model takes for the load of the cores.
+struct Load {
+  std::function<Share()> make_share;  ///< Each source needs its own.
+  std::string covers;
+  std::string formula;
+};
+
+Load load_to_charge(const Options& options, const Machine& machine) {
+  const auto shares_of = [processors = machine.processor_time](const UsedTime& used) {
+    return [=] { return ShareOfProcesses(used, processors); };
+  };
+  if (options.charged) {
+    const auto time = std::make_shared<JobTime>(options.proc, options.charged);
+    return {shares_of([time](Seconds now) { return time->read(now); }),
+            "what the job's processes do, and the cores' idle power",
+            "processor time of the job's processes / (time x processors)"};
+  }
+  if (machine.group)
+    return {shares_of(time_of_group(machine.group->usage)),
+            fmt::format("what the control group {} does, and their rest", machine.group->name),
+            fmt::format("processor time of the control group ({}) / (time x processors)",
+                        machine.group->usage.filename().string())};
+  const fs::path stat = options.proc / "stat";
+  const auto file = std::make_shared<SharedFile>(stat);
+  const auto readable = file->text();
+  if (const auto* failure = std::get_if<Failure>(&readable)) throw unusable(stat, failure->text);
+  return {[file, processors = machine.processors] { return share_of_all(file, processors); },
+          "all that runs on them",
+          "busy ticks (user, nice, system, irq, softirq) / all ticks in /proc/stat"};
+}
 
 class CoresEnergy final : public Source {
  public:
@@ -144,27 +186,18 @@ double cores_of_run(const Machine& machine) {
   return machine.cores * machine.processor_time / double(machine.processors.size());
 }
 
-std::string cores_covered(const Machine& machine) {
-  const std::string what =
-      machine.group
-          ? fmt::format("what the control group {} does, and their rest", machine.group->name)
-          : std::string("all that runs on them");
+std::string cores_covered(const Machine& machine, const Load& load) {
   const double all = double(machine.processors.size());
   const std::string limit =
       machine.processor_time < all
           ? fmt::format(", limited to the time of {:.4g} processors", machine.processor_time)
           : "";
   return fmt::format("{} cores with the processors {} of {}{}: {}", machine.cores,
-                     ranges(machine.processors), machine.processor, limit, what);
+                     ranges(machine.processors), machine.processor, limit, load.covers);
 }
 
-std::string share_in_words(const Machine& machine) {
-  return machine.group ? fmt::format("processor time of the control group ({}) / time x processors",
-                                     machine.group->usage.filename().string())
-                       : "busy share of the processors in /proc/stat";
-}
-
-energy::Description cores_energy(const Machine& machine, const PowerModel& model) {
+energy::Description cores_energy(const Machine& machine, const Load& load,
+                                 const PowerModel& model) {
   const Watts peak = model.power(1, cores_of_run(machine));
   std::string clock = "not known";
   if (machine.highest_hertz) clock = fmt::format("{:.2f} GHz", *machine.highest_hertz * 1e-9);
@@ -173,7 +206,7 @@ energy::Description cores_energy(const Machine& machine, const PowerModel& model
           .quantity = energy::Quantity::energy,
           .unit = "joules",
           .label = energy::Label::modelled,
-          .covers = cores_covered(machine),
+          .covers = cores_covered(machine, load),
           .resolution = (peak * tick).value,
           .update_period = model_update_period,
           .bias_relative = model.core_bias,
@@ -181,24 +214,19 @@ energy::Description cores_energy(const Machine& machine, const PowerModel& model
               "integral of P dt; P = {:.4g} cores x ({} W + ({} W - {} W) u^{}); u: {}, in "
               "source 'utilisation' of this device; highest clock (not used): {}",
               cores_of_run(machine), model.idle_per_core.value, model.peak_per_core.value,
-              model.idle_per_core.value, model.exponent, share_in_words(machine), clock)};
+              model.idle_per_core.value, model.exponent, load.formula, clock)};
 }
 
-energy::Description cores_utilisation(const Machine& machine) {
+energy::Description cores_utilisation(const Machine& machine, const Load& load) {
   return {.device = "cores",
           .device_kind = "cpu",
           .quantity = energy::Quantity::utilisation,
           .unit = "fraction",
           .label = energy::Label::measured,
-          .covers = cores_covered(machine),
+          .covers = cores_covered(machine, load),
           .resolution = tick / model_update_period / machine.processor_time,
           .update_period = model_update_period,
-          .formula = machine.group
-                         ? "processor time of the control group / time x processors, since the "
-                           "last reading; " +
-                               machine.group->usage.filename().string()
-                         : "busy ticks / all ticks since the last reading; busy: user, nice, "
-                           "system, irq, softirq of /proc/stat"};
+          .formula = load.formula + ", since the last reading"};
 }
 
 }  // namespace
@@ -211,26 +239,18 @@ Watts PowerModel::power(double utilisation, double cores) const {
 std::vector<std::unique_ptr<Source>> model_cores(const Options& options, const Machine& machine,
                                                  const PowerModel& model,
                                                  const std::optional<std::string>& metered) {
-  const fs::path stat = options.proc / "stat";
-  const auto file = std::make_shared<SharedFile>(machine.group ? machine.group->usage : stat);
-  if (!machine.group) {
-    const auto readable = file->text();
-    if (const auto* failure = std::get_if<Failure>(&readable)) throw unusable(stat, failure->text);
-  }
-  const auto share = [&]() -> Share {
-    if (machine.group) return ShareOfGroup(machine.group->usage, file, machine.processor_time);
-    return share_of_all(file, machine.processors);
-  };
+  const Load load = load_to_charge(options, machine);
   std::vector<std::unique_ptr<Source>> sources;
-  energy::Description energy = cores_energy(machine, model);
+  energy::Description energy = cores_energy(machine, load, model);
   if (metered) {
     energy.part_of = metered;
     energy.title = energy.brief_covers();
     energy.covers += "; the run's own part on a node where a meter has that of everybody";
   }
+  sources.push_back(std::make_unique<CoresEnergy>(std::move(energy), load.make_share(), model,
+                                                  cores_of_run(machine)));
   sources.push_back(
-      std::make_unique<CoresEnergy>(std::move(energy), share(), model, cores_of_run(machine)));
-  sources.push_back(std::make_unique<CoresUtilisation>(cores_utilisation(machine), share()));
+      std::make_unique<CoresUtilisation>(cores_utilisation(machine, load), load.make_share()));
   return sources;
 }
 

@@ -130,15 +130,24 @@ TEST(Model, EnergyFollowsTheUtilisationOfTheCores) {
   const Options options = two_processors(tree);
   const auto sources = model_cores(options, machine(options));
   Source& energy = *sources.at(0);
-  EXPECT_NEAR(idle_power_of_modelled_cores(energy.description()).value().value, 2 * 1.5, 1e-9);
+  EXPECT_NEAR(idle_power_of_modelled_cores(energy.description()).value().value, 2 * 2.35, 1e-9);
   EXPECT_FALSE(idle_power_of_modelled_cores(sources.at(1)->description()));
   EXPECT_EQ(value(energy, 100), 0);
   tree.write("proc/stat", stat(0, 1000, 0, 1000));  // ten idle seconds
-  EXPECT_NEAR(value(energy, 110), 10 * 2 * 1.5, 1e-9);
+  EXPECT_NEAR(value(energy, 110), 10 * 2 * 2.35, 1e-9);
   tree.write("proc/stat", stat(1000, 1000, 1000, 1000));  // ten busy ones
-  EXPECT_NEAR(value(energy, 120), 30 + 10 * 2 * 6, 1e-9);
+  EXPECT_NEAR(value(energy, 120), 47 + 10 * 2 * 9.4, 1e-9);
   tree.write("proc/stat", stat(2000, 1000, 1000, 2000));  // one busy, one idle
-  EXPECT_NEAR(value(energy, 130), 150 + 10 * 2 * (1.5 + 4.5 * 0.6155722066724582), 1e-9);
+  EXPECT_NEAR(value(energy, 130), 235 + 10 * 2 * (2.35 + 7.05 * 0.6155722066724582), 1e-9);
+}
+
+TEST(Model, IdlePowerIsThatOfTheRecordedConstants) {
+  MadeUpTree tree;
+  make_machine(tree);
+  const Options options = two_processors(tree);
+  const PowerModel recorded{.idle_per_core = base::Watts{1.5}, .peak_per_core = base::Watts{6}};
+  const auto sources = model_cores(options, machine(options), recorded);
+  EXPECT_NEAR(idle_power_of_modelled_cores(sources[0]->description()).value().value, 3, 1e-9);
 }
 
 TEST(Model, KeepsItsInputBesideTheEnergy) {
@@ -162,7 +171,7 @@ TEST(Model, ReadsItsFileOnceARound) {
   const auto sources = model_cores(options, machine(options));
   value(*sources.at(0), 0);
   tree.write("proc/stat", stat(75, 25, 0, 100));
-  EXPECT_NEAR(value(*sources[0], 1), 2 * (1.5 + 4.5 * std::pow(0.375, 0.7)), 1e-9);
+  EXPECT_NEAR(value(*sources[0], 1), 2 * (2.35 + 7.05 * std::pow(0.375, 0.7)), 1e-9);
   tree.write("proc/stat", stat(1000, 1000, 1000, 1000));
   EXPECT_NEAR(value(*sources[1], 1.001), 0.375, 1e-12);  // of the text that was read before
   EXPECT_NEAR(value(*sources[1], 1.5), (925. + 1000) / (925 + 975 + 1000 + 900), 1e-12);
@@ -176,7 +185,7 @@ TEST(Model, SaysThatItIsOneAndFromWhat) {
   const energy::Description& cores = sources.at(0)->description();
   EXPECT_EQ(cores.label, energy::Label::modelled);
   EXPECT_THAT(cores.covers, HasSubstr("2 cores with the processors 0-1 of Abacus 9000"));
-  EXPECT_THAT(*cores.formula, HasSubstr("2 cores x (1.5 W + (6 W - 1.5 W) u^0.7)"));
+  EXPECT_THAT(*cores.formula, HasSubstr("2 cores x (2.35 W + (9.4 W - 2.35 W) u^0.7)"));
   EXPECT_GE(*cores.bias_relative, 0.5);
   const auto memory = model_memory(machine(options));
   EXPECT_EQ(memory->description().label, energy::Label::modelled);
@@ -245,7 +254,7 @@ TEST(Model, AFailedReadingIsAGapThatTheNextOneMakesUpFor) {
   tree.write("proc/stat", "");
   EXPECT_TRUE(std::holds_alternative<energy::Gap>(sources[0]->read(Seconds(5))));
   tree.write("proc/stat", stat(0, 1000, 0, 1000));
-  EXPECT_NEAR(value(*sources[0], 10), 30, 1e-9);
+  EXPECT_NEAR(value(*sources[0], 10), 47, 1e-9);
 }
 
 TEST(Open, WithoutAnyMeterAllIsModelledAndSaysWhy) {

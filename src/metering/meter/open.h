@@ -111,6 +111,10 @@ struct Options {
   /// With this, each NVIDIA GPU also counts the job's processes on it, and those of others.
   std::shared_ptr<const JobProcesses> job = {};
 
+  /// The processes whose load the power model charges. None: all of this process's control group,
+  /// or without one, all that run on `cores`.
+  std::shared_ptr<const JobProcesses> charged = {};
+
   /// Counters of a family that take longer than this together are read by a thread of their own.
   base::Seconds slow_counters = base::Seconds(0.02);
 

@@ -34,9 +34,13 @@ std::variant<Ticks, Failure> ticks_of(const std::variant<std::string, Failure>& 
 
 }  // namespace
 
-const std::variant<std::string, Failure>& SharedFile::text(base::Seconds now) {
+bool in_same_round(std::optional<base::Seconds> earlier, base::Seconds now) {
   constexpr base::Seconds one_round{0.005};
-  if (!at_ || now < *at_ || now - *at_ >= one_round) {
+  return earlier && now >= *earlier && now - *earlier < one_round;
+}
+
+const std::variant<std::string, Failure>& SharedFile::text(base::Seconds now) {
+  if (!in_same_round(at_, now)) {
     text_ = file_.text();
     at_ = now;
   }

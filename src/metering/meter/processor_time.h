@@ -15,6 +15,9 @@
 
 namespace parajoule::meter {
 
+/// Whether what was read at `earlier` is recent enough for all sources of the round at `now`.
+bool in_same_round(std::optional<base::Seconds> earlier, base::Seconds now);
+
 /// A file that several sources read in each round: the kernel makes its text once for all of them,
 /// which may cost more than everything else in the round. Used from one thread.
 class SharedFile {

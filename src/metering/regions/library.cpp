@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include "base/error.h"
+#include "metering/meter/job_processes.h"
 #include "metering/regions/program.h"
 #include "metering/regions/running_meter.h"
 #include "parajoule.h"
@@ -116,7 +117,9 @@ int parajoule_start(const parajoule_options* options) {
                           "parajoule_options.size is not sizeof(parajoule_options)");
       if (options->hertz != 0) hertz = options->hertz;
     }
-    regions::Program::here().start({}, hertz);
+    meter::Options sources;
+    sources.charged = meter::job_of_launcher(sources.proc);
+    regions::Program::here().start(sources, hertz);
   });
 }
 

@@ -11,6 +11,7 @@ RunningMeter::RunningMeter(meter::Options options)
     : job_(std::make_shared<meter::JobProcesses>(options.proc)) {
   job_->add_root(getpid());
   options.job = job_;
+  options.charged = job_;
   std::vector<std::unique_ptr<meter::Source>> sources, evidence;
   for (auto& source : meter::open_sources(options).sources) {
     const energy::Description& description = source->description();

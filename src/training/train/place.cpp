@@ -7,6 +7,7 @@
 #include <sched.h>
 
 #include "metering/measure/rows.h"
+#include "metering/meter/job_processes.h"
 #include "metering/meter/open.h"
 
 namespace parajoule::train {
@@ -19,7 +20,8 @@ Machine this_machine() {
           .memory_bytes = node.memory_bytes,
           .cores = meter::own_cores(),
           .gpus = meter::own_gpu_variables(),
-          .gpu_files = meter::own_gpu_files()};
+          .gpu_files = meter::own_gpu_files(),
+          .process = meter::own_process_name()};
 }
 
 std::vector<std::string> gathered(comm::Communicator& group, const std::string& own) {
@@ -89,8 +91,10 @@ Place find_place(comm::Communicator& group, const Machine& machine) {
   std::string own;  // a line each
   for (const std::string& file : machine.gpu_files) own += file + '\n';
   const auto files = gathered(group, own);
+  const auto processes = gathered(group, machine.process);
   for (std::size_t rank = 0; rank < ids.size(); ++rank) {
     if (ids[rank] != machine.boot_id) continue;
+    place.processes.push_back(processes[rank]);
     std::istringstream lines(files[rank]);
     for (std::string file; std::getline(lines, file);) place.gpu_files.push_back(file);
   }

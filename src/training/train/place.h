@@ -20,6 +20,7 @@ struct Machine {
   std::vector<int> cores;                   ///< logical processors this process may run on
   meter::GpuVariables gpus;                 ///< this process was given
   std::vector<std::string> gpu_files = {};  ///< this process may open
+  std::string process = {};                 ///< as `meter::own_process_name` gives it
 };
 Machine this_machine();
 
@@ -35,6 +36,7 @@ struct Place {
   std::vector<int> cores;      ///< processors that the ranks of this machine may run on, together
   std::vector<meter::GpuVariables> gpus;  ///< given to each of these ranks
   std::vector<std::string> gpu_files;     ///< that any of them may open
+  std::vector<std::string> processes;     ///< of these ranks
 };
 
 /// Collective.

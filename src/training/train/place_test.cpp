@@ -19,6 +19,7 @@ Machine pretended(int rank) {
   machine.boot_id = rank % 2 == 0 ? "x" : "a longer name of y";
   machine.cores = {rank, rank + 1};
   machine.gpus = {.cuda = std::to_string(rank / 2), .rocr = std::to_string(rank)};
+  machine.process = std::to_string(100 + rank);
   if (rank > 1) machine.gpu_files = {"nvidia" + std::to_string(rank), "renderD128"};
   return machine;
 }
@@ -38,6 +39,7 @@ TEST(Place, EachMachineHasOneOwnerAndKnowsWhatItsRanksMayUse) {
     } else {
       EXPECT_THAT(place.gpu_files, ElementsAre("nvidia3", "renderD128"));
       EXPECT_THAT(place.cores, ElementsAre(1, 2, 3, 4));
+      EXPECT_THAT(place.processes, ElementsAre("101", "103"));
       EXPECT_THAT(place.gpus, ElementsAre(given("0", "1"), given("1", "3")));
     }
   });

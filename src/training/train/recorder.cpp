@@ -19,6 +19,7 @@
 #include "metering/measure/job.h"
 #include "metering/measure/join.h"
 #include "metering/measure/rows.h"
+#include "metering/meter/job_processes.h"
 #include "metering/saver/record.h"
 #include "metering/store/file_name.h"
 #include "metering/store/notes.h"
@@ -187,6 +188,7 @@ void Recorder::start_meter(const experiment::Experiment& experiment, const Hardw
     meter::Options options = hardware.meters;
     options.cores = place_.cores;
     options.gpu_variables = place_.gpus;
+    options.charged = meter::job_of_processes(place_.processes);
     opened = meter::open_sources(options);
     load_.emplace(options, opened);
   }
@@ -514,10 +516,11 @@ void Recorder::record_load() {
   std::vector<double> job_seconds(std::size_t(place_.nodes));
   job_seconds[place_.node] = (meter::process_time() - cpu_at_start_).count();
   group_.all_reduce(base::Vector(std::span(job_seconds)));
-  if (!all) return;
-  found_here({{fmt::format("load.{}.cpu_seconds", place_.node), fmt::to_string(all->count())},
-              {fmt::format("command.{}.cpu_seconds", place_.node),
-               fmt::to_string(job_seconds[place_.node])}});
+  if (all)
+    found_here({{fmt::format("load.{}.cpu_seconds", place_.node), fmt::to_string(all->count())}});
+  if (place_.owner)
+    found_here({{fmt::format("command.{}.cpu_seconds", place_.node),
+                 fmt::to_string(job_seconds[place_.node])}});
 }
 
 LiveEnergy Recorder::energy() const {
