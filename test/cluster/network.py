@@ -91,7 +91,7 @@ def ports(bench):
           f"{FIRST}:22500")
     check(srun("ab"), f"{FIRST}:29500")
     check(bench.ranks_on("ab", ENDLESS), f"{FIRST}:29500")
-    check(bench.ranks_on("ab", ENDLESS, "transport=tls", UCX_TLS="tcp"), f"{FIRST}:29500")
+    check(bench.ranks_on("ab", ENDLESS, UCX_TLS="tcp"), f"{FIRST}:29500")
     check(bench.ranks_on("ab", ENDLESS, "transport=ucx"),
           rf"{FIRST}:29500 {FIRST}:29[678]\d\d", r"10.99.0.2:29[678]\d\d")
 
@@ -166,7 +166,8 @@ def interfaces(bench):
         run(f"ip -n {host} route replace unreachable 10.99.0.0/24")
     ends(DONE)
     assert f"UCX would use {FIRST}, the first address of eth0" in ends(ENVIRONMENT, "transport=ucx")
-    assert "UCX_NET_DEVICES=mlx5_9:1 and UCX_TLS=" in ends(ENVIRONMENT, UCX_NET_DEVICES="mlx5_9:1")
+    assert "UCX_NET_DEVICES=mlx5_9:1 and UCX_TLS=" in ends(
+        ENVIRONMENT, "transport=ucx", UCX_NET_DEVICES="mlx5_9:1")
     for number, host in enumerate("ab", 1):
         for command in ("address flush eth0", "link add br0 up type bridge",
                         "link set eth0 master br0", f"address add 10.98.0.{number}/24 dev br0"):

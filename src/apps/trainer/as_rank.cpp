@@ -59,7 +59,7 @@ std::string_view as_rank(const comm::Options& options,
     over_mpi(options, among, [&] { return tell(rank); });
   } else {
     comm::Contact contact = contact_of_fixed_ranks(*place, base::environment);
-    if (transport != "auto") contact.ucx = transport == "ucx";
+    contact.ucx = transport == "ucx";
     comm::Cluster cluster(contact);
     taken = cluster.welcome().ucx ? "ucx" : "tls";
     cluster.run(options, among);

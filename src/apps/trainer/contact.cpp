@@ -143,9 +143,6 @@ comm::Contact with_variables(comm::Contact contact, const base::Environment& env
   if (const auto seconds = variable_between(environment, "PARAJOULE_CONNECT_SECONDS", 0.1, 1e6))
     contact.connect = base::Seconds(*seconds);
   if (const auto ports = environment("PARAJOULE_PEER_PORTS")) contact.peer_ports = ports_in(*ports);
-  // Other names, such as UCX_VERSION, are set by modules and containers.
-  for (const char* name : {"UCX_TLS", "UCX_NET_DEVICES", "UCX_TCP_PORT_RANGE"})
-    contact.ucx = contact.ucx || !environment(name).value_or("").empty();
   contact.tell = [](const std::string& line) { std::cerr << "parajoule: " + line + "\n"; };
   contact.secret = comm::secret_in(environment);
   return contact;

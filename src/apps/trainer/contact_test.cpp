@@ -82,10 +82,9 @@ TEST(Contact, OfRanksOnOneMachineIsLoopback) {
   EXPECT_EQ(host(step, {}), "a");
 }
 
-TEST(Contact, HasUcxOnlyIfItsUseIsConfigured) {
+TEST(Contact, KeepsTlsWhateverAModuleSetsForUcx) {
   for (const char* name : {"UCX_TLS", "UCX_NET_DEVICES", "UCX_TCP_PORT_RANGE"})
-    EXPECT_TRUE(contact_to_join("a:1", with({{name, "x"}})).ucx) << name;
-  EXPECT_FALSE(contact_to_join("a:1", with({{"UCX_VERSION", "1.16"}, {"UCX_TLS", ""}})).ucx);
+    EXPECT_FALSE(contact_to_join("a:1", with({{name, "x"}})).ucx) << name;
 }
 
 TEST(Contact, HasThePortsThatAreGiven) {

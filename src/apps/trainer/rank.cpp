@@ -273,7 +273,7 @@ class Rank {
     contact.settings = common_settings(experiment_);
     contact.stopped = [this] { return stop_.requested(); };
     contact.outage = experiment_.outage.value_or(contact.outage);
-    if (experiment_.transport != "auto") contact.ucx = experiment_.transport == "ucx";
+    contact.ucx = experiment_.transport == "ucx";
     cluster_ = std::make_unique<comm::Cluster>(contact);
     const comm::Welcome& welcome = cluster_->welcome();
     rank_ = welcome.id;
