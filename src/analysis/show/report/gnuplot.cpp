@@ -24,6 +24,9 @@
 namespace parajoule::report {
 namespace {
 
+constexpr const char* script_name = "figures.gnuplot";
+constexpr const char* gnuplot_output_name = "gnuplot.said";
+
 constexpr std::array<int, mark_shapes> point_types = {7, 5, 9, 13, 11, 6, 4, 8, 12, 10, 15};
 
 /// Shaded stretches behind the curves, each name with a colour and a line in the key.
@@ -128,7 +131,7 @@ std::string draw_without_gnuplot(std::span<Figure* const> figures,
   bool maps = false;
   for (Figure* figure : figures) {
     std::error_code failed;
-    std::filesystem::remove(folder / (figure->id + ".png"), failed);  // of a former report
+    std::filesystem::remove(folder / (figure->id + ".png"), failed);  // of a gnuplot that failed
     maps = maps || figure->maps;
     if (figure->maps || !drawable(*figure)) continue;
     written(folder / (figure->id + ".svg"), figure->svg);
@@ -187,6 +190,13 @@ std::string script_of(const Figure& figure, const std::string& terminal, const s
   return text + plots + "\nunset output\n";
 }
 
+std::vector<std::string> files_drawn_for(std::span<Figure* const> figures) {
+  std::vector<std::string> names = {script_name, gnuplot_output_name};
+  for (const Figure* figure : figures)
+    names.insert(names.end(), {figure->id + ".svg", figure->id + ".png"});
+  return names;
+}
+
 std::string draw(std::span<Figure* const> figures, const std::filesystem::path& folder) {
   std::error_code failed;
   std::filesystem::create_directories(folder, failed);
@@ -217,8 +227,8 @@ std::string draw(std::span<Figure* const> figures, const std::filesystem::path& 
                         place + ".png");
   }
   if (script.empty()) return {};
-  const auto commands = written(folder / "figures.gnuplot", script);
-  const auto said = folder / "gnuplot.said";
+  const auto commands = written(folder / script_name, script);
+  const auto said = folder / gnuplot_output_name;
   const int status = run_gnuplot(commands.string(), said.string());
   std::string words = base::text_if_any(said);
   std::filesystem::remove(said, failed);
@@ -227,7 +237,7 @@ std::string draw(std::span<Figure* const> figures, const std::filesystem::path& 
            ": they need gnuplot (Debian: gnuplot-nox; conda-forge: gnuplot)";
   if (status == 0) {
     for (Figure* figure : figures) {
-      if (!drawable(*figure)) continue;  // a former report may have left one of its name
+      if (!drawable(*figure)) continue;
       const std::string svg = inside_html(well_formed(folder / (figure->id + ".svg")));
       require_whole(*figure, svg, folder);
       if (figure->maps) figure->svg = svg;

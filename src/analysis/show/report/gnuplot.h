@@ -6,6 +6,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "analysis/show/report/page.h"
 
@@ -16,6 +17,9 @@ namespace parajoule::report {
 /// but maps and PNG files. Gives what is left out and why, in one line; empty if all went well.
 /// Throws Error{environment} if the folder cannot be written to.
 std::string draw(std::span<Figure* const> figures, const std::filesystem::path& folder);
+
+/// The names of all files that `draw` may write or remove.
+std::vector<std::string> files_drawn_for(std::span<Figure* const> figures);
 
 /// A string constant that gnuplot reads as `text`, with blanks for its control characters.
 std::string in_quotes(std::string_view text);

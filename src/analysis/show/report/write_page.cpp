@@ -1,21 +1,15 @@
 #include "analysis/show/report/write_page.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <cmath>
-#include <cstdio>
-#include <cstring>
-#include <fstream>
 #include <ostream>
-
-#include <fmt/format.h>
-#include <unistd.h>
 
 #include "analysis/show/report/gnuplot.h"
 #include "analysis/show/report/html.h"
+#include "analysis/show/report/page_folder.h"
 #include "analysis/statistics/decimal.h"
-#include "base/error.h"
 #include "base/json.h"
+#include "runs/terminal/output_file.h"
 
 namespace parajoule::report {
 namespace {
@@ -109,47 +103,43 @@ void write_json(const Page& page, std::ostream& out) {
 /// Whole or not at all: a browser or a program may read the former one meanwhile.
 template <class Write>
 void write_file(const std::filesystem::path& file, Write write) {
-  const std::filesystem::path unfinished = file.string() + ".new";
-  std::ofstream out(unfinished, std::ios::binary | std::ios::trunc);
-  if (out) write(out);
-  out.close();
-  if (out && std::rename(unfinished.c_str(), file.c_str()) == 0) return;
-  const int code = errno;
-  std::remove(unfinished.c_str());
-  throw base::Error(base::Fault::environment,
-                    fmt::format("cannot write '{}': {}; name another folder with -o", file.string(),
-                                std::strerror(code)));
+  terminal::OutputFile output(file);
+  write(output.text());
+  output.end();
 }
+
+PageFiles files_of_every_page() { return {"index.html", "summary.md", "report.json"}; }
+
+std::string file_of(const Table& table) { return "tables/" + table.id + ".csv"; }
 
 }  // namespace
 
 void make_page_folder(const std::filesystem::path& folder) {
-  std::error_code failed;
-  std::filesystem::create_directories(folder / "tables", failed);
-  if (!failed && access(folder.c_str(), W_OK | X_OK) == 0) return;
-  throw base::Error(base::Fault::environment,
-                    fmt::format("cannot make the folder '{}': {}; name another one with -o",
-                                folder.string(), failed ? failed.message() : std::strerror(errno)));
+  check_page_folder(folder, files_of_every_page());
 }
 
 std::string write_page(Pages pages, const std::filesystem::path& folder) {
-  make_page_folder(folder);
   auto& [shown, kept] = pages;
   std::vector<Figure*> figures;
   for (Section& section : shown.sections)
     for (auto& part : section.parts)
       if (auto* figure = std::get_if<Figure>(&part)) figures.push_back(figure);
+  std::vector<const Table*> tables;
+  for (const Section& section : kept.sections)
+    for (const auto& part : section.parts)
+      if (const auto* table = std::get_if<Table>(&part)) tables.push_back(table);
+  PageFiles files = files_of_every_page();
+  for (const Table* table : tables) files.insert(file_of(*table));
+  for (const std::string& name : files_drawn_for(figures)) files.insert("figures/" + name);
+  const PageFolder claimed(folder, std::move(files));
   const std::string left_out = draw(figures, folder / "figures");
   // The page itself lacks only maps.
   if (!left_out.empty() &&
       std::ranges::any_of(figures, [](const Figure* figure) { return figure->maps.has_value(); }))
     for (Page* copy : {&shown, &kept})
       copy->not_supported.push_back("In this copy of the page, " + left_out + ".");
-  for (const Section& section : kept.sections)
-    for (const auto& part : section.parts)
-      if (const auto* table = std::get_if<Table>(&part))
-        write_file(folder / "tables" / (table->id + ".csv"),
-                   [&](std::ostream& out) { write_csv(*table, out); });
+  for (const Table* table : tables)
+    write_file(folder / file_of(*table), [&](std::ostream& out) { write_csv(*table, out); });
   write_file(folder / "summary.md", [&](std::ostream& out) { write_markdown(shown, out); });
   write_file(folder / "report.json", [&](std::ostream& out) { write_json(kept, out); });
   write_file(folder / "index.html", [&](std::ostream& out) { write_html(shown, out); });

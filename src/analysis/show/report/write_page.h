@@ -10,12 +10,12 @@
 
 namespace parajoule::report {
 
-/// To be called before the work for a page begins. Throws Error{environment} if none can be written
-/// there.
+/// To be called before the work for a page begins. Throws as `check_page_folder`.
 void make_page_folder(const std::filesystem::path& folder);
 
-/// Replaces what a former report left under the same names. Gives a line on what was left out, if
-/// anything was. Throws Error{environment} that names the file that cannot be written.
+/// Replaces all files of a former page, and no others. Gives a line on what was left out, if
+/// anything was. Throws Error{usage} that names a file of the user's which is in the way, and
+/// Error{environment} that names a file that cannot be written.
 std::string write_page(Pages pages, const std::filesystem::path& folder);
 
 }  // namespace parajoule::report
